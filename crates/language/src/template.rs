@@ -24,7 +24,7 @@ pub struct Template {
     document: OnceLock<Document>,
     scenario: Scenario,
     files: CachedFiles,
-    /// The services that the first variant to be hashed did not override, with their hashes.
+    /// Cached service hashes, taken from the first variant that is hashed. Services that it overrides are omitted.
     hashed: OnceLock<IndexMap<String, (Service, u64)>>,
 }
 

@@ -23,8 +23,8 @@ pub struct Task {
     pub servers: u32,
 }
 
-/// Where, and which fields may change there, with all that is below them; `*` is any name or number.
-/// So may all `policies`.
+/// The fields that a fix may change, including everything nested in them, by the path of their parent. `*` matches any
+/// name or index. A fix may also change any `policies` field.
 #[rustfmt::skip]
 const OPEN: &[(&[&str], &[&str])] = &[
     (&[], &["name", "description", "seed", "replications", "expect", "scorecard", "min_resilience_score", "search", "monitoring", "bundles"]),
@@ -58,7 +58,8 @@ impl Scenario {
     }
 }
 
-/// The way from `path` to the first difference that is not open. What is missing on one side is looked into as if it were empty.
+/// The path from `path` to the first difference that a fix may not make. A struct or map that is missing on one side is
+/// compared as if it were empty.
 fn difference(path: &[&str], was: &Value, is: &Value) -> Option<String> {
     if was == is || is_open(path) {
         return None;
@@ -71,7 +72,7 @@ fn difference(path: &[&str], was: &Value, is: &Value) -> Option<String> {
         (Value::Object(_) | Value::Null, Value::Object(_) | Value::Null) => {
             let mut fields = [was, is].into_iter().filter_map(Value::as_object).flat_map(|object| object.keys());
             fields.find_map(|field| {
-                // Another variant is a difference even if it has no settings, and its name is no part of a path.
+                // A different variant counts as a change even if it has no settings. Paths omit variant names.
                 let is_variant = field.starts_with(char::is_uppercase);
                 if is_variant && was[field].is_null() != is[field].is_null() {
                     return Some(String::new());

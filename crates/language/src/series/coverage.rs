@@ -14,9 +14,9 @@ use super::names::{ServiceNames, node_name};
 use super::{Exports, Metric, Part, demand};
 use crate::schema::Scenario;
 
-/// The number of later pods and nodes whose names are tried against a regular expression.
+/// How many pod and node names beyond the initial count are tested against a regular expression.
 const LATER: u32 = 20;
-/// How many beginnings of a value such as `cart-api-.*` are looked up as the name of a service.
+/// How many prefixes of a value such as `cart-api-.*` are looked up as service names.
 const PREFIXES_TRIED: usize = 8;
 /// The taints that Kubernetes and the Cluster Autoscaler add.
 const TAINTS: &str = "node.kubernetes.io/unreachable|node.kubernetes.io/unschedulable|\
@@ -28,7 +28,7 @@ const GRPC_CODES: &str = "OK|Canceled|InvalidArgument|DeadlineExceeded|ResourceE
 pub(super) struct ClusterNames {
     /// The node pools, with their initial sizes.
     pools: Vec<(String, u32)>,
-    /// Fields with one of their values.
+    /// Pairs of a field name and one possible value.
     values: Vec<(&'static str, String)>,
     has_components: bool,
 }
@@ -62,7 +62,7 @@ pub(super) fn services_by_name(services: &[ServiceNames]) -> BTreeMap<String, Ve
     index
 }
 
-/// Why a metric does not match, and how far it came: the number of matchers that it satisfies, plus one.
+/// How closely a metric matched (the number of satisfied matchers, plus one), and why it failed.
 type Miss = (usize, NoSeries);
 
 impl Exports {

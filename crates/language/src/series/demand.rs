@@ -27,7 +27,7 @@ pub struct Output {
     pub source: Source,
     /// The part of the family.
     pub part: Part,
-    /// The units of a histogram in one second.
+    /// The number of histogram units per second, such as 1,000 for milliseconds.
     pub per_second: f64,
     /// For [`Part::Buckets`], each upper bound in seconds with its `le` label, in ascending order.
     pub bounds: Vec<(f64, String)>,
@@ -97,7 +97,8 @@ impl Demand {
         self.outputs.iter().any(|output| output.source == source)
     }
 
-    /// Says so if `selector` names a bucket that is not exported, because another rule spells its bound differently.
+    /// Returns a message if `selector` names a bucket that is not exported because another rule spells its bound
+    /// differently.
     pub(crate) fn conflict(&self, selector: &Selector) -> Option<String> {
         let bounds = || selector.labels().filter(|matcher| matcher.label == "le");
         let names = |label: &String| bounds().flat_map(named_bounds).any(|(_, named)| named == *label);

@@ -9,11 +9,11 @@ use super::{Output, Part, ServiceNames};
 /// The label that holds the upper bound of a bucket.
 const BOUND: &str = "le";
 
-/// The labels of one [`Output`] for one service, with all that is the same in its series worked out.
+/// The labels of one [`Output`] for one service, with the constant labels precomputed.
 #[derive(Clone, Debug)]
 pub struct Labeller {
     labels: Vec<(String, Origin)>,
-    /// The selectors that accept its constant labels.
+    /// The selectors that match the constant labels.
     selectors: Vec<Candidate>,
 }
 
@@ -24,10 +24,10 @@ enum Origin {
     Field(String, Vec<IndexMap<String, String>>),
 }
 
-/// What is left to check of a selector.
+/// The parts of a selector that must still be checked for each sample.
 #[derive(Clone, Debug)]
 struct Candidate {
-    /// Its matchers of labels that come from fields.
+    /// The matchers for labels whose values come from fields.
     matchers: Vec<Matcher>,
     /// The indexes of the bounds that it accepts, or only 0 if the output has no buckets.
     buckets: Vec<usize>,

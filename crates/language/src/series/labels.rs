@@ -21,7 +21,7 @@ use crate::schema::SeriesMapping;
 pub(super) struct Label<'a> {
     pub(super) name: String,
     pub(super) value: Value<'a>,
-    /// The replacements of its value, in order.
+    /// The mappings that replace the label's value, in order of application.
     pub(super) replacements: Vec<&'a IndexMap<String, String>>,
 }
 
@@ -49,7 +49,7 @@ impl<'a> Label<'a> {
         }
     }
 
-    /// The value that rules see for a simulated one.
+    /// Maps a simulated label value to the value that rules see.
     pub(super) fn mapped<'b>(&'b self, value: &'b str) -> &'b str {
         self.replacements
             .iter()

@@ -46,7 +46,7 @@ struct Metric {
     family: &'static Family,
     /// The indexes of the mappings that apply to it, in order.
     mappings: Vec<usize>,
-    /// The only service that has it, if it is the copy for one service.
+    /// The only service that exports this metric, if a mapping copied it for one service.
     service: Option<String>,
 }
 
@@ -139,7 +139,7 @@ fn metrics(mappings: &[SeriesMapping]) -> Vec<Metric> {
             copy.mappings.push(index);
             copy.service = mapping.service.clone().or(copy.service.take());
         }
-        // A copy replaces what had its name, or requests would be counted twice.
+        // The copy replaces any metric of the same name. Otherwise requests would be counted twice.
         metrics.retain(|metric| metric.name != *name || metric.service.is_some() && metric.service != mapping.service);
         metrics.extend(copies);
     }
@@ -150,7 +150,7 @@ fn metrics(mappings: &[SeriesMapping]) -> Vec<Metric> {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Section {
-    /// Its heading.
+    /// The section's heading.
     pub title: &'static str,
     /// The labels that all its metrics have.
     pub labels: String,

@@ -11,9 +11,9 @@ use crate::schema::{ControllerKind, Service};
 /// The names of a service in the labels of series.
 #[derive(Clone, Debug)]
 pub struct ServiceNames {
-    /// Its name in the scenario.
+    /// The service's name in the scenario.
     pub name: String,
-    /// Its namespace.
+    /// The Kubernetes namespace.
     pub namespace: String,
     /// The name of its Deployment or other workload.
     pub workload: String,
@@ -25,13 +25,13 @@ pub struct ServiceNames {
     pub containers: Vec<String>,
     /// The names of its endpoints.
     pub endpoints: Vec<String>,
-    /// The labels that its processes' series carry. Of two with the same name, the first counts.
+    /// The labels on the series that the service's processes export. If two have the same name, the first wins.
     pub(super) target_labels: Vec<(String, String)>,
     /// The labels of its pods.
     pub(super) pod_labels: Vec<(String, String)>,
     /// The fields that are the same in all its series.
     pub(super) constants: Vec<(&'static str, String)>,
-    /// The fields that are the same for each of its replica sets, with its `ReplicaSetId`.
+    /// For each replica set, its `ReplicaSetId` and the fields that are constant in its series.
     pub(super) sets: Vec<(usize, Vec<(&'static str, String)>)>,
     /// The number of digits at the end of its pods' names.
     digits: usize,

@@ -11,7 +11,7 @@ use super::outline::Outline;
 use super::path::Path;
 use super::source::Source;
 
-/// How bad it is, for those who read this among the messages of other tools.
+/// The severity in JSON output, for consumers that combine diagnostics from several tools.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Severity {
@@ -19,23 +19,23 @@ enum Severity {
     Warning,
 }
 
-/// One mistake, with its place and, where one can be given, a suggestion.
+/// An error or warning, with its location and an optional suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Diagnostic {
-    /// What kind of mistake.
+    /// The diagnostic code.
     pub code: Code,
     severity: Severity,
     /// What is wrong, in one line.
     pub message: String,
     /// The file, as the user named it; `--set` for an override.
     pub file: Box<str>,
-    /// The line, from 1, where the mistake has one.
+    /// The line number, from 1, if the diagnostic has a location.
     pub line: Option<u32>,
     /// The column in characters, from 1.
     pub column: Option<u32>,
     /// The value's path, such as `services.shop.balancer`.
     pub path: Option<String>,
-    /// What would be right.
+    /// A suggested fix.
     pub help: Option<String>,
     #[serde(skip)]
     // Boxed, so that a Result with a diagnostic stays small.
@@ -57,13 +57,13 @@ pub(crate) struct Place<'a> {
     pub(crate) span: Range<usize>,
 }
 
-/// A line or column; no file that is read has more than fit.
+/// Converts a line or column number to `u32`. The file size limit ensures that it fits.
 pub(crate) fn count(count: usize) -> Option<u32> {
     Some(u32::try_from(count).unwrap_or(u32::MAX))
 }
 
 impl Diagnostic {
-    /// An error in `file` that has no place within it.
+    /// Creates a diagnostic about `file` as a whole, without a line or column.
     pub fn new(code: Code, file: impl Into<Box<str>>, message: impl Into<String>) -> Diagnostic {
         Diagnostic {
             code,
@@ -78,7 +78,7 @@ impl Diagnostic {
         }
     }
 
-    /// An error at `place`; what is beyond its first line is cut off.
+    /// Creates a diagnostic at `place`. Only the first line of the span is shown.
     pub(crate) fn at(code: Code, place: Place<'_>, message: impl Into<String>) -> Diagnostic {
         let Place { file, text, span } = place;
         let (start, end) = (text.floor_char_boundary(span.start), text.ceil_char_boundary(span.end));
@@ -94,8 +94,8 @@ impl Diagnostic {
         }
     }
 
-    /// The problem at its place in `source`: at its bytes, or at what its path names, or what is left of that path.
-    /// Without an outline that is the beginning of the text.
+    /// Locates `problem` in `source`, by its byte span or else by the longest prefix of its path that exists. Without a
+    /// span or an outline, the location is the start of the text.
     pub fn locate(problem: &Problem, source: &Source, outline: Option<&Outline<'_>>) -> Diagnostic {
         let named = |outline: &Outline<'_>| {
             let path = Path::parse(&problem.path).unwrap_or_default();
@@ -109,14 +109,14 @@ impl Diagnostic {
         }
     }
 
-    /// The same with a suggestion.
+    /// Adds a suggested fix.
     #[must_use]
     pub fn help(mut self, help: impl Into<String>) -> Diagnostic {
         self.help = Some(help.into());
         self
     }
 
-    /// The line that the message shows.
+    /// The source line that the diagnostic quotes.
     pub fn shown(&self) -> Option<&str> {
         self.excerpt.as_ref().map(|excerpt| excerpt.line.as_str())
     }
@@ -145,18 +145,18 @@ impl Diagnostic {
     }
 }
 
-/// What is wrong with a text or its meaning: not yet shown in its source.
+/// A syntax or validation problem that has not yet been located in its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// What kind of mistake.
+    /// The diagnostic code.
     pub code: Code,
     /// The value's path; keys as [`key`](super::key) writes them. Empty for the whole file.
     pub path: String,
-    /// The bytes it concerns, where the path does not tell.
+    /// The byte range of the problem, if the path does not identify it.
     pub(crate) span: Option<Range<usize>>,
     /// What is wrong, in one line.
     pub message: String,
-    /// What would be right.
+    /// A suggested fix.
     pub help: Option<String>,
 }
 
@@ -166,20 +166,20 @@ impl Problem {
         Problem { code, path: path.into(), span: None, message: message.into(), help: None }
     }
 
-    /// The same with a suggestion.
+    /// Adds a suggested fix.
     #[must_use]
     pub fn help(self, help: impl Into<String>) -> Problem {
         Problem { help: Some(help.into()), ..self }
     }
 }
 
-/// All mistakes found in one go; none only where warnings alone were looked for.
+/// The diagnostics from one pass. The list can be empty only if the pass looked just for warnings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Diagnostics(pub Vec<Diagnostic>);
 
 impl Diagnostics {
-    /// Gives every problem its place in `source`; in the order of the text.
+    /// Locates every problem in `source`, and sorts the diagnostics by position.
     pub fn locate(problems: &[Problem], source: &Source) -> Diagnostics {
         let outline = problems.first().and_then(|_| Outline::parse(source.text()).ok());
         let place = |problem| Diagnostic::locate(problem, source, outline.as_ref());
@@ -188,7 +188,7 @@ impl Diagnostics {
         Diagnostics(located)
     }
 
-    /// All messages, an empty line between two; see [`Diagnostic::render`].
+    /// Renders all diagnostics, separated by blank lines. See [`Diagnostic::render`].
     pub fn render(&self, color: bool) -> String {
         self.0.iter().map(|diagnostic| diagnostic.render(color)).collect::<Vec<_>>().join("\n\n")
     }

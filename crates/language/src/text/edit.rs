@@ -7,8 +7,8 @@ use super::path::Path;
 use super::source::Source;
 
 impl Source {
-    /// This source with `part` on a line of its own at the end of the list, map or struct at `path`, which is empty for the whole;
-    /// `None` if there is none.
+    /// Returns a copy with `part` appended, on its own line, to the list, map or struct at `path`. An empty path means
+    /// the root value. Returns `None` if there is no such container.
     pub fn push(&self, path: &str, part: &str) -> Option<Source> {
         let text = self.text();
         let outline = Outline::parse(text).ok()?;

@@ -14,7 +14,7 @@ use super::quantity::is_quantity;
 use super::repair::{CONSTANT, Repair, Repairs, is_no_name};
 use super::suggest::{closest, is_there_such};
 
-/// Explains why the reader gave up; `known` are the variants that it would have taken there.
+/// Explains a deserializer failure. `known` lists the variants that would have been valid at that position.
 pub(crate) fn explain(repairs: &Repairs<'_>, failure: &Failure, known: Option<Variants>) -> Problem {
     let outline = &repairs.outline;
     let scene = Scene { outline, failure, path: Path(failure.path.clone()), hit: outline.follow(&failure.path).0 };
@@ -31,7 +31,7 @@ pub(crate) fn explain(repairs: &Repairs<'_>, failure: &Failure, known: Option<Va
     scene.values()
 }
 
-/// A failure and what stands at its path.
+/// A deserializer failure and the value at its path.
 struct Scene<'a> {
     outline: &'a Outline<'a>,
     failure: &'a Failure,
@@ -48,10 +48,10 @@ impl Scene<'_> {
         &self.outline.text[self.hit.node.span.clone()]
     }
 
-    /// Failures about names: of fields and of variants.
+    /// Explains failures that concern field or variant names.
     fn names(&self) -> Option<Problem> {
         Some(match &self.failure.error {
-            // Our own shorthand: what was repaired to `Constant(…)` has no such variant or field.
+            // The user did not write `Constant`: shorthand expansion added it, and this type does not accept it.
             Error::NoSuchEnumVariant { expected, found, outer }
                 if found == CONSTANT && !self.raw().contains(CONSTANT) =>
             {
@@ -98,12 +98,12 @@ impl Scene<'_> {
         })
     }
 
-    /// The path of the struct that the field at the path is in.
+    /// The path of the struct that contains the failing field.
     fn parent(&self) -> Path {
         Path(self.path.0[..self.path.0.len().saturating_sub(1)].to_vec())
     }
 
-    /// The value whose variant is unknown: the path may have led into its content already.
+    /// The value whose variant is unknown. The failure's path may already point inside it.
     fn variant(&self) -> Hit<'_> {
         match self.path.0.split_last() {
             Some((Segment::Variant(_), before)) => self.outline.follow(before).0,
@@ -141,7 +141,7 @@ impl Scene<'_> {
         }
     }
 
-    /// Failures about values.
+    /// Explains failures that concern values.
     fn values(&self) -> Problem {
         match &self.failure.error {
             Error::Message(message) => match sim_core::units::split_unfit(message) {
@@ -171,7 +171,7 @@ impl Scene<'_> {
         }
     }
 
-    /// The same failure at the value where the reader was, if that is not the one at the path.
+    /// Moves the failure to the value at the deserializer's position, if that is more precise than the path.
     fn at_reader(&self) -> Scene<'_> {
         let (path, hit) = self.outline.at(self.failure.at);
         let inside = self.hit.node.span.contains(&self.failure.at);
@@ -183,7 +183,7 @@ impl Scene<'_> {
         }
     }
 
-    /// A value of another kind than `expected`.
+    /// Reports a value whose type is not the `expected` one.
     fn unexpected(&self, expected: &str) -> Problem {
         if let Some(key) = self.hit.key.clone().filter(|key| key.contains(&self.failure.at)) {
             let raw = &self.outline.text[key.clone()];
@@ -218,7 +218,7 @@ impl Scene<'_> {
         (has_one_field && !group.name.is_empty()).then(|| &self.outline.text[group.name.clone()])
     }
 
-    /// Something stands where a field or variant name should.
+    /// Reports a token that appears where a field or variant name is required.
     fn not_a_name(&self) -> Problem {
         let (path, hit) = self.outline.at(self.failure.at);
         if let Some(key) = hit.key.clone().filter(|key| key.contains(&self.failure.at)) {
@@ -234,7 +234,7 @@ impl Scene<'_> {
             .help("fields in parentheses are written `name: value`")
     }
 
-    /// The reader took a part of what stands here, or nothing more could follow.
+    /// Reports a value that the deserializer consumed only partly, or an unexpected extra value.
     fn leftover(&self) -> Problem {
         let found = self.outline.describe(self.hit.node);
         match &self.failure.error {
@@ -251,10 +251,10 @@ impl Scene<'_> {
     }
 }
 
-/// How an expected string is called; known to the quoting help.
+/// How messages describe an expected string. It also selects the hint to add quotes.
 const TEXT: &str = "a quoted string";
 
-/// How an expected number is called; known to the help about shares.
+/// How messages describe an expected number. It also selects the hint about percentages.
 const NUMBER: &str = "a number";
 
 /// What to write for "1%" where a plain number is expected.
@@ -263,7 +263,7 @@ fn share_help(text: &str) -> Option<String> {
     Some(format!("write {}", (percent * 1e10).round() / 1e12))
 }
 
-/// What the reader wanted, where its error tells.
+/// Describes the type that the deserializer expected, if the error identifies it.
 fn expectation(error: &Error) -> Option<String> {
     Some(match error {
         Error::ExpectedInteger | Error::InvalidIntegerDigit { .. } => "a whole number".to_owned(),
@@ -294,7 +294,7 @@ fn brackets_help(expected: &str, body: &Body) -> Option<String> {
     Some(help.to_owned())
 }
 
-/// Units as they are written elsewhere, after what files call them.
+/// Each unit of scenario files, with its common alternative spellings.
 const OTHER_UNITS: &[(&str, &[&str])] = &[
     ("/s", &["rps", "qps", "tps", "hz", "/sec", "/second", "persecond", "req/s", "requests/s"]),
     ("/min", &["rpm", "/m", "/minute", "perminute", "req/min", "requests/min"]),
@@ -313,11 +313,11 @@ const OTHER_UNITS: &[(&str, &[&str])] = &[
     ("%", &["percent", "pct"]),
 ];
 
-/// What is meant by a quantity with a unit that is written so elsewhere: "300rps" is "300/s".
+/// Rewrites a quantity that uses an alternative unit spelling: "300rps" becomes "300/s".
 fn other_unit(text: &str, expected: &str) -> Option<String> {
     let number = text.trim_end_matches(|c: char| !c.is_ascii_digit());
     let unit: String = text[number.len()..].to_lowercase().split_whitespace().collect();
-    // The units that would do stand in brackets, but for percentages.
+    // The message lists the valid units in parentheses, except for percentages.
     let listed = expected.split(['(', ')']).nth(1).unwrap_or("%");
     let fits = |name: &str| listed.split(", ").any(|listed| listed == name);
     let (name, _) = OTHER_UNITS.iter().find(|(name, others)| fits(name) && others.contains(&unit.as_str()))?;
@@ -330,10 +330,10 @@ fn unit_help(number: &str, expected: &str) -> String {
     let unit = example.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
     match number.parse::<f64>() {
         Ok(number) if number < 0.0 => "the value must not be negative".to_owned(),
-        // A share was meant: 0.7 is 70 %.
+        // The user probably meant a fraction: 0.7 is 70%.
         Ok(share) if unit == "%" && share <= 1.0 => format!("write \"{}%\"", (share * 1e12).round() / 1e10),
         _ if unit.is_empty() => format!("write \"{number}\""),
-        // Which of the two is meant depends on the setting.
+        // Whether seconds or milliseconds were meant depends on the setting.
         _ if unit == "ms" => format!("add the unit, for example \"{number}s\" or \"{number}ms\""),
         _ => format!("add the unit, for example \"{number}{unit}\""),
     }

@@ -41,7 +41,7 @@ impl Source {
         Some(Problem { span: Some(start..start + len), ..Problem::new(Code::Guess, "", message) }.help(help))
     }
 
-    /// The marked lines: the number of each, and the first byte and the length of what is marked.
+    /// For each marked line: its number, and the byte offset and length of the text before the mark.
     fn marked(&self) -> impl Iterator<Item = (usize, usize, usize)> {
         let outline = OnceCell::new();
         let (mut next, mut has_long_string) = (0, false);
@@ -53,7 +53,7 @@ impl Source {
             let before = line.trim_end().strip_suffix(GUESS)?.trim_end();
             let text = before.trim_start();
             let start = begin + before.len() - text.len();
-            // A line that is itself a comment says nothing, nor does one within quotes.
+            // Ignore the mark on a comment-only line or inside a string.
             let is_comment = text.is_empty() || text.starts_with("//");
             let is_quoted = || {
                 let outline = outline.get_or_init(|| Outline::parse(self.text()).ok());
@@ -108,7 +108,7 @@ Scenario(
         assert_eq!(given.guesses().len(), 1);
         assert!(given.guessed().unwrap().message.contains("1 input is a placeholder"));
         assert_eq!(given.set("steps=[]").unwrap().guessed(), None);
-        // What is added takes nothing away.
+        // An override that only adds a field leaves the placeholder in place.
         let line = Source::new("shop.ron", "Scenario(name: \"x\", rate: \"10/s\") // guess");
         assert_eq!(line.set("replications=2").unwrap().guesses().len(), 1);
         assert_eq!(line.set("rate=5/s").unwrap().guesses().len(), 0);

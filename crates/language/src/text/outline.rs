@@ -10,7 +10,7 @@ use super::diagnostic::Problem;
 use super::path::{Path, Segment};
 use super::scan;
 
-/// The values of a text and where they stand.
+/// The values of a RON text and their byte ranges.
 #[derive(Debug)]
 pub struct Outline<'a> {
     pub(crate) text: &'a str,
@@ -29,14 +29,14 @@ pub struct Member {
     pub value: Range<usize>,
 }
 
-/// A value: its bytes and what it is made of.
+/// A value's byte range and contents.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) span: Range<usize>,
     pub(crate) kind: Kind,
 }
 
-/// What a value is, as far as its text tells.
+/// The syntactic kind of a value.
 #[derive(Clone, Debug)]
 pub(crate) enum Kind {
     /// A string literal.
@@ -57,7 +57,7 @@ pub(crate) struct Group {
     pub(crate) body: Body,
 }
 
-/// What stands between brackets.
+/// The contents of a pair of brackets.
 #[derive(Clone, Debug)]
 pub(crate) enum Body {
     /// `(field: value, …)`; also `()`.
@@ -89,25 +89,25 @@ impl Entry {
 #[derive(Clone, Debug)]
 pub(crate) struct Hit<'a> {
     pub(crate) node: &'a Node,
-    /// The field's or entry's key, if it is one.
+    /// The byte range of the key, if the value belongs to a field or map entry.
     pub(crate) key: Option<Range<usize>>,
 }
 
 impl<'a> Outline<'a> {
-    /// Reads the outline of `text`; the first mistake ends it.
+    /// Parses the outline of `text`, stopping at the first syntax error.
     pub fn parse(text: &'a str) -> Result<Outline<'a>, Problem> {
         Ok(Outline { text, root: scan::document(text)? })
     }
 
-    /// The bytes of the value at `path`, such as `services.shop.endpoints.buy[0]`; `None` if the
-    /// path is not one or leads nowhere.
+    /// The byte range of the value at `path`, such as `services.shop.endpoints.buy[0]`. `None` if the path is malformed
+    /// or does not exist.
     pub fn span(&self, path: &str) -> Option<Range<usize>> {
         let path = Path::parse(path).ok()?;
         let (hit, rest) = self.follow(&path.0);
         rest.is_empty().then(|| hit.node.span.clone())
     }
 
-    /// The texts of its elements if the whole is a list; if it is a map those of its values, with their keys.
+    /// The text of each element if the root is a list, or each key with the text of its value if the root is a map.
     pub fn parts(&self) -> Option<Vec<(Option<String>, &'a str)>> {
         let Kind::Group(group) = &self.root.kind else { return None };
         let text = |node: &Node| &self.text[node.span.clone()];
@@ -118,7 +118,7 @@ impl<'a> Outline<'a> {
         }
     }
 
-    /// The offset of the whole's opening bracket, and the fields, entries or elements in it. `None` without brackets.
+    /// The offset of the root value's opening bracket, and its fields, entries or elements. `None` without brackets.
     pub fn members(&self) -> Option<(usize, Vec<Member>)> {
         let Kind::Group(group) = &self.root.kind else { return None };
         let named =
@@ -132,12 +132,12 @@ impl<'a> Outline<'a> {
         Some((group.open, members))
     }
 
-    /// The bytes of the whole, without the comments around it.
+    /// The byte range of the root value, without the comments around it.
     pub fn whole(&self) -> Range<usize> {
         self.root.span.clone()
     }
 
-    /// The name before the bracket of the whole, such as `Scenario`; empty if there is none.
+    /// The name before the root value's bracket, such as `Scenario`. Empty if there is none.
     pub fn name(&self) -> &'a str {
         match &self.root.kind {
             Kind::Group(group) => &self.text[group.name.clone()],
@@ -150,7 +150,7 @@ impl<'a> Outline<'a> {
         let mut hit = Hit { node: &self.root, key: None };
         for (done, segment) in path.iter().enumerate() {
             match hit.node.step(segment, self.text) {
-                // Into a variant the key stays that of the variant's field.
+                // When stepping into a variant, keep the key of the field that holds it.
                 Some(next) => hit = Hit { key: next.key.or(hit.key.filter(|_| is_variant(segment))), ..next },
                 None => return (hit, &path[done..]),
             }
@@ -173,8 +173,8 @@ impl<'a> Outline<'a> {
         (path, hit)
     }
 
-    /// Which bytes to point at for the value found: all of a short one; of one in brackets its
-    /// name, or else its key, or else its bracket.
+    /// The bytes that a diagnostic underlines. That is all of a scalar value. For a bracketed value it is the name, or
+    /// else the key, or else the opening bracket.
     pub(crate) fn head(&self, hit: &Hit<'_>) -> Range<usize> {
         match (&hit.node.kind, &hit.key) {
             (Kind::Group(group), _) if !group.name.is_empty() => group.name.clone(),
@@ -184,7 +184,7 @@ impl<'a> Outline<'a> {
         }
     }
 
-    /// What stands there, for messages: "the number 250", "a list".
+    /// Describes a value for error messages: "the number 250", "a list".
     pub(crate) fn describe(&self, node: &Node) -> String {
         let raw = shortened(&self.text[node.span.clone()]);
         match &node.kind {
@@ -234,7 +234,7 @@ impl Node {
         }
     }
 
-    /// The part that holds the byte `offset`.
+    /// The child value that contains the byte `offset`.
     fn child_at(&self, offset: usize) -> Option<(Segment, Hit<'_>)> {
         let Kind::Group(group) = &self.kind else { return None };
         match &group.body {
@@ -245,14 +245,14 @@ impl Node {
             Body::Tuple(items) | Body::List(items) => {
                 let index = items.iter().position(|item| item.span.contains(&offset))?;
                 let only = items.len() == 1 && matches!(group.body, Body::Tuple(_));
-                // The name is not needed: the segment is for display, where variants are silent.
+                // The name is not needed, because displayed paths omit variants.
                 let segment = if only { Segment::Variant(String::new()) } else { Segment::Index(index) };
                 Some((segment, Hit { node: &items[index], key: None }))
             }
         }
     }
 
-    /// The fields or entries, if this value has some; those of its only content otherwise.
+    /// The fields of a struct or the entries of a map, looking through single-element tuples such as `Some(…)`.
     pub(crate) fn entries(&self) -> Option<&[Entry]> {
         match &self.kind {
             Kind::Group(Group { body: Body::Struct(entries) | Body::Map(entries), .. }) => Some(entries),
@@ -304,7 +304,7 @@ mod tests {
 
     #[test]
     fn every_path_has_its_bytes() {
-        // A field name in quotes is a mistake, but one for the typed reader to tell.
+        // A quoted field name is an error, but the deserializer reports it, not the outline.
         let outline = Outline::parse(TEXT).unwrap();
         for (path, value) in [
             ("name", r#""Black \" Friday""#),

@@ -18,15 +18,15 @@ use super::scan::NESTING_MAX;
 use super::source::Source;
 use super::suggest::closest;
 
-/// The reader recurses a few times a bracket: value, option, variant, content.
+/// The deserializer recurses several times per bracket: for the value, option, variant and content.
 const RECURSION_MAX: usize = 8 * NESTING_MAX;
 
-/// Where and how the typed reader gave up.
+/// A deserializer error and its location.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) error: Error,
     pub(crate) path: Vec<Segment>,
-    /// The byte at which the reader was, in the text that was not repaired.
+    /// The deserializer's byte offset in the original text, before any repairs.
     pub(crate) at: usize,
 }
 
@@ -34,7 +34,7 @@ pub(crate) struct Failure {
 ///
 /// # Errors
 ///
-/// The first mistake: in the text's form, or in its fit to the type.
+/// The first syntax or type error.
 pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic> {
     parse_with(source, |reader| serde_path_to_error::deserialize(reader))
 }
@@ -45,7 +45,7 @@ pub fn deserialize<T: DeserializeOwned>(source: &Source) -> Result<T, Diagnostic
     parse_with(source, dyn_deserialize::from_ron)
 }
 
-/// Reads one value and keeps it.
+/// A callback that deserializes one value and stores it.
 type Reader<'a> = &'a dyn Fn(&mut Deserializer<'_>) -> Result<(), RonError>;
 
 fn parse_with<T>(source: &Source, read: fn(&mut Deserializer<'_>) -> Result<T, RonError>) -> Result<T, Diagnostic> {
@@ -78,7 +78,7 @@ fn repair_and_read(source: &Source, typed: Reader<'_>) -> Result<(), Diagnostic>
     }
 }
 
-/// One run of the reader over `text`.
+/// Runs the deserializer over `text` once.
 fn read(typed: Reader<'_>, text: &str) -> Result<(), Failure> {
     let options = Options::default()
         .with_default_extension(Extensions::IMPLICIT_SOME | Extensions::UNWRAP_VARIANT_NEWTYPES)
@@ -101,7 +101,7 @@ fn read(typed: Reader<'_>, text: &str) -> Result<(), Failure> {
     }
 }
 
-/// The path in our terms, up to what has no name (a map key that is not text).
+/// Converts a serde path to [`Segment`]s, stopping at the first unnamed step (a map key that is not a string).
 fn segments(path: &serde_path_to_error::Path) -> Vec<Segment> {
     use serde_path_to_error::Segment as Step;
     path.iter()
@@ -124,12 +124,12 @@ fn byte_offset(text: &str, position: &Position) -> usize {
     line_start + rest.char_indices().nth(position.col.saturating_sub(1)).map_or(rest.len(), |(offset, _)| offset)
 }
 
-/// The names of an enum, and the enum's own.
+/// The variant names of an enum, and the name of the enum.
 pub(crate) type Variants = (&'static [&'static str], Option<String>);
 
-/// The variants that the reader would have taken where it met something that is no name at all.
+/// The variants that are valid where the deserializer expected a name but found a bracketed value.
 ///
-/// It does not tell; so it is asked once more, with a name there that no enum has.
+/// The error does not list them, so the text is parsed again with an invalid variant name at that position.
 fn variants_at(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<Variants> {
     let (hit, _) = repairs.outline.follow(&failure.path);
     let bracketed = matches!(hit.node.kind, Kind::Group(_));
@@ -146,9 +146,9 @@ fn variants_at(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> O
     }
 }
 
-/// What to write where a variant is unknown and only one of the known ones takes the value in its
-/// parentheses: `Delay("100ms")` for `Constant("100ms")`. Nothing and named fields tell too little: many a
-/// variant takes them that means something else.
+/// Suggests a replacement for an unknown variant if exactly one known variant accepts the same arguments, such as
+/// `Delay("100ms")` for `Constant("100ms")`. Empty parentheses and named fields get no suggestion, because many
+/// unrelated variants accept them.
 fn fitting(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
     let Error::NoSuchEnumVariant { expected, found, .. } = &failure.error else { return None };
     let path = match failure.path.split_last() {
@@ -160,7 +160,7 @@ fn fitting(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Optio
         Kind::Group(Group { name, open, body: Body::Tuple(_) }) if !name.is_empty() => {
             original[*open..node.span.end].to_owned()
         }
-        // Our own shorthand.
+        // Shorthand expansion added `Constant`, so the original text has no parentheses.
         _ if found == CONSTANT => format!("({})", &original[node.span.clone()]),
         _ => return None,
     };
@@ -172,22 +172,22 @@ fn fitting(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Optio
     let fits = |name: &&&str| {
         let mut text = text.clone();
         text.replace_range(at..at + found.len(), name);
-        // What else is wrong, elsewhere, does not matter; what takes no value leaves one behind, and the
-        // reader stumbles over that where it reads on.
+        // Ignore errors elsewhere in the file. An error in a parent does count: a variant without arguments leaves the
+        // value unread, and the deserializer then fails on it.
         let is_elsewhere = |later: Failure| !later.path.starts_with(path) && !path.starts_with(&later.path);
         read(typed, &text).err().is_none_or(is_elsewhere)
     };
     let mut fitting = expected.iter().filter(fits);
     let (only, None) = (fitting.next()?, fitting.next()) else { return None };
-    // A slip of the pen is told as one.
+    // A typo gets the usual "did you mean" suggestion instead.
     if closest(found, expected.iter().copied()) == Some(only) {
         return None;
     }
     Some(format!("write {only}{content} (known: {})", expected.join(", ")))
 }
 
-/// The whole numbers that the reader would have taken where it met one out of range. It does not tell; so it is asked
-/// with the limits of all types that there are.
+/// Describes the valid range for an out-of-range integer. The error does not include the range, so the text is parsed
+/// again with the limits of each integer type.
 fn range(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
     const LOWEST: [i64; 5] = [i64::MIN, i32::MIN as i64, i16::MIN as i64, i8::MIN as i64, 0];
     const HIGHEST: [u64; 8] = [

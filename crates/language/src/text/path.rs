@@ -16,7 +16,7 @@ pub(crate) enum Segment {
     Key(String),
     /// An element of a list or a tuple.
     Index(usize),
-    /// Into the content of an enum variant; not written, see the module.
+    /// The content of an enum variant. Written paths omit this step.
     Variant(String),
 }
 
@@ -50,7 +50,7 @@ impl fmt::Display for Path {
     }
 }
 
-/// Why a path cannot be read, and the byte offset in its text.
+/// The byte offset and the message of a syntax error in a path.
 type Unreadable = (usize, &'static str);
 
 impl Path {

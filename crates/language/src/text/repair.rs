@@ -22,7 +22,7 @@ use super::source::Source;
 /// The variant that a bare value stands for.
 pub(crate) const CONSTANT: &str = "Constant";
 
-/// What is missing around a value.
+/// The text to add around a value to expand its shorthand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Repair {
     Defaults,
@@ -57,7 +57,7 @@ impl Repair {
 pub(crate) struct Repairs<'a> {
     pub(crate) source: &'a Source,
     pub(crate) outline: Outline<'a>,
-    /// By the first byte of the value; values repaired never overlap.
+    /// The end offset and repair of each value, keyed by its start offset. Repaired values never overlap.
     made: BTreeMap<usize, (usize, Repair)>,
 }
 
@@ -66,8 +66,8 @@ impl<'a> Repairs<'a> {
         Repairs { source, outline, made: BTreeMap::new() }
     }
 
-    /// Repairs the value at which the reader failed, and all like it; false if there is nothing to
-    /// repair, or it was tried before.
+    /// Repairs the value at which the deserializer failed, and all values at the same position in the schema. Returns
+    /// false if no repair applies, or if the value has already been repaired.
     pub(crate) fn extend(&mut self, failure: &Failure) -> bool {
         let (hit, rest) = self.outline.follow(&failure.path);
         let at_value = failure.at == hit.node.span.start;
@@ -118,7 +118,7 @@ impl<'a> Repairs<'a> {
         affixes.map(|(before, after)| before.len() + after.len()).sum()
     }
 
-    /// The byte of the original text that the byte `offset` of the repaired one stands for.
+    /// Maps a byte `offset` in the repaired text back to the original text.
     pub(crate) fn original(&self, offset: usize) -> usize {
         let mut added = 0;
         for (&start, &(end, repair)) in &self.made {
@@ -137,9 +137,9 @@ impl<'a> Repairs<'a> {
     }
 }
 
-/// Whether the reader wanted a name and met something else.
+/// Whether the deserializer expected an identifier and found something else.
 pub(crate) fn is_no_name(error: &Error) -> bool {
-    // Digits could be a raw identifier, the reader thinks.
+    // For digits, `ron` suggests a raw identifier.
     matches!(error, Error::ExpectedIdentifier | Error::SuggestRawIdentifier(_) | Error::InvalidIdentifier(_))
 }
 

@@ -12,10 +12,9 @@ use super::diagnostic::Problem;
 use super::outline::{Body, Entry, Group, Kind, Node, is_identifier, shortened};
 use super::path::quoted;
 
-/// Deeper brackets are refused, before the typed reader recurses into them.
+/// The maximum bracket depth. Deeper nesting is rejected before the deserializer recurses into it.
 pub(crate) const NESTING_MAX: usize = 64;
 
-/// A mistake in the text's form.
 fn wrong(span: Range<usize>, message: impl Into<String>) -> Problem {
     Problem { span: Some(span), ..Problem::new(Code::Syntax, "", message) }
 }
@@ -52,7 +51,7 @@ pub(crate) fn is_blank(text: &str) -> bool {
 struct Scanner<'a> {
     text: &'a str,
     at: usize,
-    /// Where the brackets around this place were opened.
+    /// The byte offsets of the brackets that are currently open.
     open: Vec<usize>,
     /// The number of brackets around the whole text.
     depth: usize,
@@ -139,7 +138,7 @@ impl<'a> Scanner<'a> {
         Ok(Node { span: start..self.at, kind })
     }
 
-    /// Skips an opening of `open` bytes and the rest up to the closing quote.
+    /// Scans a string literal whose opening delimiter is `open` bytes long.
     fn string(&mut self, open: usize) -> Result<Kind, Problem> {
         let start = self.at;
         let mut escaped = false;
@@ -226,7 +225,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// The text has ended within brackets, or before any value.
+    /// The error for a text that ends inside brackets or before any value.
     fn end_of_text(&self) -> Problem {
         let Some(&open) = self.open.last() else { return self.error_here("expected a value here") };
         let bracket = &self.text[open..open + 1];
@@ -254,7 +253,7 @@ impl<'a> Scanner<'a> {
         Ok(Kind::Group(Group { name, open, body }))
     }
 
-    /// Everything up to the bracket that closes `bracket`: keys, if there are, and values.
+    /// Scans up to the bracket that closes `bracket`. Returns the keys, if any, and the values.
     fn elements(&mut self, bracket: &str) -> Result<(Vec<Node>, Vec<Node>), Problem> {
         let close = closing(bracket);
         let (mut keys, mut values) = (Vec::new(), Vec::new());
@@ -288,7 +287,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// A bracket that closes, but not the one that is open.
+    /// Returns an error if the next character is a mismatched closing bracket.
     fn wrong_close(&self, close: &str) -> Option<Problem> {
         let found = self.peek().filter(|c| matches!(c, ')' | ']' | '}'))?;
         let open = *self.open.last()?;
@@ -298,7 +297,7 @@ impl<'a> Scanner<'a> {
         Some(error.help(format!("the `{bracket}` on line {line} is not closed")))
     }
 
-    /// Whether a key may, or must, stand in these brackets at this point.
+    /// Checks that an element has a key if these brackets require one, and none if they forbid it.
     fn check_key(&self, bracket: &str, first: &Node, keyed: bool, keys: usize, values: usize) -> Result<(), Problem> {
         let text = &self.text[first.span.clone()];
         match (bracket, keyed) {
@@ -338,7 +337,7 @@ impl<'a> Scanner<'a> {
         }
         let line_end = self.text[before.span.start..].find('\n').map_or(self.text.len(), |len| before.span.start + len);
         let phrase = self.text[before.span.start..line_end].split([',', ')', ']', '}']).next().unwrap_or(word);
-        // `5 min` and `Black Friday` lack quotes; what is followed by a field, or by a number, lacks a comma.
+        // `5 min` and `Black Friday` are missing quotes. A value followed by a field or a number is missing a comma.
         let is_phrase = matches!(before.kind, Kind::Word) && self.at < line_end && found.is_alphabetic();
         if is_phrase && !phrase.contains([':', '"', '(', '[', '{']) {
             let help = format!("put the string in quotes: {}", quoted(phrase.trim_end()));
@@ -351,7 +350,7 @@ impl<'a> Scanner<'a> {
         wrong(here, format!("missing comma after `{}`", shortened(after)))
     }
 
-    /// Joins keys and values; a key given twice is a mistake that RON would let pass.
+    /// Pairs keys with values. Rejects duplicate keys, which RON would accept.
     fn entries(&self, keys: Vec<Node>, values: Vec<Node>) -> Result<Vec<Entry>, Problem> {
         let mut first: BTreeMap<String, usize> = BTreeMap::new();
         let mut entries = Vec::with_capacity(keys.len());
@@ -359,7 +358,7 @@ impl<'a> Scanner<'a> {
             let raw = &self.text[key.span.clone()];
             let name = match key.kind {
                 Kind::Text if raw.starts_with('"') && !raw.contains('\\') => raw[1..raw.len() - 1].to_owned(),
-                // Not a valid string: the typed reader will say so.
+                // If the string is invalid, the deserializer reports it later.
                 Kind::Text => ron::from_str(raw).unwrap_or_else(|_| raw.to_owned()),
                 _ => raw.strip_prefix("r#").unwrap_or(raw).to_owned(),
             };
@@ -382,7 +381,7 @@ fn closing(bracket: &str) -> &'static str {
     }
 }
 
-/// What RON skips between values.
+/// Whether RON treats `c` as whitespace.
 fn is_blank_char(c: char) -> bool {
     matches!(
         c,

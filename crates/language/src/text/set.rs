@@ -15,15 +15,14 @@ use super::source::{Origin, Source};
 use super::suggest::did_you_mean;
 
 impl Source {
-    /// This source with the override `path=value`, the value as RON.
+    /// Returns a copy with the override `path=value` applied. The value is written in RON.
     ///
-    /// For the sake of shells, quotes may be left out around what is no RON value (`5000/s`,
-    /// `70%`, `Black Friday`), and around a word where text stands now.
+    /// Shells remove quotes, so they are optional around text that is not a RON value (`5000/s`, `70%`, `Black
+    /// Friday`), and around a word that replaces a string.
     ///
     /// # Errors
     ///
-    /// A path that cannot be read or leads nowhere, a value that is not RON, or a source whose text
-    /// is not RON itself.
+    /// The path is malformed or does not exist, or the value or the source is not valid RON.
     pub fn set(&self, argument: &str) -> Result<Source, Diagnostic> {
         self.clone().set_all(&[argument.to_owned()])
     }
@@ -80,7 +79,7 @@ impl Edit {
     }
 }
 
-/// An argument of `--set`, taken apart.
+/// A parsed `--set` argument.
 struct Argument<'a> {
     text: &'a str,
     /// The path's segments and where each begins in `text`.
@@ -124,7 +123,7 @@ impl<'a> Argument<'a> {
             let place = Place { file: "--set", text, span: start + value_at..end + value_at };
             Diagnostic::at(Code::Override, place, error.message)
         })?;
-        // Without comments: one behind the value would swallow what follows it in the file.
+        // Strip comments: a trailing one would comment out the rest of the line in the file.
         Ok(Argument { value: &argument.value[value.span.clone()], value_at: value_at + value.span.start, ..argument })
     }
 
@@ -132,7 +131,7 @@ impl<'a> Argument<'a> {
         self.path.iter().map(|(_, segment)| segment.clone()).collect()
     }
 
-    /// Whether the value is meant as RON as it stands, not as text without its quotes.
+    /// Whether the value is meant as RON, rather than as an unquoted string.
     fn is_ron(&self) -> bool {
         let value = self.value;
         let unnamed = value.trim_start_matches(|c: char| c.is_alphanumeric() || c == '_').trim_start();
@@ -143,17 +142,17 @@ impl<'a> Argument<'a> {
             || ["r\"", "r#"].iter().any(|raw| value.starts_with(raw))
     }
 
-    /// The value as RON, with quotes where they are missing; `for_text` if it takes the place of text.
+    /// The value as RON, with any missing quotes added. `for_text` is true if it replaces a string.
     fn parts(&self, index: usize, for_text: bool) -> Vec<(String, Origin)> {
         let exact = Origin::Argument(index, self.value_at);
-        // `None` takes text away, where it may be missing.
+        // `None` stays unquoted, so that it can clear an optional string.
         let is_word = is_identifier(self.value) && self.value != "None";
         if self.is_ron() && !(for_text && is_word) {
             return vec![(self.value.to_owned(), exact)];
         }
         let text = quoted(self.value);
         let inner = &text[1..text.len() - 1];
-        // Escapes shift the bytes: then all of it stands for its beginning.
+        // Escaping shifts the offsets, so every byte of an escaped value maps to its start.
         let origin = if inner == self.value { exact } else { Origin::Glue(index, self.value_at) };
         let last = self.value_at + self.value.len() - 1;
         vec![
@@ -163,9 +162,9 @@ impl<'a> Argument<'a> {
         ]
     }
 
-    /// The value as that of a field in a struct in a struct, as `names` say; `None` if one is no field's name.
+    /// Wraps the value in one nested struct for each of `names`. `None` if a name is not a valid identifier.
     ///
-    /// Whether there are such fields is for the reader to tell, who knows them all.
+    /// The deserializer checks later whether these fields exist.
     fn within(
         &self,
         names: &[(usize, Segment)],
@@ -211,7 +210,7 @@ impl<'a> Argument<'a> {
     }
 }
 
-/// Where an absent part goes, and what is to be put around its value.
+/// Where to insert a missing field, entry or element, and the text to put around its value.
 struct Slot {
     /// The bytes of the value that receives the part.
     parent: Range<usize>,
@@ -220,7 +219,7 @@ struct Slot {
     /// The part's name, if it is not an element of a list.
     key: Option<String>,
     after: &'static str,
-    /// Whether it is a field's, whose name the schema has to know.
+    /// Whether the slot is for a struct field, whose name the schema must define.
     is_field: bool,
 }
 
@@ -229,7 +228,7 @@ impl Slot {
     fn find(node: &Node, missing: &Segment, text: &str) -> Option<Slot> {
         let (name, group) = match (missing, &node.kind) {
             (Segment::Key(name), Kind::Group(group)) => (name, group),
-            // A bare variant, so far with its defaults.
+            // A bare variant name, which has no parentheses yet.
             (Segment::Key(name), Kind::Word) if is_identifier(name) && is_identifier(&text[node.span.clone()]) => {
                 let (at, key) = (node.span.end, Some(name.clone()));
                 return Some(Slot { parent: node.span.clone(), at, before: "(", key, after: ")", is_field: true });
@@ -255,13 +254,13 @@ impl Slot {
         }
     }
 
-    /// Behind the last part, or behind the opening bracket if there is none.
+    /// The slot after the last part, or after the opening bracket if there are no parts.
     fn last(parent: &Node, last: Option<&Node>, open: usize, key: Option<String>) -> Slot {
         let (at, before) = last.map_or((open + 1, ""), |last| (last.span.end, ", "));
         Slot { parent: parent.span.clone(), at, before, key, after: "", is_field: false }
     }
 
-    /// All that goes into this slot; the name stands at the byte `name_at` of the argument.
+    /// The complete text to insert for `value`. `name_at` is the byte offset of the name in the argument.
     fn around(self, value: Vec<(String, Origin)>, index: usize, name_at: usize) -> Vec<(String, Origin)> {
         let glue = Origin::Glue(index, name_at);
         let mut parts = vec![(self.before.to_owned(), glue)];

@@ -15,36 +15,37 @@ use super::scan;
 use super::suggest::closest;
 use crate::outages;
 
-/// How many files of a folder are named where none is like the one that is missing.
+/// The maximum number of files to list when no file in the folder resembles the missing one.
 const NAMES_SHOWN: usize = 10;
 
 /// The largest scenario file that is read, in bytes: 32 MiB.
 pub const SIZE_MAX: u64 = 32 << 20;
 
-/// The text of a scenario file, as read and as overridden since.
+/// The text of a scenario file, both in its original form and with overrides applied.
 #[derive(Clone, Debug)]
 pub struct Source {
     name: String,
     text: String,
     file: Arc<str>,
     arguments: Vec<String>,
-    /// How many bytes came from where, in order.
+    /// The piece table: the length in bytes and the origin of each piece, in order.
     pieces: Vec<(usize, Origin)>,
 }
 
 /// Where a piece came from.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Origin {
-    /// The file, from this byte on.
+    /// The file, starting at this byte offset.
     File(usize),
-    /// The override of this number, from this byte of its argument on.
+    /// An override: its index, and the starting byte offset in its argument.
     Argument(usize, usize),
-    /// Glue, such as a quote or a comma, that an override brought along; stands for this byte of it.
+    /// Punctuation that an override added, such as a quote or comma: the override's index, and the offset in its
+    /// argument that diagnostics point to.
     Glue(usize, usize),
 }
 
 impl Origin {
-    /// That of so many bytes further on.
+    /// The origin of the position that is `bytes` bytes later in the same piece.
     fn after(self, bytes: usize) -> Origin {
         match self {
             Origin::File(at) => Origin::File(at + bytes),
@@ -62,12 +63,12 @@ impl Source {
         Source { name: name.into(), file: text.as_str().into(), text, arguments: Vec::new(), pieces }
     }
 
-    /// Reads the file at `path`; where there is none, the [famous outage](outages) of that name.
+    /// Reads the file at `path`. If there is none, reads the [built-in outage](outages) of that name.
     ///
     /// # Errors
     ///
-    /// A file that is missing, a folder, unreadable, larger than [`SIZE_MAX`] (told from its
-    /// metadata where it has some), not UTF-8, or holds nothing but comments.
+    /// The file is missing, a folder, unreadable, larger than [`SIZE_MAX`] (checked from its metadata if possible) or
+    /// not UTF-8, or it contains only comments.
     pub fn read(path: &str) -> Result<Source, Diagnostic> {
         Source::read_or_built_in(path, outages::OUTAGES)
     }
@@ -93,13 +94,13 @@ impl Source {
         Source::read_from(&mut File::open(path).map_err(fail)?, path)
     }
 
-    /// Reads all that `reader` yields, for messages named `path`.
+    /// Reads `reader` to its end. Diagnostics use `path` as the file name.
     ///
     /// # Errors
     ///
     /// As [`Source::read`].
     pub fn read_from(reader: &mut dyn Read, path: &str) -> Result<Source, Diagnostic> {
-        // A device or a pipe tells no length beforehand, and may never end.
+        // A device or pipe has no known length, and may never end.
         let mut bytes = Vec::new();
         reader.take(SIZE_MAX + 1).read_to_end(&mut bytes).map_err(|error| unreadable(path, &error, &[]))?;
         if bytes.len() as u64 > SIZE_MAX {
@@ -147,7 +148,7 @@ impl Source {
         Source { name: self.name.clone(), file: self.file.clone(), arguments: self.arguments.clone(), text, pieces }
     }
 
-    /// Where the bytes `span` of the text are, in the user's own words.
+    /// Maps `span` to its location in the original file or `--set` argument.
     pub(crate) fn place(&self, span: Range<usize>) -> Place<'_> {
         let (origin, start) = self.origin(span.start);
         let last = (!span.is_empty()).then(|| self.origin(span.end - 1)).filter(|last| last.0 == origin);
@@ -163,7 +164,8 @@ impl Source {
         self.origin(offset).0.is_some()
     }
 
-    /// Whether overrides have taken something away from a line of the file; `span` is what that line is now, its end included.
+    /// Whether an override has replaced any part of a line of the file. `span` is the line's current range, including
+    /// its line break.
     pub(crate) fn is_replaced(&self, span: Range<usize>) -> bool {
         let (None, last) = self.origin(span.end - 1) else { return true };
         let begin = self.file.as_bytes()[..last].iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
@@ -240,7 +242,7 @@ fn not_utf8(path: &str, bytes: &[u8], error: std::str::Utf8Error) -> Diagnostic 
     mistake
 }
 
-/// Says why `path` cannot be read, and which file was perhaps meant.
+/// Explains why `path` cannot be read, and suggests a similar file name.
 fn unreadable(path: &str, error: &io::Error, built_in: &[(&str, &str)]) -> Diagnostic {
     if error.kind() != io::ErrorKind::NotFound {
         return Diagnostic::new(Code::Io, path, format!("cannot read {path}: {error}"));

@@ -1,9 +1,9 @@
 //! "Did you mean" suggestions: the known name closest to a misspelt one, or the place where a feature is configured.
 
-/// How many known names a message lists before it breaks off.
+/// The maximum number of known names that a message lists.
 const LISTED_MAX: usize = 24;
 
-/// What people look for, by parts of the names that they give it, and what there is instead.
+/// Hints for features that are configured elsewhere, by substrings of the names that users are likely to try.
 const ELSEWHERE: &[(&[&str], &str)] = &[
     (&["breaker", "bulkhead"], "use a call policy: CircuitBreaker(), Bulkhead(at_once: 25)"),
     (&["retrybudget"], "set a budget on the retry policy: Retry(budget: Share(\"20%\"))"),
@@ -30,8 +30,8 @@ const ELSEWHERE: &[(&[&str], &str)] = &[
     ),
 ];
 
-/// The candidate nearest to `name` by edit distance (insertions, deletions, swaps; case counts
-/// little), if it is near enough to be a slip of the pen; the first of equals.
+/// The candidate nearest to `name` by case-insensitive Damerau-Levenshtein distance, if it is near enough for `name` to
+/// be a typo. The first candidate wins a tie.
 pub fn closest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let wanted = name.to_lowercase();
     let limit = (wanted.chars().count() / 3).max(1);
@@ -43,7 +43,7 @@ pub fn closest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
         .map(|(_, candidate)| candidate)
 }
 
-/// A help line for an unknown variant or field, which may be something that stands elsewhere.
+/// A help line for an unknown variant or field, with a hint if that feature is configured elsewhere.
 pub(crate) fn is_there_such<'a>(name: &str, known: impl IntoIterator<Item = &'a str> + Clone) -> String {
     let plain: String = name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
     let elsewhere = ELSEWHERE.iter().find(|(parts, _)| parts.iter().any(|part| plain.contains(part)));

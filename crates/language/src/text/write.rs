@@ -14,13 +14,13 @@ use super::source::Source;
 ///
 /// # Panics
 ///
-/// If `value` serialises to what RON cannot hold; no scenario type does.
+/// If `value` cannot be represented in RON. All scenario types can.
 pub fn write<T: Serialize>(name: &str, value: &T) -> String {
     let style = PrettyConfig::new().struct_names(false).indentor("    ").new_line("\n");
     format!("{name}{}\n", styled(value, style))
 }
 
-/// The text of a strategy as an override has it: in one line, and without the fields that it means the same without.
+/// Formats a strategy for use in an override: on one line, and without the fields that have their default value.
 pub(crate) fn inline<T: Serialize + DeserializeOwned + PartialEq>(strategy: &T) -> String {
     let whole = styled(strategy, PrettyConfig::new().struct_names(false).compact_structs(true).compact_arrays(true));
     let outline = Outline::parse(&whole).expect("what is written can be read");
@@ -57,7 +57,7 @@ pub fn write_explained<T: Serialize>(name: &str, value: &T, source: &Source) -> 
     let (Ok(resolved), Ok(given)) = (Outline::parse(&text), Outline::parse(source.text())) else { return text };
     let mut ends = Vec::new();
     collect_defaults(&resolved.root, &mut Path::default(), &given, &mut ends);
-    // One comment a line, whatever ends there.
+    // Add one comment per line, even if several defaults end on it.
     let mut lines: Vec<usize> = ends.into_iter().filter_map(|end| Some(end + text[end..].find('\n')?)).collect();
     lines.sort_unstable();
     lines.dedup();
@@ -71,7 +71,7 @@ pub fn write_explained<T: Serialize>(name: &str, value: &T, source: &Source) -> 
     explained + &text[done..]
 }
 
-/// Where the fields end that `given` does not mention; what is within them needs no comment of its own.
+/// Collects the end offsets of the fields that `given` omits. Fields nested in them need no comment of their own.
 fn collect_defaults(node: &Node, path: &mut Path, given: &Outline<'_>, ends: &mut Vec<usize>) {
     let Kind::Group(group) = &node.kind else { return };
     match &group.body {

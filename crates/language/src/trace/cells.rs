@@ -7,7 +7,7 @@ use jiff::civil::DateTime;
 pub(super) enum Decimal {
     Point,
     Comma,
-    /// Nothing in the file tells, so that `1,234` has two meanings.
+    /// No cell reveals the separator, so `1,234` is ambiguous.
     Unknown,
 }
 
@@ -19,7 +19,7 @@ pub(super) enum NotNumber {
 }
 
 impl Decimal {
-    /// The separator that a cell proves, if it is a number with only one meaning.
+    /// The decimal separator that a cell implies, if it is an unambiguous number.
     pub(super) fn shown_by(cell: &str) -> Option<Decimal> {
         let digits = split_unit(cell).0;
         match (parse(digits, Decimal::Point), parse(digits, Decimal::Comma)) {
@@ -45,7 +45,7 @@ fn split_unit(cell: &str) -> (&str, &str) {
     (digits, unit.trim())
 }
 
-/// The number if `decimal` is its separator. Other separators must group thousands.
+/// Parses a number with `decimal` as its decimal separator. Other separators must group thousands.
 fn parse(digits: &str, decimal: Decimal) -> Option<f64> {
     let (separator, grouping) = if decimal == Decimal::Comma { (',', '.') } else { ('.', ',') };
     let (whole, fraction) = digits.split_once(separator).map_or((digits, None), |(whole, rest)| (whole, Some(rest)));
@@ -67,7 +67,7 @@ pub(super) fn unit(text: &str) -> Option<(f64, Option<f64>)> {
     }
 }
 
-/// The seconds that a unit or the name of a column refers to, if it names a rate.
+/// The period of a rate in seconds (60 for `rpm`), if the unit or column name denotes a rate.
 pub(super) fn period(name: &str) -> Option<f64> {
     let name = name.to_ascii_lowercase().replace([' ', '-'], "_");
     let ends = |endings: &[&str]| endings.iter().any(|ending| name.trim_end_matches([')', ']']).ends_with(ending));

@@ -97,7 +97,7 @@ fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, String> {
     }
 }
 
-/// The seconds to which the values of a column refer; `None` if they are counts per interval.
+/// The period of a column's rates, in seconds. `None` if the values are counts per interval.
 fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>, String> {
     let name = rows.header[index].to_ascii_lowercase();
     let (mut period, mut is_whole) = (cells::period(&name), true);

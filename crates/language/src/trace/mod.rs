@@ -40,7 +40,7 @@ pub(crate) fn read_spans(folder: DataFiles<'_>, file: &str, column: Option<&str>
     Ok(times.into_iter().map(|time| time.since(Time::ZERO)).collect())
 }
 
-/// Reads the tokens of prompts and answers from two columns.
+/// Reads the prompt and output token counts from two columns.
 pub(crate) fn read_tokens(
     folder: DataFiles<'_>,
     file: &str,
@@ -137,7 +137,7 @@ mod tests {
 
     use super::*;
 
-    /// What `read` makes of a file of that content, in a folder, under a name of its own.
+    /// Writes `content` to a uniquely named temporary file and calls `read` on it.
     fn read<T>(name: &str, content: &[u8], read: impl Fn(DataFiles<'_>, &str) -> T) -> T {
         let folder = std::env::temp_dir();
         let file = format!("gameday-trace-{}-{name}.csv", std::process::id());

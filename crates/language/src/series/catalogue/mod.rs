@@ -11,7 +11,7 @@ use super::Part;
 pub enum Source {
     /// Prometheus itself, for each pod that it scrapes.
     Target,
-    /// The process or its proxy, as `monitoring.http_metrics` says.
+    /// The process or its proxy, depending on `monitoring.http_metrics`.
     Http,
     /// The proxy in front of a service, for the rules that `monitoring.slos` generates.
     Slo,
@@ -62,7 +62,7 @@ pub(super) enum Need {
 }
 
 impl Need {
-    /// Says that the scenario lacks it.
+    /// The message for a scenario that does not meet this requirement.
     pub(super) fn lack(self) -> &'static str {
         match self {
             Need::Nothing => "the scenario has no such service",
@@ -109,7 +109,7 @@ impl Group {
         Group { is_per_service: false, ..self }
     }
 
-    /// What one of its families needs.
+    /// The requirement of `family`, which defaults to that of the group.
     pub(super) fn need(&self, family: &Family) -> Need {
         if family.need == Need::Nothing { self.need } else { family.need }
     }
@@ -119,7 +119,7 @@ impl Group {
 #[derive(Debug)]
 pub(super) struct Family {
     pub(super) name: &'static str,
-    /// Its labels in addition to those of its group.
+    /// The family's labels in addition to those of its group.
     pub(super) labels: &'static str,
     pub(super) about: &'static str,
     pub(super) buckets: Option<Buckets>,
@@ -156,7 +156,7 @@ impl Family {
         Family { is_basic: true, ..self }
     }
 
-    /// Its parts, with the suffixes of their names.
+    /// The family's parts, with the suffixes of their series names.
     pub(super) fn parts(&self) -> &'static [(Part, &'static str)] {
         match self.buckets {
             None => &[(Part::Value, "")],

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// Fragments that disturb a file more than random bytes would.
+/// Fragments that are more likely to break the syntax than random bytes.
 const FRAGMENTS: &[&str] = &[
     "(", ")", "[", "]", "{", "}", "\"", "'", ",", ":", "//", "/*", "*/", "r#\"", "\\", "=", "é", "5", "x", "Some(",
     "#", "\0", "-", ".", "\n",

@@ -139,7 +139,7 @@ Scenario(
 )
 "#;
 
-/// The message about GOOD with one change.
+/// The rendered error for `GOOD` with `from` replaced by `to`.
 fn changed(from: &str, to: &str) -> String {
     assert_eq!(GOOD.matches(from).count(), 1, "{from} must be unique");
     broken(&GOOD.replace(from, to))

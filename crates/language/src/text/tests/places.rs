@@ -10,7 +10,7 @@ fn places_are_those_of_the_file_as_it_was() {
     let source = source.set("name=A name that is\nmuch longer").unwrap().set("workloads.bots.from=europe").unwrap();
     let overridden = deserialize::<Scenario>(&source).unwrap_err();
     assert_eq!(overridden, alone);
-    // An override of an override: the last one is to blame.
+    // If one override edits the value of another, the error points to the later one.
     let source = Source::new("shop.ron", GOOD).set("services.shop.balancer=PowerOfChoices(choices: 3)").unwrap();
     let message = deserialize::<Scenario>(&source.set("services.shop.balancer.choices=x").unwrap()).unwrap_err();
     assert_eq!((&*message.file, message.line, message.column), ("--set", Some(1), Some(32)));

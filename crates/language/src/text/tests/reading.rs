@@ -14,7 +14,7 @@ fn files_that_cannot_be_read() {
     write("comments.ron", b"// nothing\n/* yet */\n");
     write("latin1.ron", b"Scenario(\n  name: \"caf\xe9\",\n)");
     write("marked.ron", format!("\u{feff}{GOOD}").as_bytes());
-    // 100 MB by its metadata; no byte of it is stored or read.
+    // A sparse file: its metadata reports 100 MB, but no data is stored or read.
     std::fs::File::create(folder.join("huge.ron")).unwrap().set_len(100_000_000).unwrap();
 
     let read = |name: &str| Source::read(folder.join(name).to_str().unwrap());

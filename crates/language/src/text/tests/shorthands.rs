@@ -36,7 +36,7 @@ fn what_is_written_reads_the_same() {
 
 #[test]
 fn many_shorthands_cost_few_readings() {
-    // 20,000 shorthands in one file: were each repaired alone, this would take hours.
+    // Repairing these 20,000 shorthands one at a time would take hours.
     let steps = "Work(\"5ms\"), ".repeat(20_000);
     let text = GOOD.replace("Work(\"5ms\"), ", &steps);
     let scenario: Scenario = deserialize(&Source::new("large.ron", text)).unwrap();
