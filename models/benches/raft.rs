@@ -21,7 +21,7 @@ const CLIENTS: u64 = 64;
 const IDLE: SimDuration = SimDuration::from_secs(100_000);
 const ELECTIONS: u32 = 30_000;
 
-/// What this thread has run on a processor, as the kernel counts it, in seconds.
+/// The CPU time that this thread has used, in seconds.
 fn cpu_secs() -> f64 {
     let counted = std::fs::read_to_string("/proc/thread-self/schedstat").expect("the kernel counts CPU time");
     counted.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).expect("nanoseconds come first") / 1e9
@@ -31,7 +31,7 @@ fn five<W: Watch>(seed: u64, rests: bool, watch: W) -> Group<W> {
     Group::new(&GroupSettings { rests, ..GroupSettings::default() }, Seed::new(seed), watch)
 }
 
-/// Commits `ENTRIES` commands, and returns how many a second. Clients think for up to `pause`.
+/// Commits `ENTRIES` commands, and returns the commits per CPU second. Clients have a think time of up to `pause`.
 fn commit<W: Watch>(pause: SimDuration, watch: W) -> (f64, W) {
     let mut group = five(1, true, watch);
     group.run_until(Time::ZERO + SimDuration::from_secs(5));
@@ -69,7 +69,7 @@ fn commit<W: Watch>(pause: SimDuration, watch: W) -> (f64, W) {
     (ENTRIES as f64 / (cpu_secs() - start), group.into_watch())
 }
 
-/// Simulated seconds of an idle group in a second.
+/// The simulated seconds per CPU second for an idle group.
 fn idle() -> f64 {
     let mut group = five(2, false, Checks::default());
     let start = cpu_secs();
@@ -78,7 +78,7 @@ fn idle() -> f64 {
     IDLE.as_secs_f64() / (cpu_secs() - start)
 }
 
-/// Elections in a second: the leader crashes, another one is elected, the dead one comes back.
+/// The elections per CPU second. In each round the leader crashes, another is elected, and the crashed member restarts.
 fn elections() -> f64 {
     let mut group = five(3, true, Checks::default());
     let start = cpu_secs();

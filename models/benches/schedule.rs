@@ -18,7 +18,7 @@ const PODS: u64 = 20_000;
 const SERVICES: u64 = 20;
 const ZONES: [&str; 3] = ["a", "b", "c"];
 
-/// What this thread has run on a processor, as the kernel counts it, in milliseconds.
+/// The CPU time that this thread has used, in milliseconds.
 fn cpu_ms() -> f64 {
     let counted = std::fs::read_to_string("/proc/thread-self/schedstat").expect("the kernel counts CPU time");
     counted.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).expect("nanoseconds come first") / 1e6
@@ -44,7 +44,7 @@ fn scheduler() -> (Scheduler, Vec<ClassId>) {
     (scheduler, classes)
 }
 
-/// Places all pods that wait; where they went is added to `places`.
+/// Schedules all pending pods, and records their nodes in `places`.
 fn place(scheduler: &mut Scheduler, places: &mut [NodeId]) {
     while let Some(attempt) = scheduler.next(Time::ZERO) {
         match attempt {
@@ -54,7 +54,7 @@ fn place(scheduler: &mut Scheduler, places: &mut [NodeId]) {
     }
 }
 
-/// Milliseconds for placing, healing and scaling, and a sum that must be the same in each run.
+/// The CPU milliseconds for scheduling, rescheduling and scaling, and a checksum that must be the same in each run.
 fn run() -> ([f64; 3], u64) {
     let (mut scheduler, classes) = scheduler();
     let mut places = vec![NodeId(0); PODS as usize];

@@ -100,7 +100,7 @@ struct Scoring {
     settings: Adaptive,
     sample: Option<Sample>,
     own: Memories<Recent>,
-    /// Of all backends, by the region of the callers.
+    /// The recent calls to all backends together, by caller region.
     all: Vec<Recent>,
     distances: Distances,
     /// The regions that have open backends, with those backends. Empty unless there are several.
@@ -124,12 +124,12 @@ impl Distances {
     }
 }
 
-/// Sums over recent calls, each faded by its age, as of `at`.
+/// Sums over recent calls as of `at`, in which each call's weight decays with its age.
 #[derive(Clone, Copy, Default)]
 struct Recent {
     calls: f64,
     failures: f64,
-    /// Those that enter latency, and their sum in nanoseconds.
+    /// The number of calls that count towards latency, and their total latency in nanoseconds.
     timed: f64,
     nanos: f64,
     at: Time,
@@ -158,7 +158,7 @@ impl Recent {
     }
 }
 
-/// `value` against a typical one: 0 for none, 0.5 for the same, towards 1 for far more.
+/// Normalises `value`: 0 if it is 0, 0.5 if it equals `typical`, and close to 1 if it is much larger.
 fn relative(value: f64, typical: f64) -> f64 {
     if value + typical > 0.0 { value / (value + typical) } else { 0.5 }
 }
@@ -247,7 +247,7 @@ impl Balance for Scoring {
         if let Some(sample) = &mut self.sample {
             return sample.least(choice, backends, |id| scores.of(id, backends));
         }
-        // Starting anywhere, so that equals share.
+        // Starting at a random position spreads calls over backends with equal scores.
         let (before, after) = open.split_at(choice.draws.below(open.len()));
         let candidates = after.iter().chain(before).filter(|id| !choice.tried.contains(id));
         let scored = candidates.map(|&id| (scores.of(id, backends), id));

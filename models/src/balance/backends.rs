@@ -9,7 +9,7 @@ use sim_core::Draw;
 use super::{BackendId, Choice};
 use crate::place::{Place, Reachability, RegionId, ZoneId};
 
-/// Draws that may miss before the exact, slower way is taken.
+/// The number of rejected random draws after which a pick falls back to the slower, exact method.
 const MISSES_MAX: u32 = 8;
 
 /// The backends that a balancer chooses from, as parallel vectors indexed by [`BackendId`].
@@ -33,14 +33,14 @@ pub struct Backends {
     pub cpu: Vec<f64>,
     /// Each backend's memory utilisation at the last scrape, from 0 to 1.
     pub memory: Vec<f64>,
-    /// Of those that stand for several: how many of them are open, and in service.
+    /// For a backend that stands for a group: the numbers of its members that are open and that are in service.
     pub(super) members: Vec<(u32, u32)>,
-    /// What who goes there finds, whatever the balancer has heard of it.
+    /// The actual reachability of each backend, which the balancer may not know yet.
     reached: Vec<Reachability>,
     up: Vec<bool>,
-    /// Up, of weight above zero, and not shut out by passive health.
+    /// Whether each backend is up, has a weight above 0, and is not ejected.
     open: Vec<bool>,
-    /// The open ones in ascending order, as of the last [`Backends::refresh`].
+    /// The open backends in ascending order, as of the last [`Backends::refresh`].
     open_ids: Vec<BackendId>,
     /// Running sums of the weights of `open_ids`; empty while these weights are equal.
     weight_sums: Vec<u64>,
@@ -144,7 +144,7 @@ impl Backends {
         self.draw_by(choice, weight)
     }
 
-    /// One of the candidates, each in proportion to what it weighs here; none if that is nothing for all.
+    /// Draws a candidate with probability proportional to `weight`. Returns `None` if all weights are 0.
     pub(super) fn draw_by(&self, choice: &mut Choice<'_>, weight: impl Fn(BackendId) -> u64) -> Option<BackendId> {
         let mut candidates = self.candidates(choice.tried);
         let total: u64 = candidates.clone().map(&weight).sum();
@@ -159,7 +159,7 @@ impl Backends {
         })
     }
 
-    /// Adds one, up and with no calls in flight.
+    /// Adds a backend that is up and has no calls in flight.
     pub(crate) fn push(&mut self, weight: u32, place: Place, identity: u64) -> BackendId {
         let id = BackendId(u32::try_from(self.len()).expect("fewer than 2^32 backends"));
         self.weights.push(weight);
@@ -176,7 +176,7 @@ impl Backends {
         id
     }
 
-    /// Region and zone; a balancer knows no nodes.
+    /// The backend's region and zone. Balancers do not track nodes.
     pub(crate) fn place(&self, id: BackendId) -> Place {
         Place { region: self.regions[id.index()], zone: self.zones[id.index()], ..Place::default() }
     }
@@ -197,8 +197,7 @@ impl Backends {
         self.up[id.index()] = up;
     }
 
-    /// Works out anew whether the backend is open; `shut_out` is what passive health says.
-    /// True if that changed.
+    /// Recomputes whether the backend is open, and returns whether that changed.
     pub(crate) fn reopen(&mut self, id: BackendId, shut_out: bool) -> bool {
         let open = self.is_in_service(id) && !shut_out;
         std::mem::replace(&mut self.open[id.index()], open) != open
@@ -245,14 +244,14 @@ impl Backends {
         }
     }
 
-    /// Counts one call more to the backend.
+    /// Increments the backend's calls in flight.
     #[inline(always)]
     pub(crate) fn connect(&mut self, id: BackendId) {
         self.connections[id.index()] += 1;
         self.in_flight += 1;
     }
 
-    /// Counts one call less; panics if there was none.
+    /// Decrements the backend's calls in flight. Panics if there are none.
     #[inline(always)]
     pub(crate) fn disconnect(&mut self, id: BackendId) {
         let connections = &mut self.connections[id.index()];

@@ -63,27 +63,28 @@ impl Settings for CacheAware {
     }
 }
 
-/// A part of a text: the beginning of a document, and how long that is.
+/// A segment of a prompt: the ID of a document, and the length of the prefix of that document which is included.
 pub type Part = (u64, u32);
 
-/// Length of a text of which only the key is known.
+/// The assumed length of a prompt of which only the key is known.
 const LENGTH: u32 = 1_000;
 
-/// What was sent where.
+/// Routes prompts by a record of the prefixes that were sent to each backend.
 #[derive(Clone, Debug)]
 pub struct Router {
     settings: CacheAware,
-    /// By what comes before it in a text, the document, and the server: how much of that.
+    /// The longest prefix of a document that was sent, keyed by the hash of the preceding text, the document and the
+    /// backend.
     sent: BTreeMap<(u64, u64, BackendId), u32>,
 }
 
 impl Router {
-    /// One that has sent nothing.
+    /// Creates a router with no recorded prompts.
     pub fn new(settings: CacheAware) -> Router {
         Router { settings, sent: BTreeMap::new() }
     }
 
-    /// How much of the beginning of a text a server was sent.
+    /// The length of the longest prefix of `text` that was already sent to the backend.
     fn known(&self, text: &[Part], to: BackendId) -> u32 {
         let (mut before, mut known) = (0, 0);
         for &(document, length) in text {
@@ -97,7 +98,8 @@ impl Router {
         known
     }
 
-    /// The servers that are as good as any for a text of this length, which begins with these parts. Each has so many calls.
+    /// Returns the backends that tie as the best for a prompt of `length` that begins with `text`. `servers` lists each
+    /// backend with its calls in flight.
     pub fn best(&self, text: &[Part], length: u32, servers: &[(BackendId, u32)]) -> Vec<BackendId> {
         let calls = || servers.iter().map(|(_, calls)| *calls);
         let (Some(least), Some(most)) = (calls().min(), calls().max()) else { return Vec::new() };
@@ -119,7 +121,7 @@ impl Router {
         servers.iter().filter(|(_, calls)| *calls == least).map(|(id, _)| *id).collect()
     }
 
-    /// A text goes to this server.
+    /// Records that `text` was sent to the backend.
     pub fn send(&mut self, text: &[Part], to: BackendId) {
         let mut before = 0;
         for &(document, length) in text {

@@ -127,7 +127,7 @@ struct Hashing {
 }
 
 impl Hashing {
-    /// Whether one call more stays within the backend's bound.
+    /// Whether the backend can take another call within its load bound.
     fn has_room(&self, id: BackendId, backends: &Backends) -> bool {
         self.load_bound.is_none_or(|bound| {
             let share = f64::from(backends.weights[id.index()]) / backends.open_weight() as f64;
@@ -147,7 +147,7 @@ impl Balance for Hashing {
         let mut met = 0;
         for id in self.table.owners_from(hash_words(&[choice.key])) {
             if !backends.is_candidate(id, choice.tried) {
-                // Where few are left the rest of a long table need not be searched for nobody.
+                // Stop early if there is no candidate at all, instead of scanning the rest of a long table.
                 met += 1;
                 if met == backends.len() && backends.candidates(choice.tried).next().is_none() {
                     return None;
@@ -159,7 +159,7 @@ impl Balance for Hashing {
             }
             first = first.or(Some(id));
         }
-        // Those with room have all been tried before.
+        // Every backend with spare capacity has already been tried.
         first.or_else(|| backends.candidates(choice.tried).next())
     }
 

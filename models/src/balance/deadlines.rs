@@ -9,28 +9,29 @@
 use super::min_tree::MinTree;
 use super::{BackendId, Backends};
 
-/// The schedule.
+/// An earliest-deadline-first schedule of the open backends.
 #[derive(Clone, Default)]
 pub(crate) struct Deadlines {
-    /// By deadline, as the bits of a positive float, which sort as it does; then by entry.
+    /// The backends ordered by deadline, then by insertion. A deadline is stored as the bits of a positive float, which
+    /// sort in the same order as the float.
     tree: MinTree<(u64, u64)>,
     now: f64,
     entered: u64,
 }
 
 impl Deadlines {
-    /// The candidate with the earliest deadline, which comes back after 1 / `weight`.
+    /// Picks the candidate with the earliest deadline, and reschedules it 1 / `weight` later.
     pub(crate) fn pick(&mut self, tried: &[BackendId], weight: impl FnOnce(BackendId) -> f64) -> Option<BackendId> {
         let index = self.tree.first_except(tried.iter().map(|id| id.index()))?;
         let id = BackendId(index as u32);
         let (deadline, _) = self.tree.get(index).expect("the first key is there");
-        // One that was passed over because a call had tried it may be overdue: time does not go back.
+        // A backend that a retry skipped may be overdue. The schedule's clock must not go backwards.
         self.now = self.now.max(f64::from_bits(deadline));
         self.enter(id, weight(id));
         Some(id)
     }
 
-    /// Lets who was opened join and who was closed leave.
+    /// Adds newly opened backends to the schedule, and removes closed ones.
     pub(crate) fn changed(&mut self, backends: &Backends, weight: impl Fn(BackendId) -> f64) {
         self.tree.resize(backends.len());
         for id in (0..backends.len() as u32).map(BackendId) {

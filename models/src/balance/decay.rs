@@ -5,7 +5,7 @@
 
 use sim_core::SimDuration;
 
-/// What is left of a memory after `age`; 1 at once, 1/e after `tau`.
+/// The weight of a sample of this `age`: 1 when it is new, and 1/e after `tau`.
 pub(crate) fn left_after(age: SimDuration, tau: SimDuration) -> f64 {
     if age == SimDuration::ZERO { 1.0 } else { libm::exp(-(age.as_nanos() as f64 / tau.as_nanos() as f64)) }
 }

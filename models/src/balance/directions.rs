@@ -16,23 +16,23 @@ use super::geographic::ByRegion;
 use super::{BackendId, Backends, Balance, Choice, Follows};
 use crate::place::Reachability;
 
-/// Chooses among regions, each of which is one backend here, by what was known of them when the caller asked.
+/// Chooses a region by the health that was known at the time of the caller's lookup. Each backend here is a region.
 #[derive(Clone)]
 pub(super) struct Directions {
     pub(super) by_region: ByRegion,
-    /// From a region's loss until it is known, and from its return.
+    /// The delays until a region's failure and its recovery are detected.
     pub(super) known_after: (SimDuration, SimDuration),
-    /// How long answers are kept.
+    /// How long resolvers cache a lookup result.
     pub(super) ttl: SimDuration,
-    /// The share of those who keep them for another time, and that time.
+    /// The fraction of resolvers that ignore `ttl`, and how long they cache a result instead.
     pub(super) extended: (f64, SimDuration),
-    /// By region: from when on it is known to be there, or not to be.
+    /// The health changes of each region: when each change is detected, and whether the region is then up.
     pub(super) known: Vec<Vec<(Time, bool)>>,
 }
 
 impl Directions {
-    /// When the answer was given that a request goes by now. Each asks through one of very many resolvers, all of
-    /// which ask again as soon as their answer is over.
+    /// The time of the lookup whose cached result a request uses. Each request goes through one of very many resolvers,
+    /// each of which refreshes its result as soon as it expires.
     fn asked(&self, now: Time, mut resolver: RequestRng) -> Time {
         let (extended, extended_ttl) = self.extended;
         let ttl = if resolver.chance(extended) { extended_ttl } else { self.ttl };
@@ -56,7 +56,7 @@ impl Balance for Directions {
             known.is_some_and(|(_, is_there)| *is_there)
         };
         let told = by_region.choose(choice.region, &mut answer, backends, was_there);
-        // Where none is known to be there, none is left out.
+        // If no region is known to be up, all are eligible.
         let told = told.or_else(|| by_region.choose(choice.region, &mut answer, backends, |_| true));
         told.filter(|region| !choice.tried.contains(region))
     }
@@ -70,7 +70,7 @@ impl Balance for Directions {
             };
             match known.last() {
                 Some((_, last)) if *last == is_there => {}
-                // It was over before anybody knew.
+                // The previous change was reversed before it was detected.
                 Some((from, _)) if *from > now => _ = known.pop(),
                 _ => {
                     let (lost, back) = self.known_after;
@@ -93,7 +93,7 @@ mod tests {
 
     const LOST: SimDuration = SimDuration::from_secs(100);
 
-    /// The share of requests from region 0 that go there so many seconds after it is lost.
+    /// The fraction of requests from region 0 that are still routed to it, at each of `seconds` after it fails.
     fn shares(settings: &dyn Settings, seconds: &[f64]) -> Vec<f64> {
         let far = |a: u64, b: u64| SimDuration::from_millis(10 * a.abs_diff(b));
         let distances = (0..3).map(|from| (0..3).map(|to| far(from, to)).collect()).collect();
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_lost_region_is_asked_until_answers_are_over() {
-        // Route 53's checkers agree after 2.82 intervals; then the answers run out evenly.
+        // Route 53's checkers agree after 2.82 intervals. The cached records then expire at an even rate.
         let expected = |after: f64| {
             let left = |ttl: f64| (1.0 - (after - 84.6) / ttl).clamp(0.0, 1.0);
             0.91 * left(60.0) + 0.09 * left(300.0)
@@ -128,9 +128,9 @@ mod tests {
         for (after, share) in seconds.iter().zip(shares(&GeoDns::default(), &seconds)) {
             assert!((share - expected(*after)).abs() < 0.015, "{share} after {after} s, not {}", expected(*after));
         }
-        // Routes change for everybody at once.
+        // Anycast routes change for all clients at once.
         assert_eq!(shares(&Anycast::default(), &[0.0, 9.9, 10.1]), [1.0, 1.0, 0.0]);
-        // Whoever only hears of servers from their pool hears nothing of machines that fall silent.
+        // `Geographic` relies on pool membership alone, so it does not notice unreachable machines.
         assert_eq!(shares(&Geographic::default(), &[100.0]), [1.0]);
     }
 

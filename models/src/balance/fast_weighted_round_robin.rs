@@ -25,33 +25,34 @@ impl Settings for FastWeightedRoundRobin {
     }
 }
 
-/// Positions a unit of weight, so that remainders of small weights are not lost.
+/// The number of positions per unit of weight. Scaling preserves the remainders of small weights.
 const SCALE: i64 = 16;
 
 #[derive(Clone, Default)]
 struct Line {
     backends: Vec<Standing>,
-    /// Those with a position, by it, then by how far their remainder has come, then by entry.
+    /// The backends with a position, ordered by position, then by accumulated remainder, then by insertion.
     placed: MinTree<(i64, i64, u64)>,
-    /// Those without, heaviest first, then by entry: of this stretch, and of the next.
+    /// The backends without a position, heaviest first, then by insertion. There is one tree for the current cycle and
+    /// one for the next.
     waiting: [MinTree<(i64, u64)>; 2],
-    /// Which of `waiting` is of this stretch.
+    /// The index in `waiting` of the current cycle.
     present: usize,
     position: i64,
-    /// Length of this stretch; of the next.
+    /// The lengths of the current cycle and of the next, in positions.
     length: i64,
     length_next: i64,
     entered: u64,
     started: bool,
-    /// Those passed over for the present call; here only so that no call allocates.
+    /// The backends skipped for the current call. The buffer is reused to avoid allocations.
     passed_over: Vec<BackendId>,
 }
 
 #[derive(Clone, Copy, Default)]
 struct Standing {
-    /// Scaled; 0 if it has no part in the turns.
+    /// The scaled weight, or 0 if the backend is not in the rotation.
     weight: i64,
-    /// The position at which it is due; 0 before its first.
+    /// The position at which the backend is next due; 0 before its first turn.
     due: i64,
     remainder: i64,
 }
@@ -67,7 +68,7 @@ impl Line {
         self.waiting[stretch].set(id.index(), Some(key));
     }
 
-    /// Gives the backend its place by when it is due, or has it wait for the next stretch.
+    /// Queues the backend at the position where it is due, or defers it to the next cycle.
     fn place(&mut self, id: BackendId) {
         let Standing { weight, due, remainder } = self.backends[id.index()];
         if due >= 2 * self.length || due >= self.length + self.length_next {
@@ -84,7 +85,7 @@ impl Line {
         self.waiting[1].set(id.index(), None);
     }
 
-    /// Whose turn it is in this stretch.
+    /// The backend whose turn is next in the current cycle.
     fn first(&mut self) -> Option<BackendId> {
         let placed = self.placed.first();
         let is_due = placed.is_some_and(|index| self.backends[index].due <= self.position);
@@ -141,7 +142,7 @@ impl Balance for Line {
             self.place(id);
         }
         while let Some(id) = self.passed_over.pop() {
-            // Their places were lost with the old stretch.
+            // Positions in the previous cycle are no longer valid.
             if is_new_stretch { self.wait(id, self.present) } else { self.place(id) }
         }
         found

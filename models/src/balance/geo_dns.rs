@@ -22,7 +22,7 @@ use super::geographic::{ByRegion, above_regions};
 use super::{Balance, Balancer, BuildContext, Regions, RoundRobin, Settings};
 use crate::support::refuse::refuse;
 
-/// The share of checkers that have to find a region well.
+/// The fraction of health checkers above which a region counts as healthy.
 const WELL: f64 = 0.18;
 
 /// Geographic DNS routing with health checks and TTL caching. A second balancer picks the replica.
@@ -81,7 +81,7 @@ impl Settings for GeoDns {
     }
 
     fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
-        // The first checker that matters asks at once, the last one an interval later.
+        // The checkers are spread evenly over one interval: the first checks immediately, the last an interval later.
         let checks = |share: f64| self.request_interval.scale(f64::from(self.failure_threshold - 1) + share);
         let root = Directions {
             by_region: ByRegion::new(&self.regions, surroundings),

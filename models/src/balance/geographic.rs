@@ -44,7 +44,7 @@ impl Default for Geographic {
 }
 
 impl Regions {
-    /// What is wrong with them, if anything is.
+    /// Validates the settings.
     pub(super) fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Regions::Weights(weights) if weights.values().all(|&weight| weight == 0) => {
@@ -54,7 +54,7 @@ impl Regions {
         }
     }
 
-    /// Those that have a weight.
+    /// The names of the regions that have a configured weight.
     pub(super) fn named(&self) -> impl Iterator<Item = &str> {
         let weights = if let Regions::Weights(weights) = self { Some(weights) } else { None };
         weights.into_iter().flat_map(|weights| weights.keys().map(String::as_str))
@@ -82,7 +82,7 @@ impl Settings for Geographic {
     }
 }
 
-/// `root` chooses the region, `inner` inside it.
+/// Builds a two-tier balancer: `root` chooses the region, and `inner` chooses a backend within it.
 pub(super) fn above_regions(root: Box<dyn Balance>, inner: &Balancer, surroundings: &BuildContext) -> Box<dyn Balance> {
     let (inner, surroundings) = (inner.clone(), surroundings.clone());
     Box::new(Tree::new(vec![Split::Region, Split::Backends], move |tier| {
@@ -93,10 +93,10 @@ pub(super) fn above_regions(root: Box<dyn Balance>, inner: &Balancer, surroundin
 /// Chooses among regions, each of which is one backend here.
 #[derive(Clone)]
 pub(super) struct ByRegion {
-    /// By region; empty where distance decides.
+    /// The weight of each region. Empty if the nearest region is used.
     weights: Vec<u32>,
     distances: Vec<Vec<SimDuration>>,
-    /// By the caller's region, as far as they were asked for: the others from near to far.
+    /// For each caller region, all regions from nearest to farthest. Computed on first use.
     nearest: Vec<Vec<BackendId>>,
 }
 
@@ -111,7 +111,7 @@ impl ByRegion {
         ByRegion { weights, distances: surroundings.distances.clone(), nearest: Vec::new() }
     }
 
-    /// The region for a call from `from`, of those that are `open`.
+    /// Chooses the region for a call from `from`, among the regions that satisfy `is_open`.
     pub(super) fn choose(
         &mut self,
         from: RegionId,
@@ -142,7 +142,7 @@ impl ByRegion {
         self.choose(choice.region, choice.draws, backends, |id| backends.is_candidate(id, tried))
     }
 
-    /// All of them, from near to far.
+    /// All regions, from the nearest to `from` to the farthest.
     fn order(&mut self, from: RegionId, backends: &Backends) -> &[BackendId] {
         let index = usize::from(from.0);
         if self.nearest.len() <= index {
@@ -150,7 +150,7 @@ impl ByRegion {
         }
         let order = &mut self.nearest[index];
         if order.len() < backends.len() {
-            // A distance that nobody stated is the longest, save to the region itself.
+            // The caller's own region comes first. A region without a configured distance comes last.
             let row = self.distances.get(index);
             let distance = |id: &BackendId| {
                 let to = backends.regions[id.index()];

@@ -5,24 +5,24 @@ use sim_core::rng::hash_words;
 use super::consistent_hash::Table;
 use super::{BackendId, Backends};
 
-/// The most points of a ring. A larger one is scaled down, as Envoy does at its `maximum_ring_size`.
+/// The maximum number of points on a ring. A larger ring is scaled down, as with Envoy's `maximum_ring_size`.
 const RING_POINTS_MAX: u64 = 10_000_000;
 
-/// Where each key belongs, and who is next.
+/// Maps the hash of a key to its backend, and to the backends to try next.
 #[derive(Clone, Default)]
 pub(crate) struct HashTable {
     kind: Table,
-    /// The weight that each backend stands in the table with, 0 if it does not.
+    /// Each backend's weight in the table, or 0 if it is not in the table.
     weights: Vec<u32>,
-    /// Who each backend was then.
+    /// Each backend's identity when the table was last updated.
     identities: Vec<u64>,
-    /// Of a ring: how many points each has, and all points in ascending order with their owners.
+    /// For a ring: the number of points per backend, and all points in ascending order with their owners.
     counts: Vec<u64>,
     points: Vec<(u64, BackendId)>,
-    /// For each value of a hash's leading bits, the position of the first point not before it:
-    /// points are spread evenly, so the one that is sought stands close by.
+    /// An index from a hash's leading bits to the first point with at least those bits. Points are spread evenly, so a
+    /// lookup scans only a few from there.
     starts: Vec<u32>,
-    /// Of Maglev: the owner of each entry.
+    /// For Maglev: the owner of each entry.
     entries: Vec<BackendId>,
 }
 
@@ -31,7 +31,7 @@ impl HashTable {
         HashTable { kind, ..HashTable::default() }
     }
 
-    /// The owners from `hash` on, once around; a backend comes up as often as it has places.
+    /// Iterates once around the table, starting at `hash`. A backend appears once for each point or entry that it owns.
     pub(crate) fn owners_from(&self, hash: u64) -> impl Iterator<Item = BackendId> + '_ {
         let (before, after) = self.points.split_at(self.first_point(hash));
         let ring = after.iter().chain(before).map(|&(_, owner)| owner);
@@ -50,7 +50,7 @@ impl HashTable {
         }
         let last = self.points.len() - 1;
         let (before, after) = (if next == 0 { last } else { next - 1 }, if next > last { 0 } else { next });
-        // Distances around the circle, so wrapping.
+        // Distances are measured around the ring, so subtraction wraps.
         let to_before = hash.wrapping_sub(self.points[before].0);
         let to_after = self.points[after].0.wrapping_sub(hash);
         if to_before <= to_after { before } else { after }
@@ -77,7 +77,7 @@ impl HashTable {
         self.identities.clone_from(&backends.identities);
     }
 
-    /// Gives each backend its number of points, and leaves alone those that have them.
+    /// Regenerates the points of each backend whose point count or identity has changed.
     fn update_ring(&mut self, mut counts: Vec<u64>, identities: &[u64]) {
         let total: u128 = counts.iter().map(|count| u128::from(*count)).sum();
         if total > u128::from(RING_POINTS_MAX) {
@@ -111,13 +111,13 @@ impl HashTable {
     }
 }
 
-/// The leading bits of a hash, as many as number `len` values; `len` is 0 or a power of two.
+/// The leading log2(`len`) bits of a hash. `len` must be 0 or a power of two.
 fn leading(hash: u64, len: usize) -> usize {
     ((u128::from(hash) * len as u128) >> 64) as usize
 }
 
-/// Envoy's shares of a ring: the lightest gets its part of the smallest size, rounded up, the
-/// others in proportion to it; what rounding leaves over goes on to the next.
+/// The number of ring points per backend, as in Envoy. The lightest backend gets its fraction of `points_min`, rounded
+/// up, and the others get points in proportion. Rounding remainders carry over to the next backend.
 fn shared_counts(points_min: u32, weights: &[u32]) -> Vec<u64> {
     let total: u64 = weights.iter().map(|&weight| u64::from(weight)).sum();
     let lightest = weights.iter().filter(|&&weight| weight > 0).min().map_or(1, |&weight| u64::from(weight));
@@ -135,8 +135,8 @@ fn shared_counts(points_min: u32, weights: &[u32]) -> Vec<u64> {
         .collect()
 }
 
-/// Each backend in turn takes the first free entry of its own permutation of the table; a lighter
-/// one sits turns out.
+/// Builds a Maglev table. Each backend in turn takes the first free entry in its own permutation of the table. Backends
+/// with lower weights skip turns.
 fn maglev(size: u32, weights: &[u32], identities: &[u64]) -> Vec<BackendId> {
     const FREE: BackendId = BackendId(u32::MAX);
     struct Filler {
@@ -222,7 +222,7 @@ mod tests {
         fn a_key_goes_to_the_next_or_the_nearest_point(hash in any::<u64>(), nearest in any::<bool>()) {
             let mut table = HashTable::new(Table::Ring { points: 5, nearest });
             table.update(&backends(&[1, 2]));
-            // Ahead on the circle, and the shorter way around.
+            // The distance forwards along the ring or, with `nearest`, in the shorter direction.
             let distance = |point: u64| {
                 let ahead = point.wrapping_sub(hash);
                 if nearest { ahead.min(hash.wrapping_sub(point)) } else { ahead }

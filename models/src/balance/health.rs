@@ -78,24 +78,24 @@ pub enum FailureKind {
     Any,
 }
 
-/// What passive health remembers of one backend.
+/// The passive health check state of one backend.
 #[derive(Clone, Copy, Debug, Default)]
 struct Record {
     fails: u32,
     /// The last failure.
     failed_at: Time,
-    /// The start of the present stretch: the last failure, or the first pick after the last stretch.
+    /// The start of the current `fail_timeout` window: the last failure, or the first pick after the previous window.
     checked_at: Time,
 }
 
-/// The records of a pool.
+/// The passive health check state of all backends in a pool.
 #[derive(Clone, Debug)]
 pub(crate) struct HealthRecords {
     settings: PassiveHealth,
     records: Vec<Record>,
-    /// The backends that are shut out, in no order.
+    /// The ejected backends, unordered.
     shut_out: Vec<BackendId>,
-    /// None of them is due before this.
+    /// No ejection ends before this time.
     due: Time,
 }
 
@@ -112,13 +112,13 @@ impl HealthRecords {
         self.shut_out.contains(&id)
     }
 
-    /// Forgets what is known of the backend.
+    /// Resets the backend's failures, and ends any ejection.
     pub(crate) fn forget(&mut self, id: BackendId) {
         self.records[id.index()] = Record::default();
         self.shut_out.retain(|&other| other != id);
     }
 
-    /// Takes out those whose time has passed and tells each to `reopen`.
+    /// Ends the ejections that have expired, and calls `reopen` for each of those backends.
     pub(crate) fn release(&mut self, now: Time, mut reopen: impl FnMut(BackendId)) {
         let now = whole_seconds(now);
         if now <= self.due {
@@ -139,7 +139,7 @@ impl HealthRecords {
         self.due = due;
     }
 
-    /// A call goes to the backend. True if it is a trial and the backend is shut out meanwhile.
+    /// Records a call to the backend. Returns true if it is a trial call, during which the backend stays ejected.
     pub(crate) fn picked(&mut self, now: Time, id: BackendId) -> bool {
         let now = whole_seconds(now);
         let record = &mut self.records[id.index()];
@@ -185,7 +185,7 @@ impl HealthRecords {
     }
 }
 
-/// What nginx takes for the present (`ngx_time`).
+/// Truncates the time to whole seconds, like nginx's `ngx_time`.
 fn whole_seconds(now: Time) -> Time {
     Time::ZERO + SimDuration::from_secs(now.since(Time::ZERO).as_nanos() / 1_000_000_000)
 }

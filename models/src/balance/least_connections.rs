@@ -53,7 +53,7 @@ impl Settings for LeastConnections {
     }
 }
 
-/// Calls in flight and weight; to be compared by their ratio.
+/// The backend's calls in flight and its weight. Loads are compared by the ratio of the two.
 fn load(backends: &Backends, id: BackendId) -> (u64, u64) {
     (u64::from(backends.connections[id.index()]), u64::from(backends.weights[id.index()]))
 }
@@ -83,13 +83,13 @@ fn tied<'a>(backends: &'a Backends, tried: &'a [BackendId], least: (u64, u64)) -
     })
 }
 
-/// So many backends are looked through sooner than ranked.
+/// Up to this number of backends, a scan is faster than maintaining `Ranks`.
 const SCANNED_MAX: usize = 32;
 
 #[derive(Clone)]
 struct LeastThenSmooth {
     credits: Credits,
-    /// Takes over where there are many backends that weigh the same, and go on doing so.
+    /// An index that replaces the scan if there are many backends and their weights stay equal.
     ranks: Option<Ranks>,
     can_be_ranked: bool,
     scanned_max: usize,
@@ -97,7 +97,7 @@ struct LeastThenSmooth {
 
 impl LeastThenSmooth {
     fn new(health: Option<PassiveHealth>, scanned_max: usize) -> LeastThenSmooth {
-        // A failure makes a backend weigh less for a while.
+        // With passive health checks, a failure temporarily lowers a backend's weight.
         let can_be_ranked = health.is_none();
         LeastThenSmooth { credits: Credits::new(health), ranks: None, can_be_ranked, scanned_max }
     }

@@ -8,9 +8,9 @@ use super::{BackendId, Backends, Choice};
 /// The open backends by their calls in flight.
 #[derive(Clone, Default)]
 pub(crate) struct Levels {
-    /// `levels[n]` holds those with n calls in flight, in no order.
+    /// `levels[n]` holds the backends with n calls in flight, unordered.
     levels: Vec<Vec<BackendId>>,
-    /// Where each is: its level and its position there.
+    /// Each open backend's level, and its position within that level.
     places: Vec<Option<(usize, usize)>>,
     /// All levels below this one are empty.
     lowest: usize,
@@ -24,7 +24,7 @@ impl Levels {
         }
     }
 
-    /// The backend's connections changed by one, or it was opened or closed.
+    /// Moves a backend after its calls in flight changed by one, or after it was opened or closed.
     pub(crate) fn update(&mut self, id: BackendId, backends: &Backends) {
         let level = backends.is_open(id).then(|| backends.connections[id.index()] as usize);
         let place = self.places[id.index()];
@@ -49,12 +49,12 @@ impl Levels {
         }
     }
 
-    /// Any candidate with no call in flight.
+    /// Draws a random candidate with no calls in flight.
     pub(crate) fn draw_idle(&self, choice: &mut Choice<'_>) -> Option<BackendId> {
         self.levels.first().and_then(|idle| draw(idle, choice))
     }
 
-    /// Any of the candidates with the fewest calls in flight.
+    /// Draws a random candidate from those with the fewest calls in flight.
     pub(crate) fn draw_lowest(&mut self, choice: &mut Choice<'_>) -> Option<BackendId> {
         while self.levels.get(self.lowest).is_some_and(Vec::is_empty) {
             self.lowest += 1;

@@ -183,7 +183,7 @@ impl Balance for LocalityRouter {
         if !choice.may_repeat {
             return self.all.pick(now, choice, backends);
         }
-        // Nor does a retry that has tried every replica in the zone: it tries one of them again.
+        // A retry that has tried every replica in the zone stays there too, and tries one of them again.
         let mut again = Choice { tried: &[], draws: &mut *choice.draws, ..*choice };
         let picked = balancer.pick(now, &mut again, near);
         choice.via = again.via;

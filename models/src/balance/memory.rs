@@ -10,7 +10,7 @@ use crate::place::RegionId;
 #[derive(Clone)]
 pub(crate) struct Memories<T> {
     regions: usize,
-    /// Those of the first backend by region, then those of the next.
+    /// The values, indexed by `backend * regions + region`.
     all: Vec<T>,
 }
 
@@ -19,12 +19,12 @@ impl<T: Copy + Default> Memories<T> {
         Memories { regions: surroundings.regions.len().max(1), all: Vec::new() }
     }
 
-    /// Makes room for so many backends.
+    /// Resizes the table for this number of backends.
     pub(crate) fn resize(&mut self, backends: usize) {
         self.all.resize(backends * self.regions, T::default());
     }
 
-    /// Forgets what is remembered of a backend anywhere.
+    /// Resets a backend's statistics for all caller regions.
     pub(crate) fn forget(&mut self, id: BackendId) {
         let first = id.index() * self.regions;
         self.all.iter_mut().skip(first).take(self.regions).for_each(|memory| *memory = T::default());

@@ -12,7 +12,7 @@ pub(crate) struct MinTree<K> {
 }
 
 impl<K: Copy + Ord> MinTree<K> {
-    /// Makes room for `len` keys; those there are stay.
+    /// Resizes the tree for `len` keys, keeping the existing ones.
     pub(crate) fn resize(&mut self, len: usize) {
         let leaves = len.next_power_of_two();
         self.keys.resize(leaves, None);
@@ -28,7 +28,7 @@ impl<K: Copy + Ord> MinTree<K> {
         self.keys[index]
     }
 
-    /// Sets or, with `None`, takes out a key.
+    /// Sets the key at `index`, or removes it if `key` is `None`.
     pub(crate) fn set(&mut self, index: usize, key: Option<K>) {
         let before = std::mem::replace(&mut self.keys[index], key);
         if before == key {
@@ -54,7 +54,7 @@ impl<K: Copy + Ord> MinTree<K> {
         else {
             return self.first();
         };
-        // Take one out, ask again without it, and put it back: as deep as the list is long.
+        // Remove one skipped key, recurse, and restore it. The recursion depth is at most the number of skipped keys.
         let (index, value) = key;
         self.set(index, None);
         let found = self.first_except(skipped);

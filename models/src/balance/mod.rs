@@ -208,7 +208,7 @@ pub struct Choice<'a> {
 }
 
 impl<'a> Choice<'a> {
-    /// Creates the choice for a request with a single attempt. The request identifier is taken from `draws`.
+    /// Creates the choice for a request with a single attempt. The request identifier is taken from `rng`.
     pub fn new(key: u64, region: RegionId, tried: &'a [BackendId], draws: &'a mut RequestRng) -> Choice<'a> {
         Choice { key, region, tried, request: draws.number(), draws, via: 0, zone: ZoneId(u16::MAX), may_repeat: false }
     }
@@ -225,7 +225,7 @@ impl<'a> Choice<'a> {
         Choice { may_repeat, ..self }
     }
 
-    /// The same, of this request.
+    /// Sets the request identifier.
     #[inline]
     pub(crate) fn of(self, request: RequestRng) -> Choice<'a> {
         Choice { request: request.number(), ..self }
@@ -237,7 +237,7 @@ impl<'a> Choice<'a> {
 pub struct Picked {
     /// The chosen backend.
     pub backend: BackendId,
-    /// Which of several balancers side by side chose it; 0 where there is only one.
+    /// Which of several parallel balancers chose the backend; 0 if there is only one.
     via: u32,
 }
 

@@ -75,7 +75,7 @@ impl Default for Outliers {
 }
 
 impl Outliers {
-    /// Says what is wrong with the settings, if anything.
+    /// Validates the settings.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.gateway_errors == Some(0), "gateway_errors", "must be at least 1");
         refuse!(
@@ -103,25 +103,25 @@ impl Outliers {
     forward_check!(pub fn check(&self));
 }
 
-/// What is remembered of one backend.
+/// The outlier detection state of one backend.
 #[derive(Clone, Copy, Debug, Default)]
 struct Record {
     in_a_row: u32,
     gateway_errors: u32,
-    /// In this interval.
+    /// The numbers of requests and failures in the current interval.
     requests: u32,
     failures: u32,
     ejected: Option<Time>,
     /// Whether routing excludes it. This lags `ejected` while an update is being merged.
     is_excluded: bool,
-    /// How often it was ejected lately.
+    /// The number of recent ejections, which multiplies the ejection time.
     times: u32,
     returned: Time,
-    /// Whether it is out of service anyway.
+    /// Whether the backend is out of service, regardless of ejection.
     is_down: bool,
 }
 
-/// The records of a pool.
+/// The outlier detection state of all backends in a pool.
 #[derive(Clone, Debug)]
 pub(crate) struct OutlierRecords {
     settings: Outliers,
@@ -155,7 +155,7 @@ impl OutlierRecords {
         self.records[id.index()].is_excluded
     }
 
-    /// A backend goes out of service, or comes back as another.
+    /// Resets a backend's record when it leaves service or returns, possibly as a different replica.
     pub(crate) fn set_up(&mut self, id: BackendId, up: bool) {
         self.records[id.index()] = Record { is_down: !up, ..Record::default() };
     }
@@ -177,7 +177,7 @@ impl OutlierRecords {
                 }
             }
             self.next = at + interval;
-            // Nothing comes of intervals without requests while nobody is ejected.
+            // Skip intervals without requests, because they change nothing while no backend is ejected.
             if self.records.iter().all(|record| record.ejected.is_none() && record.times == 0) && self.next <= now {
                 let behind = now.since(self.next).as_nanos() / self.settings.interval.as_nanos();
                 self.next = self.next + self.settings.interval * behind;
@@ -224,7 +224,7 @@ impl OutlierRecords {
         changed
     }
 
-    /// Ejects those that fail far more often than the others.
+    /// Ejects the backends whose success or error rate makes them outliers. Returns whether any was ejected.
     fn compare(&mut self, now: Time) -> bool {
         let Outliers { deviations, failures, backends_min, requests_min, .. } = self.settings;
         let rates: Vec<(usize, f64)> = self

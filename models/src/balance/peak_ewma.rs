@@ -38,7 +38,7 @@ impl Default for PeakEwma {
     }
 }
 
-/// Whether a time to forget in makes sense.
+/// Validates a decay time constant.
 pub(crate) fn check_tau(tau: SimDuration) -> Result<(), SettingsError> {
     if tau > SimDuration::ZERO { Ok(()) } else { Err(SettingsError::new(format_args!("tau must be longer than 0s"))) }
 }
@@ -66,7 +66,7 @@ struct Soonest {
 
 #[derive(Clone, Copy, Default)]
 struct Cost {
-    /// Nanoseconds, as of `at`.
+    /// The latency estimate in nanoseconds, as of `at`.
     nanos: f64,
     at: Time,
 }

@@ -16,35 +16,35 @@ use super::{
 use crate::outcome::{ErrorDetail, Outcome};
 use crate::place::{Place, Reachability};
 
-/// Backends, their balancer, and their health as their calls show it.
+/// A set of backends with their balancer and their health, as observed from calls.
 #[derive(Clone)]
 pub struct Pool {
     backends: Backends,
     balancer: Box<dyn Balance>,
-    /// Whether the balancer wants to be told of each call.
+    /// Whether the balancer must be notified of each call.
     is_told: bool,
     health: Option<HealthRecords>,
     outliers: Option<OutlierRecords>,
-    /// Something changed that the balancer has not been told.
+    /// Whether there are changes of which the balancer has not been notified.
     changed: bool,
     /// Whether there are backends that the balancer has not been told of, and so has no state for.
     has_new_backends: bool,
-    /// If there was another balancer before: this one is told of calls that were sent from then on.
+    /// After the balancer was replaced: the new one is notified only of calls sent from this time on.
     told_from: Option<Time>,
-    /// If backends take only so many calls at once: how many, and what is needed to choose among them.
+    /// The state for picks under a per-backend connection limit, if there is one.
     rooms: Option<Box<Rooms>>,
     /// The same-zone routing that is applied in front of the balancer.
     locality: Option<Locality>,
     ramp: Option<Box<Ramp>>,
-    /// Whether any of `health`, `outliers`, `rooms` and `ramp` is set. A pool without them checks only this.
+    /// Whether any of `health`, `outliers`, `maxconn_state` and `ramp` is set. A pool without them checks only this.
     has_extras: bool,
 }
 
 #[derive(Clone)]
 struct Rooms {
-    /// Who shall not get the call that is being placed.
+    /// The backends that the current call must avoid.
     avoided: Vec<BackendId>,
-    /// The one that it waits for, if no other will do.
+    /// The backend for which the call must queue, if it cannot use any other.
     waits_for: Option<BackendId>,
 }
 
@@ -110,7 +110,7 @@ impl Pool {
         self.ramp.as_mut().map_or(weight, |ramp| ramp.set_weight(id, weight))
     }
 
-    /// The same, which looks for backends that do far worse than the others.
+    /// Enables outlier detection.
     pub fn with_outliers(mut self, outliers: Option<Outliers>) -> Pool {
         self.has_extras |= outliers.is_some();
         self.outliers = outliers.map(OutlierRecords::new);
@@ -147,7 +147,7 @@ impl Pool {
         (self.changed, self.has_new_backends) = (true, true);
     }
 
-    /// What is known of the backends.
+    /// Returns the state of the backends.
     pub fn backends(&self) -> &Backends {
         &self.backends
     }
@@ -167,7 +167,7 @@ impl Pool {
         self.reopen(id);
     }
 
-    /// From now on this is what calls find that go to a backend.
+    /// Sets the actual reachability of a backend.
     pub(crate) fn set_reached(&mut self, id: BackendId, reached: Reachability) {
         self.backends.reach(id, reached);
         self.changed = true;
@@ -178,7 +178,7 @@ impl Pool {
         !self.backends.is_up(id) && self.backends.connections[id.index()] == 0
     }
 
-    /// Makes another server of the same place out of a backend that is down.
+    /// Reuses a backend that is down for a new replica in the same location.
     ///
     /// Panics if it is up or has calls in flight.
     pub fn replace(&mut self, id: BackendId, weight: u32, identity: u64) {
@@ -190,7 +190,7 @@ impl Pool {
         self.changed = true;
     }
 
-    /// This backend leads from now on, or none.
+    /// Sets the leader, or starts waiting for an election if `leader` is `None`.
     pub(crate) fn elect(&mut self, leader: Option<BackendId>) {
         self.backends.elected = leader;
         self.backends.awaits_election = leader.is_none();
@@ -203,16 +203,16 @@ impl Pool {
         self.reopen(id);
     }
 
-    /// Takes in a reading of the backend's use of processors and memory, as shares from 0 to 1.
+    /// Records the backend's CPU and memory utilisation, each from 0 to 1.
     pub fn set_signals(&mut self, id: BackendId, cpu: f64, memory: f64) {
         self.backends.cpu[id.index()] = cpu;
         self.backends.memory[id.index()] = memory;
         self.changed = true;
     }
 
-    /// Chooses a backend for a call and counts the call, or answers `None` if there is none for it.
+    /// Chooses a backend for a call and counts the call as in flight. Returns `None` if no backend is available.
     ///
-    /// Each pick must meet one [`Pool::settle`].
+    /// Each successful pick must be followed by exactly one [`Pool::settle`].
     #[inline(always)]
     pub fn pick(&mut self, now: Time, choice: &mut Choice<'_>) -> Option<Picked> {
         choice.via = 0;
@@ -252,12 +252,12 @@ impl Pool {
         Some(self.send(now, Picked { backend, via }))
     }
 
-    /// Whether a call that was not placed may be so later, as some backend is full.
+    /// Whether an open backend is at its connection limit, so a call that found no backend may get one later.
     pub(crate) fn is_crowded(&self) -> bool {
         self.rooms.is_some() && self.backends.open_ids().iter().any(|id| !self.has_room(*id))
     }
 
-    /// The backend for which the call waits that was not placed just now, if no other will do.
+    /// After a failed pick: the backend for which the call must queue, if it cannot use any other.
     pub(crate) fn waits_for(&self) -> Option<BackendId> {
         self.rooms.as_ref()?.waits_for
     }
@@ -284,7 +284,8 @@ impl Pool {
         self.balancer.allows(caller, backend, &self.backends)
     }
 
-    /// Counts a call that goes once more to a backend, in service or not; `None` if that is full.
+    /// Counts another attempt on the same backend, even if it is out of service. Returns `None` at the connection
+    /// limit.
     pub(crate) fn repeat(&mut self, now: Time, backend: BackendId) -> Option<Picked> {
         self.has_room(backend).then(|| self.count(now, backend))
     }
@@ -298,7 +299,8 @@ impl Pool {
         self.send(now, Picked { backend, via: 0 })
     }
 
-    /// Counts a call for which somebody else has chosen the backend; `None` if that is out of service or full.
+    /// Counts a call whose backend was not chosen by the balancer. Returns `None` if the backend is out of service or
+    /// at its connection limit.
     pub(crate) fn take(&mut self, now: Time, backend: BackendId) -> Option<Picked> {
         self.catch_up(now);
         (backend != BackendId::NOBODY && self.backends.is_in_service(backend) && self.has_room(backend))
@@ -382,14 +384,14 @@ impl Pool {
         }
     }
 
-    /// A client stays connected to a backend.
+    /// Counts a persistent client connection to the backend.
     pub(crate) fn hold(&mut self, id: BackendId) {
         self.backends.connect(id);
-        // Who follows calls hears of each, and not of this.
+        // A balancer that tracks individual calls gets no `sent` for this connection, so it needs a refresh.
         self.changed |= self.is_told;
     }
 
-    /// So many clients are connected to a backend no longer.
+    /// Removes `count` persistent client connections from the backend.
     pub(crate) fn release(&mut self, id: BackendId, count: u32) {
         (0..count).for_each(|_| self.backends.disconnect(id));
         self.changed |= self.is_told;

@@ -45,7 +45,7 @@ pub enum Sampling {
     Ring,
 }
 
-/// Whether a number of random choices makes sense.
+/// Validates the number of sampled backends.
 pub(crate) fn check_choices(choices: u32) -> Result<(), SettingsError> {
     if (1..=16).contains(&choices) {
         Ok(())
@@ -111,17 +111,17 @@ fn weight_per_call(backends: &Backends, id: BackendId) -> f64 {
     f64::from(backends.weights[id.index()]) / f64::from(backends.connections[id.index()] + 1)
 }
 
-/// HAProxy's ring, and how many points of it are drawn.
+/// A balancer that samples `choices` points on HAProxy's hash ring.
 #[derive(Clone)]
 struct Ring {
     choices: u32,
-    /// In the order of the ring.
+    /// The points and their owners, in ascending order.
     points: Vec<(u32, BackendId)>,
-    /// For calls that have been to where the points lie.
+    /// The fallback for calls that have already tried the sampled backend.
     sample: Sample,
 }
 
-/// Points for each unit of weight, and how far apart the numbers are from which those of two servers derive.
+/// `SCALE` is the number of points per unit of weight. `RANGE` is the distance between the hash inputs of two backends.
 const SCALE: u32 = 16;
 const RANGE: u32 = 4_096;
 
@@ -152,7 +152,7 @@ impl Balance for Ring {
             for _ in 1..self.choices {
                 let next = self.nearest((choice.draws.next_u64() >> 32) as u32);
                 let ((busy, weight), (best_busy, best_weight)) = (load(next), load(best));
-                // Of equals the one drawn last.
+                // On a tie, the backend drawn last wins.
                 if busy * best_weight <= best_busy * weight {
                     best = next;
                 }
@@ -179,7 +179,7 @@ impl Balance for Ring {
     }
 }
 
-/// A hash of which each bit depends on all of the number's, spread once more over the ring.
+/// Bob Jenkins's full-avalanche integer hash, with a final multiplication that spreads it over the ring.
 fn jenkins(number: u32) -> u32 {
     let mut hash = number.wrapping_add(0x7ed5_5d16).wrapping_add(number << 12);
     hash = hash ^ 0xc761_c23c ^ (hash >> 19);
@@ -195,7 +195,7 @@ fn jenkins(number: u32) -> u32 {
 pub(crate) struct Sample {
     choices: u32,
     sampling: Sampling,
-    /// Those drawn for the present call; here only so that no call allocates.
+    /// The backends sampled for the current call. The buffer is reused to avoid allocations.
     drawn: Vec<BackendId>,
 }
 
@@ -204,7 +204,7 @@ impl Sample {
         Sample { choices, sampling, drawn: Vec::with_capacity(choices as usize) }
     }
 
-    /// The candidate of least cost among those drawn; of equals, the one drawn first.
+    /// Returns the sampled candidate with the lowest cost. On a tie, the one drawn first wins.
     #[inline(always)]
     pub(crate) fn least<K: PartialOrd>(
         &mut self,
@@ -214,7 +214,7 @@ impl Sample {
     ) -> Option<BackendId> {
         let open = backends.open_ids();
         if self.choices == 2 && choice.tried.is_empty() && open.len() > 1 {
-            // The common case, with nothing to repeat.
+            // Fast path: two choices and no backends to avoid, so no draw has to be repeated.
             let first = choice.draws.below(open.len());
             let second = match self.sampling {
                 Sampling::Distinct => {

@@ -93,11 +93,11 @@ pub(super) fn health_score(overprovisioning: u32, healthy: u32, all: u32) -> u32
 #[derive(Clone)]
 struct Levels {
     settings: Priorities,
-    /// By region: its level, and what it weighs there if that is said.
+    /// Each region's priority level, and its weight if one is configured.
     regions: Vec<(usize, Option<u32>)>,
-    /// What each level gets of a hundred requests, and whether it panics.
+    /// Each level's percentage of the traffic, and whether it is in panic mode.
     levels: Vec<(u32, bool)>,
-    /// The level of each region, and what it weighs there now.
+    /// Each region's level and its current effective weight.
     shares: Vec<(usize, u64)>,
     panicking: Vec<BackendId>,
 }
@@ -106,7 +106,7 @@ impl Levels {
     fn new(settings: &Priorities, names: &[String]) -> Levels {
         let of = |name: &String| {
             let level = settings.levels.iter().position(|level| level.contains(name));
-            // Who is not named comes last, or first where nobody is.
+            // Unlisted regions form the last level, which is the only one if no region is listed.
             (level.unwrap_or(settings.levels.len()), settings.weights.get(name).copied())
         };
         Levels {
@@ -136,7 +136,7 @@ impl Balance for Levels {
             mark = mark.saturating_sub(*load);
             hit
         });
-        // Where all of a level have been tried, the others are asked in turn.
+        // If all regions of the drawn level have been tried, fall back to the other levels in order.
         let levels = drawn.into_iter().chain((0..self.levels.len()).filter(|level| Some(*level) != drawn));
         for level in levels {
             let weight = |id: BackendId| {
@@ -175,7 +175,7 @@ impl Balance for Levels {
             left -= load;
             *level = (load, panics(of));
         }
-        // What rounding leaves goes to the first that has any.
+        // The rounding remainder goes to the first level that has traffic.
         if let Some((load, _)) = self.levels.iter_mut().find(|(load, _)| *load > 0) {
             *load += left;
         }

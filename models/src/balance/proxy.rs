@@ -85,11 +85,12 @@ impl Proxy {
 }
 
 impl Checks {
-    /// How long it takes to find out that a server listens, or does not; one that is `silent` lets each check wait in vain.
+    /// The time until health checks detect that a replica is up (`listens`) or down. If it is `silent`, each check
+    /// times out.
     pub(crate) fn lag(&self, listens: bool, silent: bool, draws: &mut impl Draw) -> SimDuration {
         let next = self.inter.scale(draws.unit());
         let more = u64::from(if listens { self.rise } else { self.fall }) - 1;
-        // Who hears nothing waits for as long as there is between two checks, and the next begins as long after that.
+        // A check without a response times out after `inter`, and the next one starts `inter` after that.
         next + self.inter * if silent { 2 * more + 1 } else { more }
     }
 }

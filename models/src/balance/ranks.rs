@@ -14,7 +14,7 @@ pub(super) struct Ranks {
     ranks: Vec<Rank>,
     /// The rank of each backend, if it is open.
     places: Vec<Option<usize>>,
-    /// Each backend's credit, without what its rank was given.
+    /// Each backend's credit, excluding the credit stored in its rank.
     credits: Vec<i64>,
     /// Each open backend's position in the heap of its rank.
     positions: Vec<u32>,
@@ -81,12 +81,12 @@ impl Rank {
 }
 
 impl Ranks {
-    /// Ranks of backends with these credits; nobody is open yet.
+    /// Creates the index from the backends' credits. No backend is open yet.
     pub(super) fn new(credits: Vec<i64>) -> Ranks {
         Ranks { credits, ..Ranks::default() }
     }
 
-    /// The credits of all.
+    /// Returns the total credit of each backend.
     pub(super) fn into_credits(self) -> Vec<i64> {
         let given = |at: usize| self.places.get(at).copied().flatten().map_or(0, |rank| self.ranks[rank].given);
         self.credits.iter().enumerate().map(|(at, credit)| credit + given(at)).collect()
@@ -99,7 +99,7 @@ impl Ranks {
         (0..backends.len() as u32).for_each(|id| self.update(BackendId(id), backends));
     }
 
-    /// The backend's calls in flight changed, or it was opened or closed.
+    /// Moves a backend after its calls in flight changed, or after it was opened or closed.
     #[inline]
     pub(super) fn update(&mut self, id: BackendId, backends: &Backends) {
         let rank = backends.is_open(id).then(|| backends.connections[id.index()] as usize);
@@ -121,7 +121,8 @@ impl Ranks {
         self.lowest = self.lowest.min(rank);
     }
 
-    /// The one whose turn it is, of those with the fewest calls that are not in `tried`; all weigh so much.
+    /// Picks by smooth round robin among the least loaded backends that are not in `tried`. All backends have this
+    /// `weight`.
     pub(super) fn pick(&mut self, tried: &[BackendId], weight: i64) -> Option<BackendId> {
         while self.ranks.get(self.lowest).is_some_and(|rank| rank.members.is_empty()) {
             self.lowest += 1;

@@ -23,7 +23,7 @@ impl Settings for RoundRobin {
 
 #[derive(Clone)]
 struct Turns {
-    /// The backend from which the next turn is looked for.
+    /// The backend at which the next pick starts searching.
     next: BackendId,
     /// Its position in the list of open backends.
     position: usize,

@@ -60,17 +60,17 @@ impl Credits {
         Credits { health, weights: Vec::new(), effective: Vec::new(), current: Vec::new() }
     }
 
-    /// Takes out the credits, for somebody else to keep.
+    /// Moves the credits out, for use by the rank index of least connections.
     pub(crate) fn take(&mut self) -> Vec<i64> {
         std::mem::take(&mut self.current)
     }
 
-    /// Goes on with these credits.
+    /// Restores credits that were moved out.
     pub(crate) fn put(&mut self, credits: Vec<i64>) {
         self.current = credits;
     }
 
-    /// The one of `candidates`, which come in ascending order, whose turn it is.
+    /// Picks the candidate with the most credit. `candidates` must be in ascending order.
     pub(crate) fn pick(
         &mut self,
         backends: &Backends,

@@ -108,7 +108,7 @@ impl Settings for Tiers {
         let splits: Vec<Split> = self.0.iter().map(|tier| tier.split).collect();
         let (tiers, surroundings) = (self.0.clone(), surroundings.clone());
         Box::new(Tree::new(splits, move |tier| {
-            // Passive health is the backends'; a failed call does not make its region a failure.
+            // Passive health checks apply only to the last tier: a failed call does not count against its region.
             let health = if tier + 1 == tiers.len() { surroundings.health.clone() } else { None };
             tiers[tier].balancer.build(&BuildContext { health, ..surroundings.clone() })
         }))

@@ -4,8 +4,8 @@
 //! member is. It has the total weight and mean utilisation of its open members, and the calls in flight that passed
 //! through this node. Nodes in the last tier see the real backends.
 //!
-//! Only [stale routing](super::directions) may choose a group that is not open. If the group's machines are down, one
-//! of them gets the call and never responds.
+//! Only [stale routing](super::region_routing) may choose a group that is not open. If the group's machines are down,
+//! one of them gets the call and never responds.
 //!
 //! Below a `Copies` tier, several last-tier nodes share a backend, so each call records the node that it passed
 //! through.
@@ -24,7 +24,7 @@ pub(crate) struct Tree {
     splits: Vec<Split>,
     /// Makes the balancer of a node of the given tier.
     make: Rc<dyn Fn(usize) -> Box<dyn Balance>>,
-    /// The root first, each node before those below it.
+    /// The nodes, starting with the root. Each comes before its descendants.
     nodes: Vec<Node>,
     /// The last-tier node of each backend, where there is only one.
     homes: Vec<usize>,
@@ -34,16 +34,16 @@ pub(crate) struct Tree {
 #[derive(Clone)]
 struct Node {
     tier: usize,
-    /// The nearest node above that follows calls, and in which of its parts this is.
+    /// The nearest ancestor that tracks calls, and the ancestor's part that contains this node.
     above: Option<(usize, BackendId)>,
     balancer: Box<dyn Balance>,
-    /// The parts as the balancer sees them.
+    /// The parts (groups or real backends) among which this node's balancer chooses.
     parts: Backends,
-    /// What each part is.
+    /// The backend or child node behind each part.
     contents: Vec<Content>,
-    /// In the last tier: which part each backend is.
+    /// In the last tier, maps each backend to its part.
     part_of: Vec<Option<BackendId>>,
-    /// The parts that the present call cannot use; here only so that no call allocates.
+    /// The parts that the current call must avoid. The buffer is reused to avoid allocations.
     tried: Vec<BackendId>,
     follows: Follows,
 }
@@ -81,7 +81,7 @@ impl Tree {
         }
     }
 
-    /// The node that is the given part of `node`; if it is the next part, it is made.
+    /// Returns the child node for a part of `node`, creating it if the part is new.
     fn child(&mut self, node: usize, part: usize, place: Place) -> usize {
         let (tier, made) = (self.nodes[node].tier + 1, self.nodes.len());
         let parent = &mut self.nodes[node];
@@ -100,8 +100,8 @@ impl Tree {
         made
     }
 
-    /// The backend for a call that has been nowhere yet, and the node of the last tier that chose it;
-    /// `None` also where a balancer refuses all open parts it has.
+    /// Picks the backend for a first attempt, and returns it with the last-tier node that chose it. Returns `None`
+    /// without backtracking if any balancer on the way picks nothing.
     #[inline]
     fn pick_first(&mut self, now: Time, choice: &mut Choice<'_>) -> Option<(BackendId, usize)> {
         let mut at = 0;
@@ -148,7 +148,7 @@ impl Tree {
         found
     }
 
-    /// A dead backend below a dead node, and its node of the last tier.
+    /// Finds an unreachable backend below an unreachable node, and returns it with its last-tier node.
     fn dead_below(&self, mut node: usize) -> (BackendId, usize) {
         loop {
             let Node { parts, contents, .. } = &self.nodes[node];
@@ -161,15 +161,16 @@ impl Tree {
         }
     }
 
-    /// Does something at each node through which a call went, from the last tier to the root.
+    /// Calls `visit` for each node on a call's path that tracks calls, from the last tier to the root.
     #[inline]
     fn along(&mut self, picked: Picked, mut visit: impl FnMut(&mut Node, Picked)) {
-        // Whoever has gone to a backend without asking counts with the first copy; the root is nobody's choice.
+        // A call that bypassed the balancer has `via` 0, which is the root and never a leaf. It counts towards the
+        // first copy.
         let is_chosen = self.has_copies && picked.via > 0;
         let leaf = if is_chosen { picked.via as usize } else { self.homes[picked.backend.index()] };
         let part = self.nodes[leaf].part_of[picked.backend.index()].expect("a call went to a backend of this node");
         let mut step = Some((leaf, part));
-        // Below copies `via` is this tree's; otherwise it belongs to a balancer of the last tier.
+        // With a `Copies` tier, `via` identifies a node of this tree. Otherwise it belongs to a last-tier balancer.
         let mut via = if self.has_copies { 0 } else { picked.via };
         while let Some((node, part)) = step {
             let node = &mut self.nodes[node];
@@ -181,7 +182,7 @@ impl Tree {
         }
     }
 
-    /// Opens all that is in service in those parts of a node of which its balancer wants it.
+    /// Applies panic mode: opens all in-service backends in the parts that the node's balancer reports as panicking.
     fn panic(&mut self, now: Time, node: usize) {
         for part in self.nodes[node].balancer.panicking().to_vec() {
             let Content::Node(child) = self.nodes[node].contents[part.index()] else { continue };
@@ -197,7 +198,7 @@ impl Tree {
         }
     }
 
-    /// What the balancer above sees of the part that `node` is.
+    /// Summarises `node` as the single backend that its parent's balancer sees.
     fn summary(&self, node: usize, is_copy: bool) -> Summary {
         let parts = &self.nodes[node].parts;
         let open = parts.open_ids();
@@ -219,18 +220,18 @@ impl Tree {
 }
 
 struct Summary {
-    /// Where it can change.
+    /// The identity of a real backend. `None` for a group, whose identity never changes.
     identity: Option<u64>,
     weight: u32,
     is_open: bool,
-    /// Somebody who listens, or else a dead machine.
+    /// `Listening` if any member is, or else `Unreachable` if any member is, or else `Refusing`.
     reached: Reachability,
     members: (u32, u32),
     cpu: f64,
     memory: f64,
 }
 
-/// The part that was found, or else the next one.
+/// The index range that covers only the part that was found, or else a new part at the end.
 fn one(found: Option<usize>, len: usize) -> (usize, usize) {
     let part = found.unwrap_or(len);
     (part, part + 1)
@@ -293,7 +294,7 @@ impl Balance for Tree {
         for id in (self.homes.len() as u32..backends.len() as u32).map(BackendId) {
             self.insert(0, id, backends.place(id), backends.identities[id.index()]);
         }
-        // From the last tier up: a node's summary needs its parts' own.
+        // Update from the last tier upwards, because a node's summary depends on those of its children.
         for node in (0..self.nodes.len()).rev() {
             for part in (0..self.nodes[node].contents.len() as u32).map(BackendId) {
                 let summary = match self.nodes[node].contents[part.index()] {

@@ -41,7 +41,7 @@ fn buffer_default() -> Bytes {
 }
 
 impl Bandwidth {
-    /// How long the link is busy with so much.
+    /// The time that the link takes to transmit `bytes`.
     pub(super) fn time_for(&self, bytes: Bytes) -> SimDuration {
         SimDuration::from_secs_f64(bytes.count() as f64 / self.per_second.count() as f64)
     }

@@ -32,7 +32,7 @@ pub struct ClockSkew {
 }
 
 impl ClockSkew {
-    /// What a clock shows that is wrong from now on, and how many seconds it counts in a second.
+    /// The time that the skewed clock shows at `now`, and its rate relative to true time.
     pub(crate) fn clock(&self, now: Time) -> (Time, f64) {
         match self.behind {
             true => {
