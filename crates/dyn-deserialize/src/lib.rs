@@ -39,7 +39,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Dynamic<T> {
     }
 }
 
-/// Deserializes a `T` by way of a type that only its creator knows.
+/// Deserializes a `T` by converting from an intermediate type, which is erased.
 pub struct Erased<T>(Box<Read<T>>);
 
 /// Calls its argument with a seed, and returns the value unless that failed.

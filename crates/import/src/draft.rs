@@ -18,18 +18,18 @@ pub struct Draft {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct DraftValue {
-    /// Its path, as `--set` takes it.
+    /// The value's path, in the syntax of `--set`.
     pub path: String,
     /// The value in RON.
     pub value: String,
-    /// What it was derived from. Empty only for structure, such as the name of the scenario.
+    /// The sources of the value. Empty only for structural values, such as the name of the scenario.
     pub origins: Vec<Origin>,
-    /// False if the file omits it, because it is the default of the scenario language.
+    /// False if the file omits the value because it equals the scenario language's default.
     pub is_written: bool,
 }
 
 impl DraftValue {
-    /// Whether any part of it is a guess.
+    /// Whether any part of the value is a guess.
     pub fn is_guess(&self) -> bool {
         self.origins.iter().any(Origin::is_guess)
     }

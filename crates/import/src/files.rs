@@ -19,7 +19,7 @@ pub trait FileSystem {
     /// The sorted names in a folder, with a `/` after those of folders; none if it is not a folder.
     fn list(&self, folder: &str) -> Vec<String>;
 
-    /// Whether `path` is a symbolic link. A search does not follow those to folders, which can form loops.
+    /// Whether `path` is a symbolic link. Searches do not follow links to folders, which can form loops.
     fn is_link(&self, _path: &str) -> bool {
         false
     }
@@ -30,7 +30,7 @@ pub trait FileSystem {
     }
 }
 
-/// The text of a file that is only searched. A file that is too large is not read, and adds one of `notes`.
+/// Reads a file for searching. If the file is too large, adds a note to `notes` and returns `None`.
 pub(crate) fn read_bounded(files: &dyn FileSystem, path: &str, notes: &mut Vec<String>) -> Option<String> {
     if files.size(path).is_none_or(|size| size <= BYTES_MAX) {
         let text = files.read(path).ok()?;

@@ -10,7 +10,7 @@ use crate::origin::Sourced;
 use crate::system::{Capacity, PoolSettings};
 use crate::units;
 
-/// The processes of a server that starts one for each CPU of its node.
+/// The assumed number of CPUs per node, for servers that start one process per CPU.
 const NODE_CPUS: u32 = 4;
 
 pub(super) fn capacity(settings: &mut Settings) -> Capacity {

@@ -12,7 +12,7 @@ use crate::origin::Origin;
 use crate::system::{ClientOption, ClientSetting, Clients, address_prefix, is_one_of, subject, words};
 use crate::units;
 
-/// The endings of the names of each option, before any unit. The longest that matches applies.
+/// The variable name suffixes that identify each option, not counting a unit. The longest match applies.
 const ENDINGS: [(ClientOption, &str); 8] = [
     (ClientOption::Timeout, "TIMEOUT"),
     (
@@ -89,7 +89,7 @@ fn split_name(name: &str) -> Option<(ClientOption, Vec<String>, Option<f64>)> {
         words.pop();
         words.pop_if(|word| word == "IN");
     }
-    // This runs for every variable, and most are no client settings.
+    // Return early: this runs for every variable, and most are not client settings.
     LAST_WORDS.get(words.last()?.as_str())?;
     let endings = ENDINGS.iter().flat_map(|(option, all)| all.split(' ').map(move |ending| (*option, ending)));
     let matching = endings.filter_map(|(option, ending)| {
@@ -108,7 +108,7 @@ fn is_general(prefix: &[String]) -> bool {
     is_client && !has("GRPC") && subject(prefix).all(|word| is_one_of(word, GENERAL))
 }
 
-/// A count or a time in seconds, with the assumption that it needs.
+/// Parses a count or a time in seconds. Also returns a description of any assumption made.
 fn parse_value(option: ClientOption, unit: Option<f64>, name: &str, text: &str) -> Option<(f64, Option<String>)> {
     let seconds_max = match option {
         ClientOption::Retries | ClientOption::Attempts | ClientOption::PoolSize => {

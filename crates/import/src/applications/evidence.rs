@@ -7,13 +7,13 @@ use super::table::{Product, candidates, glob, products};
 use crate::origin::Origin;
 use crate::system::{Program, Role, Workload};
 
-/// Words at the end of a name that do not say what it is, as in `redis-master`.
+/// Name suffixes that do not identify a product, as in `redis-master`.
 const QUALIFIERS: [&str; 10] =
     ["master", "primary", "replica", "replicas", "slave", "server", "node", "cluster", "service", "local"];
-/// Words that yield to the one before them, as in `mysql-db`.
+/// Generic suffixes. A product name before them takes precedence, as in `mysql-db`.
 const GENERIC: [&str; 6] = ["db", "database", "cache", "store", "queue", "broker"];
 
-/// Words in the name of an image that works with a store, as in `rabbitmq-client`.
+/// Words that mark an image as a client or tool of a store rather than the store itself, as in `rabbitmq-client`.
 const COMPANIONS: [&str; 14] = [
     "client", "cli", "consumer", "producer", "worker", "backup", "ui", "admin", "tools", "proxy", "keeper", "init",
     "api", "app",
@@ -32,7 +32,7 @@ pub(super) struct Match {
     pub(super) product: &'static Product,
     /// The index of the command that runs it.
     pub(super) command: Option<usize>,
-    /// A guess, unless the command or the image shows it.
+    /// The source of the match. It is a guess unless the command or the image identifies the product.
     pub(super) origin: Origin,
 }
 
@@ -56,7 +56,7 @@ impl<'a> Launch<'a> {
         Launch { program, stage, commands: command::commands(arguments, &program.files) }
     }
 
-    /// The image that it runs, or that its own image is based on.
+    /// The base image of the container's Dockerfile, or else the container's image.
     pub(super) fn image(&self) -> &str {
         if self.stage.base.is_empty() { &self.program.image } else { &self.stage.base }
     }
@@ -174,7 +174,7 @@ pub(super) fn identify(workload: &Workload, launch: &Launch<'_>) -> (Option<Matc
     let hints: Vec<Match> =
         port.map(|product| weak(product, "its port")).into_iter().chain(names).filter(is_plausible).collect();
 
-    // A tool stays one whatever its subcommand is called, as with `locust worker`.
+    // A tool's image decides the role whatever the subcommand is: `locust worker` is still a load generator.
     let is_tool = |found: &&Match| {
         matches!(found.product.role(), Some(Role::Telemetry | Role::Admin | Role::LoadGenerator | Role::Infrastructure))
     };

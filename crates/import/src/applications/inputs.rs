@@ -34,7 +34,7 @@ impl Input {
         Input { kind, name: name.to_owned(), value: Some(value.to_owned()), origin: origin.clone(), is_used: false }
     }
 
-    /// Its name in reports.
+    /// The input's name in import reports.
     pub(super) fn field(&self) -> String {
         let name = &self.name;
         match &self.kind {

@@ -1,7 +1,7 @@
-//! Enters variables, options and configuration keys in the ledger by their names.
+//! Records variables, options and configuration keys in the ledger by name.
 //!
-//! Readers cannot do so: one shell command holds many options, and only the product decides which of them it reads.
-//! `fields/process.txt` says which names look like resilience settings. All others are harmless.
+//! The file readers cannot do this: one shell command holds many options, and which are used depends on the product.
+//! `fields/process.txt` lists the names that look like resilience settings. All others are treated as harmless.
 
 use std::collections::BTreeMap;
 

@@ -79,7 +79,7 @@ impl Settings {
             match self.resolve(at).filter(|(_, value)| is_valid(value)) {
                 Some((holder, value)) => {
                     (self.inputs[at].is_used, self.inputs[holder].is_used) = (true, true);
-                    // The option of a reference has no value of its own to account for.
+                    // An option that refers to a variable is recorded at the variable's position.
                     let origin = self.inputs[holder].origin.clone();
                     self.inputs[at].origin = origin.clone();
                     let doubt = unreadable.map(|name| Origin::guess(format!("{name} may override it")));
@@ -115,7 +115,7 @@ impl Settings {
         Some(text.with(count(&text.value).unwrap_or(u32::MAX)))
     }
 
-    /// The value of an input, with the index of the variable that it refers to, as in `${WORKERS:-4}`, or else its own.
+    /// Returns the index of the input that holds the value, and the value. Follows a reference such as `${WORKERS:-4}`.
     pub(super) fn resolve(&self, at: usize) -> Option<(usize, String)> {
         let value = self.inputs[at].value.as_deref()?.trim();
         let Some(reference) = value.strip_prefix('$') else { return Some((at, value.to_owned())) };

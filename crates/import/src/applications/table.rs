@@ -88,11 +88,11 @@ pub(super) fn products() -> &'static [Product] {
     &PRODUCTS
 }
 
-/// The patterns of one key by the part that names a program or an image, each with the position of its product.
+/// An index from the program or image name in one key's patterns to positions in the product table.
 #[derive(Default)]
 struct Patterns {
     exact: BTreeMap<&'static str, Vec<usize>>,
-    /// With the longest part that has no wildcard, which is much faster to search for.
+    /// Wildcard patterns, each with its longest literal part (a fast pre-filter) and its product's position.
     wild: Vec<(&'static str, &'static str, usize)>,
 }
 

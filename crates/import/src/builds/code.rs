@@ -3,9 +3,9 @@
 use crate::files::{FileSystem, file_name, join, read_bounded};
 use crate::origin::{Location, Origin, Sourced};
 
-/// The most files of one program that are searched.
+/// The maximum number of files searched per program.
 const FILES_MAX: usize = 2_000;
-/// The most folders that one search lists.
+/// The maximum number of folders listed per search.
 pub(super) const FOLDERS_MAX: usize = 5_000;
 const DEPTH_MAX: usize = 12;
 /// Longer lines are generated or minified.
@@ -20,13 +20,13 @@ const SKIPPED_FOLDERS: &str = "node_modules vendor third_party venv site-package
 /// Words in the names of files that do not run in production.
 const SKIPPED_WORDS: [&str; 10] =
     ["test", "tests", "spec", "mock", "dev", "development", "local", "example", "locustfile", "conftest"];
-/// Lower-case parts of a line, of which each line with an address has one.
+/// Lower-case substrings that suggest that a line contains an address.
 const HINTS: [&str; 9] = ["://", "host", "addr", "url", "uri", "endpoint", "server", "broker", "feignclient"];
 
-/// What was found in a folder.
+/// The result of searching a source folder.
 pub(super) struct Code {
     pub(super) lines: Vec<Sourced<String>>,
-    /// Says what was too large to search.
+    /// Notes on files and folders that were too large to search.
     pub(super) notes: Vec<String>,
 }
 

@@ -61,7 +61,7 @@ pub(crate) fn attach(reading: &mut Reading<'_>) {
 /// The lines of each folder that has been searched.
 type CodeCache = BTreeMap<String, Arc<[Sourced<String>]>>;
 
-/// Puts the files of the image below those that the container mounts. Returns notes on those that are too large.
+/// Adds the files that the Dockerfile copies, unless a mount hides them. Returns notes on files that are too large.
 fn add_dockerfile(program: &mut Program, build: &Build, files: &dyn FileSystem) -> Vec<String> {
     let Mounts { all: mut copied, notes, .. } = Mounts::of_image(build.dockerfile.as_ref(), files);
     // A mounted file replaces the image's configuration in the same folder: ConfigMaps are mostly mounted as folders.

@@ -11,7 +11,7 @@ use crate::system::MountedFile;
 
 /// How many levels below the root of a repository are searched.
 const DEPTH_MAX: usize = 5;
-/// Folders that hold a part of a project, and do not name it.
+/// Generic subfolder names, which do not identify a project.
 const INNER_FOLDERS: [&str; 8] = ["src", "docker", "build", "deploy", "image", "container", "main", "package"];
 /// Maven and Gradle can build an image without a Dockerfile.
 const JAVA_BUILDS: [&str; 3] = ["pom.xml", "build.gradle", "build.gradle.kts"];
@@ -31,9 +31,9 @@ struct Candidate<'a> {
     file: String,
     /// The words of its folders below the root, and of its variant, as `api` in `Dockerfile.api`.
     words: Vec<String>,
-    /// How many of these are its own name.
+    /// How many of the trailing `words` form the candidate's own name.
     name_length: usize,
-    /// Among the files of one folder, the lowest is used.
+    /// Breaks ties between the files of one folder. The lowest rank wins.
     rank: u8,
 }
 
@@ -45,7 +45,7 @@ pub(super) fn repository(image: &str) -> &str {
 
 /// The build of each of `images` that has exactly one best match below `roots`.
 ///
-/// If Compose `has_builds`, it would also build the Dockerfile in the root, so no other image is taken for that.
+/// `has_builds` means that Compose builds some images itself. The root Dockerfile is then not matched to another image.
 pub(super) fn builds(
     images: &[&str],
     has_builds: bool,
@@ -157,7 +157,7 @@ fn collect<'a>(
     }
 }
 
-/// `None` if the file is only named like a Dockerfile, or starts from `image` and so builds another.
+/// Reads a candidate. Returns `None` if it is not really a Dockerfile, or if it uses `image` as a base image.
 fn build(image: &str, candidate: &Candidate<'_>, files: &dyn FileSystem, notes: &mut Vec<String>) -> Option<Build> {
     let file = candidate.file.clone();
     if JAVA_BUILDS.contains(&file_name(&file)) {

@@ -31,7 +31,7 @@ fn is_in_name(letter: char) -> bool {
 pub(super) fn find<'a>(key: &'a str, text: &'a str) -> Vec<Address<'a>> {
     let mut found = Vec::new();
     let (mut key, mut scheme, mut previous) = (key, "", "");
-    // Whether the next name stands where the value of `key`, or an item of it, does.
+    // Whether the next name is in the position of `key`'s value, or of a list item in that value.
     let mut is_value = true;
     let mut end = 0;
     while let Some(start) = text[end..].find(is_in_name).map(|offset| end + offset) {
@@ -137,7 +137,7 @@ pub(super) fn in_code(line: &str, is_settings: bool) -> Vec<Address<'_>> {
         let names = part.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
         key = match names.rev().find(|name| Name::new(name).is_address()) {
             _ if part.contains("@FeignClient") => "host",
-            // The name of a host holds only until the next argument that has a name of its own.
+            // A host key applies only until the next named argument.
             None if !is_string && part.contains(',') && part.contains(['=', ':']) => "",
             name => name.unwrap_or(key),
         };

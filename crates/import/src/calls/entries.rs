@@ -60,7 +60,7 @@ fn load_targets(survey: &Survey<'_>, clues: &[Vec<Clue>], called: &BTreeSet<usiz
         let mut targets = Vec::new();
         for clue in clues[generator].iter().filter(|clue| !clue.mention.is_telemetry) {
             let backends = clue.mention.service().into_iter().flat_map(|service| survey.backends(service));
-            // It can have the addresses of inner services too, such as one for feature flags.
+            // A load generator can also have the addresses of internal services, such as one for feature flags.
             let is_inner = |index: usize| called.contains(&index) && survey.exposure[index] == Exposure::Internal;
             let serving = backends.filter(|index| survey.serves[*index]);
             targets.extend(serving.map(|index| ((is_inner(index), clue.strength), index)));

@@ -11,27 +11,27 @@ use crate::applications::role_of_image;
 use crate::origin::{Origin, Sourced};
 use crate::system::{MountedFile, Program, Role, Variable, Workload};
 
-/// URL schemes whose host is no server that requests depend on.
+/// URL schemes whose host is not a server on the request path.
 const NOT_NETWORK: [&str; 9] = ["file", "git", "unix", "sqlite", "s3", "gs", "classpath", "sm", "vault"];
 /// Mounted files that are not configuration.
 const NOT_CONFIGURATION: [&str; 9] = [".md", ".html", ".css", ".js", ".sql", ".sh", ".pem", ".crt", ".key"];
-/// Stands for the variable of an address in an argument.
+/// The placeholder variable name for an address found in a command-line argument.
 pub(super) const ARGUMENTS: &str = "args";
 
-/// How well the files show a call, best first.
+/// The strength of the evidence for a call, strongest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Strength {
     /// A proxy's configuration routes requests there.
     Routed,
     /// The address is in a variable or argument of the workload itself.
     Own,
-    /// It is in an `envFrom` or `env_file` that only this workload reads, or in a short shared list.
+    /// The address is in an `envFrom` or `env_file` that only this workload reads, or in a short shared list.
     Listed,
-    /// It is in a mounted file, or in the source code.
+    /// The address is in a mounted file, or in the source code.
     Mounted,
     /// The workload waits for the host before it starts.
     Startup,
-    /// It is in a list that several workloads share.
+    /// The address is in a list of variables that several workloads share.
     Shared,
     /// Only names suggest the call.
     Named,
@@ -59,9 +59,9 @@ pub(super) struct Mention {
     pub(super) origin: Origin,
     pub(super) is_telemetry: bool,
     pub(super) is_in_code: bool,
-    /// Why the host may be another one.
+    /// Why the resolved target is uncertain, if it is.
     pub(super) doubt: Option<&'static str>,
-    /// Whether the host calls nobody in the files. It is kept, because many workloads can share one mention.
+    /// Whether the host calls no other service in the files. Cached, because many workloads can share one mention.
     pub(super) is_leaf: OnceCell<bool>,
 }
 
@@ -70,16 +70,16 @@ pub(super) struct Mention {
 pub(super) struct Clue {
     pub(super) mention: Rc<Mention>,
     pub(super) strength: Strength,
-    /// Its container, if it is in a variable or an argument; and whether it is in a list of variables.
+    /// For a variable or an argument: the container's index, and whether the variable comes from a list.
     pub(super) container: Option<(usize, bool)>,
 }
 
-/// Scans workloads, and each list or file that they share only once.
+/// Scans workloads for addresses. A shared list or file is scanned only once.
 pub(super) struct Scanner<'a> {
     hosts: &'a Hosts<'a>,
-    /// By the address of the list or text in memory, and the namespace.
+    /// Cached results for variable lists and files, keyed by their memory address and the namespace.
     shared: BTreeMap<(usize, &'a str), Rc<[Rc<Mention>]>>,
-    /// The same for source code.
+    /// Cached results for source code, keyed like `shared`.
     code: BTreeMap<(usize, &'a str), Vec<CodeLine>>,
 }
 
@@ -189,7 +189,7 @@ impl Mention {
     }
 }
 
-/// Where host names are resolved.
+/// The namespace and host table in which host names are resolved.
 #[derive(Clone, Copy)]
 struct Place<'a> {
     hosts: &'a Hosts<'a>,
@@ -325,7 +325,7 @@ impl Place<'_> {
     }
 }
 
-/// Keeps of an address in a Secret only which service in the files it names.
+/// Redacts an address from a Secret, keeping only the imported service that it refers to.
 fn redact(mention: Mention) -> Mention {
     let target = if mention.service().is_some() { mention.target } else { Target::SecretHost };
     Mention { target, port: None, ..mention }

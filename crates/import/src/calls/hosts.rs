@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use crate::system::System;
 
-/// Common top-level domains. With any label of two letters, they tell `payments.io` from `payments.NAMESPACE`.
+/// Common top-level domains, to distinguish `payments.com` from `payments.NAMESPACE`. Two-letter labels also count.
 const DOMAINS: &str = "app biz cloud com corp dev edu example gov info int internal invalid lan local net online org \
     services shop site store tech test xyz";
 
@@ -22,7 +22,7 @@ pub(crate) struct Known {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Host<'a> {
     Service(&'a str),
-    /// A Service, if the last label is its namespace, which the files do not say.
+    /// A Service, assuming that the last label is its namespace. The files do not state the namespace.
     LikelyService(&'a str),
     /// The public name under which a route leads to this Service.
     Public(&'a str),
@@ -36,7 +36,7 @@ pub(crate) enum Host<'a> {
 /// The host names of a system.
 #[derive(Default)]
 pub(crate) struct Hosts<'a> {
-    /// By host name and namespace.
+    /// Service names, keyed by host name and then by namespace.
     services: BTreeMap<String, BTreeMap<&'a str, &'a str>>,
     namespaces: BTreeSet<&'a str>,
     public: BTreeMap<&'a str, &'a str>,

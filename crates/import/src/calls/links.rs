@@ -1,4 +1,4 @@
-//! Turns the clues of each workload into calls, or into remarks on why there is none.
+//! Turns each workload's address evidence into calls, or into remarks that explain why no call is imported.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -9,7 +9,7 @@ use super::names::Name;
 use crate::origin::Origin;
 use crate::system::{Role, Workload};
 
-/// Whom a call reaches.
+/// The destination of a call.
 #[derive(Clone, Debug)]
 pub(super) enum Callee {
     /// Workloads behind the host, each with its share of the calls, from 0 to 1.
@@ -19,7 +19,7 @@ pub(super) enum Callee {
     Outside,
 }
 
-/// A call that a workload is taken to make.
+/// An inferred call from a workload.
 #[derive(Clone, Debug)]
 pub(super) struct Link {
     pub(super) callee: Callee,
@@ -27,35 +27,35 @@ pub(super) struct Link {
     pub(super) mention: Rc<Mention>,
 }
 
-/// What is inferred of one workload.
+/// A workload in the inferred call graph.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Node {
     pub(super) links: Vec<Link>,
-    /// Whether it passes each request to one of its callees, instead of calling them all.
+    /// Whether the workload forwards each request to one of its callees, instead of calling them all.
     pub(super) is_router: bool,
-    /// Whether another workload sends its telemetry there.
+    /// Whether this workload receives another workload's telemetry.
     pub(super) is_sink: bool,
     pub(super) remarks: Vec<String>,
-    /// The calls that the scenario cannot have, each with the reason.
+    /// The calls that the scenario cannot represent, each with the reason.
     pub(super) omitted: Vec<(Rc<Mention>, String)>,
     /// The addresses at which real calls may fail, each with the reason.
     pub(super) mistakes: Vec<(Rc<Mention>, String)>,
 }
 
 impl Link {
-    /// A call that only names suggest, for `reason`.
+    /// Creates a call that is guessed from names alone. `reason` explains the guess.
     pub(super) fn guessed(callee: Callee, reason: String) -> Link {
         let mention = Mention::new(Target::Service(String::new()), "", &Origin::guess(reason));
         Link { callee, strength: Strength::Named, mention: Rc::new(mention) }
     }
 
-    /// The workloads that it reaches, except stores.
+    /// The workloads that the call reaches, except stores.
     pub(super) fn workloads(&self) -> impl Iterator<Item = usize> {
         let ways = if let Callee::Workloads(_, ways) = &self.callee { &ways[..] } else { &[] };
         ways.iter().map(|(_, index)| *index)
     }
 
-    /// Why it is a guess; `None` if the workload's own address shows it.
+    /// Why the call is uncertain, or `None` if there is no doubt to add to its origin.
     pub(super) fn doubt(&self) -> Option<String> {
         let Mention { by, doubt, target, .. } = &*self.mention;
         Some(match self.strength {
@@ -90,7 +90,7 @@ pub(super) fn nodes(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<Node> {
     nodes
 }
 
-/// The stores of the jobs that a workload waits for: it uses the database that its migration prepares.
+/// Clues for the databases of the jobs that a workload waits for. It is assumed to use the database that they migrate.
 fn of_jobs(survey: &Survey<'_>, clues: &[Vec<Clue>], index: usize) -> Vec<Clue> {
     let awaited = survey.workload(index).depends_on.iter().flat_map(|dependency| survey.backends(&dependency.service));
     let theirs = awaited.filter(|job| survey.role(*job) == Role::Job).flat_map(|job| &clues[job]);
@@ -114,7 +114,7 @@ struct Builder<'a> {
     survey: &'a Survey<'a>,
     index: usize,
     node: Node,
-    /// The callees so far: their workloads, or else their address.
+    /// The callees added so far, identified by their workloads or, without workloads, by their address.
     seen: BTreeSet<Result<Vec<usize>, Target>>,
     sinks: &'a mut Vec<usize>,
 }
@@ -149,7 +149,7 @@ impl Builder<'_> {
         if is_own_address || clue.strength == Strength::Startup || !self.seen.insert(Err(clue.mention.target.clone())) {
             return None;
         }
-        // A cluster has more than these files, but a Compose network does not.
+        // A cluster can have Services that are not in the files, but a Compose network cannot.
         if is_internal && self.survey.workload(self.index).kind == "Container" {
             self.remark(format!("Has the address of {host} ({by}), which is not started, so no call is imported."));
             let reason = || "no service that is started has the name in this address, so calls fail".to_owned();

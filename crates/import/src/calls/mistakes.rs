@@ -11,8 +11,9 @@ use super::{Survey, addresses};
 const UNKNOWN: &str = "no Service in the files has the name in this address, so calls fail unless it exists";
 const LOCAL: &str = "the address is the container itself, so calls fail";
 
-/// Reports each name in the cluster that no Service has. If it is that of a store, and exactly one store of that kind
-/// is unused, the call goes there. Kustomize's `namePrefix` causes this: it renames Services, but not their addresses.
+/// Reports each in-cluster host name that matches no Service. If the name suggests a store and exactly one store of
+/// that kind is unused, the call is redirected to it. Kustomize's `namePrefix` causes such mismatches: it renames
+/// Services, but not the addresses that refer to them.
 pub(super) fn unknown_hosts(survey: &Survey<'_>, nodes: &mut [Node]) {
     let unused = unused_stores(survey, nodes);
     for node in nodes {

@@ -1,4 +1,4 @@
-//! Infers who calls whom, and where requests enter the system.
+//! Infers the call graph, and where requests enter the system.
 //!
 //! Configuration rarely declares calls, but a caller needs the address of its dependency:
 //!
@@ -35,7 +35,7 @@ use crate::ledger::Omission;
 use crate::origin::Origin;
 use crate::system::{Call, CallGraph, Edge, EntryPoint, Outgoing, Role, StoreUse, System};
 
-/// The most calls of [`System::calls`] that come from lists of variables. A list of all services has a square of them.
+/// Caps the entries of [`System::calls`] that come from variable lists. A shared list of N services gives N² calls.
 const POSSIBLE_CALLS_MAX: usize = 20_000;
 
 /// The scheme and the host of each address in `text`, which is the value of `key`.
@@ -231,7 +231,7 @@ fn record(system: &mut System, index: usize, node: Node, period: u32, clues: &[C
     system.graph.outgoing.insert(caller, outgoing);
 }
 
-/// The ports that a workload with these `clues` needs of the host in `mention`, which is outside the files.
+/// The ports on which a workload with these `clues` calls the external host in `mention`.
 fn outside_ports(mention: &Mention, clues: &[Clue]) -> Vec<u16> {
     let is_named = matches!(mention.target, Target::Outside { .. } | Target::Service(_));
     let others = clues.iter().filter(|clue| clue.strength < Strength::Startup).map(|clue| &*clue.mention);
@@ -254,7 +254,7 @@ fn outside_store(system: &mut System, link: &Link, origin: &Origin) -> Option<St
     external_store(system, by, scheme, host, *port, origin)
 }
 
-/// The name of the service that stands for a host outside the files. That of a secret host comes from its variable.
+/// The scenario's service name for an external host. A host from a Secret is named after its variable.
 fn external_name(system: &mut System, mention: &Mention) -> String {
     let host = match &mention.target {
         Target::Service(host) | Target::Outside { host, .. } => host,

@@ -3,29 +3,29 @@
 use crate::system::Engine;
 use crate::system::is_one_of;
 
-/// Addresses that the process listens on, announces, trusts or hands to a browser, and those of its own peers.
+/// Words that mark addresses that the process listens on, advertises, trusts or gives to a browser, or its peers.
 const NOT_CALLED: &str = "ADVERTISE ADVERTISED ALLOW ALLOWED ALLOWLIST ANNOUNCE AUDIENCE BIND BROWSER CALLBACK CORS \
     CSP CSRF GATSBY GOSSIP IMAGE_NAME LETSENCRYPT LISTEN LISTENER LISTENERS NO_PROXY NOPROXY NON_PROXY ORIGINS PEER \
     PEERS PUBLIC REACT_APP REDIRECT REFERER SEEDS SELF SERVER_NAME TRUSTED VIRTUAL_HOST VITE VOTERS VUE_APP WHITELIST";
-/// Addresses to which a process sends its own metrics, traces, profiles and logs.
+/// Words that mark addresses to which a process sends its metrics, traces, profiles and logs.
 const TELEMETRY: &str = "APM DATADOG DD_AGENT DD_TRACE DOGSTATSD FARO FLUENT FLUENTD GRAFANA GRAPHITE HONEYCOMB \
     INSTANA JAEGER LOGSTASH LOKI NEWRELIC NEW_RELIC OPENTELEMETRY OTEL OTLP PROMETHEUS PUSHGATEWAY PYROSCOPE \
     SENTRY_DSN STATSD SYSLOG TEMPO TRACES TRACING ZIPKIN";
-/// Public addresses that are the application's own, or links and resources that requests do not wait for.
+/// Words that mark the application's own public address, or links and resources that requests do not wait for.
 const NOT_A_DEPENDENCY: &str = "ASSET ASSETS AUTHORIZE BUCKET CANONICAL CDN CHECK DOC DOCS DOMAIN DOWNLOAD DUMP \
     EDITOR FAVICON FRONTEND GIT HELP HOMEPAGE HTTPS_PROXY HTTP_PROXY ICON ISSUER JWKS LINK LOGO LOGOUT METRICS \
     NEXTAUTH NTP ORIGIN PRIVACY REPO REPOSITORY ROOT SCHEMA SCOPE SCOPES SITE SITEURL STATIC STUN SUPPORT TELEMETRY \
     TERMS UPDATE WEBHOOK WEBSITE";
 const CREDENTIALS: &str = "CREDENTIAL CREDENTIALS KEY PASS PASSWD PASSWORD PWD SALT SECRET TOKEN USER USERNAME";
-/// Parts of the names whose value can be a host name alone.
+/// Name fragments of settings whose value can be a bare host name.
 const HOLDS_HOST: [&str; 8] = ["HOST", "ADDR", "URL", "URI", "ENDPOINT", "SERVER", "BROKER", "UPSTREAM"];
-/// Last words that describe an address instead of holding it, as in `SERVER_MODE`.
+/// Suffixes of settings that describe an address instead of holding it, as in `SERVER_MODE`.
 const ATTRIBUTES: &str =
     "DATABASE DB DRIVER ENABLED FILE ID IMAGE LABEL MODE PATH PORT PREFIX PROTOCOL PROVIDER QUEUE SCHEME TOPIC TYPE";
-/// Last words that say that a value is an address, even if it names nothing in the files.
+/// Suffixes that mark a value as an address, even if it matches nothing in the files.
 const ADDRESSES: &str = "ADDR ADDRESS ADDRESSES BROKERS CONNECTION CONNECTIONSTRING DATASOURCE DSN ENDPOINT HOST \
     HOSTNAME HOSTS PGHOST SERVER SERVERS STRING URI URIS URL URLS";
-/// Words that do not say whose address a variable holds.
+/// Generic words that do not identify the service behind an address.
 const GENERIC: &str = "APP APPLICATION BASE DEFAULT EXT EXTERNAL HOME HTTP HTTPS MAIN MY UI WEB";
 
 /// The stores that a word in a name suggests.
@@ -63,7 +63,7 @@ impl Name {
         Name { words }
     }
 
-    /// Whether it contains one of `terms`, each a word or two words joined by `_`.
+    /// Whether the name contains one of `terms`, each a word or two words joined by `_`.
     pub(super) fn has(&self, terms: &str) -> bool {
         terms.split(' ').any(|term| match term.split_once('_') {
             Some((first, second)) => self.words.windows(2).any(|pair| pair[0] == first && pair[1] == second),
@@ -103,42 +103,42 @@ impl Name {
         self.ends_with(ADDRESSES)
     }
 
-    /// Whether it is a part of the settings of a connection, such as `REDIS_PASSWORD`.
+    /// Whether this names a connection setting, such as `REDIS_PASSWORD`.
     pub(super) fn is_connection_setting(&self) -> bool {
         self.is_address() || self.is_credential() || self.ends_with("DATABASE DB NAME PORT")
     }
 
-    /// The words that say whose address it holds.
+    /// The words that identify the service behind the address.
     fn subject(&self) -> impl Iterator<Item = &String> {
         self.words.iter().filter(|word| !is_one_of(word, GENERIC) && !is_one_of(word, ADDRESSES))
     }
 
-    /// Whether a host that is not in the files is a dependency, if this is the name of its variable.
+    /// Whether an external host in a variable with this name counts as a dependency.
     pub(super) fn is_dependency(&self) -> bool {
         !self.has(NOT_A_DEPENDENCY) && (self.subject().next().is_some() || !self.engines().is_empty())
     }
 
-    /// Whether it holds the address of `workload` itself, as `GITEA_URL` does in `gitea`.
+    /// Whether the variable holds the address of `workload` itself, as `GITEA_URL` does in `gitea`.
     pub(super) fn is_about(&self, workload: &Name) -> bool {
         self.subject().all(|word| workload.words.contains(word))
     }
 
-    /// Whether it is a usual name of the service that clients call.
+    /// Whether this is a typical name for a client-facing service.
     pub(super) fn is_front(&self) -> bool {
         self.has("EDGE FRONT FRONTEND GATEWAY PORTAL PROXY PUBLIC UI WEB WWW")
     }
 
-    /// Whether it is a usual name of a configuration server or a service registry.
+    /// Whether this is a typical name for a configuration server or a service registry.
     pub(super) fn is_bootstrap(&self) -> bool {
         matches!(self.stem()[..], ["CONFIG" | "CONFIGSERVER" | "DISCOVERY" | "REGISTRY"])
     }
 
-    /// The kinds of store that it suggests, if any.
+    /// The store engines that the name suggests, if any.
     pub(super) fn engines(&self) -> &'static [Engine] {
         STORES.iter().find(|(terms, _)| self.has(terms)).map_or(&[], |(_, engines)| engines)
     }
 
-    /// Its words, without those for a kind of workload: `CARTS` for both `carts-db` and `carts-service`.
+    /// The name without words for a kind of workload: `CART` for both `carts-db` and `carts-service`.
     pub(super) fn stem(&self) -> Vec<&str> {
         let is_kind = |word: &str| {
             is_one_of(word, "API APP DEPLOYMENT HEADLESS MASTER PRIMARY SERVER SERVICE STORE SVC V1 V2 V3")

@@ -26,7 +26,7 @@ pub(super) fn break_cycles(nodes: &mut [Node], entries: &[usize]) {
             cyclic.extend((!inside.is_empty()).then_some((link.strength, from, at, inside)));
         }
     }
-    // An address in a list or a mounted file is as good as one in a variable: a call back to an entry point is not.
+    // Rank lists and mounted files like variables, so that distance from the entry points decides among them.
     cyclic.sort_by_key(|(strength, ..)| match strength {
         Strength::Listed | Strength::Mounted => Strength::Own,
         other => *other,
@@ -84,7 +84,7 @@ fn remove(node: &mut Node, is_removed: impl Fn(usize, &Link) -> bool) -> Vec<Str
     removed
 }
 
-/// For each workload, of how many requests one makes its calls. This is 1 unless the calls would multiply.
+/// Returns N for each workload, where one request in N makes its calls. N is 1 unless fan-out exceeds `VISITS_MAX`.
 pub(super) fn sampling(survey: &Survey<'_>, nodes: &[Node], roots: &[usize]) -> Vec<u32> {
     let (mut visits, mut sources) = (vec![0.0; nodes.len()], vec![Nodes::default(); nodes.len()]);
     for (number, root) in roots.iter().enumerate() {

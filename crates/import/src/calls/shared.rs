@@ -1,8 +1,8 @@
 //! Address lists that several workloads share.
 //!
-//! Such a list says who could be called, but not by whom. If every holder called every address, each request would
-//! fan out exponentially. A service in it is therefore called only by the holders that are nearest to the clients.
-//! Stores call nobody, so all holders may use them.
+//! Such a list names possible callees, but not their callers. If every holder (a workload that has the list) called
+//! every address, requests would fan out exponentially. A listed service is therefore called only by the holders
+//! nearest to the clients. Stores make no calls, so all holders may use them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,19 +12,19 @@ use super::{Exposure, Survey};
 use crate::origin::Location;
 use crate::system::Role;
 
-/// A list of up to this many services is taken at its word by the holders that are not in it.
+/// If a list has at most this many services, a holder that is not itself listed is assumed to call them all.
 const SHORT_LIST: usize = 2;
-/// The most holders that call one service of a longer list.
+/// The maximum number of inferred callers for each service in a longer list.
 const CALLERS_MAX: usize = 4;
 const HTTP_PORTS: [u16; 6] = [80, 443, 3000, 8000, 8080, 8443];
 
 /// How likely a holder is to call the services in its list, most likely first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
-    /// It is exposed, and not itself in a shared list.
+    /// The workload is exposed, and is not itself in a shared list.
     Entry,
     ExposedMember,
-    /// An entry point or a proxy calls it.
+    /// An entry point or a proxy calls the workload.
     Fronted,
     /// Another workload has its address, and it is not in a shared list.
     Called,
@@ -51,7 +51,7 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
                 set.insert(service);
             }
         }
-        // With the holder added, lists of all the others are identical too.
+        // Adding the holder makes the lists equal when each workload lists every service except itself.
         let with_holder: BTreeSet<&str> = set.iter().copied().chain([holder]).collect();
         let both = if set.len() > SHORT_LIST { vec![set, with_holder] } else { Vec::new() };
         both.iter().for_each(|set| _ = sets.entry(set.clone()).or_default().insert(holder));
@@ -108,7 +108,7 @@ fn is_address(clue: &Clue) -> bool {
     clue.strength < Strength::Startup
 }
 
-/// Whether the address is that of a store, a telemetry sink or anything else that calls nobody in the files.
+/// Whether the address belongs to a store, a telemetry sink or another host that calls no imported service.
 fn is_leaf(survey: &Survey<'_>, mention: &Mention) -> bool {
     *mention.is_leaf.get_or_init(|| match &mention.target {
         Target::Service(name) => mention.is_telemetry || !survey.backends(name).any(|index| survey.serves[index]),
@@ -118,7 +118,7 @@ fn is_leaf(survey: &Survey<'_>, mention: &Mention) -> bool {
     })
 }
 
-/// Removes the shared clues that are not taken as calls. Returns how many services each workload has lost.
+/// Removes the shared clues that are not treated as calls. Returns the number of targets removed per workload.
 pub(super) fn thin(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> {
     let is_spread = |clue: &&Clue| clue.strength == Strength::Shared && !is_leaf(survey, &clue.mention);
     let lists: Vec<BTreeSet<&Target>> =
@@ -189,7 +189,7 @@ fn ranks(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<(Rank, bool)> {
     (0..clues.len()).map(rank).collect()
 }
 
-/// Where a list has a store for each of several services, such as `carts-db` and `orders-db`, each keeps its own.
+/// If a shared list has per-service stores, such as `carts-db` and `orders-db`, keeps only each service's own store.
 fn keep_own_stores(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
     let stems: Vec<Vec<&str>> = survey.names.iter().map(Name::stem).collect();
     let store = |clue: &Clue| {

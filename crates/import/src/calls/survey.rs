@@ -1,4 +1,4 @@
-//! What the inference needs to know of each workload, by its position in [`System::workloads`].
+//! Per-workload facts for call inference, indexed by position in [`System::workloads`].
 
 use super::names::Name;
 use crate::system::{Role, Service, System, Workload};
@@ -15,11 +15,11 @@ pub(super) enum Exposure {
 
 pub(super) struct Survey<'a> {
     pub(super) system: &'a System,
-    /// Whether requests pass through it.
+    /// Whether each workload is on the request path.
     pub(super) serves: Vec<bool>,
     pub(super) exposure: Vec<Exposure>,
     pub(super) names: Vec<Name>,
-    /// The Services that select it, the most exposed first.
+    /// The Services that select each workload, with an exposed Service first.
     services: Vec<Vec<&'a Service>>,
 }
 
@@ -66,7 +66,7 @@ impl<'a> Survey<'a> {
         !self.services[index].is_empty()
     }
 
-    /// The name by which it is called: that of its Service, or else its own.
+    /// The name that callers use for a workload: its Service's name, or else its own.
     pub(super) fn front(&self, index: usize) -> &'a str {
         self.services[index].first().map_or(&self.workload(index).name, |service| &service.name)
     }

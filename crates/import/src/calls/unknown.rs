@@ -55,7 +55,7 @@ pub(super) fn unused_stores(survey: &Survey<'_>, nodes: &[Node]) -> Vec<usize> {
     stores(survey).into_iter().filter(|store| !used.contains(store)).collect()
 }
 
-/// Gives each store without a known caller the workloads that names suggest. Returns the stores that remain unused.
+/// Guesses callers from names for each store without a known caller. Returns the stores that remain unused.
 pub(super) fn store_callers(survey: &Survey<'_>, nodes: &mut [Node]) -> Vec<usize> {
     let mut unused = unused_stores(survey, nodes);
     let applications: Vec<usize> = survey.serving().filter(|index| survey.role(*index) != Role::Proxy).collect();
@@ -99,8 +99,8 @@ pub(super) fn store_callers(survey: &Survey<'_>, nodes: &mut [Node]) -> Vec<usiz
     unused
 }
 
-/// Lets a gateway whose routes are not in the files pass requests to the servers that it discovers by their labels,
-/// or else to those that nobody else calls.
+/// Guesses the routes of a gateway whose configuration is not in the files. It routes to the servers that have
+/// discovery labels, or else to the servers that have no other caller.
 pub(super) fn gateway_routes(survey: &Survey<'_>, nodes: &mut [Node]) {
     let is_gateway = |index: &usize| {
         let workload = survey.workload(*index);
@@ -116,7 +116,7 @@ pub(super) fn gateway_routes(survey: &Survey<'_>, nodes: &mut [Node]) {
     let servers = || survey.serving().filter(|index| *index != gateway && survey.has_service(*index));
     let mut targets: Vec<usize> = servers().filter(|index| is_labelled(survey.workload(*index))).collect();
     let mut reason = "the proxy is assumed to discover it by its labels";
-    // A gateway that only waits for what others wait for too, such as a registry, has no routes in the files.
+    // A startup dependency that other workloads share, such as a registry, does not count as a route.
     let others = nodes.iter().enumerate().filter(|(index, _)| *index != gateway).flat_map(|(_, node)| &node.links);
     let common: BTreeSet<usize> =
         others.filter(|link| link.strength == Strength::Startup).flat_map(Link::workloads).collect();
@@ -138,7 +138,7 @@ pub(super) fn gateway_routes(survey: &Survey<'_>, nodes: &mut [Node]) {
     nodes[gateway].links.extend(links);
 }
 
-/// Whether it asks Traefik, caddy-docker-proxy or nginx-proxy for a route.
+/// Whether the workload has routing labels or variables for Traefik, caddy-docker-proxy or nginx-proxy.
 fn is_labelled(workload: &Workload) -> bool {
     let labels = &workload.process.labels;
     let is_route = |label: &String| label.starts_with("traefik.http.") || label.starts_with("caddy");

@@ -1,4 +1,4 @@
-//! Finds the smallest parts in which two YAML trees differ, and puts an old part back.
+//! Computes the minimal differences between two YAML trees, and reverts individual differences.
 
 use std::collections::BTreeMap;
 
@@ -103,7 +103,7 @@ fn pair_renamed_services<'a>(services: &mut Pairs<'a>) -> Pairs<'a> {
     let program =
         |node: &'a Node| ["image", "build", "build.context"].into_iter().find_map(|path| node.at(path).peek());
     let mut renamings = Vec::new();
-    // Removed services come last, so removing one moves no added one.
+    // Removed services come last, so deleting their entries does not shift the index of an added service.
     for at in 0..services.len() {
         let Some((Step::Key(name), None, Some(new))) = services.get(at).cloned() else { continue };
         let is_alike = |one: &(Step, Option<&'a Node>, Option<&'a Node>)| {
@@ -151,14 +151,14 @@ fn paired_children<'a>(old: &'a Value, new: &'a Value, last: Option<&Step>) -> O
     }
 }
 
-/// Whether two lists of containers differ in the name of one.
+/// Whether two container lists differ in exactly one name.
 fn is_renamed_container(old: &Members<'_>, new: &Members<'_>, last: Option<&Step>) -> bool {
     matches!(last, Some(Step::Key(key)) if key == "containers")
         && old.len() == new.len()
         && old.iter().zip(new).filter(|(old, new)| old.0 != new.0).count() == 1
 }
 
-/// The elements with their names, if each has one of its own.
+/// Pairs each element with its name. Returns `None` unless all elements have unique names.
 fn named(items: &[Node]) -> Option<Members<'_>> {
     let members: Members<'_> =
         items.iter().map(|item| Some((item.key("name").peek()?, item))).collect::<Option<_>>()?;
@@ -173,7 +173,7 @@ fn by_name<'a>(old: &Members<'a>, new: &Members<'a>, step: fn(&str, usize) -> St
     kept.chain(removed.map(|(at, (name, node))| (step(name, at), Some(*node), None))).collect()
 }
 
-/// Whether the elements of both versions have kept their order, which decides between routes.
+/// Whether the elements common to both versions are in the same order. Order matters, because it sets route priority.
 fn is_in_order(pairs: &Pairs<'_>, old: &Members<'_>) -> bool {
     let mut remaining = old.iter();
     let mut kept = pairs.iter().filter_map(|(_, old, new)| old.filter(|_| new.is_some()));

@@ -8,7 +8,7 @@ use super::revert::Edit;
 use super::{Action, Change};
 use crate::ledger::Omission;
 
-/// The longest word that is shown as the name of a setting.
+/// The maximum length of a word that is shown as a setting's name.
 const NAME_MAX: usize = 40;
 
 /// The changes from the file `old` to `new`, each given by its name and text.
@@ -43,7 +43,7 @@ pub(super) fn changes(old: (&str, &str), new: (&str, &str)) -> Vec<(Change, Edit
     found
 }
 
-/// The single lines of a hunk, unless they open or close a block.
+/// Splits a hunk into single-line changes, unless a line opens or closes a block.
 fn split(old: &[&str], new: &[&str], from: Range<usize>, to: Range<usize>) -> Vec<(Range<usize>, Range<usize>)> {
     let is_balanced = |line: &&str| line.matches('{').count() == line.matches('}').count();
     if !old[from.clone()].iter().chain(&new[to.clone()]).all(is_balanced) {
@@ -53,7 +53,7 @@ fn split(old: &[&str], new: &[&str], from: Range<usize>, to: Range<usize>) -> Ve
     while next_old < from.end || next_new < to.end {
         let name = |lines: &[&str], at: usize| words(lines[at]).0.to_owned();
         let (has_old, has_new) = (next_old < from.end, next_new < to.end);
-        // A line replaces one for the same setting. Otherwise the side that has more lines left advances.
+        // Pair lines that have the same setting. Otherwise, advance the side that has more lines left.
         let (left_old, left_new) = (from.end - next_old, to.end - next_new);
         let is_pair = has_old && has_new && (left_old == left_new || name(old, next_old) == name(new, next_new));
         let [of_old, of_new] =
@@ -64,7 +64,7 @@ fn split(old: &[&str], new: &[&str], from: Range<usize>, to: Range<usize>) -> Ve
     pieces
 }
 
-/// The first of some lines that is neither blank nor a comment.
+/// The index of the first line in `range` that is neither blank nor a comment.
 fn first_setting(lines: &[&str], range: &Range<usize>) -> Option<usize> {
     range.clone().find(|at| !lines[*at].trim_start().starts_with('#') && !lines[*at].trim().is_empty())
 }

@@ -24,24 +24,24 @@ use crate::{File, ImportError, Location, Omission, System, reading};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Change {
-    /// Where it is in the new version or, if it was removed, in the old one.
+    /// The position of the change in the new version or, for a removal, in the old version.
     #[serde(flatten)]
     pub position: Position,
-    /// Its last line, if it has several and they are known.
+    /// The last line of a multi-line change, if known.
     pub end_line: Option<u64>,
-    /// What happened to it.
+    /// Whether the field or line was added, removed or changed.
     pub action: Action,
-    /// Its object, such as `Deployment web`. Empty in a file without objects.
+    /// The changed object, such as `Deployment web`. Empty in a file without objects.
     pub object: String,
-    /// Its path in the object, or the first word of its line. Empty for a whole object or file.
+    /// The field's path in the object, or the first word of the line. Empty for a whole object or file.
     pub field: String,
-    /// The old value, as far as it cannot be a secret.
+    /// The old value, without anything that could be a secret.
     pub before: Option<String>,
-    /// The new value, likewise.
+    /// The new value, without anything that could be a secret.
     pub after: Option<String>,
     /// For rendered text whose template is unchanged: the changed value or patch that most likely causes it.
     pub set_by: Option<Position>,
-    /// Why the import leaves out all or a part of it, if that can affect traffic.
+    /// Why the import omits all or part of the change, if the omission can affect traffic.
     pub omitted: Option<String>,
 }
 
@@ -54,7 +54,7 @@ pub enum Action {
     Added,
     /// Only the old version has it.
     Removed,
-    /// It has another value.
+    /// The value differs between the versions.
     Changed,
 }
 
@@ -124,7 +124,7 @@ impl<'a> Comparison<'a> {
     ///
     /// # Errors
     ///
-    /// If nothing can be read then.
+    /// If the reverted configuration contains nothing that can be imported.
     pub fn reverted(&self, indices: &[usize]) -> Result<System, ImportError> {
         let in_order: BTreeSet<&usize> = indices.iter().collect();
         revert::read(self, &in_order.into_iter().map(|index| &self.edits[*index]).collect::<Vec<_>>())
@@ -157,7 +157,7 @@ fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
         let inputs: Texts<'_> = inputs.map(|file| (side.key(&file.name), (&*file.name, &*file.text))).collect();
         [inputs, by_key(side, &side.skipped), by_key(side, &side.opened)]
     });
-    // Two single files correspond whatever their names.
+    // If each version has only one input file, compare the two even if their names differ.
     if let ([(_, file)], [key]) = (&Vec::from_iter(old[0].clone())[..], &Vec::from_iter(new[0].keys())[..]) {
         old[0] = Texts::from([((*key).clone(), *file)]);
     }
@@ -167,7 +167,7 @@ fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
         for (key, file) in new {
             match old.get(key) {
                 Some(before) => found.extend(lines::changes(*before, *file)),
-                // The line that refers to an opened file is a change of its own.
+                // Skip a newly referenced file: the line that refers to it is already reported as a change.
                 None if is_opened => {}
                 None => found.push((Change::new(file.0, 0, Action::Added), Edit::RemoveFile(file.0.to_owned()))),
             }

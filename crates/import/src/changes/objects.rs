@@ -8,7 +8,7 @@ use super::{Action, Change};
 use crate::yaml::{self, Node, Value};
 use crate::{File, kubernetes, ledger, reading};
 
-/// The most pairs of a removed and an added object that are compared, to find renamed ones.
+/// The maximum number of (removed, added) object pairs compared during rename detection.
 const RENAMES_MAX: usize = 40_000;
 
 /// The documents of all YAML files, each with the index of its file. Lists of objects are replaced by their items.
@@ -41,7 +41,7 @@ fn identity(node: &Node) -> Identity<'_> {
     }
 }
 
-/// For each document of `head`, the index of that in `base`.
+/// For each document in `head`, the index of the matching document in `base`.
 fn pair(base: &Documents, head: &Documents) -> Vec<Option<usize>> {
     // Stricter keys come first. Kustomize appends a hash of the content to the names of generated objects.
     let keys: [fn(Identity<'_>) -> Identity<'_>; 4] = [
@@ -74,7 +74,7 @@ fn pair(base: &Documents, head: &Documents) -> Vec<Option<usize>> {
     pairs
 }
 
-/// The number of differences between two objects that their names do not explain, if one can be the other renamed.
+/// Counts the differences that a rename does not explain. Returns `None` if the objects differ too much for a rename.
 fn distance(old: &Node, new: &Node) -> Option<usize> {
     let ([kind, before, _], [other_kind, after, _]) = (identity(old), identity(new));
     if kind.is_empty() || kind != other_kind || before.is_empty() {

@@ -80,7 +80,7 @@ fn with_old_lines(name: &str, text: String, edits: &[&Edit]) -> String {
     lines.join("\n") + "\n"
 }
 
-/// The files of the new version with their old lines, and those that only the old version has.
+/// A view of the new version's files with edits reverted. Falls back to the old version for missing files.
 struct Overlay<'a> {
     comparison: &'a Comparison<'a>,
     edits: &'a [&'a Edit],

@@ -1,7 +1,7 @@
 //! Traces a change in the output of Helm or Kustomize back to the value or the patch that causes it.
 //!
-//! That is done only if the template or resource itself is unchanged. Neither tool reports which values it has used, so
-//! the changed setting is taken whose name and value are most like those of the rendered field.
+//! This applies only if the template or resource itself is unchanged. Neither tool reports which values it used, so
+//! this picks the changed setting whose name and value best match the rendered field.
 
 use super::{Change, Texts, by_key, fields, objects};
 use crate::layout::Snapshot;
@@ -28,7 +28,7 @@ pub(super) fn attribute(changes: &mut [Change], base: &Snapshot, head: &Snapshot
             _ => open.push(change),
         }
     }
-    // If no template was edited, one setting that explains nothing else must explain the rest.
+    // If no template was edited and only one setting is left, attribute all remaining changes to it.
     let has_edited_template = new.values().any(|(name, text)| is_template(text) && is_edited(name));
     let unused: Vec<&Change> = settings.iter().zip(is_used).filter(|one| !one.1).map(|one| one.0).collect();
     let only =
@@ -56,7 +56,7 @@ fn changed_settings(old: &Texts<'_>, new: &Texts<'_>) -> Vec<Change> {
     found
 }
 
-/// The number of words that two changes share in their names, and of equal values.
+/// Scores the similarity of two changes: the number of shared words in their names, plus the number of equal values.
 fn likeness(change: &Change, setting: &Change) -> usize {
     let rendered = format!("{} {}", change.object, change.field).to_ascii_lowercase();
     let words = setting.field.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| word.len() > 2);
@@ -64,7 +64,7 @@ fn likeness(change: &Change, setting: &Change) -> usize {
     let stem = |word: &str| word[..word[1..].find(char::is_uppercase).map_or(word.len(), |at| at + 1)].to_lowercase();
     let is_equal = |(one, other): (&Option<String>, &Option<String>)| one.is_some() && one == other;
     let values = [(&change.before, &setting.before), (&change.after, &setting.after)];
-    // `pdb` and `hpa` are the capitals of their kinds.
+    // Also match the initials of the kind, such as `pdb` and `hpa`.
     let initials = change.object.split(' ').take(1).flat_map(str::chars).filter(char::is_ascii_uppercase);
     let initials = initials.collect::<String>().to_ascii_lowercase();
     words.filter(|word| rendered.contains(&stem(word)) || *word == initials).count()

@@ -1,7 +1,7 @@
-//! Finds the mistakes for which `docker compose up` fails.
+//! Finds configuration errors that make `docker compose up` fail.
 //!
 //! The rules are those of `checkConsistency` in compose-go 2, and of Docker for health checks and container names.
-//! A certain mistake is reported as affecting traffic, because the scenario runs a service that would not start.
+//! A definite error is reported as affecting traffic, because the scenario runs a service that would not start.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,17 +24,17 @@ pub(super) struct Started<'a> {
 enum Health {
     Checked,
     Unchecked,
-    /// Only if its image has one.
+    /// The image may define a health check.
     Unknown,
 }
 
-/// What a project is started with.
+/// The tool that deploys a project.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Tool {
     Compose,
-    /// It has settings for Swarm, which `docker compose up` ignores.
+    /// The project has Swarm settings, which `docker compose up` ignores.
     Either,
-    /// It has a network that only the services of Swarm can join.
+    /// The project has a network that only Swarm services can join.
     Swarm,
 }
 
@@ -44,7 +44,7 @@ impl Started<'_> {
         Omission::new(node.location.clone(), KIND, self.name, field).reason(format!("Compose fails: {reason}"))
     }
 
-    /// As [`Started::mistake`], for one that `docker stack deploy` accepts.
+    /// Like [`Started::mistake`], for a mistake that `docker stack deploy` accepts.
     pub(super) fn mistake_without_swarm(&self, node: &Node, field: &str, reason: &str) -> Omission {
         let condition = if self.tool == Tool::Compose { "" } else { "; only with `docker compose up`, not in Swarm" };
         let mistake = self.mistake(node, field, &format!("{reason}{condition}"));
@@ -60,7 +60,7 @@ impl Started<'_> {
     }
 }
 
-/// A service that another one needs: the field that names it, and its name.
+/// A dependency on another service: the YAML node, the field name and the service name.
 type Need<'a> = (&'a Node, &'static str, &'a str);
 
 /// Reports the mistakes of the project `root`, whose services are in `system`.
@@ -97,7 +97,7 @@ fn health(service: &Node, workload: &Workload) -> Health {
     if workload.containers.iter().any(|container| !container.probes.is_empty()) {
         Health::Checked
     } else if !service.key("healthcheck").is_null() {
-        // A `healthcheck` that gives no probe turns off that of the image.
+        // A `healthcheck` that yields no probe disables the image's health check.
         Health::Unchecked
     } else if check.is_some_and(|rest| rest.trim() != "NONE") {
         Health::Checked
@@ -210,7 +210,7 @@ fn missing_services(service: &Started<'_>, root: &Node, disabled: &[String]) -> 
     needs(service.node).into_iter().filter_map(mistake).collect()
 }
 
-/// The services without a known health check whose health this one waits for. Swarm refuses any `condition`.
+/// The `service_healthy` dependencies that have no known health check. Swarm rejects any `condition`.
 fn missing_health_checks<'a>(
     service: &Started<'a>,
     all: &BTreeMap<&str, &'a Started<'a>>,

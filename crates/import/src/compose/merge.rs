@@ -1,4 +1,4 @@
-//! Brings Compose services into one form, and merges them by the rules of the Compose specification.
+//! Normalises Compose services, and merges them according to the Compose specification.
 //!
 //! Maps are joined, lists are appended, and other values are replaced. Commands are replaced as a whole, a volume
 //! replaces the one with the same target, `!override` replaces any value, and `!reset` removes it.
@@ -94,7 +94,7 @@ fn by_name(list: &mut Node) {
     list.value = Value::Map(entries);
 }
 
-/// Turns `SOURCE:TARGET:MODE` into a map. Only a path on the host keeps its `source`, which a named volume lacks.
+/// Turns `SOURCE:TARGET:MODE` into a map, and resolves the source path of a bind mount in `folder`.
 fn volume(node: &mut Node, folder: &str) {
     if let Some(text) = node.peek() {
         let (source, target) = text.split_once(':').unwrap_or(("", text));
@@ -155,7 +155,7 @@ fn merge_maps(entries: &mut Vec<(String, Node)>, more: Vec<(String, Node)>, key:
     entries.extend(more.into_iter().flatten());
 }
 
-/// What makes two elements of the list `key` the same.
+/// The value by which elements of the list `key` are deduplicated.
 fn identity<'a>(item: &'a Node, key: &str) -> Option<&'a str> {
     match key {
         "volumes" | "configs" => item.key("target").peek().or(item.key("source").peek()),

@@ -109,7 +109,7 @@ fn one_or_more(node: &Node) -> Result<&[Node], Wrong> {
     }
 }
 
-/// The value of `key`, to be changed.
+/// A mutable reference to the value of `key`.
 fn key_mut<'a>(node: &'a mut Node, key: &str) -> Option<&'a mut Node> {
     entries_mut(node).iter_mut().find(|(name, _)| name == key).map(|(_, value)| value)
 }

@@ -33,7 +33,8 @@ pub(super) fn files(
 ) -> Vec<MountedFile> {
     let mut found = Mounts::of_image(dockerfile, files);
     for volume in service.key("volumes").items().unwrap_or_default() {
-        // An absolute path is on the machine that runs the containers, unless the project itself has one.
+        // An absolute path refers to the Docker host, unless it starts with the same folders as the Compose file's
+        // path.
         let is_local =
             |source: &&str| !source.starts_with('/') || volume.location.file().starts_with(first_folders(source));
         let source = volume.key("source").peek().filter(|_| volume.key("type").peek() == Some("bind")).filter(is_local);

@@ -39,7 +39,7 @@ impl Networks {
         self.0.get(one).zip(self.0.get(other)).is_some_and(|(one, other)| one.0.is_disjoint(&other.0))
     }
 
-    /// Reports each call of `system` that has no network.
+    /// Reports each call in `system` between services that share no network.
     ///
     /// A call that is guessed from the startup order, from source code or from an address that another service can
     /// use may not be made at all. Its report is minor.

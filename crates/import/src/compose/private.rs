@@ -1,7 +1,7 @@
 //! Replaces the host names that come from `.env` files, which are as private as a Secret.
 //!
-//! A host that is a service of the project, or that a Compose file spells out, stays. Any other is named after the
-//! variable in which it first occurs, before anything else reads the value.
+//! A host is kept if it is a service of the project or appears literally in a Compose file. Any other host is renamed
+//! after the variable in which it first occurs, before anything else reads the value.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::calls::{Host, Hosts, hosts_in};
 
 pub(super) struct PrivateHosts<'a> {
     hosts: Hosts<'a>,
-    /// The values with references to variables, as the Compose files have them.
+    /// The Compose values that refer to variables, before interpolation.
     templates: &'a str,
     /// The replacement of each host.
     names: BTreeMap<String, String>,
@@ -48,7 +48,7 @@ impl<'a> PrivateHosts<'a> {
         result + &text[end..]
     }
 
-    /// A name without a dot stays one of the project's network, and any other stays one outside it.
+    /// The replacement for `host`. It contains a dot only if `host` does, so internal hosts stay internal.
     fn name(&mut self, key: &str, host: &str) -> &str {
         let host = host.to_ascii_lowercase();
         if !self.names.contains_key(&host) {

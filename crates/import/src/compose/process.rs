@@ -88,7 +88,7 @@ pub(super) fn read(
     })
 }
 
-/// The variables in the order of their names. One without a value has that of the project, if there is one.
+/// The service's variables, sorted by name. A variable without a value takes the project's value, if there is one.
 fn environment(service: &Node, project: &Project, private: &mut PrivateHosts<'_>) -> Result<Vec<Variable>, Wrong> {
     let is_proxy = service.key("image").peek().and_then(role_of_image) == Some(Role::Proxy);
     let mut conceal = |name: &str, text: &str| match is_proxy {

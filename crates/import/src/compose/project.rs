@@ -24,7 +24,7 @@ const REMOTE: &str = "a remote file is not fetched; import the output of `docker
 pub(super) struct Project {
     pub(super) root: Node,
     pub(super) variables: Variables,
-    /// The values that refer to variables, as the files have them, each on a line.
+    /// The values that refer to variables, before interpolation, one per line.
     pub(super) templates: String,
 }
 
@@ -32,7 +32,7 @@ pub(super) struct Project {
 pub(super) struct EnvFile {
     pub(super) path: String,
     pub(super) text: String,
-    /// Whether it stands in for a file that does not exist.
+    /// Whether this is a sample, such as `.env.example`, read in place of a missing file.
     pub(super) is_sample: bool,
 }
 

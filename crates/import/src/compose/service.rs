@@ -1,4 +1,4 @@
-//! Makes a workload of a Compose service: its replicas, resources, health check, restart policy and startup order.
+//! Converts a Compose service to a workload: replicas, resources, health check, restart policy and startup order.
 //!
 //! A health check only delays the services that depend on it. An unhealthy container keeps running, and still receives
 //! requests. Swarm replaces such a container, which is reported.
@@ -70,7 +70,7 @@ pub(super) fn read(
     Ok(())
 }
 
-/// The first of several spellings of a setting that is given. One that an unset variable left empty is reported.
+/// Reads the first of several equivalent settings that is present. Reports any that an unset variable left empty.
 fn first<T, const N: usize>(
     nodes: [&Node; N],
     read: impl Fn(&Node) -> Result<Option<Sourced<T>>, Wrong>,
@@ -117,7 +117,7 @@ fn resources(node: &Node, origins: &mut Origins) -> Result<(Resources, Resources
     Ok((requests, limits))
 }
 
-/// The restart policy, in the terms of `restart`.
+/// The restart policy, expressed as a value of Compose's `restart` field.
 fn restart(node: &Node) -> Sourced<String> {
     let policy = node.at("deploy.restart_policy");
     let condition = policy.key("condition");

@@ -8,7 +8,7 @@ use crate::yaml::{Node, Value};
 
 pub(super) type Variables = BTreeMap<String, String>;
 
-/// The most bytes that the references of one file may expand to. Variables that refer to each other grow exponentially.
+/// The maximum expansion per file, in bytes. Variables that refer to each other can grow exponentially.
 const EXPANDED_MAX: usize = 16 << 20;
 /// The deepest nesting of references.
 const DEPTH_MAX: usize = 32;
@@ -16,9 +16,9 @@ const DEPTH_MAX: usize = 32;
 /// The variables that one file can refer to.
 pub(super) struct Scope<'a> {
     outer: &'a Variables,
-    /// Those that the file has defined so far.
+    /// The variables that the file has defined so far.
     own: Variables,
-    /// The bytes that its references have expanded to.
+    /// The total size of the file's expansions so far, in bytes.
     expanded: usize,
 }
 
@@ -86,7 +86,7 @@ pub(super) fn parse(path: &str, text: &str, outer: &Variables, ledger: &mut Ledg
     all
 }
 
-/// The value that starts with `first`. One in quotes can continue on the `rest` of the lines.
+/// Parses the value that starts on the line `first`. A quoted value can continue on the lines in `rest`.
 fn unquoted<'a>(
     first: &'a str,
     rest: impl Iterator<Item = &'a str>,

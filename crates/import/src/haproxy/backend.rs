@@ -128,7 +128,7 @@ impl Section<'_> {
         Sourced::new(method, balance.setting())
     }
 
-    /// How requests are passed to this backend, which is the pool at `pool`.
+    /// The forwarding settings of this backend. `pool` is the index of its server pool.
     pub(super) fn forward(&self, pool: usize) -> Forward {
         let timeout = |name| self.find(name).map_or(default(f64::INFINITY), limit);
         let option = self.find("option.redispatch");
@@ -164,7 +164,7 @@ fn retry_on(directive: &Directive) -> Sourced<Vec<Failure>> {
             ("response-timeout", _) => failures.push(Failure::Timeout),
             ("all-retryable-errors", _) => failures.extend(RETRYABLE),
             (_, Ok(status @ (429 | 500..=599))) => failures.push(Failure::Status(status)),
-            // No simulated response is malformed, or has another status.
+            // The other conditions never occur: simulated responses are well-formed and use no other status.
             _ => {}
         }
     }

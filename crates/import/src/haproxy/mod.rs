@@ -18,7 +18,7 @@ use crate::proxy::servers::{self, Resolver};
 use crate::system::{Allowance, Product, Proxy, ProxyEndpoint, ProxyLimit, System};
 use crate::{File, Reading};
 
-/// Directives and parameters that are read wherever they apply. One that was not read is overridden or has no effect.
+/// Supported directives and parameters. An unread occurrence is overridden or has no effect, so it is not reported.
 const INHERITED: &str = "balance retries retry-on maxconn default_backend default-server timeout.connect \
     timeout.server timeout.queue option.redispatch option.allbackups weight inter fall rise check no-check backup \
     no-backup disabled enabled";
@@ -85,10 +85,10 @@ impl<'a> Section<'a> {
     }
 }
 
-/// What runs a configuration.
+/// The workload that runs an HAProxy configuration.
 enum Runner<'a> {
     Workload(String),
-    /// Nothing in the files runs the file of this name.
+    /// No imported workload runs the configuration. Holds the file name.
     Unknown(&'a str),
 }
 

@@ -1,7 +1,7 @@
 //! Reads the AnalysisTemplates of Argo Rollouts, and the analyses that refer to them.
 //!
-//! Source: Argo Rollouts 1.10. Queries are not evaluated. One that looks like a success rate, an error rate or a
-//! latency percentile becomes that check of the new version, as a guess. Other metrics are reported.
+//! Source: Argo Rollouts 1.10. Queries are not evaluated. A query that looks like a success rate, an error rate or a
+//! latency percentile is imported as the matching check, and marked as a guess. Other metrics are reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +54,7 @@ pub(super) fn template(object: &Object<'_>, reading: &mut Reading<'_>) -> Result
     };
     for node in spec.key("metrics").items()? {
         match is_dry(node) {
-            // It cannot fail a release.
+            // A dry-run metric cannot fail a release.
             true => node.accept(),
             false => metrics.push(metric(node)?),
         }
@@ -126,7 +126,8 @@ fn metric(node: &Node) -> Result<Metric, Wrong> {
     })
 }
 
-/// Reads an analysis of a Rollout; `None` if none of its metrics can be imported. One that `must_end` gets a count.
+/// Reads an analysis of a Rollout. Returns `None` if none of its metrics can be imported. With `must_end`, an unbounded
+/// analysis gets a guessed measurement count.
 pub(super) fn analysis(
     node: &Node,
     must_end: bool,
@@ -218,7 +219,7 @@ fn check(metric: &Metric, condition: &str) -> Option<Check> {
     (0.0..=1.0).contains(&share).then_some(Check::ErrorRate(if is_minimum { 1.0 - share } else { share }))
 }
 
-/// The only comparison of the result with a number: whether the result is to be above it, and the number.
+/// Parses a condition with a single numeric comparison. Returns whether the operator is `>` or `>=`, and the number.
 fn comparison(condition: &str) -> Option<(bool, f64)> {
     let compare = |part: &str| {
         let (left, right) = part.split_once(['<', '>'])?;

@@ -1,7 +1,7 @@
 //! Reads Chaos Mesh experiments on pods, their network and their resources, also inside a Schedule or a Workflow.
 //!
-//! Source: Chaos Mesh 2.8, `api/v1alpha1` and `controllers/chaosimpl`. A selector without namespaces selects in that of
-//! the experiment. The direction `to` affects the packets from the selected pods to the target.
+//! Source: Chaos Mesh 2.8, `api/v1alpha1` and `controllers/chaosimpl`. A selector without namespaces uses the
+//! experiment's namespace. The direction `to` affects the packets from the selected pods to the target.
 
 mod network;
 
@@ -15,7 +15,7 @@ use crate::yaml::{Node, Wrong};
 /// The kinds of experiments, each with its field in a Schedule and a Workflow.
 const KINDS: [(&str, &str); 3] =
     [("PodChaos", "podChaos"), ("NetworkChaos", "networkChaos"), ("StressChaos", "stressChaos")];
-/// The most steps of a Workflow that are followed. Its templates can refer to each other in a cycle.
+/// The maximum number of Workflow steps to follow. Templates can refer to each other in a cycle.
 const STEPS_MAX: usize = 100;
 
 struct Reader<'a, 'b> {

@@ -75,20 +75,20 @@ pub(crate) enum Role {
     Init,
 }
 
-/// A container of a pod template, with what the public [`Container`] does not say.
+/// A container of a pod template, with details that the public [`Container`] does not expose.
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
     pub(crate) container: Container,
     pub(crate) role: Role,
     pub(crate) image: String,
     pub(crate) pre_stop_seconds: f64,
-    /// How long its command sleeps.
+    /// How long an init container's command sleeps, in seconds.
     pub(crate) sleep_seconds: Option<f64>,
     /// The numbers of the ports that are named for gRPC or HTTP/2.
     pub(crate) multiplexed_ports: Vec<String>,
-    /// The Services that the application calls through it.
+    /// The Services that the application calls through this sidecar.
     pub(crate) egress: Vec<String>,
-    /// By the kind of the probe.
+    /// Probe details, keyed by probe kind.
     pub(crate) probes: BTreeMap<&'static str, ProbeDetails>,
     /// The origins of `role`, `pre_stop`, `requests.cpu`, `readiness.period` and so on.
     pub(crate) origins: Origins,
@@ -109,12 +109,12 @@ impl Member {
         self.is_one_of(PROXIES)
     }
 
-    /// Whether it is a sidecar through which the application reaches a database.
+    /// Whether this is a sidecar through which the application reaches a database.
     pub(crate) fn is_egress_proxy(&self) -> bool {
         matches!(self.role, Role::Sidecar | Role::NativeSidecar) && self.is_one_of(EGRESS_PROXIES)
     }
 
-    /// Whether requests pass through it on their way to the main container.
+    /// Whether requests pass through this sidecar on their way to the main container.
     pub(crate) fn is_proxy(&self) -> bool {
         matches!(self.role, Role::Sidecar | Role::NativeSidecar) && self.is_known_proxy()
     }
@@ -123,7 +123,7 @@ impl Member {
         self.container.name == "istio-proxy" || self.image_name() == "proxyv2"
     }
 
-    /// Whether its name or image suggests that it is the application of a workload.
+    /// Whether the container's name or image suggests that it is the workload's application.
     fn resembles(&self, workload: &str) -> bool {
         let has_words = |whole: &str, part: &str| format!("-{whole}-").contains(&format!("-{part}-"));
         let is_alike = |name: &str| has_words(workload, name) || has_words(name, workload);
@@ -131,7 +131,7 @@ impl Member {
         matches!(name, "app" | "main" | "server") || is_alike(name) || is_alike(self.image_name())
     }
 
-    /// Whether its name or image has a word that marks a helper, and that the name of its workload does not have.
+    /// Whether the container's name or image has a word from `HELPERS` that is not also in the workload's name.
     fn is_helper(&self, workload: &str) -> bool {
         let words = |name: &str| name.split(['-', '_', '.']).map(str::to_owned).collect::<Vec<_>>();
         let own = [words(&self.container.name), words(self.image_name())].concat();
@@ -139,7 +139,7 @@ impl Member {
     }
 }
 
-/// Reads the init containers and the containers of a pod `template`, in that order. The workload has only its identity.
+/// Reads the init containers and then the regular containers of `template`. Only `workload`'s identity is set so far.
 pub(super) fn members(template: &Node, workload: &Workload, reading: &mut Reading<'_>) -> Result<Vec<Member>, Wrong> {
     let pod = template.key("spec");
     let (first, regular) = (pod.key("initContainers").items()?, pod.key("containers").items()?);

@@ -1,4 +1,4 @@
-//! Reads a Canary of Flagger, which changes how its target is released and creates its Service.
+//! Reads a Flagger Canary, which sets the release strategy of its target and creates a Service for it.
 //!
 //! Source: Flagger 1.44. Of its metrics, the two built-in ones are modelled. Webhooks are reported.
 
@@ -12,9 +12,9 @@ use crate::system::{Port, Service, Strategy, Threshold, Workload};
 use crate::yaml::{Node, Wrong};
 
 const FLAGGER: &str = "Flagger";
-/// Flagger raises a shorter interval to this.
+/// Flagger's minimum analysis interval, in seconds.
 const INTERVAL_MIN: f64 = 10.0;
-/// The origins that belong to the pods of a workload, and outlast a change of its strategy.
+/// The fields whose origins are kept when a workload's release strategy is replaced.
 const POD_FIELDS: [&str; 3] = ["", "replicas", "termination_grace_period_seconds"];
 
 pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
@@ -110,7 +110,7 @@ fn progressive(analysis: &Node, origins: &mut Origins) -> Result<Strategy, Wrong
         let weight = count(node, f64::from(lowest)..=100.0)?;
         step_weights.extend(weight.map(|weight| origins.keep("step_weights", weight)));
     }
-    // Flagger takes a zero as missing.
+    // Flagger treats zero as unset.
     let mut positive = |key: &str, field: &str, most: f64| {
         Ok(count(analysis.key(key), 0.0..=most)?.map(|count| origins.keep(field, count)).filter(|count| *count > 0))
     };

@@ -39,7 +39,7 @@ pub(super) fn autoscaler(object: &Object<'_>, reading: &mut Reading<'_>) -> Resu
     Ok(())
 }
 
-/// The name of the workload that an autoscaler scales. If that is missing, it is a name that no workload has.
+/// The name of an autoscaler's target workload. For a missing target, returns a name that matches no workload.
 pub(super) fn target_name(reference: &Node, object: &Object<'_>, reading: &Reading<'_>) -> String {
     match target(reference, &object.namespace(), reading) {
         Ok(position) => reading.system.workloads[position].name.clone(),
@@ -146,7 +146,7 @@ fn metric(node: &Node, index: usize, details: &mut ScalerDetails) -> Result<Metr
         details.containers.insert(index, source.key("container").text_or(""));
     } else if kind != "Resource" {
         details.origins.keep(&field, Sourced::guess((), "what the name of the metric suggests"));
-        // They say which series to read, and the guess is that those are the target's own.
+        // These fields select the time series, which is assumed to be the target workload's own.
         ["metric.selector", "metricSelector", "selector", "describedObject"]
             .iter()
             .for_each(|at| source.at(at).accept());

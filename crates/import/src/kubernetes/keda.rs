@@ -136,7 +136,7 @@ fn is_length(mode: &Node) -> bool {
     mode.text().is_none_or(|mode| matches!(mode, "QueueLength" | "SubscriptionSize"))
 }
 
-/// The name of a metric that measures the same as a PromQL query seems to.
+/// Guesses what a PromQL query measures, and returns the name of the equivalent metric.
 fn measured(query: &str) -> Option<&'static str> {
     let query: String = query.split_whitespace().collect();
     let parts: Vec<&str> = query.split(['{', '}']).collect();

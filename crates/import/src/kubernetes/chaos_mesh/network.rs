@@ -21,7 +21,8 @@ impl Reader<'_, '_> {
             return Err(direction.wrong("`to`, because Chaos Mesh rejects any other direction without a `target`"));
         }
         let is_part = |one: &Option<Selection>| one.as_ref().is_some_and(|one| one.count.or(one.percent).is_some());
-        // A fault can take a part of its receivers only. For a call it matters little which of its messages is hit.
+        // A fault can select a subset of receivers but not of senders, so the partial selection becomes the receiver.
+        // It matters little whether a call's request or its response is affected.
         let is_reversed = match direction.text().unwrap_or("to") {
             _ if selected.iter().any(is_part) => true,
             _ if peers.iter().any(is_part) => false,

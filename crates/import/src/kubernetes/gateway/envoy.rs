@@ -1,6 +1,6 @@
 //! The defaults of Envoy Gateway, and its BackendTrafficPolicy (`api/v1alpha1`).
 //!
-//! Reported instead: rate limits, active health checks, fault injection, and targets that are selected by label.
+//! Reported as not modelled: rate limits, active health checks, fault injection, and targets selected by label.
 
 use super::rules::statuses;
 use crate::Reading;
@@ -13,7 +13,7 @@ use crate::yaml::{Node, Wrong};
 
 const PRODUCT: &str = "Envoy Gateway";
 
-/// A BackendTrafficPolicy. That of a route replaces that of its Gateway.
+/// A BackendTrafficPolicy. A route's policy replaces its Gateway's policy.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Policy {
     timeout: Option<Sourced<f64>>,

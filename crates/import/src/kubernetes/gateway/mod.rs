@@ -19,18 +19,18 @@ use crate::yaml::{Node, Wrong};
 pub(super) struct State {
     /// The name of the controller of each GatewayClass.
     classes: BTreeMap<String, String>,
-    /// By name in the description.
+    /// The Gateways, keyed by their name in the system description.
     gateways: BTreeMap<String, Gateway>,
-    /// The namespace that refers, the namespace that is referred to, and the Service; empty for any.
+    /// ReferenceGrants as (source namespace, target namespace, Service name). An empty name allows any Service.
     grants: BTreeSet<(String, String, String)>,
-    /// By the kind and the name of their target.
+    /// BackendTrafficPolicies, keyed by the kind and name of their target.
     policies: BTreeMap<(String, String), envoy::Policy>,
 }
 
 #[derive(Debug)]
 struct Gateway {
     router: Router,
-    /// The default of an implementation that has no router of its own.
+    /// The default timeout in seconds, for an implementation without its own `Router` variant.
     timeout: Option<Sourced<f64>>,
     namespace: String,
     /// Whether a listener accepts routes of other namespaces.
@@ -116,7 +116,7 @@ pub(super) fn route(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
     Ok(())
 }
 
-/// The rules of a route at the Gateway `parent`, and their router. A policy of Envoy Gateway shows which it is.
+/// A route's rules at the Gateway `parent`, and their router. A BackendTrafficPolicy implies Envoy Gateway.
 fn gateway_rules(
     object: &Object<'_>,
     reading: &mut Reading<'_>,

@@ -9,7 +9,7 @@ use crate::yaml::{Node, Wrong};
 
 const PRODUCT: &str = "Gateway API";
 
-/// The rules in order of precedence. A route at a Gateway `needs_grant` for a Service in another namespace.
+/// Reads the rules in order of precedence. With `needs_grant`, a Service in another namespace needs a ReferenceGrant.
 pub(super) fn rules(
     object: &Object<'_>,
     reading: &mut Reading<'_>,
@@ -41,7 +41,7 @@ fn rule(node: &Node, router: Router, backend: &dyn Fn(&Node, Sourced<f64>) -> Ba
         retry: retry(node.key("retry"), router)?,
         ..RouteRule::default()
     };
-    // Istio makes it the timeout of the whole request unless the rule has retries.
+    // Istio applies `backendRequest` to the whole request unless the rule has retries.
     if router == Router::Istio && rule.retry.is_none() && rule.attempt_timeout.is_some() {
         rule.origins.extend(std::mem::replace(&mut rule.timeout, rule.attempt_timeout.take()).map(|old| old.origin));
     }
@@ -64,7 +64,7 @@ fn rule(node: &Node, router: Router, backend: &dyn Fn(&Node, Sourced<f64>) -> Ba
         }
     }
     if rule.response.is_none() && rule.backends.iter().all(|backend| backend.weight.value == 0.0) {
-        // One backend that is rejected stands for them, so that the rule stays with the entry point of its Services.
+        // Keep one backend, marked as rejected, so that the rule stays attached to its Service's entry point.
         match rule.backends.first_mut() {
             Some(first) => (first.weight.value, first.rejection) = (1.0, Some("all weights of the rule are 0")),
             None => rule.response = Some(Sourced::new(500, node.place())),

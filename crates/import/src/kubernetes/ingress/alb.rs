@@ -10,7 +10,7 @@ use crate::yaml::{self, Node, Wrong};
 
 pub(super) const PREFIX: &str = "alb.ingress.kubernetes.io/";
 const PRODUCT: &str = "AWS ALB";
-/// The beginnings of the attributes that change no request.
+/// Prefixes of the attributes that do not affect requests.
 const HARMLESS: [&str; 7] =
     ["access_logs.", "connection_logs.", "deletion_protection.", "routing.http", "stickiness.", "waf.", "ipv6."];
 
@@ -18,7 +18,7 @@ fn get<'a>(annotations: &'a Node, name: &str) -> &'a Node {
     annotations.key(&format!("{PREFIX}{name}"))
 }
 
-/// The pairs of an annotation of the form `a=1,b=2`. It is reported if it has others than those `known`.
+/// Parses an annotation of the form `a=1,b=2`. Reports the attributes that are neither `known` nor harmless.
 fn attributes<'a>(node: &'a Node, known: &[&str]) -> Vec<(&'a str, &'a str)> {
     let pairs = node.text().unwrap_or_default().split(',').filter_map(|pair| pair.split_once('='));
     let pairs: Vec<(&str, &str)> = pairs.map(|(name, value)| (name.trim(), value.trim())).collect();
@@ -40,7 +40,7 @@ fn seconds(node: &Node, text: Option<&str>) -> Result<Option<Sourced<f64>>, Wron
     Ok(count.filter(|count| *count > 0).map(|count| node.sourced(f64::from(count))))
 }
 
-/// What the annotations of an Ingress or a Service say of their target group.
+/// Reads the target group settings from the annotations of an Ingress or a Service.
 fn target_group(annotations: &Node) -> Result<TrafficPolicy, Wrong> {
     const KNOWN: [&str; 2] = ["load_balancing.algorithm.type", "slow_start.duration_seconds"];
     let (target, node) = (get(annotations, "target-type"), get(annotations, "target-group-attributes"));
@@ -71,7 +71,7 @@ fn target_group(annotations: &Node) -> Result<TrafficPolicy, Wrong> {
     })
 }
 
-/// What the annotations of a Service tell an ALB, an AWS network load balancer or Google's load balancer.
+/// Reads a Service's annotations for an ALB, an AWS network load balancer or Google's load balancer.
 pub(in crate::kubernetes) fn service_policy(annotations: &Node) -> Result<TrafficPolicy, Wrong> {
     let mut policy = target_group(annotations)?;
     for (name, value) in [
@@ -114,7 +114,8 @@ pub(super) fn apply(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading
     Ok(())
 }
 
-/// Replaces the backend of `rule` by the action that it names. Without one, a controller such as Argo Rollouts adds it.
+/// Replaces the backend of `rule` with the action that it names. A missing action is assumed to be added at run time by
+/// a controller such as Argo Rollouts.
 fn action(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading<'_>) -> Result<(), Wrong> {
     let own = rule.backends[0].host.as_str();
     let names = [own, own.strip_suffix(&format!("-{}", object.namespace())).unwrap_or(own)];

@@ -22,7 +22,7 @@ type PathKey = (String, Option<String>, Option<String>);
 
 #[derive(Debug, Default)]
 pub(super) struct State {
-    /// The name of the controller of each IngressClass; that of the default class also under the name "".
+    /// The controller name of each IngressClass. The default class is also stored under the key "".
     controllers: BTreeMap<String, String>,
     /// The name and the data of ingress-nginx's ConfigMap.
     config: Option<(String, Arc<Node>)>,
@@ -66,7 +66,7 @@ pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Resu
     let (name, data) = (object.node.at("metadata.name").text_or(""), object.node.key("data"));
     let is_it = name.ends_with("ingress-nginx-controller") || name == "nginx-configuration";
     if is_it && !data.entries()?.is_empty() {
-        // The copy is accounted for under a kind of its own, since the keys of other ConfigMaps mean nothing.
+        // The copy is audited under its own kind, because the keys of ordinary ConfigMaps have no defined meaning.
         data.accept();
         reading.kubernetes.routing.ingress.config = Some((name, Arc::new(data.clone())));
     }
@@ -121,7 +121,7 @@ fn paths<'a>(object: &Object<'a>) -> Result<Vec<IngressPath<'a>>, Wrong> {
     }
     let fallback = |backend| IngressPath { host: None, path: None, condition: RequestMatch::default(), backend };
     paths.extend([spec.key("defaultBackend"), spec.key("backend")].map(fallback));
-    // Before version 1, the name of the Service had no block of its own.
+    // Before `networking.k8s.io/v1`, the field was `serviceName` instead of `service.name`.
     paths.retain(|one| !one.backend.key("service").is_null() || !one.backend.key("serviceName").is_null());
     Ok(paths)
 }
@@ -137,7 +137,7 @@ fn backend(node: &Node, object: &Object<'_>, reading: &Reading<'_>) -> Backend {
     }
 }
 
-/// Checks a rule against the Services, and adds it to the plain description.
+/// Checks a rule's backends against the Services, and adds a summary of the rule to `System::routes`.
 fn record(rule: &RouteRule, path: &IngressPath<'_>, object: &Object<'_>, router: Router, reading: &mut Reading<'_>) {
     mesh::check_backends(object, rule, router, reading);
     let route = mesh::summary(rule, "Ingress", path.host.iter().cloned().collect());

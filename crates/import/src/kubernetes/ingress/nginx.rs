@@ -12,7 +12,7 @@ const PRODUCT: &str = "ingress-nginx";
 /// The placeholder for `proxy-next-upstream-tries: 0`, which sets no limit.
 const TRIES_MAX: u32 = 10;
 
-/// The annotations of an Ingress, and the controller's ConfigMap behind them.
+/// The annotations of an Ingress, with the controller's ConfigMap as a fallback.
 pub(super) struct Settings<'a> {
     pub(super) annotations: &'a Node,
     pub(super) config: Option<&'a Node>,
@@ -83,7 +83,7 @@ impl Settings<'_> {
         }
     }
 
-    /// The controller's balancer does not remember which pods a request has tried.
+    /// The retry policy from `proxy-next-upstream`. The controller's balancer does not avoid pods already tried.
     fn next_upstream(&self) -> RetryPolicy {
         let node = self.get("proxy-next-upstream");
         let words: Vec<&str> = node.text().unwrap_or("error timeout").split_whitespace().collect();
@@ -137,7 +137,7 @@ impl Settings<'_> {
         Balancing { algorithm, ..Balancing::default() }
     }
 
-    /// Gives `backend` its part of the requests of `rule`. It inherits all settings but its balancer.
+    /// Adds `backend` to `rule` with the canary weight. It inherits all settings except load balancing.
     pub(super) fn add_canary(&self, rule: &mut RouteRule, mut backend: Backend) {
         let (weight, total) = (self.number_or("canary-weight", 0), self.number_or("canary-weight-total", 100));
         let sum = total.value.max(100);

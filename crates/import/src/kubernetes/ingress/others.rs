@@ -37,7 +37,7 @@ pub(in crate::kubernetes) fn openshift(object: &Object<'_>, reading: &mut Readin
     Ok(())
 }
 
-/// Reads an IngressRoute of Traefik. Its rules are expressions, so each is taken to match requests of its own.
+/// Reads a Traefik IngressRoute. Match expressions are not parsed, so rules are assumed not to overlap.
 pub(in crate::kubernetes) fn traefik(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
     let mut rules = Vec::new();
     for (index, route) in object.node.at("spec.routes").items()?.iter().enumerate() {

@@ -14,7 +14,7 @@ use crate::origin::Sourced;
 use crate::system::{Access, MeshConfig, Port, Protocol, Service};
 use crate::yaml::{self, Node, Wrong};
 
-/// The name in the description of the Service or external host that `host` stands for, or else `host` itself.
+/// Resolves `host` to the imported name of a Service or external host. An unknown host is returned unchanged.
 fn destination_of(host: &str, object: &Object<'_>, reading: &Reading<'_>) -> String {
     let labels: Vec<&str> = host.split('.').collect();
     let namespace = labels.get(1).map_or_else(|| object.namespace(), |namespace| (*namespace).to_owned());
@@ -28,14 +28,14 @@ fn destination_of(host: &str, object: &Object<'_>, reading: &Reading<'_>) -> Str
     service.map(|service| &service.name).or_else(external).map_or_else(|| host.to_owned(), String::clone)
 }
 
-/// The namespaces that `exportTo` limits an object to; none for all.
+/// The namespaces in an object's `exportTo`. An empty list means all namespaces.
 fn exported_to(object: &Object<'_>) -> Result<Vec<String>, Wrong> {
     let names: Vec<&str> = object.node.at("spec.exportTo").items()?.iter().filter_map(Node::text).collect();
     let namespace = |name: &&str| if *name == "." { object.namespace() } else { (*name).to_owned() };
     Ok(if names.contains(&"*") { Vec::new() } else { names.iter().map(namespace).collect() })
 }
 
-/// Takes an object as a sign of Istio, and reports what it does.
+/// Records that Istio is in use, and reports the object's settings as not modelled.
 pub(super) fn other(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
     reading.system.network.has_istio = true;
     let spec = object.node.key("spec");
@@ -92,7 +92,7 @@ pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Resu
     let (name, node) = (object.name(reading), object.node.at("data.mesh"));
     let Some(text) = node.text().filter(|_| name == "istio" || name.starts_with("istio-")) else { return Ok(()) };
     node.accept();
-    // Blank lines give the fields of a block scalar their lines in the file.
+    // Pad with blank lines, so that line numbers in the embedded YAML match those in the file.
     let documents = yaml::documents(object.file, &("\n".repeat(node.line() as usize) + text))?;
     reading.system.network.has_istio = true;
     for document in &documents {

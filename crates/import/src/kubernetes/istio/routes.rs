@@ -14,7 +14,7 @@ use crate::yaml::{Node, Wrong};
 #[derive(Debug, Default)]
 pub(in crate::kubernetes) struct State(BTreeMap<String, Vec<RouteRule>>);
 
-/// Reads a VirtualService without hosts, which only others can use.
+/// Reads a delegate VirtualService, which has no hosts and is used only by other VirtualServices.
 pub(in crate::kubernetes) fn delegate(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
     if object.node.at("spec.hosts").items().is_ok_and(<[Node]>::is_empty) {
         let (name, rules) = (object.name(reading), rules(object, &[], reading)?);
@@ -60,7 +60,7 @@ pub(in crate::kubernetes) fn virtual_service(object: &Object<'_>, reading: &mut 
     Ok(())
 }
 
-/// All rules in order, with those of delegates in their place.
+/// All rules in order, with delegates expanded inline.
 fn rules(object: &Object<'_>, hosts: &[String], reading: &mut Reading<'_>) -> Result<Vec<RouteRule>, Wrong> {
     let name = object.name(reading);
     let (source, mut all) = (format!("VirtualService {name}"), Vec::new());

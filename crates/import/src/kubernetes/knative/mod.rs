@@ -28,7 +28,7 @@ pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
     let timeout = seconds(spec.key("timeoutSeconds"), from(0.0))?.or_default_of(KNATIVE, 300.0);
     let timeout = timeout.map(|seconds| if seconds > 0.0 { seconds } else { 300.0 });
     let concurrency = spec.key("containerConcurrency").count_setting()?.or_default_of(KNATIVE, 0);
-    // A terminating pod may finish any request.
+    // Use the request timeout as the grace period, so that a terminating pod can finish its requests.
     workload.termination_grace_period_seconds =
         workload.origins.keep("termination_grace_period_seconds", timeout.clone());
     only(spec.key("idleTimeoutSeconds"), "0", "responses are not streamed");
@@ -48,7 +48,7 @@ pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
     let revisions = traffic::revisions(object, &workload.name, reading)?;
     let name = workload.name.clone();
     let earlier: Vec<String> = revisions.iter().map(|(one, _)| one.clone()).filter(|one| *one != name).collect();
-    // The template of the latest revision stands for those of the earlier ones.
+    // Earlier revisions are assumed to have the same template as the latest one.
     for revision in std::iter::once(name.clone()).chain(earlier) {
         reading.system.add_workload(Workload { name: revision.clone(), ..workload.clone() });
         let own = Autoscaler { name: revision.clone(), target: revision, ..autoscaler.clone() };

@@ -16,7 +16,7 @@ const PREFIX: &str = "autoscaling.knative.dev/";
 const KPA: &str = "kpa.autoscaling.knative.dev";
 const HPA: &str = "hpa.autoscaling.knative.dev";
 const RETENTION: &str = "scale-to-zero-pod-retention-period";
-/// Stands for no limit, as in the scenario's `Kpa`.
+/// The replica count that represents no maximum, as in the scenario's `Kpa`.
 const UNLIMITED: u32 = 1_000;
 
 /// The cluster's defaults for autoscaling, by their key in `config-autoscaler`.

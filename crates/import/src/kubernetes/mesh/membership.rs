@@ -22,7 +22,7 @@ pub(super) fn read(objects: &[Object<'_>], system: &mut System) {
     let namespaces = objects.iter().filter(|object| object.kind() == "Namespace");
     let namespaces: BTreeMap<String, &Node> =
         namespaces.map(|one| (one.node.at("metadata.name").text_or(""), one.node)).collect();
-    // An object without a namespace belongs to a Namespace only if there is no choice.
+    // An object without a namespace is assigned to a Namespace only if the files define exactly one.
     let namespace_of = |name: &str| match namespaces.values().next() {
         Some(only) if name.is_empty() && namespaces.len() == 1 => Some(*only),
         _ => namespaces.get(name).copied(),
@@ -36,7 +36,7 @@ pub(super) fn read(objects: &[Object<'_>], system: &mut System) {
     }
     for object in objects {
         let (namespace, own) = (object.namespace(), object.node.at("metadata.name").text_or(""));
-        // The name in the description has the namespace in it if it occurs in several.
+        // An imported name has a namespace suffix if the same name occurs in several namespaces.
         let names = [format!("{own}-{namespace}"), own.clone()];
         if object.kind() == "Service" && object.group().is_empty() {
             let nodes = [Some(object.node), namespace_of(&namespace)];
@@ -61,7 +61,7 @@ fn label<'a>(node: &'a Node, key: &str) -> &'a Node {
     if label.is_null() { annotation } else { label }
 }
 
-/// `None` if the files do not say.
+/// A pod's mesh membership, or `None` if the files do not determine it.
 fn membership(pod: &Node, namespace: Option<&Node>) -> Option<Sourced<Membership>> {
     let containers = ["spec.containers", "spec.initContainers"].map(|path| pod.at(path).items().unwrap_or_default());
     let switch = |node: &Node, keys: &[&str]| {
@@ -69,14 +69,14 @@ fn membership(pod: &Node, namespace: Option<&Node>) -> Option<Sourced<Membership
             let label = label(node, key);
             Some(Sourced::new(!matches!(label.text()?, "false" | "disabled" | "none"), label.place()))
         };
-        // All are read, so that none is reported.
+        // Read every key, so that none is reported as unread.
         keys.iter().filter_map(read).reduce(|first, _| first)
     };
     let (mut found, mut outside) = (None, None);
     for (mesh, container, keys) in MESHES {
         let proxy = containers.iter().copied().flatten().find(|one| one.key("name").peek() == Some(container));
         let (own, inherited) = (switch(pod, keys), namespace.and_then(|namespace| switch(namespace, keys)));
-        // Istio injects no pod of a Namespace that forbids it, and none on the host's network.
+        // Istio injects no sidecar if the Namespace disables injection, or if the pod uses the host network.
         let is_forbidden = inherited.as_ref().is_some_and(|is_on| !is_on.value) && *mesh == Membership::Istio;
         let mut is_on = if is_forbidden { inherited } else { own.or(inherited) };
         if pod.at("spec.hostNetwork").peek() == Some("true") {

@@ -15,7 +15,7 @@ const ISTIO: &[&str] = &["networking.istio.io"];
 const GATEWAY: &[&str] = &["gateway.networking.k8s.io"];
 const INGRESS: &[&str] = &["networking.k8s.io", "extensions"];
 
-/// The kinds that supply defaults to routes. They have no counterpart of their own.
+/// The object kinds that only supply defaults to routes. They produce nothing in the scenario themselves.
 const DEFAULTS: &[Kinds] = &[
     (CORE, &["ConfigMap"], istio::config_map),
     (CORE, &["ConfigMap"], ingress::config_map),
@@ -80,8 +80,8 @@ pub(super) fn weight(node: &Node, product: &'static str, default: f64) -> Result
     Ok(node.count_setting()?.map_or(Sourced::default_of(product, default), |weight| weight.map(f64::from)))
 }
 
-/// Leaves out the matches that need a header or a query parameter, if other rules serve requests without them. They
-/// are mostly for testers. `nodes` are the rule's and that of each of its matches.
+/// Drops the matches that require a header or a query parameter, if another rule serves requests without them. Such
+/// matches are mostly for testers. Each rule comes with its own YAML node and the nodes of its matches.
 pub(super) fn drop_header_matches(rules: Vec<(RouteRule, &Node, &[Node])>) -> Vec<RouteRule> {
     const REASON: &str = "only requests with this header or query parameter match, and none is assumed to have it";
     let is_open = |rule: &RouteRule| rule.matches.is_empty() || rule.matches.iter().any(|one| !one.needs_header);

@@ -8,7 +8,7 @@ use crate::ledger::Omission;
 use crate::origin::Origin;
 use crate::system::{Service, System, Workload};
 
-/// The port of a URL that states none, by its scheme.
+/// The default port of each URL scheme.
 const SCHEMES: [(&str, u16); 10] = [
     ("http", 80),
     ("https", 443),
@@ -21,7 +21,7 @@ const SCHEMES: [(&str, u16); 10] = [
     ("postgresql", 5432),
     ("redis", 6379),
 ];
-/// The variables that have the port of a process itself.
+/// The variables that set a process's own listening port.
 const OWN_PORTS: [&str; 4] = ["PORT", "APP_PORT", "HTTP_PORT", "SERVER_PORT"];
 
 /// The address of a Service in the settings of a workload.
@@ -30,19 +30,19 @@ pub(crate) struct UsedAddress {
     pub(crate) caller: String,
     pub(crate) service: String,
     pub(crate) port: Option<u16>,
-    /// The variable or the file that has it, or `args`.
+    /// The variable or file that contains the address, or `args`.
     pub(crate) by: String,
     pub(crate) origin: Origin,
-    /// Whether only `depends_on`, `links`, a wait or source code has it, so that requests may not use it.
+    /// Whether the address is from `depends_on`, `links`, a wait command or source code, so requests may not use it.
     pub(crate) is_guess: bool,
 }
 
-/// The port of a URL with this scheme that states none.
+/// The default port of a URL scheme.
 pub(crate) fn default_port(scheme: &str) -> Option<u16> {
     SCHEMES.iter().find(|(name, _)| *name == scheme).map(|(_, port)| *port)
 }
 
-/// The addresses of the inferred calls to which no connection can be opened.
+/// Reports the inferred calls whose address uses a port that is not open.
 pub(super) fn check(system: &System, evidence: &mut Evidence) -> Vec<Omission> {
     let callers = system.workloads.iter().map(|workload| workload.name.as_str());
     let calls: BTreeSet<(&str, &str)> =
@@ -102,7 +102,7 @@ fn implied_port(address: &UsedAddress, caller: &Workload, service: &Service) -> 
     })
 }
 
-/// The port of the first URL of `host` in `text` that states none.
+/// The default port of the first URL in `text` that refers to `host` without an explicit port.
 fn url_port(text: &str, host: &str) -> Option<u16> {
     text.match_indices("://").find_map(|(at, _)| {
         let scheme = text[..at].rsplit(|letter: char| !letter.is_ascii_alphanumeric() && letter != '+').next()?;

@@ -36,7 +36,7 @@ enum Action {
     Deny,
 }
 
-/// Each list has alternatives, and matches everything if it is empty.
+/// An authorisation rule. A list matches if any of its items matches, or if it is empty.
 #[derive(Debug)]
 struct Rule {
     sources: Vec<Conditions>,

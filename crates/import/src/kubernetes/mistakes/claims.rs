@@ -1,4 +1,4 @@
-//! The PersistentVolumeClaims without which a pod stays Pending.
+//! Reports missing PersistentVolumeClaims, which leave a pod Pending.
 //!
 //! Claims are often created by other means, so a missing one is reported only if the files have others.
 
@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use super::{Findings, Object, is_placeholder, items};
 use crate::yaml::Node;
 
-/// The claims of the files.
+/// The PersistentVolumeClaims defined in the imported files.
 pub(super) struct Claims<'a> {
     names: BTreeSet<&'a str>,
-    /// The names of those that StatefulSets create, without the ordinal.
+    /// The names of the claims that StatefulSets create, without the ordinal.
     generated: BTreeSet<String>,
 }
 

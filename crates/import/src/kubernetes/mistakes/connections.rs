@@ -8,7 +8,7 @@ use super::services::{is_port, serving_ports};
 use crate::origin::{Location, Origin};
 use crate::system::{Arrival, Service, System, Workload};
 
-/// Who opens a connection.
+/// The client side of a connection.
 #[derive(Clone, Copy)]
 pub(super) enum Client<'a> {
     Pod(&'a Workload),
@@ -31,11 +31,11 @@ pub(super) struct Connection<'a> {
     pub(super) callee: &'a str,
     /// `None` if the callee is not in the files.
     pub(super) server: Option<&'a Workload>,
-    /// The ports of the server, of which it needs one; empty if they are unknown.
+    /// The candidate server ports, at least one of which must be reachable. Empty if unknown.
     pub(super) ports: Vec<u16>,
     /// The position of the address from which a call is inferred.
     pub(super) address: Option<&'a Location>,
-    /// Whether each address that the caller has of the callee [is a guess](UsedAddress::is_guess).
+    /// Whether all the caller's addresses for the callee [are guesses](UsedAddress::is_guess).
     pub(super) is_guess: bool,
 }
 
@@ -94,7 +94,7 @@ fn calls(system: &System) -> Vec<Connection<'_>> {
         let is_guess = !known.is_empty() && known.iter().all(|(_, one)| one.is_guess) && !system.is_proxy(caller);
         let connection = |ports| Connection { client: Client::Pod(pod), callee, server, ports, address, is_guess };
         match system.graph.outside_ports.get(&(caller.to_owned(), callee.to_owned())) {
-            // The caller needs each port that it has an address of.
+            // Every port that appears in one of the caller's addresses must be reachable.
             Some(outside) if server.is_none() && !outside.is_empty() => {
                 all.extend(outside.iter().map(|port| connection(vec![*port])));
             }
@@ -142,7 +142,7 @@ fn entries(system: &System) -> Vec<Connection<'_>> {
     all
 }
 
-/// The ports of `server` behind the `port` of a Service, or else behind all that serve requests.
+/// The ports of `server` behind a Service's `port`. If that is unknown, uses all Service ports that serve requests.
 fn pod_ports(service: &Service, port: Option<&str>, server: &Workload) -> Vec<u16> {
     if let Some(number) = port.and_then(|port| port.parse().ok()).filter(|_| service.access.is_headless) {
         return vec![number];

@@ -1,8 +1,8 @@
 //! Finds the mistakes in manifests that cause an outage in a cluster, although the scenario would run.
 //!
-//! Each is reported as an omission that affects traffic. What may be harmless, such as a wrong port that nothing is
-//! known to use, is reported as a minor one. Objects are checked while they are read. What depends on the calls and on
-//! the roles of workloads is kept in [`Pending`] until those are inferred.
+//! Each mistake is reported as an omission that affects traffic. A mistake that may be harmless, such as a wrong port
+//! that nothing is known to use, is reported as minor. Objects are checked while they are read. Checks that need the
+//! calls or the roles of workloads are kept in [`Pending`] until those are inferred.
 
 mod addresses;
 mod authorization;
@@ -33,15 +33,15 @@ use crate::origin::Location;
 use crate::system::System;
 use crate::yaml::{Node, Use, Value};
 
-/// What is decided once the calls are known.
+/// The checks that are deferred until the calls are inferred.
 #[derive(Debug, Default)]
 pub(super) struct Pending {
     evidence: ports::Evidence,
-    /// The probes of ports that the manifests do not suggest, each with its workload and its port.
+    /// Probes of ports on which the pod does not appear to listen, as (workload, port, report).
     probes: Vec<(String, u16, Omission)>,
-    /// By the name of the Service.
+    /// Defects, keyed by Service name.
     services: BTreeMap<String, services::Defects>,
-    /// By the name of the workload.
+    /// Non-persistent or node-local data volumes, keyed by workload name.
     local_volumes: BTreeMap<String, storage::Local>,
     udp_services: Vec<Omission>,
     network: network_policy::Policies,
@@ -68,7 +68,7 @@ pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], read
     let workloads = reading.system.workloads.iter().enumerate();
     let positions: BTreeMap<Location, usize> =
         workloads.filter_map(|(at, one)| Some((one.origins.of("").next()?.location()?.clone(), at))).collect();
-    // An object that is accepted as a whole is left out, or repeats another.
+    // Skip objects that are accepted as a whole: they are either not imported or duplicates.
     for object in objects.iter().filter(|object| object.node.used() != Use::Accepted) {
         let mut found = Findings::default();
         if let Some(template) = object.template().filter(|_| WORKLOADS.iter().any(|kinds| is_among(object, kinds))) {
@@ -127,7 +127,7 @@ pub(crate) fn check_traffic(system: &mut System, state: State) {
 }
 
 impl<'a> Object<'a> {
-    /// Its pod template, if it has one.
+    /// The object's pod template, if it has one.
     fn template(&self) -> Option<&'a Node> {
         let template = match self.kind() {
             "Pod" => self.node,
@@ -138,13 +138,13 @@ impl<'a> Object<'a> {
         (!template.is_null()).then_some(template)
     }
 
-    /// Its field at `location`, as an omission that affects traffic.
+    /// Creates an omission, marked as affecting traffic, for the field at `location`.
     pub(super) fn field(&self, location: &Location, reading: &Reading<'_>) -> Omission {
         let path = path(self.node, location).unwrap_or_default();
         Omission::new(location.clone(), self.kind(), &self.name(reading), path.trim_start_matches('.'))
     }
 
-    /// Reports that its field at `location` causes an outage.
+    /// Reports that the field at `location` causes an outage.
     pub(super) fn report_as_is(&self, location: &Location, reason: impl Into<String>, reading: &mut Reading<'_>) {
         let omission = self.field(location, reading).reason(reason);
         reading.system.ledger.report_as_is(omission);

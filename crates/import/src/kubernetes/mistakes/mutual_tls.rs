@@ -101,7 +101,7 @@ impl Policies {
                 let narrowest = modes.max_by_key(|mode| (mode.port, mode.has_selector, mode.has_namespace));
                 narrowest.filter(|mode| mode.is_strict)
             };
-            // One open port is enough. If the ports are unknown, it can be any.
+            // One port that is not strict is enough. If the connection's ports are unknown, any port counts.
             let modes: Option<Vec<&Mode>> = match &connection.ports[..] {
                 [] => own.clone().map(|mode| mode.port).chain([None]).map(strict).collect(),
                 ports => ports.iter().copied().map(Some).map(strict).collect(),

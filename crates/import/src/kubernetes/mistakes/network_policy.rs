@@ -1,8 +1,8 @@
 //! NetworkPolicies that block a call, an entry point or DNS.
 //!
-//! Source: Kubernetes 1.33, `networking.k8s.io/v1`. A pod that a policy selects for a direction has only the
-//! connections that any such policy allows. Ports are those of the pod, not of its Service. The files rarely have the
-//! addresses of pods, or the labels of DNS servers and ingress controllers, so a rule that can match them is taken to.
+//! Source: Kubernetes 1.33, `networking.k8s.io/v1`. Once a policy selects a pod for a direction, a connection needs at
+//! least one policy that allows it. Ports are the pod's, not its Service's. The files rarely contain pod IP addresses,
+//! or the labels of DNS servers and ingress controllers, so a rule that could match them is assumed to match.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ const SYSTEM_NAMESPACES: [&str; 7] =
     ["kube-", "-system", "openshift-", "ingress", "monitoring", "prometheus", "observ"];
 /// Parts of the names of the images of ingress controllers and gateways.
 const CONTROLLERS: [&str; 7] = ["ingress", "gateway", "traefik", "envoy", "proxyv2", "kong", "apisix"];
-/// How the addresses in a cluster start: the private ranges, those of NodeLocal DNSCache, and GKE's for Services.
+/// Prefixes of in-cluster IP addresses: the private ranges, NodeLocal DNSCache, and GKE's Service range.
 const CLUSTER_RANGES: [&str; 9] =
     ["10.", "100.", "172.", "192.168.", "fc", "fd", "169.254.20.", "169.254.25.", "34.118."];
 /// The port on which pods in Istio's ambient mode receive all traffic.
@@ -41,16 +41,16 @@ pub(super) struct Policies {
 /// One direction of the NetworkPolicies that have the same namespace and selector.
 #[derive(Debug)]
 struct Policy {
-    /// The last of them that has rules, or else the last.
+    /// Where to report: the last merged policy that has rules, or else the last policy.
     place: Omission,
     namespace: String,
     rules: Vec<Rule>,
-    /// The positions of a rule and one of its peers, by the pods that this can match. A rule for all peers has none.
+    /// (rule index, peer index) pairs, indexed by pod label. A rule that allows all peers has no peer index.
     peers: PeerIndex<(usize, Option<usize>)>,
     allows_dns: Match,
 }
 
-/// An empty list matches everything.
+/// A NetworkPolicy rule. An empty list matches everything.
 #[derive(Debug)]
 struct Rule {
     peers: Vec<Peer>,
@@ -59,7 +59,7 @@ struct Rule {
 
 #[derive(Debug)]
 enum Peer {
-    /// Without `namespaces`, the pods are in that of the policy.
+    /// Selects pods. Without `namespaces`, only pods in the policy's namespace match.
     Pods {
         namespaces: Option<Vec<Requirement>>,
         pods: Vec<Requirement>,
@@ -153,7 +153,7 @@ impl Policy {
         Policy { place, namespace, rules: Vec::new(), peers: PeerIndex::default(), allows_dns: Match::No }
     }
 
-    /// Prepares for many connections, once all rules are known.
+    /// Builds the peer index and precomputes DNS access. Call it once all rules have been added.
     fn indexed(self) -> Policy {
         let mut peers = Vec::new();
         for (at, rule) in self.rules.iter().enumerate() {
@@ -167,7 +167,7 @@ impl Policy {
         Policy { peers: PeerIndex::new(&peers), allows_dns, ..self }
     }
 
-    /// Whether a rule has both a `peer` and a `port`. `pod` is the other end of the connection, if that is in the files.
+    /// Whether any rule matches both `peer` and `port`. `pod` is the other end of the connection, if it is imported.
     fn allows(
         &self,
         pod: Option<&Workload>,
@@ -186,7 +186,7 @@ impl Policy {
 }
 
 impl PortRange {
-    /// Whether it has `port` of `server`, which resolves names.
+    /// Whether the range includes `port`. Named ports are resolved against `server`.
     fn has(&self, port: u16, server: Option<&Workload>) -> bool {
         let Some(first) = &self.first else { return true };
         let first = first.parse().ok().or_else(|| server?.ports.resolve(first));
@@ -198,7 +198,7 @@ impl PortRange {
         self.has(53, None) || self.has(5353, None) || self.first.as_deref().is_some_and(|name| name.starts_with("dns"))
     }
 
-    /// Whether it has any of the TCP `ports` of `server`. Unknown ports can be any but that of DNS.
+    /// Whether the range allows any of the TCP `ports` of `server`. Unknown ports are assumed to be any port but DNS.
     fn admits(&self, ports: &[u16], server: Option<&Workload>) -> bool {
         let is_only_dns = self.first.is_some() && self.last.is_none() && self.is_dns();
         self.protocol == "TCP"
@@ -286,7 +286,7 @@ fn names_only(requirement: &Requirement, test: impl Fn(&str) -> bool) -> bool {
         && requirement.values.iter().all(|name| test(name))
 }
 
-/// The policy of `pod` to report, unless it has none or one of their rules matches.
+/// The policy that blocks `pod`'s connection. `None` if no policy selects the pod, or if a rule allows it.
 fn obstacle<'a>(
     policies: &'a ByWorkload<Policy>,
     pod: &Workload,
@@ -298,7 +298,7 @@ fn obstacle<'a>(
     if allowed == Match::Yes || pod.ports.is_on_host {
         return None;
     }
-    // A rule that was meant to match is a likelier mistake than the default denial beside it.
+    // Prefer a policy with rules: a wrong rule is a more likely mistake than a default-deny policy.
     let policy = own.max_by_key(|policy| !policy.rules.is_empty())?;
     let is_certain = allowed == Match::No;
     let detail = if is_certain { detail } else { ", depending on labels or addresses that are not in the files" };
@@ -319,7 +319,7 @@ fn has_dns(peer: &Peer, policy: &Policy) -> Match {
     })
 }
 
-/// Whether `peer` can have a `host` that is not in the files.
+/// Whether `peer` can match a `host` that is not in the files.
 fn has_outside_host(peer: &Peer, host: &str) -> Match {
     let may_be_pod = host.matches('.').count() < 2 || host.contains(".svc");
     match peer {
@@ -328,10 +328,10 @@ fn has_outside_host(peer: &Peer, host: &str) -> Match {
     }
 }
 
-/// Whether `peer` can have the proxy of the route object `source`, if its pods are not in the files.
+/// Whether `peer` can match the proxy of the route object `source`, whose pods are not in the files.
 fn has_gateway(peer: &Peer, policy: &Policy, source: &str) -> bool {
     let Peer::Pods { namespaces, pods } = peer else { return true };
-    // The proxy of a Gateway can run in its namespace. An ingress controller has its own.
+    // A Gateway's proxy can run in the application's namespace. An ingress controller runs in a separate one.
     let is_gateway = |one: &Requirement| one.values.iter().chain([&one.key]).any(|text| text.contains("gateway"));
     let is_beside = !has_controller(source) && (pods.is_empty() || pods.iter().any(is_gateway));
     let is_other = |name: &str| {

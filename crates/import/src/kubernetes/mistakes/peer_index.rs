@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::system::{Operator, Requirement};
 
-/// Items that each have a selector, by the rarest label that this requires.
+/// Items with label selectors, each indexed by the rarest label that its selector requires.
 #[derive(Debug, Default)]
 pub(super) struct PeerIndex<T> {
     by_label: BTreeMap<String, BTreeMap<String, Vec<T>>>,

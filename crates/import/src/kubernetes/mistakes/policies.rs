@@ -14,7 +14,7 @@ const NAMED_MAX: usize = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Match {
     No,
-    /// It depends on what the files do not say.
+    /// The result depends on information that is not in the files.
     Maybe,
     Yes,
 }
@@ -29,16 +29,16 @@ impl Match {
         best.unwrap_or(Match::Yes)
     }
 
-    /// As [`Match::any`] of `test`, for a list that matches everything if it is empty.
+    /// Applies [`Match::any`] to the results of `test`, except that an empty list always matches.
     pub(super) fn any_listed<T>(list: &[T], test: impl Fn(&T) -> Match) -> Match {
         if list.is_empty() { Match::Yes } else { Match::any(list.iter().map(test)) }
     }
 }
 
-/// The namespace and the selector of a policy. One without a namespace applies in all.
+/// The namespace and selector of a policy. A policy without a namespace applies in every namespace.
 pub(super) type Scope = (Option<String>, Vec<Requirement>);
 
-/// Policies by the workloads that they select. Those of one scope are kept together, since it can have all workloads.
+/// An index from workloads to the policies that select them. Grouped by scope, since a scope can cover all workloads.
 #[derive(Debug)]
 pub(super) struct ByWorkload<T> {
     groups: Vec<Vec<T>>,
@@ -61,7 +61,7 @@ impl<T> ByWorkload<T> {
         for ((namespace, selector), group) in policies {
             let found = reading.kubernetes.labels.find(workloads, namespace.as_deref().unwrap_or_default(), &selector);
             for workload in found.into_iter().map(|at| &workloads[at]) {
-                // Where a namespace is left open, only labels or the lack of a choice show that the policy is meant.
+                // If either namespace is unspecified, require a label selector or a system with a single namespace.
                 let is_same = namespace.as_ref().is_none_or(|namespace| *namespace == workload.namespace);
                 if is_same || has_one_namespace || !selector.is_empty() {
                     index.positions.entry(workload.name.clone()).or_default().push(index.groups.len());
@@ -85,11 +85,11 @@ impl<T> ByWorkload<T> {
 pub(super) struct Obstacle<'a> {
     pub(super) policy: &'a Omission,
     pub(super) is_certain: bool,
-    /// What the report adds after the connections.
+    /// Text appended to the report after the list of connections.
     pub(super) detail: &'static str,
 }
 
-/// One report for each policy that `obstacle` finds in the way of `connections`.
+/// Builds one report for each policy that blocks any of `connections`, as determined by `obstacle`.
 ///
 /// A call that is inferred from a shared address, or from none, may not be made at all. Blocking it affects traffic
 /// only if no caller with that address gets through. Blocking a call that is only a guess never does.

@@ -1,4 +1,4 @@
-//! The ports on which a pod listens, and the probes of other ports.
+//! Determines the ports on which a pod listens, and reports probes that use other ports.
 //!
 //! A port name must be declared. A number need not be, because `ports` is only informational. A number therefore counts
 //! as wrong only if the pod declares others, and neither its settings nor its image suggest that it listens there.
@@ -39,7 +39,7 @@ pub(super) const PROBES: [&str; 3] = ["startupProbe", "readinessProbe", "livenes
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PodPorts {
     declared: Vec<DeclaredPort>,
-    /// The numbers that its probes use.
+    /// The port numbers that the pod's probes use.
     probed: Vec<u16>,
     pub(super) is_on_host: bool,
 }
@@ -99,12 +99,12 @@ fn probed(container: &Node) -> impl Iterator<Item = &Node> {
     handlers.filter(|handler| handler.key("host").is_null()).map(|handler| handler.key("port"))
 }
 
-/// The ports in the lists of variables and the files that workloads share, by their address in memory.
+/// A cache of the ports mentioned in shared variable lists and files, keyed by their memory address.
 #[derive(Debug, Default)]
 pub(super) struct Evidence(BTreeMap<usize, BTreeSet<u16>>);
 
 impl Evidence {
-    /// Whether the files leave it possible that the pods of `workload` listen on the port.
+    /// Whether the pods of `workload` may listen on the port, as far as the files show.
     pub(super) fn may_listen(&mut self, workload: &Workload, number: u16, protocol: &str) -> bool {
         let ports = &workload.ports;
         // Declaring only the TCP port of a server that also has UDP is common, but the reverse is not.
@@ -116,7 +116,7 @@ impl Evidence {
             || self.suggests(workload, number)
     }
 
-    /// The port to which a variable moves the only server of a pod from `number`, if nothing else uses that port.
+    /// The port that `PORT` or `SERVER_PORT` makes a single-container pod use instead of `number`, if any.
     pub(super) fn moved_port(&mut self, workload: &Workload, number: u16) -> Option<u16> {
         let [program] = &workload.process.containers[..] else { return None };
         let remote = remote_prefixes(&program.variables);
@@ -128,9 +128,10 @@ impl Evidence {
         (is_only && !self.suggests(workload, number)).then_some(other)
     }
 
-    /// Reviews the report of a port on which none of `workloads` seemed to listen, once their images are known.
+    /// Rechecks a report that none of `workloads` listens on a port, once their images are known.
     ///
-    /// A Dockerfile with the port settles it. A file that the image copies may be about another program.
+    /// The report is dropped if a Dockerfile mentions the port. It becomes minor if only a copied file does, because
+    /// that file may configure another program.
     pub(super) fn review(
         &mut self,
         report: &Omission,
@@ -209,7 +210,7 @@ fn is_about_ports(text: &str) -> bool {
     ["port", "listen", "bind"].iter().any(|word| text.contains(word))
 }
 
-/// The ports of local addresses in `text`, and its other numbers if it `is_port` or their line is about ports.
+/// The ports of local addresses in `text`. Bare numbers count too if `is_port` is set or their line is about ports.
 fn in_text(text: &str, is_port: bool) -> BTreeSet<u16> {
     let is_in_word = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '-' | '_' | ':');
     let mut found = BTreeSet::new();
@@ -227,7 +228,7 @@ fn in_text(text: &str, is_port: bool) -> BTreeSet<u16> {
 
 /// Checks the ports of the probes of a pod, to which Services send traffic on the ports `targets`.
 ///
-/// Returns the numbers that nothing suggests, each with its report, for [`Evidence::review`].
+/// Returns the probed ports that do not appear to be open, each with its report, for [`Evidence::review`].
 pub(super) fn check_probes<'a>(
     pod: &'a Node,
     workload: &Workload,
@@ -239,7 +240,7 @@ pub(super) fn check_probes<'a>(
     let is_alone = containers(pod).count() == 1;
     for container in containers(pod) {
         let own = items(container.key("ports"));
-        // Knative sets the port, and a container that declares none can have any.
+        // Skip Knative, which sets the port itself. A container that declares no ports may listen on any.
         let is_known = workload.knative.is_none() && (!own.is_empty() || (is_alone && !targets.is_empty()));
         for (node, text) in probed(container).filter_map(|node| Some((node, node.peek()?))) {
             if let Ok(port) = text.parse::<u16>() {

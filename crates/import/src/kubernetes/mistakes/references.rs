@@ -1,4 +1,4 @@
-//! The ConfigMaps, Secrets and ServiceAccounts without which a pod does not start.
+//! Reports missing ConfigMaps, Secrets and ServiceAccounts, which prevent a pod from starting.
 //!
 //! Secrets and ServiceAccounts are often created by other means. A missing one is therefore reported only if the files
 //! have an unused one that was probably meant: in another namespace, or with a name that differs by one character.
@@ -24,14 +24,14 @@ type Keys<'a> = Option<BTreeSet<&'a str>>;
 
 /// The objects that pods can refer to.
 pub(super) struct Index<'a> {
-    /// By kind and name, and then by namespace.
+    /// Each object's keys, indexed by kind and name, and then by namespace.
     objects: BTreeMap<(&'a str, &'a str), BTreeMap<String, Keys<'a>>>,
-    /// The names of those that no pod refers to, by their kind and each of their [`variants`].
+    /// The names of unreferenced objects, keyed by kind and by each of the name's [`variants`].
     unused: BTreeMap<(&'a str, String), &'a str>,
 }
 
 impl<'a> Index<'a> {
-    /// The Secrets among the `generated` objects of operators have further keys.
+    /// Builds the index. The keys of the Secrets in `generated` are treated as unknown, because operators add more.
     pub(super) fn new(objects: &[Object<'a>], generated: &[Object<'a>]) -> Index<'a> {
         let mut index = Index { objects: BTreeMap::new(), unused: BTreeMap::new() };
         for object in objects.iter().filter(|one| matches!(one.kind(), "ConfigMap" | "Secret" | "ServiceAccount")) {
@@ -57,7 +57,7 @@ impl<'a> Index<'a> {
         index
     }
 
-    /// The keys of each object that a pod in `namespace` can mean.
+    /// The keys of each object that a reference from `namespace` could resolve to.
     fn find(&self, kind: &'a str, name: &'a str, namespace: &str) -> Vec<&Keys<'a>> {
         let Some(all) = self.objects.get(&(kind, name)) else { return Vec::new() };
         match all.get(namespace).or_else(|| all.get("")) {
@@ -86,7 +86,7 @@ impl<'a> Index<'a> {
         }
     }
 
-    /// Why a reference to an object that is not in the files is reported, if it is.
+    /// The message for a reference to a missing object, or `None` if it should not be reported.
     fn missing(&self, kind: &'a str, name: &str) -> Option<String> {
         let what = match variants(name).find_map(|variant| self.unused.get(&(kind, variant))) {
             Some(other) if *other == name => format!("the {kind} {name} is in another namespace"),
@@ -98,7 +98,7 @@ impl<'a> Index<'a> {
     }
 }
 
-/// A name, and each name that lacks one of its characters. Names that differ by one character have one in common.
+/// A name and its single-character deletions. Two names that differ by one character share a variant.
 fn variants(name: &str) -> impl Iterator<Item = String> {
     // Names that differ in a digit are more often siblings than misspelt.
     let letters = name.char_indices().take(253).filter(|(_, letter)| !letter.is_ascii_digit());

@@ -15,7 +15,7 @@ pub(in crate::kubernetes) fn check_backends(
     let name = object.name(reading);
     let source = format!("{} {name}", object.kind());
     rule.backends.iter().chain(&rule.mirrors).for_each(|backend| note(&mut reading.system, &name, &source, backend));
-    // Unlike the API's definition, ingress-nginx also looks among the target ports, where OpenShift's router does.
+    // ingress-nginx and OpenShift's router also accept target ports, which the Ingress API does not.
     let takes_target = router == Router::IngressNginx || object.kind() == "Route";
     for backend in rule.backends.iter().filter(|backend| backend.weight.value > 0.0 && rule.response.is_none()) {
         if let Some(reason) = defect(backend, takes_target, &reading.system) {

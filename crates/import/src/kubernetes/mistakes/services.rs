@@ -1,4 +1,4 @@
-//! Services that lead nowhere: their selector matches no pod, their target port is not the pods', or no pod runs.
+//! Reports Services without endpoints: the selector matches no pod, the target port is wrong, or no pod runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,11 +21,11 @@ const ADDED_LABELS: [&str; 6] = [
     "deploymentconfig",
 ];
 
-/// What is wrong with a Service. Each affects traffic if it does so even without a known caller.
+/// The defects of a Service. Here `affects_traffic` is set only if a defect matters even without a known caller.
 #[derive(Debug, Default)]
 pub(super) struct Defects {
     selector: Option<Omission>,
-    /// With the position of the port, and the number of its target if the image may yet show that pods listen there.
+    /// Port defects as (port index, target port to recheck once the image is known, report).
     ports: Vec<(usize, Option<u16>, Omission)>,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct Defects {
 pub(super) struct Selection {
     /// The numbers of the ports to which Services send requests, by the name of each selected workload.
     targets: BTreeMap<String, Vec<u16>>,
-    /// The names and labels of the workloads that no Service selects, without their keys.
+    /// The names and label values of the workloads that no Service selects.
     unselected: BTreeSet<String>,
     has_unselected_server: bool,
     /// The labels of the pods of Jobs.
@@ -105,14 +105,14 @@ pub(super) fn defects(
         ports
             .extend(reason.map(|(reason, number)| (at, number, object.field(&place.location, reading).reason(reason))));
     }
-    // Without a known user, only the first port is taken to matter. Clients of a headless Service choose their own.
+    // Without a known caller, only the first port is assumed to matter. Clients of a headless Service pick any port.
     let first = serving_ports(service).next().filter(|_| !service.access.is_headless);
     ports.iter_mut().for_each(|(at, _, omission)| omission.affects_traffic = Some(*at) == first);
     let selector = single_pod(object, service, &workloads, reading);
     (selector.is_some() || !ports.is_empty()).then_some(Defects { selector, ports })
 }
 
-/// The report of a selector for one of several pods of a StatefulSet, which callers in a scenario cannot address.
+/// Reports a selector that picks a single pod of a StatefulSet, which a scenario cannot express.
 fn single_pod(
     object: &Object<'_>,
     service: &Service,
@@ -126,8 +126,8 @@ fn single_pod(
     Some(Omission { affects_traffic: is_exposed, ..object.field(&label.location, reading).reason(reason) })
 }
 
-/// Why connections to the `target` of a Service's `port` reach none of `workloads`, if they do not.
-/// The number is that of a target that nothing suggests.
+/// Explains why connections to the `target` of a Service's `port` reach none of `workloads`, if so. Also returns the
+/// port number if it should be rechecked once the images are known.
 fn target_port(
     target: &str,
     port: &Node,
@@ -155,7 +155,8 @@ fn target_port(
     }
 }
 
-/// The report of a selector that matches no workload. Its pods can be an operator's, unless a workload lacks a Service.
+/// Reports a selector that matches no workload. An operator may create the pods, so the report is minor unless the
+/// Service is exposed or a workload lacks a Service.
 fn selector(object: &Object<'_>, service: &Service, selection: &Selection, reading: &Reading<'_>) -> Option<Omission> {
     let node = object.node.at("spec.selector");
     let wanted = labels(node).ok()?;
@@ -173,7 +174,7 @@ fn selector(object: &Object<'_>, service: &Service, selection: &Selection, readi
     Some(Omission { affects_traffic: (is_meant || is_exposed) && !is_foreign, ..omission })
 }
 
-/// The `defects` of Services. Those that a route or an address runs into affect traffic.
+/// Reports the `defects` of Services. A defect affects traffic if a route or an address uses that Service or port.
 pub(super) fn check(system: &System, defects: &BTreeMap<String, Defects>, evidence: &mut Evidence) -> Vec<Omission> {
     let mut used: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     let backends = system.network.gateways.iter().flat_map(|table| &table.rules).flat_map(|rule| &rule.backends);

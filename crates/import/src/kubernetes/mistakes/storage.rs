@@ -1,4 +1,4 @@
-//! Databases and queues whose data does not move with their pods.
+//! Reports databases and queues that lose their data when a pod is replaced or rescheduled.
 
 use std::collections::BTreeMap;
 
@@ -10,13 +10,13 @@ use crate::yaml::Node;
 
 /// The folders in which images keep their data.
 const DATA: [&str; 7] = ["/var/lib/", "/data", "/bitnami/", "/var/opt/", "/cockroach", "/kafka", "/pgdata"];
-/// The names of folders beside the data.
+/// Folder names that do not hold a store's data.
 const OTHERS: [&str; 9] = ["conf", "config", "configdb", "tmp", "run", "log", "logs", "certs", "mysql-files"];
 
 /// The kinds of volumes that hold no data beyond the life of a pod.
 const TRANSIENT: [&str; 5] = ["emptyDir", "configMap", "secret", "projected", "downwardAPI"];
 
-/// Where a pod would keep the data of a store, if that does not move with it.
+/// A data location that does not follow a pod when it is rescheduled.
 #[derive(Debug)]
 pub(super) enum Local {
     EmptyDir(Omission),
@@ -31,7 +31,7 @@ pub(super) fn local_volumes(object: &Object<'_>, pod: &Node, reading: &Reading<'
     for mount in mounts {
         let is_it = |volume: &&Node| volume.key("name").peek() == mount.key("name").peek();
         let has_data = mount.key("mountPath").peek().is_some_and(is_data);
-        // Any other volume is from a claim template.
+        // A mount without a matching volume refers to a claim template, which is persistent.
         let volume = items(pod.key("volumes")).iter().find(is_it)?;
         let has = |key: &str| volume.entries().unwrap_or_default().iter().any(|(own, _)| own == key);
         let field = || object.field(&volume.location, reading);
@@ -53,7 +53,7 @@ fn is_data(path: &str) -> bool {
     (DATA.iter().any(|start| path.starts_with(start)) || last.ends_with("data")) && !OTHERS.contains(&last)
 }
 
-/// Those of the local `volumes` that have the data of a database, or of a queue. A cache restarts empty anyway.
+/// Reports the local `volumes` that hold the data of a database or a queue. A cache restarts empty anyway.
 pub(super) fn check(system: &System, volumes: BTreeMap<String, Local>) -> Vec<Omission> {
     let queues = system.queue_stores();
     let report = |(name, local): (String, Local)| {
@@ -66,7 +66,7 @@ pub(super) fn check(system: &System, volumes: BTreeMap<String, Local>) -> Vec<Om
         };
         let lost = "the data is lost whenever the pod is replaced";
         Some(match local {
-            // A read replica copies its primary again.
+            // A read replica resynchronises from its primary.
             _ if topology == Some(Topology::ReadReplicas) => return None,
             Local::EmptyDir(volume) => volume.reason(format!("{lost}; {kept}")),
             Local::NoVolume(container) => container.reason(format!("it has no volume for its data, so {lost}; {kept}")),

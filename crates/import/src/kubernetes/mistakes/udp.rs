@@ -14,7 +14,7 @@ pub(super) fn read(object: &Object<'_>, reading: &Reading<'_>) -> Option<Omissio
     Some(object.field(&first.key("protocol").location, reading).reason(reason))
 }
 
-/// Those of the `services` that a route, an HTTP URL or the address of a store leads to.
+/// Keeps only the reports for Services that are used by a route, an HTTP URL or a store address.
 pub(super) fn check(system: &System, mut services: Vec<Omission>) -> Vec<Omission> {
     let needs_tcp = |address: &UsedAddress| {
         let programs = system.workload(&address.caller).into_iter().flat_map(|caller| &caller.process.containers);

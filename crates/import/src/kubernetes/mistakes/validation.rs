@@ -19,7 +19,7 @@ impl Findings {
         self.add(node, format!("{reason}, so Kubernetes rejects the object"));
     }
 
-    /// Rejects each of `nodes` that has the text of an earlier one.
+    /// Rejects each of `nodes` that duplicates an earlier value.
     fn unique<'a>(&mut self, nodes: impl Iterator<Item = &'a Node>, what: &str) {
         let mut seen = BTreeSet::new();
         for node in nodes.filter(|node| node.peek().is_some_and(|text| !text.is_empty() && !seen.insert(text))) {
