@@ -15,13 +15,13 @@ use crate::files::DataFiles;
 /// The largest recording that is read, in bytes: 256 MiB. In memory it may take four times as much.
 const SIZE_MAX: u64 = 1 << 28;
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
-/// The rows among which the header is searched.
+/// The number of leading rows that are searched for the header.
 const TITLE_ROWS_MAX: usize = 30;
 
 /// A CSV file, row by row.
 pub(super) struct Rows {
     file: String,
-    /// Whether messages may quote it.
+    /// Whether error messages may quote the file's content.
     is_open: bool,
     text: Arc<[u8]>,
     delimiter: u8,
@@ -52,7 +52,7 @@ impl Rows {
         let reader = reader(&text, b',');
         let mut rows =
             Rows { file, is_open, text, delimiter: b',', decimal: Decimal::Point, reader, header, header_line: 0, row };
-        // The delimiter that gives the most columns; a comma if there is only one.
+        // Use the delimiter that gives the most columns, or a comma if the file has a single column.
         let headers = |is_wanted: &dyn Fn(&str) -> bool| {
             DELIMITERS.iter().rev().filter_map(|one| rows.find_header(*one, is_wanted)).collect::<Vec<_>>()
         };
@@ -109,7 +109,7 @@ impl Rows {
         }
     }
 
-    /// Text of the file, as a message may show it.
+    /// Returns `text` for an error message, or an ellipsis if the file must not be quoted.
     pub(super) fn quote<'a>(&self, text: &'a str) -> &'a str {
         if self.is_open { text } else { "…" }
     }
@@ -137,7 +137,7 @@ impl Rows {
         text.parse().or_else(|_| self.whole(index, self.number(index, "count")?))
     }
 
-    /// `value`, which is that of column `index`, as a count.
+    /// Converts `value`, read from column `index`, to a count.
     pub(super) fn whole(&self, index: usize, value: f64) -> Result<u64, String> {
         let text = self.quote(self.cell(index));
         match value {
@@ -147,7 +147,7 @@ impl Rows {
         }
     }
 
-    /// The number in column `index`, which is a `what` and must not be negative.
+    /// The non-negative number in column `index`. `what` names the quantity in error messages.
     pub(super) fn number(&self, index: usize, what: &str) -> Result<f64, String> {
         match self.quantity(index, what)? {
             (number, "") => Ok(number),
@@ -188,7 +188,7 @@ impl Rows {
         wrong(&self.file, line, message.as_ref())
     }
 
-    /// The reader gives a row the position of the empty lines before it.
+    /// The line number of `row`. The CSV reader's position is that of any empty lines before it, so these are skipped.
     fn line_of(&self, row: &StringRecord) -> u64 {
         let Some(position) = row.position() else { return 0 };
         let rest = self.text.get(position.byte() as usize..).unwrap_or_default();
@@ -208,7 +208,7 @@ fn reader(text: &Arc<[u8]>, delimiter: u8) -> Reader<Cursor<Arc<[u8]>>> {
     builder.from_reader(Cursor::new(Arc::clone(text)))
 }
 
-/// Whether a row has no values: it is empty, a comment, or the line with which Excel learns the delimiter.
+/// Whether a row has no values: it is empty, a comment, or Excel's `sep=` line.
 fn is_blank(row: &StringRecord) -> bool {
     row.iter().all(str::is_empty) || row[0].starts_with("# ") || row[0].starts_with("sep=")
 }

@@ -27,11 +27,11 @@ impl Check<'_> {
                 (None, Some(rollout)) => (format!("services.{}.rollout", key(name)), rollout),
                 (None, None) => continue,
             };
-            // Nobody waits for a release of what nobody asks.
+            // Skip services whose traffic is zero or unknown.
             let Some(rate) = scenario.rate_max(number).filter(|rate| *rate > 0.0) else { continue };
             let demands = rollout.demands().into_iter().filter(|demand| starves(demand, rate));
             for problem in demands.map(|demand| problem(&demand, &path, rate)) {
-                // Several releases may go by what their service says.
+                // Several releases can share their service's rollout. Report its problem once.
                 if !self.problems.contains(&problem) {
                     self.problems.push(problem);
                 }
@@ -44,15 +44,15 @@ fn expected(demand: &Demand, rate: f64) -> f64 {
     rate * demand.percent / 100.0 * demand.interval.as_secs_f64()
 }
 
-/// Whether fewer than one interval in twenty brings enough requests, of arrivals that know nothing of each other.
+/// Whether fewer than 5% of intervals have enough requests, assuming Poisson arrivals.
 fn starves(demand: &Demand, rate: f64) -> bool {
     let expected = expected(demand, rate);
     expected + 1.645 * expected.sqrt() < demand.requests as f64
 }
 
-/// How long an interval has to be so that hardly any brings too few.
+/// The interval length at which almost every interval has enough requests.
 fn interval_enough(demand: &Demand, rate: f64) -> SimDuration {
-    // The mean whose lower end, three standard deviations below it, is what is needed.
+    // Solve for the Poisson mean that is three standard deviations above the required count.
     let root = (3.0 + (9.0 + 4.0 * demand.requests as f64).sqrt()) / 2.0;
     SimDuration::from_secs((demand.interval.as_secs_f64() * root * root / expected(demand, rate)).ceil() as u64)
 }
@@ -77,13 +77,13 @@ fn problem(demand: &Demand, path: &str, rate: f64) -> Problem {
     Problem::new(Code::InvalidValue, format!("{path}{dot}{place}"), message).help(help)
 }
 
-/// Up to three digits that matter.
+/// Formats a value with no decimals from 10 upwards, and with at most two below that.
 pub(super) fn rounded(value: f64) -> String {
     if value >= 10.0 { format!("{value:.0}") } else { format!("{}", (value * 100.0).round() / 100.0) }
 }
 
 impl Scenario {
-    /// The most requests a second that can reach a service, on average over any time; `None` if it is not known.
+    /// An upper bound on the mean request rate of a service, in req/s. `None` if it is unknown.
     fn rate_max(&self, service: usize) -> Option<f64> {
         let mut visits = Visits { scenario: self, service, known: Vec::new() };
         self.workloads.values().map(|workload| Some(workload.rate_max()? * visits.of_workload(workload))).sum()
@@ -101,11 +101,11 @@ impl Workload {
     }
 }
 
-/// How many requests a request makes to a service at most, all the way down.
+/// Computes an upper bound on the calls to one service that a request causes, directly or indirectly.
 struct Visits<'a> {
     scenario: &'a Scenario,
     service: usize,
-    /// What was found out, by service and endpoint.
+    /// Memoised results, by service and endpoint.
     known: Vec<((usize, usize), f64)>,
 }
 
@@ -144,9 +144,9 @@ impl Visits<'_> {
                         let all: f64 = ways.iter().map(|way| way.weight).sum();
                         ways.iter().map(|way| way.weight / all * self.of_steps(&way.steps)).sum()
                     }
-                    // At most: how long prompts are is not certain.
+                    // Prompt lengths are not known here, so take the worst branch.
                     Step::ByLength(ways) => ways.iter().map(|way| self.of_steps(&way.steps)).fold(0.0, f64::max),
-                    // At most: a cache may spare it.
+                    // Assume that the nested steps always run, although a cache hit would skip them.
                     Step::Use(usage) => {
                         let made = self.scenario.components[&usage.of].calls();
                         self.of_steps(&usage.steps) + made.into_iter().map(|(_, to)| self.of(to)).sum::<f64>()
@@ -158,7 +158,7 @@ impl Visits<'_> {
     }
 }
 
-/// How often a call is tried at most.
+/// The maximum number of attempts of a call.
 fn tries(policies: &[CallPolicy]) -> f64 {
     policies.iter().map(|policy| f64::from(policy.attempts_max())).product()
 }

@@ -9,14 +9,14 @@ use crate::text::{Code, Problem};
 
 /// A run extrapolates if its peak rate is more than this multiple of the recorded one.
 const LOAD_FACTOR_MAX: f64 = 1.2;
-/// A run is easier than the real system if its peak rate is less than this part of the recorded one.
+/// A run understates the real load if its peak rate is less than this fraction of the recorded one.
 const LOAD_FACTOR_MIN: f64 = 0.8;
 /// The number of unknown limits that are described.
 const UNKNOWNS_MAX: usize = 3;
 
 /// Returns the verdict of calibration and its unknown limits, if the scenario was calibrated.
 ///
-/// The verdict has the path `calibration` only if it is no warning: the run stays within what was validated.
+/// The verdict has the path `calibration` only if it is informational: the run stays within the validated range.
 pub fn calibration_caveats(scenario: &Scenario) -> Vec<Problem> {
     let Some(calibration) = &scenario.calibration else { return Vec::new() };
     let verdict = failed_calibration(scenario).unwrap_or_else(|| validated_range(scenario, calibration));
@@ -86,7 +86,7 @@ fn peak_rate(workload: &Workload, duration: SimDuration, kind: Peak) -> Option<f
     Some(workload.rate_max().unwrap_or(highest) * if highest > 0.0 { reached / highest } else { 1.0 })
 }
 
-/// Says which part of the recorded load the run lacks, if it is a large one.
+/// Describes the shortfall if the run's load is well below the recorded load.
 fn missing_load(scenario: &Scenario, is_total_known: bool) -> Option<String> {
     let is_low = |(name, peak, recorded): &(Option<&String>, f64, f64)| {
         *peak < LOAD_FACTOR_MIN * recorded && (name.is_some() || is_total_known)

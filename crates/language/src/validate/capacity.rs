@@ -46,7 +46,8 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
         }
         let tokens = scenario.tokens(rates.iter().copied());
         let traffic = |share| Traffic { scenario, inputs, order: &order, rates: &rates, share, tokens };
-        // If all went well, more would be asked further down than is certain.
+        // First assume that every service keeps up. This overestimates the downstream load, which gives a lower bound
+        // on the fraction of its load that each service handles.
         let most = traffic(vec![1.0; worst.len()]).loads();
         let share = most.iter().map(|load| (1.0 / load.utilisation).min(1.0)).collect();
         for (((worst, polling), peak), load) in
@@ -77,7 +78,7 @@ fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Pro
     let (rate, capacity) = (rounded(load.asked), rounded(load.asked / load.utilisation));
     let message = format!("{name} is saturated{when}: load {rate} req/s, capacity {capacity} req/s");
     let replicas = f64::from(replicas_max(service));
-    // Sums of floats may be a hair above the whole number that they are.
+    // Allow for floating-point error, which can put the result just above a whole number.
     let needed = (replicas * load.utilisation / UTILISATION_GOOD - 1e-6).ceil();
     let help = match load.waits_for_models {
         true => "the worker limit is the bottleneck, not the models; write `workers: None`".to_owned(),
@@ -87,7 +88,7 @@ fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Pro
 }
 
 impl Workload {
-    /// Requests a second on average over a piece of the run, as far as they are known.
+    /// The mean request rate over an interval of the run, in req/s. Zero if it is unknown.
     fn rate_from(&self, begin: SimDuration, length: SimDuration) -> f64 {
         let begin = Time::ZERO + begin;
         let each = self.visit.as_ref().map_or(1.0, |visit| visit.requests);
@@ -115,14 +116,14 @@ fn callees_first(scenario: &Scenario) -> IndexSet<Endpoint> {
     order
 }
 
-/// What a service is asked for.
+/// The load offered to a service.
 #[derive(Clone, Copy, Debug, Default)]
 struct Load {
-    /// Requests a second.
+    /// The offered load, in req/s.
     asked: f64,
-    /// That as a share of what it can do.
+    /// The offered load as a fraction of the service's capacity.
     utilisation: f64,
-    /// Whether its models could do more if they were asked for more at once.
+    /// Whether the worker limit is the bottleneck, so that the service's models have spare capacity.
     waits_for_models: bool,
     /// The mean number of stream records in progress, over all replicas.
     polling: f64,
@@ -131,30 +132,30 @@ struct Load {
 /// What an endpoint does for a request, on average.
 #[derive(Clone, Debug, Default)]
 struct Visit<'a> {
-    /// Seconds of a core.
+    /// CPU time, in seconds.
     work: f64,
-    /// Seconds of a worker, who also waits.
+    /// The time for which a worker is occupied, including waits, in seconds.
     time: f64,
-    /// Seconds of a server's models: by whose GPUs, as those compute side by side.
+    /// Model inference time in seconds, by set of GPUs, because separate sets compute in parallel.
     models: BTreeMap<&'a str, f64>,
-    /// The share of requests that go well.
+    /// The fraction of requests that succeed.
     answered: f64,
-    /// How often it calls others.
+    /// The mean number of calls to each other endpoint.
     calls: Vec<(Endpoint, f64)>,
 }
 
-/// By endpoint; what an endpoint calls is known before it.
+/// The visits computed so far, by endpoint. Callees are computed before their callers.
 type Known<'a> = BTreeMap<Endpoint, Visit<'a>>;
 
-/// Requests on their way down, while the workloads have these `rates`.
+/// The flow of requests through the call graph while the workloads have the given `rates`.
 struct Traffic<'a> {
     scenario: &'a Scenario,
     inputs: &'a Inputs,
     order: &'a IndexSet<Endpoint>,
     rates: &'a [f64],
-    /// Which share of what it is asked each service does at least.
+    /// For each service, a lower bound on the fraction of its offered load that it handles.
     share: Vec<f64>,
-    /// How many tokens their prompts and answers have.
+    /// The mean numbers of prompt and output tokens per request.
     tokens: (f64, f64),
 }
 
@@ -218,7 +219,8 @@ impl<'a> Traffic<'a> {
         visit
     }
 
-    /// Adds what steps take that a share `reach` of requests comes to; returns the share that comes through.
+    /// Adds the cost of `steps`, which the fraction `reach` of requests enters. Returns the fraction that completes
+    /// them.
     fn steps(&self, service: &Service, steps: &'a [Step], reach: f64, visit: &mut Visit<'a>, known: &Known<'a>) -> f64 {
         let mean = |time: &Distribution| time.mean(&self.inputs.recordings).unwrap_or(0.0);
         let speed = service.all_groups().iter().map(|group| group.speed).fold(0.0, f64::max);
@@ -242,7 +244,7 @@ impl<'a> Traffic<'a> {
                 self.calls(step.calls(), reach, visit, known);
                 reach
             }
-            // How long the answers take that are needed is not certain.
+            // The wait for the required responses is unknown, so it adds no time.
             Step::Any(calls) | Step::Quorum { of: calls, .. } | Step::Vote { of: calls, .. } => {
                 reach * self.calls(calls, reach, visit, known).0
             }
@@ -268,7 +270,7 @@ impl<'a> Traffic<'a> {
             }
             Step::Use(usage) => {
                 let component = &self.scenario.components[&usage.of];
-                // Connections are opened once and used by many.
+                // A pool's connections are reused, so the calls that open them are ignored.
                 let made = if component.connects_to().is_none() { component.calls() } else { Vec::new() };
                 visit.calls.extend(made.into_iter().map(|(_, to)| (self.resolve(to), reach)));
                 if let Some((most, least)) = component.capacity(self.tokens) {
@@ -277,7 +279,8 @@ impl<'a> Traffic<'a> {
                     *visit.models.entry(gpus).or_default() += reach / most / speed;
                     visit.time += reach * least / speed;
                 }
-                // Whether the steps inside are done is certain of a pool alone; elsewhere they may fail all the same.
+                // Only a pool always runs its nested steps. For other components, ignore their cost but count their
+                // failures.
                 let mut perhaps = Visit::default();
                 let inside = if component.connects_to().is_some() { &mut *visit } else { &mut perhaps };
                 self.steps(service, &usage.steps, reach, inside, known)
@@ -285,8 +288,8 @@ impl<'a> Traffic<'a> {
         })
     }
 
-    /// Adds calls that a share `reach` of requests makes at once; returns the share of those for which all go well at
-    /// least, and the seconds that the slowest takes.
+    /// Adds parallel calls that the fraction `reach` of requests makes. Returns a lower bound on the probability that
+    /// all succeed, and the duration of the slowest in seconds.
     fn calls(&self, calls: &[Call], reach: f64, visit: &mut Visit<'a>, known: &Known<'a>) -> (f64, f64) {
         let (mut failed, mut slowest) = (0.0, 0.0_f64);
         for call in calls {
@@ -294,7 +297,7 @@ impl<'a> Traffic<'a> {
             visit.calls.push((callee, reach * times));
             let Visit { time, answered, .. } = &known[&callee];
             failed += times * (1.0 - answered);
-            // A policy may end the call before its answer.
+            // A policy such as a timeout may end the call before the response arrives.
             if call.policies.is_empty() {
                 slowest = slowest.max(time * answered);
             }

@@ -10,17 +10,17 @@ use super::Check;
 use crate::schema::{Cluster, ControlPlane, Pod, RaftGroup, Service};
 use crate::text::{Code, did_you_mean, key};
 
-// Backstops against typing errors.
+// Limits that guard against typos.
 const DEPLOYMENTS_MAX: usize = 10_000;
-/// Members that agree. Nobody has more, since each makes decisions slower.
+/// The maximum size of a Raft group. Real groups are no larger, because each member slows down commits.
 const MEMBERS_MAX: u32 = 9;
-/// Time without a leader that members bear; etcd's limit.
+/// The maximum election timeout, as in etcd.
 const ELECTION_MAX: SimDuration = SimDuration::from_secs(50);
-/// Between two heartbeats of a leader: more of them make runs slow and show nothing new.
+/// The minimum heartbeat interval. Shorter intervals slow the simulation down and add no information.
 const HEARTBEAT_MIN: SimDuration = SimDuration::from_millis(10);
-/// How often anything periodic may happen in a run.
+/// The maximum number of repetitions of any periodic activity in a run.
 const ROUNDS_MAX: u64 = 10_000_000;
-/// Readings of a pod on their way to the autoscalers.
+/// The maximum number of delayed metric samples in transit from one pod to the autoscalers.
 const READINGS_MAX: u64 = 10_000;
 
 impl Check<'_> {
@@ -117,7 +117,7 @@ impl Check<'_> {
         }
     }
 
-    /// Whether members can agree.
+    /// Validates the members, regions and timing of a Raft group.
     pub(super) fn raft_group(&mut self, path: &str, group: &RaftGroup) {
         let at = format!("{path}.members");
         match group.members {
@@ -166,13 +166,14 @@ impl Check<'_> {
         }
     }
 
-    /// Whether something does not happen too often; a period of zero is somebody else's complaint.
+    /// Checks that a periodic cluster activity does not repeat too often, and returns whether it passes. A zero period
+    /// is reported elsewhere.
     pub(super) fn period(&mut self, path: &str, period: SimDuration) -> bool {
-        // Where nothing of a cluster can change, none of it happens at all.
+        // A scenario without a simulated cluster never runs these activities.
         period == SimDuration::ZERO || !self.scenario.has_cluster() || self.rounds(path, period)
     }
 
-    /// Whether what comes each `period` comes a bearable number of times.
+    /// Checks that `period` repeats at most [`ROUNDS_MAX`] times in the run, and returns whether it passes.
     pub(super) fn rounds(&mut self, path: &str, period: SimDuration) -> bool {
         let rounds = self.scenario.duration.as_nanos() / period.as_nanos().max(1);
         let is_rare = rounds <= ROUNDS_MAX;
@@ -185,7 +186,7 @@ impl Check<'_> {
         is_rare
     }
 
-    /// What a service says of its pods.
+    /// Validates a service's pod settings, placement, probes and disruption budget.
     pub(super) fn pods(&mut self, path: &str, service: &Service) {
         self.pod(&format!("{path}.pod"), service);
         self.placement(path, service);

@@ -64,7 +64,7 @@ impl Check<'_> {
         }
     }
 
-    /// A component on which another lives.
+    /// Checks the `Gpus` component that a model's `on` field names.
     fn host(&mut self, path: &str, name: &str) {
         match self.scenario.components.get(name) {
             None => self.named_component(path, name),
@@ -80,7 +80,7 @@ impl Check<'_> {
         }
     }
 
-    /// Data that the servers of a service keep.
+    /// Checks that exactly one service hosts a database, and that it has a suitable number of replicas.
     fn data(&mut self, path: &str, name: &str, component: &Component, keepers: &[(&String, &Service)]) {
         let scenario = self.scenario;
         let [(keeper, service)] = keepers[..] else {
@@ -147,7 +147,7 @@ impl Check<'_> {
         }
     }
 
-    /// A service to whose servers a component keeps connections.
+    /// Checks the service to which a component keeps connections.
     fn connected(&mut self, path: &str, to: &str, component: &Component) {
         let at = format!("{path}.to");
         self.named(&at, "service", to, &self.scenario.services);
@@ -164,7 +164,7 @@ impl Check<'_> {
         }
     }
 
-    /// Who has a connection needs it for something.
+    /// Checks that the steps which hold a pooled connection call the pool's service.
     fn needs_connection(&mut self, path: &str, steps: &[Step], to: &str) {
         let mut is_used = false;
         walk("", steps, &mut |_, step| is_used |= step.calls().iter().any(|call| split_reference(&call.to).0 == to));
@@ -175,7 +175,7 @@ impl Check<'_> {
         }
     }
 
-    /// A step that uses a component.
+    /// Validates a `Use` step: its component, operation and nested steps.
     pub(super) fn usage(&mut self, path: &str, Usage { of, to, steps }: &Usage) {
         let Some(component) = self.scenario.components.get(of) else {
             return self.named_component(&format!("{path}.of"), of);
@@ -210,7 +210,7 @@ impl Check<'_> {
         }
     }
 
-    /// A component that a fault empties.
+    /// Checks that a flushed component exists and holds data.
     pub(super) fn flushed(&mut self, path: &str, name: &str) {
         match self.scenario.components.get(name) {
             None => self.named_component(path, name),
@@ -221,7 +221,7 @@ impl Check<'_> {
         }
     }
 
-    /// A component of which shards that are empty get their part.
+    /// Checks that a resharded component exists and has at least two shards.
     pub(super) fn resharded(&mut self, path: &str, name: &str) {
         let division = self.scenario.division(name);
         if !self.scenario.components.contains_key(name) {
@@ -231,7 +231,7 @@ impl Check<'_> {
         }
     }
 
-    /// A component of which somebody restores a backup.
+    /// Checks that a restored component exists and has backups.
     pub(super) fn restored(&mut self, path: &str, name: &str) {
         match self.scenario.components.get(name) {
             None => self.named_component(path, name),
@@ -245,7 +245,7 @@ impl Check<'_> {
         }
     }
 
-    /// A component whose data get another form.
+    /// Checks that the target of a schema migration is a database that a service hosts.
     pub(super) fn migrated(&mut self, path: &str, name: &str) {
         if !self.scenario.components.contains_key(name) {
             self.named_component(path, name);
@@ -257,7 +257,7 @@ impl Check<'_> {
         }
     }
 
-    /// A component whose members something befalls.
+    /// Checks that a component exists and has a consensus group.
     pub(super) fn kept_by_members(&mut self, path: &str, name: &str) {
         match self.scenario.components.get(name) {
             None => self.named_component(path, name),
@@ -279,7 +279,7 @@ impl Check<'_> {
     }
 }
 
-/// How many servers the region has that has fewest, of so many in all.
+/// The smallest number of replicas that the service has in any of its regions, given `all` replicas in total.
 fn servers_of_each_region(scenario: &Scenario, service: &Service, all: u32) -> u32 {
     let regions = scenario.regions_with(service);
     let groups = service.all_groups();

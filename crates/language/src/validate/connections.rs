@@ -110,7 +110,7 @@ impl Check<'_> {
 #[derive(Default)]
 struct Callees<'a> {
     all: BTreeSet<&'a str>,
-    /// Those that it calls while it holds no pooled connection to them.
+    /// The services that it calls without holding a pooled connection to them.
     direct: BTreeSet<&'a str>,
 }
 

@@ -247,7 +247,7 @@ pub fn undeclared_egress(scenario: &Scenario) -> Vec<Problem> {
     all
 }
 
-/// The field and the noun of a resource.
+/// The field name of a resource, and its name in messages.
 fn words(resource: Resource) -> (&'static str, &'static str) {
     if resource == Resource::Cpu { ("cpu", "CPU") } else { ("memory", "memory") }
 }

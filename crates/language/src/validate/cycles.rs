@@ -11,13 +11,13 @@ use crate::text::{Code, Problem, key};
 /// The number of endpoints that a message names at each end of a long cycle.
 const CYCLE_ENDS: usize = 5;
 
-/// A service's index and its endpoint's.
+/// The index of a service, and the index of one of its endpoints.
 pub(super) type Endpoint = (usize, usize);
 
 /// A call: the endpoint it goes to, and its path in the file.
 pub(super) type Edge = (Endpoint, String);
 
-/// The first circle of calls, if there is one. All names in the scenario are known to exist.
+/// Finds the first cycle of calls, if any. All references in the scenario must resolve.
 pub(super) fn find(scenario: &Scenario) -> Option<Problem> {
     let mut search = Search { scenario, cleared: BTreeSet::new() };
     scenario.services.values().enumerate().find_map(|(service, settings)| {
@@ -30,7 +30,7 @@ pub(super) fn find(scenario: &Scenario) -> Option<Problem> {
 pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
     let services = &scenario.services;
     let circle = |first: usize| {
-        // Who was reached, and by whom. A circle is told where it is met first.
+        // Breadth-first search that records each service's predecessor. A cycle is reported once, at its first service.
         let (mut reached, mut seen) = (vec![(first, 0)], BTreeSet::new());
         let mut next = 0;
         while let Some(&(at, _)) = reached.get(next) {
@@ -62,7 +62,7 @@ pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
     (0..services.len()).filter_map(circle).map(problem).chain(super::nesting::warnings(scenario)).collect()
 }
 
-/// Whether some endpoint of the service `from` calls one of `to`; names that are unknown call nobody.
+/// Whether any endpoint of service `from` calls service `to`. False if either name is unknown.
 pub(super) fn calls_between(scenario: &Scenario, from: &str, to: &str) -> bool {
     let (Some((from, _, settings)), Some(to)) = (scenario.services.get_full(from), scenario.services.get_index_of(to))
     else {

@@ -9,7 +9,7 @@ use crate::outages;
 use crate::schema::{During, Expect};
 use crate::text::{Code, did_you_mean};
 
-/// A backstop against typing errors.
+/// A limit that guards against typos.
 const EXPECTATIONS_MAX: usize = 20_000;
 /// Each window keeps its own histograms.
 const WINDOWS_MAX: usize = 2_000;
@@ -52,14 +52,15 @@ impl Check<'_> {
     fn during(&mut self, path: &str, during: During) {
         let (scenario, path) = (self.scenario, format!("{path}.during"));
         match during {
-            // A search brings its own.
+            // A search generates its own faults.
             _ if during.follows_faults() && scenario.faults.is_empty() && scenario.search.is_none() => {
                 self.invalid(&path, "`during` refers to faults, but the scenario has none");
             }
             During::Between(from, until) if from >= until => {
                 self.invalid(&path, format!("the range must end after it starts, found {from} to {until}"));
             }
-            // A `from` beyond the end is no mistake: the run may be a shortened one. It is inconclusive.
+            // A `from` after the end of the run is allowed, because the run may have been shortened. The check is then
+            // inconclusive.
             During::Between(_, until) if until <= scenario.warm_up => {
                 let warm_up = scenario.warm_up;
                 self.invalid(&path, format!("the range must end after the warm-up ({warm_up}), which is not measured"));

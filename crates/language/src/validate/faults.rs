@@ -9,14 +9,14 @@ use crate::layout::each_call;
 use crate::schema::{Fault, InjectionSpec, SteadyState, Target};
 use crate::text::Code;
 
-// Backstops against typing errors.
+// Limits that guard against typos.
 const FAULTS_MAX: usize = 10_000;
 
 const ACTIONS_MAX: usize = 200;
 
 const CHECKS_MAX: usize = 1_000;
 
-/// Strikes of one fault in a run: more are a typing error too.
+/// The maximum number of injections of one fault in a run. It also guards against typos.
 const STRIKES_MAX: u64 = 1_000_000;
 
 impl Check<'_> {
@@ -61,7 +61,7 @@ impl Check<'_> {
         }
     }
 
-    /// Whether a fault finds what only some scenarios have.
+    /// Checks the requirements that depend on the rest of the scenario or on the fault's target.
     fn surroundings(&mut self, path: &str, fault: &Fault) {
         if matches!(fault.what, Disruption::GreedyAgents(_)) && self.scenario.api().is_none() {
             let message = "GreedyAgents has no effect, because the API server has unlimited capacity";
@@ -80,7 +80,7 @@ impl Check<'_> {
         }
     }
 
-    /// Whether it is known when something happens and what it hits.
+    /// Validates the settings, schedule, targets and duration of a fault or action.
     fn strike(&mut self, strike: &InjectionSpec<'_>) {
         let path = &strike.path;
         if let Some(distribution) = strike.what.distribution() {
@@ -122,7 +122,7 @@ impl Check<'_> {
         self.kind(strike, strike.what.hits());
     }
 
-    /// A fault has a name of its own: results have a row a name, and others wait for it by its name.
+    /// Checks that a fault's name is unique and not empty, because results and triggers identify faults by name.
     fn fault_name(&mut self, path: &str, name: &str) {
         if name.is_empty() {
             return self.invalid(path, "`name` must not be empty; omit it to use the default name");
@@ -134,7 +134,7 @@ impl Check<'_> {
         }
     }
 
-    /// Whether a fault can act on what it is pointed at.
+    /// Checks that this kind of fault can act on its `target` and `from` selectors.
     fn kind(&mut self, strike: &InjectionSpec<'_>, hits: Hits) {
         let (path, name) = (&strike.path, strike.kind);
         let (target, from) = (format!("{path}.target"), format!("{path}.from"));
@@ -227,7 +227,8 @@ impl Check<'_> {
         }
     }
 
-    /// Whether there are the members that a fault is about: those of the target's component, or of the control plane.
+    /// Checks a fault that targets the members of a consensus group: that of the target component, or else the control
+    /// plane.
     fn members(&mut self, strike: &InjectionSpec<'_>) {
         let (path, name) = (&strike.path, strike.kind);
         let target = format!("{path}.target");
@@ -272,7 +273,7 @@ impl Check<'_> {
         }
     }
 
-    /// Whether a schedule by the clock strikes a bearable number of times.
+    /// Checks that a time-based schedule does not fire too many times in the run.
     pub(super) fn often(&mut self, path: &str, schedule: &Schedule) {
         let Some(interval) = schedule.interval() else { return };
         let strikes = self.scenario.duration.as_nanos() / interval.as_nanos().max(1);
@@ -281,7 +282,7 @@ impl Check<'_> {
         }
     }
 
-    /// What a fault waits for exists.
+    /// Checks that everything a trigger refers to exists.
     fn trigger(&mut self, path: &str, trigger: &Trigger) {
         let scenario = self.scenario;
         match trigger {
@@ -330,7 +331,7 @@ impl Check<'_> {
         }
     }
 
-    /// Whether some call to a service has a breaker around it.
+    /// Whether any call to `service` has a circuit breaker.
     fn has_breaker(&self, service: &str) -> bool {
         let mut found = false;
         each_call(self.scenario, &mut |_, to, policies| {

@@ -49,7 +49,7 @@ pub fn nested_use(scenario: &Scenario, component: &str) -> Option<NestedUse> {
     (deepest > 1).then(|| NestedUse { depth: deepest, size, safe_size: held.map(|held| held.saturating_add(1)) })
 }
 
-/// The most uses of `component` that enclose each other in `steps`.
+/// The maximum nesting depth of the uses of `component` in `steps`.
 fn depth(steps: &[Step], component: &str) -> u64 {
     let of_step = |step: &Step| {
         let inside = || step.inside("").into_iter().map(|(_, steps)| depth(steps, component)).max().unwrap_or(0);
@@ -75,7 +75,7 @@ pub(super) fn warnings(scenario: &Scenario) -> Vec<Problem> {
         let message = format!("{name} can deadlock: its size is {size}, and one request holds up to {depth} at once");
         Some(Problem::new(Code::StartOrder, format!("components.{}", key(name)), message).help(help))
     };
-    // Each further search covers all services, so the components that enclose no use of themselves are skipped.
+    // `nested_use` scans all services, so call it only for components whose uses are nested.
     let mut nested = BTreeSet::new();
     for steps in scenario.services.values().flat_map(|service| service.endpoints.values()) {
         walk("", steps, &mut |_, step| {

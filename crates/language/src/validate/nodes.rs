@@ -7,15 +7,15 @@ use super::Check;
 use crate::schema::{Neighbour, NodePool, Pod, PoolScale, Reserved, Service, Spread};
 use crate::text::{Code, key};
 
-// Backstops against typing errors.
+// Limits that guard against typos.
 const NODES_MAX: u32 = 100_000;
 const POOLS_MAX: usize = 1_000;
 const CPU_MAX: Cores = Cores::milli(100_000_000);
 const MEMORY_MAX: Bytes = Bytes::new(1 << 47);
-/// The most that one wish can matter against others, as in Kubernetes.
+/// The maximum weight of a scheduling preference, as in Kubernetes.
 const WEIGHT_MAX: i64 = 100;
 
-/// More than this an hour is a typing error.
+/// The maximum price per node-hour. It guards against typos.
 const PRICE_MAX: f64 = 1e9;
 
 impl Check<'_> {
@@ -104,7 +104,7 @@ impl Check<'_> {
         }
     }
 
-    /// Whether somebody can find out that the provider has no more nodes.
+    /// Checks the provider's `capacity` for a pool: it must cover `count`, and matters only if the pool autoscales.
     fn capacity_of(&mut self, path: &str, pool: &NodePool) {
         let Some(capacity) = pool.capacity else { return };
         let path = format!("{path}.capacity");
@@ -119,7 +119,7 @@ impl Check<'_> {
         }
     }
 
-    /// Whether there is a machine as large as that.
+    /// Checks that amounts of CPU and memory are plausible for one machine.
     pub(super) fn machine(&mut self, path: &str, cpu: Cores, memory: Bytes) {
         if cpu > CPU_MAX {
             self.invalid(&format!("{path}.cpu"), format!("`cpu` must be at most {CPU_MAX} cores, found {cpu}"));
@@ -133,7 +133,7 @@ impl Check<'_> {
         }
     }
 
-    /// What pods want of their nodes, and of the pods around them.
+    /// Validates a pod's labels, node affinity, pod affinity and topology spread constraints.
     pub(super) fn placement(&mut self, path: &str, service: &Service) {
         let Pod { labels, nodes, spread, near, apart, tolerations, .. } = &service.pod;
         let path = format!("{path}.pod");
@@ -178,7 +178,7 @@ impl Check<'_> {
         }
     }
 
-    /// A label that is given by itself.
+    /// Rejects a label that the simulator sets automatically.
     fn own_label(&mut self, path: &str, labels: &Labels, name: &str, what: &str) {
         if labels.contains_key(name) {
             self.invalid(
@@ -188,7 +188,7 @@ impl Check<'_> {
         }
     }
 
-    /// A pod that is larger than every node, or is to run where none is, would be pending for ever.
+    /// Checks that the service's pods fit on some node in their regions. Otherwise they would stay pending for ever.
     pub(super) fn fits_some_node(&mut self, name: &str, service: &Service) {
         let path = &format!("services.{}.pod", key(name));
         let nodes = &self.scenario.nodes;

@@ -10,7 +10,7 @@ use super::Check;
 use crate::schema::{Pipeline, Team};
 use crate::text::{Code, key};
 
-// Backstops against typing errors.
+// Limits that guard against typos.
 const PIPELINES_MAX: usize = 100;
 const JOBS_MAX: usize = 200;
 const TEAMS_MAX: usize = 1_000;
@@ -94,7 +94,7 @@ impl Check<'_> {
         self.weights(path, changes.values().copied(), "the team never pushes a change");
     }
 
-    /// One branch is of one service: says of which.
+    /// Checks that all changes of a pipeline belong to one service, and returns its name.
     fn one_service(&mut self, path: &str, pipeline: &Pipeline) -> Option<String> {
         let changes = pipeline.teams.values().flat_map(Team::releases);
         let mut services: Vec<&str> =

@@ -49,7 +49,7 @@ impl Check<'_> {
     }
 }
 
-/// Where requests do recorded work, there or further down.
+/// Finds the `RecordedWork` steps that an endpoint reaches, directly or through calls.
 struct Search<'a> {
     scenario: &'a Scenario,
     /// The path of the first such step that is reached from an endpoint, if there is one.

@@ -6,7 +6,7 @@ use super::Check;
 use crate::schema::{Release, Service, UnderLoad, Version, When};
 use crate::text::{Code, key};
 
-/// A backstop against typing errors.
+/// A limit that guards against typos.
 const RELEASES_MAX: usize = 200;
 
 impl Check<'_> {
@@ -63,7 +63,7 @@ impl Check<'_> {
         }
     }
 
-    /// A version that was there before is what it was.
+    /// Checks that a release which reuses a version name does not redefine that version.
     fn again(&mut self, path: &str, before: &[Release], service: &Service, release: &Release) {
         let Release { service: name, version, .. } = release;
         let mut others = before.iter().filter(|other| other.service == *name);

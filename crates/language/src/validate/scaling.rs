@@ -27,7 +27,7 @@ impl Check<'_> {
         }
     }
 
-    /// CPU utilisation is a share of what pods request.
+    /// Checks that the pods have a CPU request, because CPU utilisation is relative to it.
     pub(super) fn requests_cpu(&mut self, path: &str, service: &Service) {
         if service.filled_pod().cpu.is_none_or(|cpu| cpu == Cores::default()) {
             let message = "scaling on CPU utilisation requires a CPU request, but the pods have none";
@@ -44,7 +44,7 @@ impl Check<'_> {
         }
     }
 
-    /// What a signal names, if it does not mean the autoscaler's own service.
+    /// Checks the name in a signal. An empty name means the autoscaler's own service.
     fn signal(&mut self, path: &str, signal: &Signal) {
         match signal {
             Signal::Rate(name) if !name.is_empty() => self.named_service(path, name),
@@ -54,7 +54,7 @@ impl Check<'_> {
         }
     }
 
-    /// Where work waits: at a service, or in a component that keeps it for one.
+    /// Checks that `name` is a service, or a component with a backlog such as a queue.
     fn backlog(&mut self, path: &str, name: &str) {
         let scenario = self.scenario;
         let keepers = scenario.components.iter().filter(|(_, component)| component.has_backlog());

@@ -1,4 +1,4 @@
-//! Warns about error statuses that nothing distinguishes.
+//! Warns about configured error statuses that no policy or health check uses.
 
 use models::outcome::ErrorClass;
 use models::policy::CallPolicy;

@@ -87,7 +87,7 @@ impl Check<'_> {
         }
     }
 
-    /// How many are drawn.
+    /// Checks `count` and `percent`, which set how many targets are selected.
     fn number(&mut self, path: &str, target: &Target) {
         if target.count.is_some() && target.percent.is_some() {
             self.invalid(&format!("{path}.percent"), "`count` and `percent` cannot both be set");
@@ -102,7 +102,7 @@ impl Check<'_> {
         }
     }
 
-    /// A zone, of the region that is named or of the only one.
+    /// Checks that a zone exists in the named region, or in the only region if none is named.
     fn zone(&mut self, path: &str, region: Option<&str>, zone: u16) {
         let regions = &self.scenario.regions;
         let region = match region {
@@ -115,7 +115,7 @@ impl Check<'_> {
             }
             None => regions.keys().next().map_or("", String::as_str),
         };
-        // Whether the region exists is somebody else's question.
+        // An unknown region is reported elsewhere.
         let zones = if regions.is_empty() { Some(1) } else { regions.get(region).map(|region| region.zones) };
         match zones {
             Some(1) if zone > 0 => self.invalid(path, "only zone 0 exists; omit `zone`"),
@@ -136,7 +136,7 @@ impl Check<'_> {
         }
     }
 
-    /// Memory can be taken only where it is known how much there is.
+    /// Checks that the target of a memory fault has memory settings.
     pub(super) fn memory_known(&mut self, path: &str, target: &Target) {
         let services = &self.scenario.services;
         let known = match target.service.as_ref().and_then(|name| services.get(name)) {
@@ -158,7 +158,8 @@ impl Check<'_> {
         }
     }
 
-    /// Pods and nodes are numbered from 0; who takes the place of another gets a number of its own.
+    /// Checks that pod and node numbers are in range. They start at 0. Replacements get new numbers, so any number is
+    /// valid if pods or nodes can be replaced.
     fn serials(&mut self, path: &str, target: &Target) {
         let scenario = self.scenario;
         let services = scenario.services_named(target.service.as_deref());
@@ -187,7 +188,7 @@ impl Check<'_> {
         self.invalid(path, message);
     }
 
-    /// Whether others can come for pods that are gone: by what befalls their nodes, or them.
+    /// Whether pods can be replaced during the run, because of a fault, a release or the replacement of their nodes.
     fn pods_are_replaced(&self) -> bool {
         self.replaced() >= Replaced::Pods || !self.scenario.releases.is_empty() || self.nodes_are_replaced()
     }
@@ -197,7 +198,7 @@ impl Check<'_> {
         spot || self.replaced() == Replaced::Nodes
     }
 
-    /// Who comes in the place of the victims of some fault.
+    /// The broadest kind of replacement that any fault or action causes: none, pods or nodes.
     fn replaced(&self) -> Replaced {
         let all = self.scenario.strikes().map(|strike| strike.what.replaced());
         all.max().unwrap_or(Replaced::Nobody)

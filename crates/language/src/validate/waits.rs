@@ -8,16 +8,16 @@ use crate::schema::{Release, Scenario};
 use crate::text::Code;
 
 impl Check<'_> {
-    /// Faults of which each waits for the next, round in a circle, never come.
+    /// Reports faults and actions whose triggers form a cycle, because none of them would ever fire.
     pub(super) fn waits(&mut self) {
         let scenario = self.scenario;
         let awaited: Vec<Option<usize>> = scenario.strikes().map(|strike| self.awaited_by(strike.when)).collect();
         for first in 0..awaited.len() {
             let next = |index: &usize| awaited[*index].filter(|next| *next != first);
-            // A trail that does not come back to its beginning ends, or goes round in a circle that others begin.
+            // A trail that does not return to `first` either ends or enters another cycle, so its length is limited.
             let trail: Vec<usize> = std::iter::successors(Some(first), next).take(awaited.len()).collect();
             let last = trail.last().copied().unwrap_or(first);
-            // Each circle is told once, where it is met first.
+            // Report each cycle once, at its first member.
             if awaited[last] != Some(first) || trail.iter().any(|index| *index < first) {
                 continue;
             }
@@ -35,7 +35,7 @@ impl Check<'_> {
         }
     }
 
-    /// The fault or action without which what this one waits for cannot happen.
+    /// The index of the fault or action that must happen before the trigger of `when` can fire.
     fn awaited_by(&self, when: &Schedule) -> Option<usize> {
         match when.trigger()? {
             Trigger::Begins(name) | Trigger::Ends(name) => self.layout.faults.iter().position(|title| title == name),
@@ -81,7 +81,7 @@ impl Check<'_> {
         }
     }
 
-    /// A release without a time of its own is begun by a fault.
+    /// Checks that a release without a `when` is deployed by a fault, action or pipeline.
     pub(super) fn begun(&mut self, path: &str, name: &str, release: &Release) {
         let is_begun = self.scenario.deployers(name).next().is_some() || self.scenario.is_pushed(name);
         if release.when.is_none() && !is_begun {

@@ -8,9 +8,9 @@ use super::Check;
 use crate::schema::Workload;
 use crate::text::{Code, key};
 
-/// Requests a second: one a nanosecond, for time has no finer steps.
+/// The maximum rate in req/s: one request per nanosecond, which is the resolution of the clock.
 const RATE_MAX: f64 = 1e9;
-/// How often a rate may go up and down in a run.
+/// The maximum number of periods or burst phases of a rate in one run.
 const SWINGS_MAX: u64 = 400_000;
 
 impl Check<'_> {
@@ -90,7 +90,7 @@ impl Check<'_> {
         }
     }
 
-    /// They ask when they have no connection, and for one connection each.
+    /// Validates persistent clients, which each hold one connection and send a request only to open it.
     fn clients(&mut self, path: &str, workload: &Workload) {
         let Some(clients) = &workload.clients else { return };
         let own = format!("{path}.clients");
@@ -143,7 +143,7 @@ impl Check<'_> {
         }
     }
 
-    /// Whether arrivals can be drawn in a bearable time.
+    /// Checks that the rate is low enough, and changes seldom enough, to simulate in reasonable time.
     fn rate(&mut self, path: &str, rate: &Profile, arrivals: &Arrivals) {
         let mut rate_max = rate.rate_max();
         let mut swings = vec![(format!("{path}.rate"), rate.period_min())];

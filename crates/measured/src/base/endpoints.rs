@@ -17,13 +17,13 @@ pub(crate) struct BaseEndpoint<'a> {
 /// What calibration may do with an endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// Its service time is a guess, and traces replace its calls.
+    /// The service time is a guess, and the calls are replaced by those in the traces.
     Placeholder,
-    /// Its service time is a guess, but its steps have a structure that someone has written, which is kept.
+    /// The service time is a guess, but the steps have a hand-written structure, which is kept.
     Structured,
-    /// It only passes requests on, as in a proxy. It is copied for each route.
+    /// The endpoint only forwards requests, as in a proxy. It is copied for each route.
     Forwarder,
-    /// It has no guess, so it is only compared with the telemetry.
+    /// The endpoint has no guessed values, so it is only compared with the telemetry.
     Fixed,
 }
 
@@ -33,9 +33,9 @@ pub(crate) struct Site<'a> {
     pub(crate) call: &'a Call,
     pub(crate) service: usize,
     pub(crate) endpoint: usize,
-    /// The index of the endpoint's step that contains it.
+    /// The index of the top-level step that contains the call.
     pub(crate) step: usize,
-    /// The innermost pool or lock that is held during it.
+    /// The innermost pool or lock that is held during the call.
     pub(crate) pool: Option<&'a str>,
 }
 
@@ -44,28 +44,28 @@ impl BaseEndpoint<'_> {
         format!("{}[{index}]", self.path)
     }
 
-    /// Whether its name is one that the import gives to a placeholder, and so says nothing about a route.
+    /// Whether the endpoint has one of the importer's placeholder names, which identify no route.
     pub(crate) fn is_generic(&self) -> bool {
         ["request", "other", "read", "write", "get", "publish", "fetch"].contains(&self.name)
     }
 
-    /// Whether it is the one with which the import lets a consumer depend on its broker.
+    /// Whether this is the `fetch` endpoint, which the importer adds to make a consumer depend on its broker.
     pub(crate) fn is_poll(&self) -> bool {
         self.name == "fetch"
     }
 
-    /// Whether it is the one with which the import lets a broker stand in for consumers that it did not find.
+    /// Whether this is the `consume` endpoint, which the importer adds to a broker whose consumers it did not find.
     pub(crate) fn is_stand_in(&self) -> bool {
         self.name == "consume" && self.role == Role::Placeholder && self.sites.is_empty()
     }
 
-    /// The calls in its step at this index.
+    /// The calls in the top-level step with this index.
     pub(crate) fn sites_of(&self, step: usize) -> &[Site<'_>] {
         let [start, end] = [step, step + 1].map(|step| self.sites.partition_point(|site| site.step < step));
         &self.sites[start..end]
     }
 
-    /// The calls in one of its steps, or in a part of one.
+    /// The calls in the step, or part of a step, at `path`.
     pub(crate) fn sites_in(&self, path: &str) -> Vec<&Site<'_>> {
         let index = path.get(self.path.len() + 1..).and_then(|rest| rest.split(']').next()?.parse().ok());
         index.into_iter().flat_map(|index| self.sites_of(index)).filter(|site| site.path.starts_with(path)).collect()

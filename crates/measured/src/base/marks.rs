@@ -1,7 +1,7 @@
-//! Decides which steps a mark covers if several share its line.
+//! Decides which steps a `// guess` or `// measured:` mark covers when several steps share its line.
 //!
-//! It covers the first `Work` of each endpoint, or without any on the line, the first `Sleep`. Someone has written the
-//! other steps, so they are kept.
+//! The mark covers the first `Work` of each endpoint, or the first `Sleep` if the line has no `Work`. The other steps
+//! are hand-written, so they are kept.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,9 +14,9 @@ use crate::units::listed;
 
 #[derive(Default)]
 pub(crate) struct SharedLines {
-    /// The end of each step that the mark of its line does not cover, by its start.
+    /// The start and end offsets of each step that is not covered by the mark on its line.
     kept: BTreeMap<usize, usize>,
-    /// The steps that such marks do cover, in words.
+    /// Descriptions of the covered steps, for the note to the user.
     covered: Vec<String>,
 }
 

@@ -19,7 +19,7 @@ pub(crate) use self::names::{Names, is_anonymous, words};
 
 /// The start of the comment that gives the source of a measured value.
 pub(crate) const MEASURED: &str = "// measured: ";
-/// The start of the source of a proxy's own time, by which a later calibration knows that it is a proxy.
+/// The prefix of the source comment on a proxy's service time. A later calibration recognises proxies by it.
 pub(crate) const PROXY_TIME: &str = "proxy overhead";
 
 pub(crate) struct Base<'a> {

@@ -101,7 +101,7 @@ fn new_name(name: &str) -> String {
     Some(name.trim_end_matches('-')).filter(|name| !name.is_empty()).unwrap_or("app").to_owned()
 }
 
-/// Whether a host says nothing about the service behind it.
+/// Whether a host name identifies no service: it is empty, `localhost` or an IP address.
 pub(crate) fn is_anonymous(host: &str) -> bool {
     host.is_empty() || host == "localhost" || host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok()
 }

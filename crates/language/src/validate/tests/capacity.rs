@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::text::Source;
 
-/// Mails take five times as long as all that is asked for.
+/// A scenario in which the load on the mailer is about five times its capacity.
 const MAIL: &str = r#"Scenario(name: "mail", duration: "10min",
     services: {
         "web": (replicas: 10, endpoints: { "order": [Work("5ms"), Call(to: "mailer")] }),
@@ -31,7 +31,7 @@ fn warnings(changes: &[(&str, &str)]) -> Vec<String> {
 fn who_is_asked_for_too_much_is_told() {
     let told = "mailer is saturated: load 190 req/s, capacity 40 req/s; for 20% headroom, use 12 replicas instead of 2";
     assert_eq!(warnings(&[]), [told]);
-    // Whoever publishes does not wait, and still the messages come.
+    // The publisher does not wait for the consumer, but the consumer gets the same load.
     assert_eq!(warnings(&[("Call(to: \"mailer\")", "Use(of: \"mails\")")]), [told]);
     assert_eq!(warnings(&[("workers: 4", "workers: None, discipline: Sharing(cores: 1)")]), [told]);
     // A limit of one core gives the capacity of one core, whatever the number of workers.
@@ -48,7 +48,7 @@ fn a_peak_has_its_time() {
 
 #[test]
 fn what_does_not_get_through_is_not_asked_further_down() {
-    // One server in front can do 4 / 5 ms = 800/s, and passes no more on.
+    // One web replica handles 4 workers / 5 ms = 800 req/s, so it passes on no more than that.
     let changes =
         [("replicas: 10", "replicas: 1"), ("Call(to: \"mailer\")", "Use(of: \"mails\")"), ("190/s", "1600/s")];
     let found = warnings(&changes);

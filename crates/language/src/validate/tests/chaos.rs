@@ -2,10 +2,10 @@
 
 use super::*;
 
-/// The fault that each of these is put in place of.
+/// The fault in `GOOD` that each test replaces.
 const FAULT: &str = "(what: Drain, target: (pool: \"small\", count: 1), when: At(\"15min\")),";
 
-/// What is said of a fault in place of [`FAULT`], and of what.
+/// Asserts that replacing [`FAULT`] with `fault` gives an error with `message` at the relative path `at`.
 #[track_caller]
 fn says(fault: &str, at: &str, message: &str) {
     let said = complaints(&GOOD.replace(FAULT, fault)).unwrap_or_else(|| panic!("{fault} should be wrong"));
@@ -232,7 +232,7 @@ fn names() {
             |name: &str, at: &str| format!("({name}what: Crash, target: (service: \"stock\"), when: At(\"{at}\")),");
         [fault(one, "1min"), fault(other, "2min")].concat()
     };
-    // The second of those that have no name is "Crash stock (2)".
+    // The second unnamed fault gets the default name "Crash stock (2)".
     let waits = "(what: Slow(2.0), when: On(fact: Begins(\"Crash stock (2)\"))),";
     fine(&(twice("", "") + waits));
     fine(&twice("name: \"a\", ", "name: \"b\", "));
@@ -255,7 +255,7 @@ fn whole_places_need_regions() {
 
 #[test]
 fn numbers_of_pods_and_nodes() {
-    // Nothing takes another's place here.
+    // In this scenario, no pod or node is ever replaced.
     let still = GOOD.replace("what: LoseNodes", "what: Slow(2.0)").replace(FAULT, "FAULT");
     let said = |target: &str| {
         let fault = format!("(what: Pause, target: ({target}), when: At(\"1min\")),");
@@ -263,7 +263,7 @@ fn numbers_of_pods_and_nodes() {
     };
     for (target, at, message) in [
         ("service: \"shop\", pod: 10", "pod", "pods are numbered from 0 to 9"),
-        // Of the stock an autoscaler may bring that many.
+        // The autoscaler of `stock` can create up to 100 pods.
         ("pod: 100", "pod", "pods are numbered from 0 to 99"),
         ("node: 12", "node", "nodes are numbered from 0 to 11"),
     ] {
@@ -273,7 +273,7 @@ fn numbers_of_pods_and_nodes() {
     for target in ["service: \"shop\", pod: 9", "service: \"stock\", pod: 1", "node: 11"] {
         assert_eq!(said(target), "\n", "{target}");
     }
-    // Who replaces pods that are deleted has a number of its own.
+    // Replacement pods get new numbers, so any number is valid if pods can be replaced.
     fine("(what: Pause, target: (pod: 100), when: At(\"1min\")),");
 }
 

@@ -19,7 +19,7 @@ use std::path::Path;
 
 use crate::text::Source;
 
-/// A scenario in which everything about a cluster is said, and right.
+/// A valid scenario that uses every kind of cluster setting.
 const GOOD: &str = include_str!("good.ron");
 
 fn complaints(text: &str) -> Option<String> {
@@ -27,7 +27,7 @@ fn complaints(text: &str) -> Option<String> {
     wrong.err().map(|diagnostics| diagnostics.render(false))
 }
 
-/// What is said about GOOD with each of these changes, one at a time.
+/// The rendered errors for `GOOD` with each of these replacements, applied one at a time.
 fn changed(changes: &[(&str, &str)]) -> String {
     let mut all = String::new();
     for (from, to) in changes {
@@ -42,9 +42,9 @@ fn changed(changes: &[(&str, &str)]) -> String {
 fn what_is_right_is_let_through() {
     assert_eq!(complaints(GOOD), None);
     for (from, to) in [
-        // Kubernetes moves what is outside the limits.
+        // Kubernetes brings a replica count back within the autoscaler's limits.
         ("replicas: 4", "replicas: 400"),
-        // The first is woken by the queue; a group's autoscaler comes before its service's.
+        // The group's own autoscaler overrides the service's, and scales from zero on queue length.
         ("(replicas: 2, autoscaler", "(replicas: 0, autoscaler"),
         ("MinAvailable(\"80%\")", "MaxUnavailable(0)"),
     ] {

@@ -4,7 +4,7 @@ use insta::assert_snapshot;
 
 use super::*;
 
-/// The scenario that `GOOD` is with one override, or what is said about it.
+/// Applies one override to `GOOD`, and returns the scenario or the rendered errors.
 fn set(argument: &str) -> Result<crate::schema::Scenario, String> {
     let source = Source::new("shop.ron", GOOD).set(argument).map_err(|diagnostic| diagnostic.render(false))?;
     let parsed = crate::parse(&source, Path::new("../../scenarios"));

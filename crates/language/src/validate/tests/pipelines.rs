@@ -13,7 +13,8 @@ const GOOD_PIPELINE: &str = r#"
     ) },
     faults: ["#;
 
-/// What is said about this pipeline, without the places, and without what is said of the other release.
+/// The error messages for the pipeline with `from` replaced by `to`, without locations or the error about the `stock`
+/// release.
 fn said(from: &str, to: &str) -> String {
     assert!(GOOD_PIPELINE.contains(from), "{from}");
     let said = complaints(&GOOD.replace("    faults: [", &GOOD_PIPELINE.replacen(from, to, 1))).unwrap_or_default();

@@ -6,7 +6,7 @@ fn with(release: &str) -> String {
     GOOD.replace("    faults: [", &format!("    releases: [{release}],\n    faults: ["))
 }
 
-/// What is said about a scenario with this release, without the places.
+/// The error messages for a scenario with this release, without their locations.
 fn said(release: &str) -> String {
     let said = complaints(&with(release)).unwrap_or_default();
     said.lines().filter(|line| line.starts_with("error")).collect::<Vec<_>>().join("\n")
@@ -91,7 +91,7 @@ fn analyses_get_the_requests_that_they_need() {
         said("Progressive(checks: [ErrorRate(max: \"2%\")], min_requests: 80)")
             .contains("10% of 10 req/s is 60 requests")
     );
-    // What an A/B test can find is known before it begins.
+    // The sample size that an A/B test needs is known in advance.
     let thin = said("AbTest(effect: \"0.5%\")");
     assert!(
         thin.contains("50% of 10 req/s is 3000 requests in 10min") && thin.contains("increase `duration` to"),

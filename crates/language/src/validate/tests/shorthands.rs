@@ -10,7 +10,7 @@ fn read(text: &str, overrides: &[&str]) -> Scenario {
     crate::parse(&source, Path::new("../../scenarios")).unwrap_or_else(|wrong| panic!("{wrong}")).scenario
 }
 
-/// Whether both mean the same, each put in place of `of` in GOOD.
+/// Asserts that replacing `original` in `GOOD` with `short` or with `long` gives the same scenario.
 fn same(of: &str, short: &str, long: &str) {
     assert_eq!(GOOD.matches(of).count(), 1, "{of} must be unique");
     assert_eq!(read(&GOOD.replace(of, short), &[]), read(&GOOD.replace(of, long), &[]), "{short}");
@@ -32,7 +32,7 @@ fn what_has_defaults_may_be_left_out() {
     same("(replicas: 1)", "(replicas: 1, autoscaler: None)", "(replicas: 1)");
 }
 
-/// Not what an absent one means.
+/// `autoscaler: None` differs from omitting the field, which inherits the service's autoscaler.
 #[test]
 fn a_group_may_refuse_its_services_autoscaler() {
     let with = |text: &str| {
@@ -80,7 +80,7 @@ fn overrides_reach_the_cluster() {
 
 #[test]
 fn what_is_explained_reads_the_same() {
-    // A group that is not scaled in a service that is.
+    // A group that explicitly disables autoscaling.
     let text = GOOD.replace("(replicas: 1)", "(replicas: 1, autoscaler: None)");
     let source = Source::new("shop.ron", text.clone());
     let scenario = read(&text, &[]);
@@ -90,7 +90,7 @@ fn what_is_explained_reads_the_same() {
         "control_plane: Delay(\"300ms\"),",
         "endpoint: None, // default",
         "budget: MinAvailable(\"80%\"),",
-        // Of the group, and of its service.
+        // The group's explicit setting, then the service's default.
         "autoscaler: None,",
         "autoscaler: None, // default",
         "lasts: None, // default",
