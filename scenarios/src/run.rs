@@ -28,9 +28,9 @@ use crate::measure::Measure;
 use crate::monitor::{Monitor, run_watched};
 use crate::study::Cell;
 
-/// Events and facts between two looks at whether to stop: a millisecond's work at most.
+/// The number of events and facts between checks of the stop flag: at most a millisecond of work.
 const WORK_BETWEEN_LOOKS: usize = 4_096;
-/// So often a replication looks before it tells again how far it is.
+/// The number of checks of the stop flag between progress reports.
 const LOOKS_BETWEEN_REPORTS: u64 = 32;
 
 /// Receives the progress of a run. Its method is called from several threads.
@@ -92,8 +92,8 @@ pub fn run_with(
     Run { results: results(scenario, kept), cells, interrupted, overload }
 }
 
-/// Runs one replication of a checked scenario; `None` if `stop` came before its end. It has no figures if more was
-/// under way at once than a world may hold.
+/// Runs one replication of a validated scenario. Returns `None` if `stop` was set before the end. The metrics are empty
+/// if the replication exceeded the simulator's size limit.
 pub(crate) fn single(
     scenario: &Scenario,
     inputs: &Inputs,
@@ -130,8 +130,8 @@ pub(crate) fn replay(
     one.whole.then_some(one.replication)
 }
 
-/// What becomes of the checks in the replication `index` alone, which `observer` watches too, and how many events that took;
-/// `None` if `stop` or an overload came before its end.
+/// Runs replication `index` with an additional `observer`, and returns its check results and event count. Returns
+/// `None` if `stop` or the simulator's size limit ended it early.
 pub fn checked(
     (scenario, inputs): (&Scenario, &Inputs),
     index: u32,
@@ -173,8 +173,8 @@ pub fn assess(
     })
 }
 
-/// How many requests were in the system on average in each step of the first replication, from its very
-/// beginning; what comes after a stop is missing.
+/// The mean number of requests in the system in each step of the first replication, including the warm-up. The series
+/// ends early if `stop` is set.
 pub(crate) fn requests_in_system(scenario: &Scenario, inputs: &Inputs, stop: &AtomicBool) -> Vec<f64> {
     let cold = Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() };
     let setup = Setup { scenario: &cold, inputs, seed: Seed::new(scenario.seed), prepare: &|_| {}, stop };
@@ -182,10 +182,10 @@ pub(crate) fn requests_in_system(scenario: &Scenario, inputs: &Inputs, stop: &At
     figures::requests_in_system(&Layout::of(&cold), &one.replication)
 }
 
-/// Runs the first replication once more, for an `observer` that [`run()`] has no room for; returns what
-/// it has seen, or nothing if a stop request came before the end.
+/// Runs the first replication again with a custom `observer`, which [`run()`] does not accept. Returns the observer, or
+/// `None` if the run ended early.
 ///
-/// It is the very same replication, event by event: observers change nothing.
+/// Observers cannot affect the simulation, so the same events occur as in the original replication.
 pub fn observe<O: Observer<World>>(
     scenario: &Scenario,
     inputs: &Inputs,
@@ -203,8 +203,7 @@ fn observe_dyn(scenario: &Scenario, inputs: &Inputs, observer: &mut dyn Observer
     run_until(&mut sim, Time::ZERO + scenario.duration, stop, &|_| {})
 }
 
-/// Runs until `end`, and lets `report` say now and then how far it is; false if `stop` or the world itself
-/// ended the run before.
+/// Runs until `end`, calling `report` periodically. Returns false if `stop` was set or the world halted first.
 pub(crate) fn run_until<O: Observer<World>>(
     sim: &mut Sim<World, O>,
     end: Time,
@@ -224,10 +223,10 @@ pub(crate) fn run_until<O: Observer<World>>(
     false
 }
 
-/// A replication under way, with who measures it and who sounds the alarm.
+/// A running replication with its observers: the measurements, the optional monitoring, and a custom observer.
 pub(crate) type Watched<O> = Sim<World, (Measure, Option<Box<Monitor>>, O)>;
 
-/// The first sample that is not before the end of the warm-up, as for all figures.
+/// The time from which all metrics are measured: the first sample at or after the end of the warm-up.
 pub(crate) fn measured_from(scenario: &Scenario) -> Time {
     Time::from_nanos(scenario.warm_up.as_nanos().next_multiple_of(scenario.step().as_nanos()))
 }
@@ -247,7 +246,7 @@ fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Optio
     Some(Box::new(Monitor::new(layout, watch, settings, seed, measured_from(layout.scenario))))
 }
 
-/// A replication that has ended, and whether it reached its end.
+/// A replication that has ended, possibly early.
 pub(crate) struct Finished {
     pub(crate) replication: Replication,
     whole: bool,
@@ -257,7 +256,7 @@ pub(crate) struct Finished {
     pub(crate) requests: u64,
 }
 
-/// What determines a replication.
+/// The inputs of a replication.
 #[derive(Clone, Copy)]
 struct Setup<'a> {
     scenario: &'a Scenario,
@@ -348,7 +347,7 @@ fn simulate<O: Observer<World>>(
     Finished { replication, whole, overload, digest, events, requests }
 }
 
-/// What there was too much of when a world halted.
+/// The error message for a world that halted because it exceeded the simulator's size limit.
 pub(crate) fn overload<O>(scenario: &Scenario, sim: &Watched<O>) -> String {
     let world = sim.world();
     let crowd = world.most_crowded().and_then(|(service, crowd)| {
@@ -368,7 +367,7 @@ pub(crate) fn overload<O>(scenario: &Scenario, sim: &Watched<O>) -> String {
     )
 }
 
-/// Attempts that each replica has taken up and core-nanoseconds it has worked until `now`, by service.
+/// For each replica of each service, the attempts started and the core-nanoseconds used up to `now`.
 fn work_done(world: &World, scenario: &Scenario, now: Time) -> Vec<Vec<(u64, u64)>> {
     let elapsed = now.since(Time::ZERO).as_nanos() as f64;
     let done = |(taken, working): (u64, f64)| (taken, (working * elapsed).round() as u64);
@@ -376,7 +375,7 @@ fn work_done(world: &World, scenario: &Scenario, now: Time) -> Vec<Vec<(u64, u64
     services.map(|index| world.replicas_of(ServiceId(index as u16), now).map(done).collect()).collect()
 }
 
-/// Attempts that each replica has taken up since `before`, and cores it had at work on average.
+/// For each replica, the attempts started since `before` and the mean number of busy cores.
 fn work_since(before: &[Vec<(u64, u64)>], now: Vec<Vec<(u64, u64)>>, elapsed: SimDuration) -> Vec<Vec<(u64, f64)>> {
     let since = |(&(taken_before, worked_before), (taken, worked)): (&(u64, u64), (u64, u64))| {
         (taken.saturating_sub(taken_before), worked.saturating_sub(worked_before) as f64 / elapsed.as_nanos() as f64)

@@ -16,32 +16,32 @@ use sim_core::results::{Attempt, Trace, TracedCall};
 use sim_core::rng::mix;
 use sim_core::sim::{self, Observer};
 
-/// More requests than this no viewer shows, and no file should hold.
+/// The maximum number of traces, which keeps the file small enough for trace viewers.
 const TRACES_MAX: usize = 10_000;
 
-/// Watches one replication.
+/// The observer that records the traces of one replication.
 pub struct Spans<'a> {
     layout: Layout<'a>,
     every: u64,
-    /// Attempts of calls that have not ended, each by the id that it was sent under.
+    /// The attempts of each call in flight, with the call ID under which each was sent.
     open: BTreeMap<CallId, Vec<(CallId, Attempt)>>,
-    /// Calls that are under way more than once, by the ids of the others.
+    /// Maps each concurrent copy of a call, such as a hedged request, to the original call.
     forks: BTreeMap<CallId, CallId>,
-    /// Calls that have ended, by the one for which they were made.
+    /// Finished calls, keyed by their parent call.
     ended: BTreeMap<CallId, Vec<Node>>,
-    /// The last to end of those that nobody waits for but perhaps a customer.
+    /// The most recently finished call without a parent.
     last: Option<Node>,
     traces: Vec<Trace>,
 }
 
-/// A call with those that were made for it.
+/// A call and its child calls.
 struct Node {
     call: TracedCall,
     made: Vec<Node>,
 }
 
 impl Spans<'_> {
-    /// Prepares to keep one of `every` requests of a replication of `scenario`, ten thousand at most.
+    /// Creates an observer that traces one in `every` requests of `scenario`, up to 10,000 traces.
     ///
     /// # Panics
     ///
@@ -57,12 +57,12 @@ impl Spans<'_> {
         self.traces
     }
 
-    /// The call that this one belongs to, if it is under way more than once.
+    /// The original call if `call` is a concurrent copy, and otherwise `call` itself.
     fn whole(&self, call: CallId) -> CallId {
         self.forks.get(&call).copied().unwrap_or(call)
     }
 
-    /// The customer has the answer.
+    /// Stores the trace of a client request that has just ended, if it is sampled.
     fn answered(&mut self, workload: usize) {
         let Some(root) = self.last.take() else { return };
         let number = root.call.number;
@@ -113,7 +113,7 @@ impl Observer<World> for Spans<'_> {
                     made: self.ended.remove(&call).unwrap_or_default(),
                 };
                 match parent {
-                    // Given up by the one above, which has ended.
+                    // The parent has already ended and abandoned this call.
                     Some(parent) if !self.open.contains_key(&parent) => {}
                     Some(parent) => self.ended.entry(parent).or_default().push(node),
                     None => self.last = Some(node),

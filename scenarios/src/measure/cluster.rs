@@ -19,47 +19,47 @@ use models::world::{Fact, World};
 use sim_core::stats::Welford;
 use sim_core::{SimDuration, Time};
 
-/// Entries that a log keeps; what comes after is only counted.
+/// The maximum number of entries in a log. Later events are only counted.
 const LOG_MAX: usize = 10_000;
 
-/// What was seen of the cluster in one replication.
+/// The cluster measurements of one replication.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterMeter {
-    /// By replica set.
+    /// Indexed by replica set.
     pub(crate) replica_sets: Vec<ReplicaSetMeter>,
-    /// At each sample, by gauge.
+    /// The value of each cluster gauge at each sample.
     pub(crate) census: Vec<(Time, [u64; ClusterGauge::ALL.len()])>,
     pub(crate) recoveries: Log<(Recovery, RecoveryEnd)>,
     pub(crate) healed: BTreeMap<(Cause, Action), Healed>,
     pub(crate) scalings: Log<Scaling>,
     pub(crate) commands: u64,
-    /// The longest time from a decision to its effect, those at the end included that still wait for theirs.
+    /// The longest time from a decision to its effect, including decisions still pending at the end of the run.
     pub(crate) decision_wait_max: SimDuration,
-    /// How the API fared until each sample.
+    /// The API server's statistics up to each sample.
     pub(crate) api: Vec<(Time, api::Reading)>,
-    /// By pool: its nodes, and those that are ready, at each sample.
+    /// For each node pool, the total and ready node counts at each sample.
     pub(crate) pools: Vec<Vec<(Time, u32, u32)>>,
-    /// By whose members they are.
+    /// The leadership history of each consensus group.
     pub(crate) leaders: BTreeMap<ConsensusGroupId, LeaderMeter>,
-    /// What members answered who were asked how they are.
+    /// The sampled status of the members of consensus groups.
     pub(crate) members: MemberLog,
     /// Replicas that were elected to lead their service.
     pub(crate) elected: Log<Affected>,
-    /// Whether name servers heard from the API again, or no longer.
+    /// The times when DNS stopped (false) or resumed (true) receiving updates from the API server.
     pub(crate) names: Log<bool>,
-    /// Those that could not renew their lease.
+    /// The leaders that could not renew their lease.
     pub(crate) stepped_down: Log<Affected>,
-    /// Members that have taken the place of others.
+    /// The consensus group members that replaced other members.
     pub(crate) replaced: Log<(ConsensusGroupId, MemberId)>,
-    /// Promises that members have broken.
+    /// The safety guarantees that consensus groups violated.
     pub(crate) broken: Log<(ConsensusGroupId, Rule)>,
-    /// Pods that could not start without a service.
+    /// Pods that could not start, each with the unavailable service that it depends on.
     pub(crate) lacked: Log<(Affected, ServiceId)>,
     /// Attempts to place a pod that found no node.
     pub(crate) unschedulable: u64,
-    /// Nodes that were asked for in vain.
+    /// The number of requested nodes for which the provider had no capacity.
     pub(crate) sold_out: u64,
-    /// The longest that the provider let anybody wait for a node before it began with it.
+    /// The longest time that a node request waited before the provider began to launch the node.
     pub(crate) launch_wait_max: SimDuration,
     /// The periods in which disruption budgets refused evictions.
     pub(crate) refusals: Vec<RefusedEvictions>,
@@ -81,16 +81,16 @@ pub(crate) struct ClusterMeter {
     pub(crate) delayed: Vec<DelayedCommand>,
 }
 
-/// What was seen of those who lead a council.
+/// The leadership history of a consensus group.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LeaderMeter {
-    /// Who led from when on; the first led when the run began.
+    /// Each leader with the time when it took over. The first entry is the leader at the start of the run.
     pub(crate) log: Log<Option<MemberId>>,
     pub(crate) changes: u64,
-    /// Since when nobody leads.
+    /// When the group lost its leader, if it has none now.
     missing_since: Option<Time>,
     missing: SimDuration,
-    /// The longest time without a leader, of those that are over.
+    /// The longest completed period without a leader.
     longest: SimDuration,
 }
 
@@ -105,12 +105,12 @@ impl LeaderMeter {
         self.missing_since = leader.is_none().then_some(now);
     }
 
-    /// For how long nobody led until `end`.
+    /// The total time without a leader, up to `end`.
     pub(crate) fn missing(&self, end: Time) -> SimDuration {
         self.missing + self.missing_at(end)
     }
 
-    /// The longest time that nobody led until `end`.
+    /// The longest period without a leader, up to `end`.
     pub(crate) fn longest(&self, end: Time) -> SimDuration {
         self.longest.max(self.missing_at(end))
     }
@@ -120,11 +120,11 @@ impl LeaderMeter {
     }
 }
 
-/// What members said of themselves: all of them a hundred times a run, and whoever has another role or term.
+/// The status of consensus group members, logged 100 times per run and whenever a member's role or term changes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MemberLog {
     pub(crate) rows: Vec<(Time, ConsensusGroupId, MemberId, Status)>,
-    /// How often all are written down, and when that was last done.
+    /// The interval at which all members are logged. `written` is the last such time.
     every: SimDuration,
     written: Option<Time>,
     known: BTreeMap<(ConsensusGroupId, MemberId), (Option<Role>, Term)>,
@@ -146,7 +146,7 @@ impl MemberLog {
     }
 }
 
-/// What was seen of a replica set.
+/// The measurements of a replica set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReplicaSetMeter {
     /// Desired and ready replicas at each sample.
@@ -155,31 +155,31 @@ pub(crate) struct ReplicaSetMeter {
     pub(crate) scaled_in: u64,
     /// Relative errors of forecasts.
     pub(crate) forecast_error: Welford,
-    /// Probes that were answered well, and others, by what they were for.
+    /// The number of successful and failed probes of each kind.
     pub(crate) probes: BTreeMap<ProbeKind, (u64, u64)>,
 }
 
-/// How a healing came out, as far as the run knows.
+/// The result of a self-healing action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecoveryEnd {
     Succeeded,
     Failed,
-    /// The run was over before.
+    /// The run ended before the action finished.
     Unfinished,
 }
 
-/// Healings of one kind.
+/// Statistics of the self-healing attempts with the same cause and action.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Healed {
     pub(crate) succeeded: u64,
     pub(crate) failed: u64,
-    /// Those that were under way when the run was over.
+    /// The attempts still in progress at the end of the run.
     pub(crate) unfinished: u64,
-    /// Seconds that those took which succeeded.
+    /// The duration of successful attempts, in seconds.
     pub(crate) took: Welford,
 }
 
-/// A change of size that an autoscaler wanted.
+/// An autoscaler's decision to change a replica count.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scaling {
     pub(crate) replica_set: ReplicaSetId,
@@ -188,7 +188,7 @@ pub(crate) struct Scaling {
     pub(crate) reason: Reason,
 }
 
-/// The first entries of what happened, and when.
+/// A timestamped log that keeps only the first `LOG_MAX` entries.
 #[derive(Clone, Debug)]
 pub(crate) struct Log<T>(pub(crate) Vec<(Time, T)>);
 
@@ -215,7 +215,7 @@ impl ClusterMeter {
         &mut self.replica_sets[index]
     }
 
-    /// Takes in a fact; `measured` is whether the warm-up is over. Logs begin with the run.
+    /// Records a fact. `measured` is true after the warm-up. Logs also cover the warm-up.
     pub(crate) fn fact(&mut self, now: Time, fact: &Fact, measured: bool) {
         match *fact {
             Fact::Commanded { .. } => self.commands += 1,
@@ -280,12 +280,12 @@ impl ClusterMeter {
         self.unready = world.unready_pods().collect();
     }
 
-    /// A decision has waited so long for its effect.
+    /// Records how long a decision waited before it took effect.
     pub(crate) fn wait_for_effect(&mut self, waited: SimDuration) {
         self.decision_wait_max = self.decision_wait_max.max(waited);
     }
 
-    /// Takes in a healing that has ended, or that the end of the run cuts short.
+    /// Records a self-healing action that has finished, or that the end of the run interrupted.
     pub(crate) fn heal(&mut self, now: Time, recovery: Recovery, end: RecoveryEnd) {
         self.recoveries.push(now, (recovery, end));
         let kind = self.healed.entry((recovery.incident.cause, recovery.incident.action)).or_default();

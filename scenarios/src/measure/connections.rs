@@ -28,7 +28,7 @@ impl Measure {
         &samples[..samples.partition_point(|(at, _)| *at <= to)]
     }
 
-    /// The counts of [those intervals](Self::connection_samples) together, with the levels of the last.
+    /// Sums the counters of [the sampling intervals](Self::connection_samples). Gauges have their last value.
     pub(crate) fn connection_stats(&self, service: ServiceId, from: Time, to: Time) -> ConnectionStats {
         let mut sum = ConnectionStats::default();
         self.connection_samples(service, from, to).iter().for_each(|(_, stats)| sum.add(stats));

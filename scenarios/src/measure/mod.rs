@@ -52,13 +52,13 @@ use self::setbacks::{Attempts, SetbackStep};
 use self::slow::{Ending, Outcomes, SlowLog};
 use self::windows::{Request, Stream, Windows};
 
-/// Sections of a replication.
+/// The number of sections into which a replication is divided.
 const SECTIONS: u64 = 20;
 
 /// Number of [`Outcome`]s.
 const OUTCOMES: usize = Outcome::ALL.len();
 
-/// Watches one replication.
+/// The observer that collects the measurements of one replication.
 #[derive(Clone)]
 pub struct Measure {
     warm_up: Time,
@@ -68,35 +68,35 @@ pub struct Measure {
     pub(crate) slow: Vec<SlowLog>,
     step: SimDuration,
     section_length: SimDuration,
-    /// When the current step began; `None` while warming up.
+    /// When measurement began, or `None` during the warm-up.
     measured_from: Option<Time>,
-    /// What began earlier belongs to the warm-up, and is never counted.
+    /// Requests that started before this time belong to the warm-up and are never counted.
     counted_from: Time,
     stepped: Time,
-    /// Customers' requests in the current step, by workload, then region.
+    /// The client requests of the current step, indexed by workload, then region.
     cells: Vec<Tally>,
     pub(crate) run: Meter,
     pub(crate) workloads: Vec<Meter>,
     pub(crate) regions: Vec<Meter>,
     pub(crate) services: Vec<ServiceMeter>,
-    /// By call site.
+    /// Call counts, indexed by call site.
     pub(crate) sites: Vec<Calls>,
     pub(crate) cluster: ClusterMeter,
     pub(crate) windows: Windows,
     pub(crate) releases: ReleasesMeter,
     pub(crate) pushes: Pushes,
     pub(crate) chaos: ChaosMeter,
-    /// By component, then reading.
+    /// Component metrics, indexed by component, then metric.
     pub(crate) components: Vec<Vec<ReadingMeter>>,
-    /// By component, then shard, then reading.
+    /// Shard metrics, indexed by component, then shard, then metric.
     pub(crate) shards: Vec<Vec<Vec<ReadingMeter>>>,
-    /// By workload: what is told of clients who stay connected, if they do.
+    /// The metrics of each workload's persistently connected clients. Empty for a workload without such clients.
     pub(crate) clients: Vec<Vec<ReadingMeter>>,
-    /// Breakers that have opened, tried again or closed.
+    /// Circuit breaker transitions to open, half-open or closed.
     pub(crate) turns: Log<(PolicyId, Turn)>,
-    /// Of those policies that tell something.
+    /// The meters of the call policies that report metrics.
     pub(crate) policies: BTreeMap<PolicyId, PolicyMeter>,
-    /// By step, and of the current one.
+    /// The root cause data of each completed step. `current_causes` holds that of the current step.
     pub(crate) setbacks: Vec<SetbackStep>,
     setbacks_now: SetbackStep,
     cpu: cpu::CpuHistory,
@@ -109,13 +109,13 @@ pub struct Measure {
 pub(crate) struct Meter {
     pub(crate) steps: Vec<StepFigures>,
     pub(crate) sections: Vec<Tally>,
-    /// By step. This and the following are set when the run has ended.
+    /// The request outcomes of each step. This field and `threshold` are set when the run ends.
     pub(crate) outcomes: Vec<Outcomes>,
     /// The latency threshold of `outcomes`; the longest one if the stream mixes workloads.
     pub(crate) threshold: SimDuration,
 }
 
-/// Calls from one place.
+/// The call counts of one call site.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Calls {
     pub(crate) begun: u64,
@@ -123,23 +123,23 @@ pub(crate) struct Calls {
     pub(crate) failed: u64,
 }
 
-/// What was counted in a stretch of time.
+/// Request counts and latencies over a time interval.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) begun: u64,
     pub(crate) ended: [u64; OUTCOMES],
     pub(crate) latency: Histogram,
-    /// Answers to customers that took longer than their workload's limit.
+    /// Successful client requests that took longer than their workload's latency threshold.
     pub(crate) late: u64,
     /// In a window: successful requests that were hanging when the window ended.
     hung: u64,
     /// How long the requests that are in flight at the end of the run have waited.
     pub(crate) waiting: Histogram,
-    /// Those of them who have waited for longer than the limit.
+    /// The requests in `waiting` that have exceeded the latency threshold.
     pub(crate) overdue: u64,
 }
 
-/// A step's figures, for the series.
+/// The request metrics of one step of the time series.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StepFigures {
     pub(crate) end: Time,
@@ -149,11 +149,11 @@ pub(crate) struct StepFigures {
     pub(crate) failed: u64,
     /// The successful requests that got a degraded response.
     pub(crate) degraded: u64,
-    /// p50, p95 and p99 in nanoseconds, if any request was answered.
+    /// p50, p95 and p99 in nanoseconds, if any request succeeded.
     pub(crate) quantiles: Option<[u64; 3]>,
 }
 
-/// A step that ends.
+/// The step that is being closed.
 struct Step {
     end: Time,
     length: SimDuration,
@@ -170,11 +170,11 @@ pub(crate) struct ServiceMeter {
     pub(crate) waits: Histogram,
     /// The attempts of the current step that did not wait for a worker. They join `waits` when the step ends.
     immediate: u64,
-    /// One series a gauge, in the order of [`GAUGES`].
+    /// One series per gauge, in the order of [`GAUGES`].
     pub(crate) gauges: [Readings; GAUGES.len()],
 }
 
-/// The gauges that are kept.
+/// The service gauges that are recorded.
 pub(crate) const GAUGES: [Gauge; 4] = [Gauge::Busy, Gauge::Working, Gauge::Waiting, Gauge::Running];
 
 /// Readings of a gauge.
@@ -219,7 +219,7 @@ impl Tally {
         self.of(Outcome::Ok) + self.of(Outcome::Degraded) + self.of(Outcome::Invalid) + self.of(Outcome::Wrong)
     }
 
-    /// How many ended so.
+    /// The number of requests that ended with `outcome`.
     pub(crate) fn of(&self, outcome: Outcome) -> u64 {
         self.ended[outcome as usize]
     }
@@ -259,16 +259,16 @@ impl Tally {
         (all > 0.0).then(|| (self.ok() as f64 - late) / all)
     }
 
-    /// The share of customers' requests that were answered within their workload's limit, of those that were answered,
-    /// failed, or have waited for longer than that or than any answer took.
+    /// The fraction of client requests that succeeded within their workload's latency threshold. A request in flight
+    /// counts as bad once it has waited longer than the threshold, or longer than any successful request took.
     pub(crate) fn good(&self) -> Option<f64> {
         let in_vain = self.waiting.count() as f64 * self.waiting.fraction_above(self.latency.max());
         let all = self.ended() as f64 + in_vain.max(self.overdue as f64);
         (all > 0.0).then(|| (self.ok() - self.late) as f64 / all)
     }
 
-    /// The latency that the share `q` of all requests does not exceed: who got no answer waited for longer than
-    /// anybody, and `endless` is what that counts as.
+    /// The `q` quantile of the latency of all requests. Failed and overdue requests rank as the slowest, and count as
+    /// taking at least `failure_latency`.
     pub(crate) fn latency_of_all(&self, q: f64, endless: SimDuration) -> Option<SimDuration> {
         let all = self.ended() + self.overdue;
         let of_answered = q * all as f64 / self.ok() as f64;
@@ -278,7 +278,7 @@ impl Tally {
         })
     }
 
-    /// All of `parts` together.
+    /// The sum of `parts`.
     pub(crate) fn total(parts: &[Tally]) -> Tally {
         let mut total = Tally::default();
         parts.iter().for_each(|part| total.merge(part));
@@ -306,7 +306,7 @@ impl Tally {
         self.overdue += u64::from(waited > limit);
     }
 
-    /// Empties it, keeping its memory.
+    /// Resets the counts of a step, keeping the allocated memory.
     fn clear(&mut self) {
         self.begun = 0;
         self.ended = [0; OUTCOMES];
@@ -333,7 +333,7 @@ impl Meter {
         self.sections[section].merge(tally);
     }
 
-    /// All sections together.
+    /// The sum of all sections.
     pub(crate) fn total(&self) -> Tally {
         Tally::total(&self.sections)
     }
@@ -351,13 +351,13 @@ impl Readings {
         }
     }
 
-    /// The means of those steps alone that end at one of `ends`, which are in order.
+    /// Keeps only the steps that end at one of `ends`, which must be sorted.
     pub(crate) fn of_steps(&self, ends: &[Time]) -> Readings {
         let steps = self.steps.iter().filter(|(end, _)| ends.binary_search(end).is_ok());
         Readings { first: None, last: None, steps: steps.copied().collect() }
     }
 
-    /// The mean over all that was measured.
+    /// The time-weighted mean over the measured period.
     pub(crate) fn mean(&self) -> f64 {
         match (self.first, self.last) {
             (Some((from, before)), Some((to, after))) if to > from => {
@@ -368,12 +368,12 @@ impl Readings {
     }
 }
 
-/// What is told of a workload's clients, if they stay connected.
+/// Creates the meters for a workload's persistently connected clients, if it has any.
 fn clients(workload: &Workload) -> Vec<ReadingMeter> {
     workload.clients.iter().flat_map(|_| &Clients::READINGS).map(ReadingMeter::new).collect()
 }
 
-/// A meter for each policy that tells something of itself, named after the call that it is around.
+/// Creates a meter for each policy that reports metrics, named after the call that the policy wraps.
 fn policies(layout: &Layout<'_>) -> BTreeMap<PolicyId, PolicyMeter> {
     let (mut meters, mut site) = (BTreeMap::<PolicyId, PolicyMeter>::new(), 0);
     let mut names = BTreeMap::<String, usize>::new();
@@ -393,7 +393,7 @@ fn policies(layout: &Layout<'_>) -> BTreeMap<PolicyId, PolicyMeter> {
 }
 
 impl Measure {
-    /// Prepares to watch a replication of a scenario.
+    /// Creates the meters for one replication of a scenario.
     ///
     /// Steps end when the world samples its gauges; what happens before the first of these at or
     /// after the end of the warm-up is left out.
@@ -473,12 +473,12 @@ impl Measure {
         self.finish_outcomes();
     }
 
-    /// The number of the section that a time is in, of those that begin at `from`.
+    /// The index of the section that contains `time`, when the first section starts at `from`.
     fn section(&self, from: Time, time: Time) -> usize {
         (time.since(from).as_nanos() / self.section_length.as_nanos()) as usize
     }
 
-    /// How much time was measured, until `now`.
+    /// The length of the measured period up to `now`.
     pub(crate) fn measured(&self, now: Time) -> SimDuration {
         self.measured_from.map_or(SimDuration::ZERO, |from| now.since(from))
     }
@@ -515,7 +515,7 @@ impl Measure {
         self.stepped = now;
         if self.measured_from.is_none() && now >= self.warm_up {
             self.measured_from = Some(now);
-            // Of what begins at this very instant some has gone by: all of it belongs to the warm-up.
+            // Some requests of this instant have already been skipped, so all of them count as warm-up.
             self.counted_from = self.counted_from.min(now + SimDuration::from_nanos(1));
         }
     }
@@ -556,7 +556,7 @@ impl Measure {
         }
     }
 
-    /// Whether what took so long until `now` began in the measured part.
+    /// Whether a request that ends at `now` with this latency started after the warm-up.
     #[inline]
     fn counts(&self, now: Time, latency: SimDuration) -> bool {
         now >= self.counted_from + latency
@@ -664,7 +664,7 @@ impl Observer<World> for Measure {
     }
 }
 
-/// What is told of each shard of a component.
+/// Creates the meters for each shard of a component.
 fn shards(scenario: &Scenario, name: &str) -> Vec<Vec<ReadingMeter>> {
     let component = &scenario.components[name];
     let count = scenario.division(name).map_or(0, |division| division.shards);
@@ -672,7 +672,7 @@ fn shards(scenario: &Scenario, name: &str) -> Vec<Vec<ReadingMeter>> {
 }
 
 impl Measure {
-    /// What does not come with every request: apart, so that the others need no room for it.
+    /// Handles facts that do not occur for every request. It is separate to keep the hot path small.
     #[inline(never)]
     fn rarer(&mut self, now: Time, fact: &Fact) {
         match *fact {

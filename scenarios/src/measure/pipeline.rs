@@ -9,26 +9,27 @@ use sim_core::Time;
 /// The pushes of a replication, by pipeline and number.
 pub(crate) type Pushes = BTreeMap<(PipelineId, u32), Push>;
 
-/// A push and the run that it began.
+/// A push and the pipeline run that it triggered.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Push {
     pub(crate) at: Time,
     pub(crate) team: u16,
-    /// What it would bring to production.
+    /// The release that the push would deploy to production.
     pub(crate) release: ReleaseId,
     pub(crate) ended: Option<Conclusion>,
-    /// The first of its jobs that did not succeed, though it ran.
+    /// The first job that ran and did not succeed.
     pub(crate) stopped_by: Option<JobId>,
-    /// When it began to go to production, was through, had to go back, and customers had a good version again.
+    /// When deployment to production started. The next fields are when it completed, when it had to roll back, and when
+    /// a good version was serving again.
     pub(crate) deploying: Option<Time>,
     pub(crate) deployed: Option<Time>,
     pub(crate) failed: Option<Time>,
     pub(crate) restored: Option<Time>,
-    /// When customers had the change, by this run or a later one.
+    /// When the change reached users, through this pipeline run or a later one.
     pub(crate) delivered: Option<Time>,
 }
 
-/// Takes in what a pipeline tells.
+/// Records a pipeline event.
 pub(crate) fn tell(pushes: &mut Pushes, now: Time, pipeline: PipelineId, run: u32, news: News) {
     if let News::Pushed(team, release) = news {
         let (ended, stopped_by) = (None, None);
@@ -42,7 +43,7 @@ pub(crate) fn tell(pushes: &mut Pushes, now: Time, pipeline: PipelineId, run: u3
         News::Ended(job, Conclusion::Failure | Conclusion::Cancelled) => _ = push.stopped_by.get_or_insert(job),
         News::Finished(conclusion) => push.ended = Some(conclusion),
         News::Deploying => push.deploying = Some(now),
-        // People can release it once more.
+        // An operator can deploy the release again, so keep the first time.
         News::Deployed => _ = push.deployed.get_or_insert(now),
         News::Failed => push.failed = Some(now),
         News::Restored => push.restored = Some(now),

@@ -5,27 +5,27 @@ use models::reading::{Kind, Reading};
 use sim_core::stats::Histogram;
 use sim_core::{SimDuration, Time};
 
-/// One reading.
+/// Aggregates the values of one metric of a component or policy.
 #[derive(Clone, Debug)]
 pub(crate) struct ReadingMeter {
     pub(crate) reading: &'static Reading,
-    /// Since the last step ended.
+    /// The sum for the current step.
     now: Sum,
-    /// Over all that was measured.
+    /// The sum for the whole measured period.
     pub(crate) all: Sum,
-    /// The spans that were told in it.
+    /// The durations reported during the measured period.
     pub(crate) spans: Histogram,
     /// The longest span that had not ended when the run did, in nanoseconds.
     pub(crate) longest_open: u64,
-    /// The level now, and since when.
+    /// The current value of a gauge, and when it was set.
     level: (u64, Time),
-    /// The sum of each step, by its end.
+    /// The end time and the sum of each step.
     pub(crate) steps: Vec<(Time, Sum)>,
     /// The sum of each step of the warm-up, for durations only. It shows what was normal before an early incident.
     pub(crate) warm_up: Vec<Sum>,
 }
 
-/// Values added up, and what to divide by for their mean: how many there were, or how long they lasted.
+/// A weighted sum. The weight is the number of values or, for a gauge, how long they lasted.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Sum {
     pub(crate) sum: u128,
@@ -40,7 +40,7 @@ impl Sum {
         self.weight += u128::from(weight);
     }
 
-    /// NaN where nothing was told.
+    /// The weighted mean, or NaN if no value was reported.
     pub(crate) fn mean(&self) -> f64 {
         self.sum as f64 / self.weight as f64
     }
@@ -49,7 +49,7 @@ impl Sum {
 /// The readings of a policy.
 #[derive(Clone, Debug)]
 pub(crate) struct PolicyMeter {
-    /// What it is called: "CircuitBreaker from shop to stock".
+    /// The display name, such as "CircuitBreaker from shop to stock".
     pub(crate) name: String,
     pub(crate) meters: Vec<ReadingMeter>,
     counts: [u64; 2],
@@ -78,7 +78,6 @@ impl ReadingMeter {
         ReadingMeter { reading, now, all, spans, longest_open: 0, level, steps: Vec::new(), warm_up: Vec::new() }
     }
 
-    /// A value is told.
     pub(super) fn tell(&mut self, now: Time, value: u64) {
         match self.reading.kind {
             Kind::Level(_) => {
@@ -95,7 +94,7 @@ impl ReadingMeter {
         }
     }
 
-    /// A span goes on that has lasted so long when the run ends.
+    /// Records the duration so far of an operation that is still in progress when the run ends.
     pub(super) fn conclude(&mut self, span: SimDuration) {
         if self.reading.kind == Kind::Span {
             self.spans.record(span.as_nanos());
@@ -104,7 +103,7 @@ impl ReadingMeter {
         }
     }
 
-    /// The level has held until now.
+    /// Adds a gauge's current value to the step, weighted by the time since the last update.
     fn settle(&mut self, now: Time) {
         if let Kind::Level(_) = self.reading.kind {
             let (value, since) = self.level;

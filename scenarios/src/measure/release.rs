@@ -7,16 +7,16 @@ use models::rollout::{Phase, Reason};
 use models::world::Fact;
 use sim_core::Time;
 
-/// What was seen of the releases in one replication.
+/// The release measurements of one replication.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReleasesMeter {
     pub(crate) log: Vec<(Time, ReleaseId, Entry)>,
     pub(crate) releases: BTreeMap<ReleaseId, ReleaseMeter>,
-    /// At each sample, by the pods of a version.
+    /// The samples of each version, keyed by the ID of its replica set.
     pub(crate) versions: BTreeMap<u16, Vec<VersionCount>>,
 }
 
-/// A change of a release.
+/// A change in the state of a release.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry {
     pub(crate) phase: Phase,
@@ -25,22 +25,22 @@ pub(crate) struct Entry {
     pub(crate) error_rates: [Option<f64>; 2],
 }
 
-/// What was seen of a release.
+/// The measurements of one release.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReleaseMeter {
     pub(crate) began: Option<Time>,
-    /// When it was first told to go back, and when it had gone back, or come through.
+    /// When a rollback was first triggered. `ended` is when the rollback or the promotion completed.
     pub(crate) detected: Option<Time>,
     pub(crate) ended: Option<(Time, Phase)>,
     pub(crate) judged: u64,
     pub(crate) harmed: u64,
     pub(crate) harmed_first: Option<Time>,
     pub(crate) harmed_last: Option<Time>,
-    /// The keys of those who were harmed.
+    /// The keys of the affected users.
     pub(crate) users: BTreeSet<u64>,
 }
 
-/// Ready pods, and attempts since the beginning, of a version.
+/// A version's ready pods and cumulative request counts at one sample.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct VersionCount {
     pub(crate) at: Time,
@@ -61,7 +61,6 @@ impl VersionCount {
 }
 
 impl ReleasesMeter {
-    /// Takes in a fact.
     pub(crate) fn fact(&mut self, now: Time, fact: &Fact) {
         match *fact {
             Fact::Released { release, phase, share, reason, judged, error_rates } => {

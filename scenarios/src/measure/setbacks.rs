@@ -11,44 +11,44 @@ use models::world::World;
 
 use super::Measure;
 
-/// What was seen in a step.
+/// The root cause data of one step.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SetbackStep {
-    /// Customers' requests that went badly.
+    /// The failed and slow client requests, by cause and origin.
     pub(crate) bad: BTreeMap<(DegradationCause, (WorkloadId, RegionId)), Bad>,
-    /// Attempts beyond the first.
+    /// The number of retries and other extra attempts, by call site and reason.
     pub(crate) repeats: BTreeMap<(SiteId, Repeat), u64>,
-    /// Who held what at its end, and where lines were.
+    /// What was holding resources at the end of the step. `queues` has the queues at that time.
     pub(crate) holders: Vec<(Holder, u64)>,
     pub(crate) lines: Vec<(ServiceId, Lines)>,
     /// The services that have replicas in an abnormal state at its end.
     pub(crate) states: Vec<(ServiceId, ReplicaStates)>,
     /// The replicas that lagged too much to become the primary.
     pub(crate) declined: Vec<DeclinedFailover>,
-    /// By site: calls until its end.
+    /// The cumulative number of calls from each call site at the end of the step.
     pub(crate) calls: Vec<u64>,
-    /// By service.
+    /// The attempt counts of each service.
     pub(crate) services: Vec<Attempts>,
 }
 
-/// Requests that went badly.
+/// Counts of failed and slow requests.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Bad {
     pub(crate) failed: u64,
     pub(crate) late: u64,
 }
 
-/// The attempts of a service until the end of a step.
+/// The cumulative attempt counts of a service at the end of a step.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Attempts {
     pub(crate) sent: u64,
     pub(crate) started: u64,
-    /// Those in service then.
+    /// The attempts being processed at the end of the step.
     pub(crate) busy: u64,
 }
 
 impl SetbackStep {
-    /// A customer was served badly.
+    /// Counts a failed or slow client request.
     pub(super) fn count(&mut self, customer: (WorkloadId, RegionId), setback: DegradationCause, failed: bool) {
         let bad = self.bad.entry((setback, customer)).or_default();
         *(if failed { &mut bad.failed } else { &mut bad.late }) += 1;

@@ -20,9 +20,9 @@ use super::objective::{Objective, SlowBudget};
 const SEVERE_DOUBLINGS: u32 = 3;
 /// A threshold suits a stream if less than this fraction of its successful requests exceeds it.
 const USUALLY_SLOW_MAX: f64 = 0.02;
-/// A quiet period is not chance if the run's average would have put this many slow requests in it.
+/// A period without slow requests is significant if the run's average rate predicts at least this many in it.
 const EXPECTED_MIN: f64 = 7.0;
-/// The fewest steps of a quiet start. Every queue is empty in the first.
+/// The minimum number of steps for a healthy start to count, because all queues are empty in the first step.
 const QUIET_STEPS_MIN: usize = 3;
 /// A backlog grows without limit if its delay rises by this factor whenever the elapsed time doubles.
 const GROWTH_MIN: f64 = 1.3;
@@ -33,7 +33,7 @@ const OVERFLOWING: f64 = 0.05;
 /// A smaller backlog, in requests, shows no trend.
 const BACKLOG_MIN: u64 = 20;
 
-/// The number of groups that are found without a search.
+/// The size of the cache of recently used groups.
 const RECENT: usize = 32;
 
 /// The requests whose outcome was decided in one step.
@@ -64,11 +64,11 @@ pub(super) enum Ending {
     Failed,
     /// It was in flight at the end of the run.
     Unfinished,
-    /// The same, for longer than any successful request took.
+    /// It was in flight at the end of the run, and had waited longer than any successful request took.
     Hanging,
 }
 
-/// What the slow requests of a group have in common.
+/// The key by which slow requests are grouped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Slow {
     /// The step in which they ended; one past the last step if they did not.
@@ -89,7 +89,7 @@ impl Slow {
     }
 }
 
-/// Where a group of slow requests counts, given the threshold that applies.
+/// A group of slow requests, assigned to the step in which it passed the effective threshold.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Placed {
     pub(super) slow: Slow,
@@ -156,7 +156,7 @@ impl SlowLog {
         SimDuration::from_nanos(base.as_nanos().saturating_mul(1 << self.usual_doublings(steps).min(63)))
     }
 
-    /// Where each group that ended in step `first` or later counts, given a [threshold](SlowLog::threshold).
+    /// Assigns a step to each group that ended in step `first` or later, given a [threshold](SlowLog::threshold).
     pub(super) fn place(&self, steps: &[StepFigures], threshold: SimDuration, first: usize) -> Vec<Placed> {
         let Some(length) = steps.first().map(|step| step.length) else { return Vec::new() };
         let base = self.objective.threshold;
@@ -179,7 +179,7 @@ impl SlowLog {
         let total = |of: fn(&StepFigures) -> u64| steps.iter().map(of).sum::<u64>() as f64;
         let overflows = total(|step| step.failed) >= OVERFLOWING * total(|step| step.begun);
         let is_steady = !overflows && spans(&|step| step <= quarter) && spans(&|step| step >= last - quarter);
-        // A request's own work is always by design, a broken replica never, and waiting only if it is steady.
+        // Long processing always counts as normal, a faulty replica never does, and waiting does only if it is steady.
         let is_usual = |slow: &Slow| match slow.client.map(|(_, cause)| cause.kind) {
             None | Some(Kind::LongWork) => true,
             Some(Kind::SlowServer | Kind::Paused | Kind::LostNode) => false,

@@ -7,7 +7,7 @@ use super::{Measure, Meter};
 /// How the names of the run's request metrics begin, if they contain a dot. A subject can have such a name too.
 const RUN_PREFIXES: [&str; 4] = ["run.", "latency.", "latency_all.", "failed."];
 
-/// Each index is that in the scenario. The order is the one in which metrics are listed.
+/// The subject of a metric, by its index in the scenario. Variants are in the order in which metrics are listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Subject {
     Run,
@@ -47,7 +47,7 @@ impl Subject {
         subjects
     }
 
-    /// Its kind and its name, as in its metrics.
+    /// The subject's kind and name, as they appear in metric names.
     pub(crate) fn label(self, scenario: &Scenario) -> (&'static str, &str) {
         let (kind, name) = match self {
             Subject::Run => return ("run", ""),

@@ -22,7 +22,7 @@ use sim_core::{SimDuration, Time};
 use super::subject::Subject;
 use super::{StepFigures, Tally};
 
-/// The most batches of a window. When they are full, they are joined in pairs.
+/// The maximum number of batches per window. When it is reached, adjacent batches are merged in pairs.
 const BATCHES_MAX: usize = 20;
 
 /// Measures the windows that a scenario's checks refer to.
@@ -100,9 +100,9 @@ struct Window {
     during: During,
     spans: Vec<Span>,
     batch_length: SimDuration,
-    /// In order.
+    /// The measured subjects, sorted.
     subjects: Vec<Subject>,
-    /// By subject.
+    /// The requests of each subject, parallel to `subjects`.
     requests: Vec<Stretches>,
     /// The longest latency of a successful request that did not outlast a span: by subject, which only services use,
     /// and then by workload and region.

@@ -27,7 +27,7 @@ use crate::run;
 pub struct ScrapedSeries {
     /// The name of its metric.
     pub metric: String,
-    /// Its labels.
+    /// The label names and values.
     pub labels: Vec<(String, String)>,
     /// The time in seconds and the value of each sample. A scrape that did not find the series has no sample.
     pub samples: Vec<(f64, f64)>,

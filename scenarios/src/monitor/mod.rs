@@ -54,7 +54,7 @@ use crate::telemetry::{Left, Telemetry};
 #[derive(Clone)]
 pub(crate) struct Monitor {
     exporters: Exporters,
-    /// It is taken out only while the simulation runs.
+    /// `None` only while the simulation runs, when another thread may be evaluating the rules.
     server: Option<Box<Server>>,
     /// Whether a fault or an operator action waits for an alert.
     is_awaited: bool,
@@ -66,7 +66,7 @@ pub(crate) struct Monitor {
     first_change: Option<Time>,
 }
 
-/// The part of the monitoring that does not follow the simulation between two scrapes.
+/// The part of the monitoring that needs no access to the simulation between scrapes.
 #[derive(Clone)]
 struct Server {
     scrape: Scrape,
@@ -85,7 +85,7 @@ impl Server {
 pub(crate) struct Alerts {
     /// The names of all alerts that the rules define.
     pub(crate) names: Vec<String>,
-    /// One for each alerting rule and anomaly detector.
+    /// The status of each alerting rule and anomaly detector.
     pub(crate) statuses: Vec<Status>,
     /// The time of the first fault, operator action or release.
     pub(crate) first_change: Option<Time>,

@@ -26,7 +26,7 @@ pub(crate) fn run_watched<O: Observer<World>>(
     loop {
         let Some(monitor) = &mut sim.look().1.1 else { return run_until(sim, end, stop, report) };
         let (pause, mut server) = (monitor.next(), monitor.server.take().expect("it is put back below"));
-        // What is due at the pause must wait for its scrape.
+        // Rules that are due at the time of the pause must wait for that scrape.
         let limit = |now: Time| pause.min(now + SimDuration::from_nanos(1));
         let mut is_reached = false;
         server.evaluate_beside(limit(sim.now()), &mut || is_reached = run_until(sim, pause.min(end), stop, report));

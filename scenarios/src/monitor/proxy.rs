@@ -75,7 +75,7 @@ impl Proxy {
         self.certificates.get(usize::from(fault.0)).is_some_and(|is| *is)
     }
 
-    /// Follows a fact. If it ends a call that the proxy has seen, returns the call's service, outcome and latency.
+    /// Records a fact. If it ends a call that the proxy has seen, returns the call's service, outcome and latency.
     pub(super) fn fact(&mut self, fact: &Fact) -> Option<(ServiceId, Outcome, SimDuration)> {
         match *fact {
             Fact::Sent { call, .. } => {

@@ -1,4 +1,4 @@
-//! Numbers the series that rules ask for.
+//! Assigns an index to each series that the rules select.
 //!
 //! The buckets of a histogram form one group, and any other series is a group by itself. Labels are worked out once,
 //! when an exporter first offers a sample with new fields.
@@ -53,7 +53,7 @@ pub(super) struct Target {
 #[derive(Clone)]
 pub(super) struct Registry {
     pub(super) demand: Arc<Demand>,
-    /// By output and service.
+    /// The labeller for each output and service.
     labellers: IndexMap<(usize, Option<usize>), Option<Labeller>, Mixed>,
     /// The groups by number. One with several bounds has the index of its first target.
     groups: IndexMap<Words, Option<usize>, Mixed>,

@@ -27,7 +27,7 @@ impl Releases {
         Releases { finished: started.iter().map(|(service, _)| (*service, Vec::new())).collect(), started }
     }
 
-    /// Follows a release into another phase.
+    /// Records that a release has entered a new phase.
     pub(super) fn update(&mut self, now: Time, release: ReleaseId, phase: Phase, reason: Option<Reason>) {
         let (service, began) = &mut self.started[usize::from(release.0)];
         match phase {

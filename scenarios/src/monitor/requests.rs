@@ -43,7 +43,7 @@ pub(super) fn instrument(world: &mut World, demand: &Demand, settings: &Monitori
 pub(super) struct Requests {
     /// By `EndpointId`: its service, and its number there.
     endpoints: Vec<(usize, usize)>,
-    /// By `SiteId`.
+    /// The caller of each call site, indexed by `SiteId`.
     callers: Vec<Caller>,
 }
 

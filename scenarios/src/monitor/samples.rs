@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-/// What one scrape has found.
+/// The samples collected by one scrape.
 #[derive(Clone, Default)]
 pub(super) struct Samples {
     /// The groups of the previous scrape that this one lacks.
@@ -15,7 +15,7 @@ pub(super) struct Samples {
 #[derive(Clone)]
 struct Entry {
     group: usize,
-    /// Where its values are.
+    /// The range of the group's values in `Samples::values`.
     values: Range<usize>,
     /// Where its values begin without the requests that only a proxy has counted. `None` if nothing else is left.
     without_proxy: Option<usize>,

@@ -33,7 +33,7 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// All that determines the fields of a [`Subject`].
+/// A compact cache key that determines all fields of a [`Subject`].
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Key {
     source: u8,
@@ -70,7 +70,7 @@ pub(super) struct Scrape {
     /// The families that rules ask for, with their sources.
     families: IndexSet<(&'static str, u8), Mixed>,
     by_key: Memo<Key, Targets>,
-    /// By the family, the service and the values of the fields.
+    /// Cached targets, keyed by metric family, service and field values.
     by_fields: Memo<Vec<u8>, Targets>,
     /// A buffer for a key of `by_fields`.
     text: Vec<u8>,
@@ -115,7 +115,7 @@ impl Scrape {
         }
         for (_, value) in more.iter().chain(subject.fields) {
             self.text.extend(value.as_bytes());
-            // This byte occurs in no text.
+            // 0xff is a safe separator, because it never occurs in UTF-8.
             self.text.push(0xff);
         }
         self.by_fields.get(&self.text).cloned().or_else(|| {
@@ -184,7 +184,7 @@ pub(super) fn flag(is_set: bool) -> f64 {
 /// The statuses of a Kubernetes condition.
 pub(super) const STATUSES: &[&str] = &["true", "false", "unknown"];
 
-/// A condition as its status.
+/// Converts a boolean to the status of a Kubernetes condition.
 pub(super) fn status(holds: bool) -> &'static str {
     if holds { "true" } else { "false" }
 }

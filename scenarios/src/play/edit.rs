@@ -45,10 +45,10 @@ impl Change {
     }
 }
 
-/// The text of a future with one more thing that happens `at` a time.
+/// Returns the scenario text of a branch with an added fault, action or release at time `at`.
 #[inline]
 pub(super) fn act(future: &Future, list: List, name: &str, fields: &str, at: Time) -> Result<Source, Diagnostic> {
-    // Its chance goes by its name: with that of another it would change what that one has done.
+    // Random streams are keyed by name, so reusing another entry's name would change that entry's past results.
     let taken = Layout::of(&future.loaded.scenario).faults;
     let mut names = std::iter::once(name.to_owned()).chain((2..).map(|count: u32| format!("{name} ({count})")));
     let name = format!("name: {:?}, ", names.find(|name| !taken.contains(name)).unwrap_or_default());

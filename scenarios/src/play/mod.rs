@@ -5,8 +5,8 @@
 //! run` reproduces the session from the text. Random streams are keyed by name, so adding a later event does not change
 //! earlier results.
 //!
-//! An edit that would change results already shown starts a new branch (`Future`). The previous branch keeps running
-//! for comparison.
+//! An edit that would change results already shown starts a new branch. The previous branch keeps running for
+//! comparison.
 //!
 //! The session never reads the wall clock. The caller says how far to advance and when its time budget is spent.
 
@@ -130,7 +130,7 @@ impl Session {
         Ok(crate::warnings_of(&self.load(&source)?, &source))
     }
 
-    /// Executes a command, then simulates until the current time is reached or `enough` returns true.
+    /// Executes a command, then simulates until the current time is reached or `should_yield` returns true.
     ///
     /// # Errors
     ///
@@ -174,7 +174,7 @@ impl Session {
         &self.futures[self.shown.future]
     }
 
-    /// The moment of the run that is nearest to so many seconds.
+    /// Rounds `seconds` to the nearest valid time within the run.
     #[inline]
     fn moment(&self, seconds: f64) -> Time {
         let grains = (seconds / GRAIN.as_secs_f64()).round() as u64;
@@ -193,7 +193,8 @@ impl Session {
         template.load(&[])
     }
 
-    /// Shows another text: as a `branch` of this name, or else in the place of what is shown.
+    /// Switches to new scenario text. It becomes a new branch if `branch` gives a name, and otherwise replaces the
+    /// displayed one.
     #[inline]
     fn adopt(&mut self, source: Source, branch: Option<String>) -> Result<(), Diagnostics> {
         let loaded = self.load(&source)?;
@@ -217,14 +218,14 @@ impl Session {
         self.edition += 1;
     }
 
-    /// Whether both futures have come as far as the present.
+    /// Advances the displayed and compared branches. Returns whether both have reached the current time.
     #[inline]
     fn catch_up(&mut self, enough: &dyn Fn() -> bool) -> bool {
         self.present = self.present.min(self.future().end());
         if !self.shown.seek(&mut self.futures, self.present, enough) {
             return false;
         }
-        // A world that has halted gets no further.
+        // A halted simulation cannot advance, so the current time stops with it.
         self.present = self.shown.now();
         self.compared.as_mut().is_none_or(|other| {
             let to = self.present.min(self.futures[other.future].end());

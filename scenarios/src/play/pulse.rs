@@ -1,8 +1,8 @@
 //! Live request metrics over a short sliding window. A run's series intervals are too long to watch a failure develop.
 //!
-//! Time is divided into fixed intervals (beats). The window is the last complete beat plus the current partial one, so
-//! it depends only on the simulation time and not on how the session reached it. A call counts when it ends or when
-//! it passes its latency threshold, whichever comes first, so calls that hang show as late.
+//! Time is divided into fixed intervals. The window is the last complete interval plus the current partial one, so it
+//! depends only on the simulation time and not on how the session reached it. A call counts when it ends or when it
+//! passes its latency threshold, whichever comes first, so calls that hang show as late.
 
 use std::collections::BTreeMap;
 
@@ -18,14 +18,14 @@ use sim_core::{SimDuration, Time};
 
 use crate::measure::{Calls, Measure};
 
-/// Beats in a step of the series, unless they would be shorter than a second.
+/// The number of intervals per step of the time series. An interval lasts at least one second.
 const BEATS_A_STEP: u64 = 5;
 
-/// Watches a replication.
+/// The observer that collects the live metrics of a replication.
 #[derive(Clone)]
 pub(super) struct Pulse {
     length: SimDuration,
-    /// When the later of the beats ends.
+    /// When the current interval ends.
     until: Time,
     beats: [Beat; 2],
     /// The number of steps that had ended when the thresholds were last considered.
@@ -36,18 +36,18 @@ pub(super) struct Pulse {
     sites: Vec<Option<SimDuration>>,
 }
 
-/// What was counted in a short time.
+/// The request counts of one interval.
 #[derive(Clone, Default)]
 pub(super) struct Beat {
     /// By call site: the calls that began, and those that ended within the threshold.
     pub(super) sites: Vec<Calls>,
-    /// By call site: the calls that passed the threshold, as those that have begun.
+    /// The calls from each call site that passed the threshold. Only `begun` is used.
     pub(super) late: Vec<Calls>,
-    /// The same with retries and other attempts beyond the first as those that have begun, and nothing else.
+    /// The retries and other extra attempts from each call site. Only `begun` is used.
     pub(super) repeats: Vec<Calls>,
-    /// Of customers' answers.
+    /// The latency of successful client requests.
     pub(super) latency: Histogram,
-    /// Customers who were served badly, by what they met, where, and whether they failed.
+    /// The failed and slow client requests, by cause, location and whether they failed.
     pub(super) setbacks: BTreeMap<(Kind, Part, bool), u64>,
 }
 
@@ -108,7 +108,7 @@ impl Pulse {
         (all, (now + self.length * 2).since(pulse.until).min(now.since(Time::ZERO)))
     }
 
-    /// The beat in which a call passed its threshold, `overdue` before `now`, if that is still in the window.
+    /// The interval in which a call passed its threshold, `overdue` before `now`, if that is still in the window.
     fn beat_before(&mut self, now: Time, overdue: SimDuration) -> Option<&mut Beat> {
         let age = ((self.until.since(now) + overdue).as_nanos() - 1) / self.length.as_nanos();
         self.beats.iter_mut().rev().nth(age as usize)
@@ -122,7 +122,7 @@ impl Pulse {
         true
     }
 
-    /// The same for a client request and its cause.
+    /// Counts a client request under its cause if it has waited longer than its threshold, and returns whether it has.
     fn count_late_request(&mut self, of: WorkloadId, cause: DegradationCause, now: Time, waited: SimDuration) -> bool {
         let threshold = self.workloads[usize::from(of.0)];
         if waited <= threshold {

@@ -20,11 +20,11 @@ use crate::measure::Measure;
 use crate::monitor::run_watched;
 use crate::run::{Watched, monitor};
 
-/// The fewest and the most clones that are kept of a run, beside that of its beginning.
+/// The minimum and maximum number of checkpoints per run, in addition to the one at time zero.
 const CHECKPOINTS: (usize, usize) = (4, 16);
-/// The services in all clones together, unless that leaves too few. Each takes about 100 kB.
+/// The budget of services across all checkpoints, unless it allows too few checkpoints. Each takes about 100 kB.
 const CLONED_SERVICES: usize = 4_000;
-/// None is kept of a world with more calls or events than this: sixteen of a collapse would fill the memory.
+/// A world with more calls or events than this is not checkpointed: 16 copies of an overload would exhaust memory.
 const CLONED_MAX: usize = 100_000;
 
 /// A step of the charts, with rates per second. A request that passes its threshold is `late`, however it ends.
@@ -39,7 +39,7 @@ pub(super) struct Sample {
 }
 
 pub(super) struct Replay {
-    /// Of which future.
+    /// The index of the branch that is replayed.
     pub(super) future: usize,
     pub(super) sim: Watched<Pulse>,
     checkpoints: Vec<Watched<Pulse>>,
@@ -49,7 +49,7 @@ impl Replay {
     #[inline]
     pub(super) fn new(future: usize, Loaded { scenario, inputs, .. }: &Loaded) -> Replay {
         let (seed, layout) = (Seed::new(scenario.seed).replication(0), Layout::of(scenario));
-        // Who watches sees the warm-up too.
+        // An interactive session also shows the warm-up.
         let measure = Measure::new(&Layout::of(&Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() }));
         let pulse = Pulse::new(&layout, &measure);
         let observers = (measure, monitor(&layout, inputs, seed), pulse);
@@ -62,7 +62,8 @@ impl Replay {
         self.sim.now()
     }
 
-    /// Goes towards a moment, a little at least, until `enough` says so; true if it is there, or can get no further.
+    /// Simulates towards `to` until `should_yield` returns true, always making some progress. Returns true if `to` was
+    /// reached or the simulation has halted.
     #[inline]
     pub(super) fn seek(&mut self, futures: &mut [Future], to: Time, enough: &dyn Fn() -> bool) -> bool {
         let future = &mut futures[self.future];

@@ -19,7 +19,7 @@ use super::{Future, Session};
 use crate::measure::{Calls, Measure};
 use crate::{figures, run};
 
-/// The newest entries of the journal that are shown.
+/// The number of most recent fault log entries that are shown.
 const JOURNAL_MAX: usize = 200;
 
 impl Session {
@@ -112,7 +112,7 @@ fn path_of(layout: &Layout<'_>, part: Part) -> String {
     }
 }
 
-/// Workloads, services and components.
+/// Describes the workloads, services and components.
 #[inline]
 fn parts(layout: &Layout<'_>) -> Value {
     let Scenario { workloads, services, components, .. } = layout.scenario;
@@ -137,7 +137,7 @@ fn parts(layout: &Layout<'_>) -> Value {
     workloads.chain(services).chain(components).collect()
 }
 
-/// Where a service calls or uses other parts, in the order of the text.
+/// The steps in which a service calls another service or uses a component, in source order.
 #[inline]
 fn steps(name: &str, service: &Service) -> Vec<Value> {
     let mut found = Vec::new();
@@ -156,7 +156,7 @@ fn steps(name: &str, service: &Service) -> Vec<Value> {
     found
 }
 
-/// Faults, actions and releases.
+/// Describes the faults, operator actions and releases.
 #[inline]
 fn script(future: &Future, layout: &Layout<'_>) -> Value {
     let (scenario, text) = (layout.scenario, future.source.text());
@@ -172,7 +172,7 @@ fn script(future: &Future, layout: &Layout<'_>) -> Value {
     paths.zip(layout.faults.iter().chain(&layout.releases)).zip(settings).map(entry).collect()
 }
 
-/// Calls by who makes them and who gets them.
+/// Sums the call counts by caller and callee.
 #[inline]
 fn links(layout: &Layout<'_>, sites: &[Calls]) -> BTreeMap<(String, String), Calls> {
     let mut links = BTreeMap::<_, Calls>::new();
@@ -188,7 +188,8 @@ fn links(layout: &Layout<'_>, sites: &[Calls]) -> BTreeMap<(String, String), Cal
     links
 }
 
-/// By service and zone a letter a pod, oldest first: that with which its state begins, a capital for versions that were released.
+/// Encodes the pods of each service and zone as one letter per pod, oldest first. The letter is the initial of the
+/// pod's state, in upper case if a release deployed the pod's version.
 #[inline]
 fn pods(layout: &Layout<'_>, world: &World) -> Value {
     let mut all: Vec<_> = world.pod_states().collect();
@@ -223,7 +224,7 @@ fn overdue(layout: &Layout<'_>, thresholds: &[SimDuration], world: &World, now: 
         .collect()
 }
 
-/// What has struck or was done so far, from when to when.
+/// The faults and operator actions so far, with their start and end times.
 #[inline]
 fn strikes(layout: &Layout<'_>, measure: &Measure) -> Value {
     let faults = measure.chaos.injections.iter().map(|one| (one.fault, one.begun, one.ended));

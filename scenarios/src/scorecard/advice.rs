@@ -7,10 +7,10 @@ use models::policy::CallPolicy;
 
 use super::reading::name;
 
-/// A place in the file where calls are made: its path, and the policies that stand there.
+/// A call site in the scenario file: its path and its policies.
 type Place<'a> = (String, &'a [CallPolicy]);
 
-/// The first place where `caller` calls `service` with policies that `lack` something.
+/// The first call site from `caller` to `service` whose policies match the predicate `lack`.
 #[inline]
 fn place<'a>(
     scenario: &'a Scenario,
@@ -39,7 +39,7 @@ fn place<'a>(
     found.into_iter().find(|(_, policies)| lack(&scenario.opened(policies)))
 }
 
-/// A limit on how long calls from `caller` to `service` may take.
+/// Suggests a timeout for calls from `caller` to `service`.
 #[inline]
 pub(super) fn timeout(scenario: &Scenario, caller: Caller, service: usize) -> String {
     let lacks = |policies: &[CallPolicy]| {
@@ -54,7 +54,7 @@ pub(super) fn timeout(scenario: &Scenario, caller: Caller, service: usize) -> St
     }
 }
 
-/// `policy` outside of all else around calls from `caller` to `service`.
+/// Suggests `policy` as the outermost policy on calls from `caller` to `service`.
 #[inline]
 pub(super) fn outermost(scenario: &Scenario, caller: Caller, service: usize, policy: &str) -> String {
     match place(scenario, caller, service, <[CallPolicy]>::is_empty) {
@@ -63,7 +63,7 @@ pub(super) fn outermost(scenario: &Scenario, caller: Caller, service: usize, pol
     }
 }
 
-/// Another setting of the retries of calls to `service`, whoever makes them.
+/// Suggests changing `setting` in the first retry policy on calls to `service`, from any caller.
 #[inline]
 pub(super) fn retries(scenario: &Scenario, service: usize, setting: &str) -> String {
     let services = (0..scenario.services.len()).map(|id| Caller::Service(models::service::ServiceId(id as u16)));
@@ -79,7 +79,7 @@ pub(super) fn retries(scenario: &Scenario, service: usize, setting: &str) -> Str
     retrying.map_or_else(|| format!("a Retry policy with {setting}"), |path| set(&path))
 }
 
-/// A way to find out that a pod of `service` stands still: a probe that wants an answer, or else what callers see.
+/// Suggests a way to detect a hung pod of `service`: a readiness probe, or else passive health checks.
 #[inline]
 pub(super) fn health(scenario: &Scenario, service: usize) -> String {
     let (path, settings) = (format!("services.{}", key(name(scenario, service))), &scenario.services[service]);
@@ -91,7 +91,7 @@ pub(super) fn health(scenario: &Scenario, service: usize) -> String {
     }
 }
 
-/// An override as it is typed into a shell.
+/// Formats an override as a `--set` argument, quoted for a shell.
 #[inline]
 pub(super) fn set(change: &str) -> String {
     format!("--set '{}'", change.replace('\'', "'\\''"))

@@ -27,14 +27,15 @@ use self::watch::Seen;
 use crate::run::observe;
 use crate::study::Progress;
 
-/// Services that are tried, the busiest.
+/// The maximum number of services to test. The busiest are chosen.
 const SERVICES: u64 = 6;
-/// Trials of each service, at most.
+/// The maximum number of trials per service.
 const OF_SERVICE: u64 = 3;
-/// Events that are worth waiting for: a few minutes on two cores.
+/// The event budget for all trials: a few minutes on two cores.
 const EVENTS: u64 = 1_000_000_000;
 
-/// Tries a system and says what it showed; `None` if `stop` came before the end. `run` is what the scenario gave as it is.
+/// Runs the trials and scores each principle. `run` holds the results of the unmodified scenario. Returns `None` if
+/// `stop` was set before the end.
 #[inline]
 pub fn score(loaded: &Loaded, run: &Results, progress: &dyn Progress, stop: &AtomicBool) -> Option<Vec<Score>> {
     progress.planned(1);
@@ -82,7 +83,8 @@ pub fn check(least: Ratio, score: Option<f64>) -> Check {
     }
 }
 
-/// What was seen in one trial; `None` if it makes no sense here, was stopped, or held more at once than a world may.
+/// Runs one trial. Returns `None` if its fault does not apply to the scenario, or if it was stopped or exceeded the
+/// simulator's size limit.
 #[inline]
 fn attempt(blow: &TrialFault, loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Option<Seen> {
     let seen = blow.variant(loaded).and_then(|(variant, strike)| {

@@ -13,23 +13,23 @@ use super::reading::share;
 use super::trial::{FLOOD, TrialFault, Trials, pods};
 use super::watch::{Seen, Stretch};
 
-/// Fewer customers than this, in percent, are no reason to change a system.
+/// An impact on less than this percentage of requests is negligible.
 const FEW: f64 = 1.0;
-/// So many are most of them.
+/// The percentage that counts as most requests.
 const MOST: f64 = 50.0;
-/// Who waits for so long for a failure has stayed with what he was doing, and who waits longer than the second has gone
+/// Response time limits in seconds: users keep their flow of thought up to the first, and give up after the second
 /// (Nielsen, Usability Engineering, 1993).
 const PATIENCE: [f64; 2] = [1.0, 10.0];
-/// In a flood not everybody can be served in the very same time.
+/// The fraction of the expected goodput that counts as all of it. Under high load, some requests are always slower.
 const ALL_SERVED: f64 = 0.95;
-/// Attempts, relative to calm, that a budget of a fifth allows, and those that two attempts for one make.
+/// Limits on load amplification relative to the baseline: what a 20% retry budget allows, and one retry per request.
 const AMPLIFIED: [f64; 2] = [1.25, 2.0];
-/// Seconds between two attempts below which nobody has waited.
+/// A shorter mean gap between two attempts, in seconds, counts as no backoff.
 const NO_WAIT: f64 = 0.01;
-/// Waits that differ by less than this share of their mean come together again.
+/// Retry delays with a lower coefficient of variation count as having no jitter, so the retries stay synchronised.
 const SCATTER: f64 = 0.1;
 
-/// What the trials show of one principle.
+/// The result for one principle.
 struct Line {
     mark: Mark,
     finding: String,
@@ -56,7 +56,7 @@ const PRINCIPLES: [(&str, Judge); 15] = [
     ("auto-recovery", recovery),
 ];
 
-/// A line for each principle.
+/// Scores every principle.
 #[inline]
 pub(super) fn scores(trials: &Trials<'_>, run: &Results) -> Vec<Score> {
     let good_in_calm = |site: usize| trials.calm.of(site, Stretch::Late);
@@ -83,14 +83,14 @@ impl Line {
         Line { mark, finding: finding.into(), advice: advice.into() }
     }
 
-    /// There is nothing that the principle could be about.
+    /// The result for a principle that does not apply to the system.
     #[inline]
     fn void(why: &str) -> Line {
         Line::new(Mark::Void, why, "")
     }
 }
 
-/// The mark of a figure of which less is better.
+/// Grades a value for which lower is better.
 #[inline]
 fn below(value: f64, [kept, in_part]: [f64; 2]) -> Mark {
     match value {
@@ -100,7 +100,7 @@ fn below(value: f64, [kept, in_part]: [f64; 2]) -> Mark {
     }
 }
 
-/// The mark where some of several places keep a principle.
+/// Grades a principle that holds in `kept` of `all` places.
 #[inline]
 fn of_places(kept: usize, all: usize) -> Mark {
     match kept {
@@ -121,13 +121,13 @@ fn percent(share: f64) -> String {
     }
 }
 
-/// "one call", "12 calls".
+/// Formats a count with its noun: "one call", "12 calls".
 #[inline]
 fn plural(count: u64, what: &str) -> String {
     if count == 1 { format!("one {what}") } else { format!("{count} {what}s") }
 }
 
-/// Whoever asks a service himself cannot do without it; that is no dependency.
+/// Whether the fault hits something other than the service that `site` calls directly, which no client can do without.
 #[inline]
 fn is_dependency(trials: &Trials<'_>, blow: &TrialFault, site: usize) -> bool {
     !matches!(blow, TrialFault::Away(service) | TrialFault::Frozen(service) if *service == trials.called(site))
@@ -182,12 +182,12 @@ fn fail_fast(trials: &Trials<'_>, _: &Results) -> Line {
     Line::new(below(mean, PATIENCE), finding, advice::timeout(trials.scenario, caller, service))
 }
 
-/// How many seconds those wait on average who are served badly while something is wrong.
+/// The mean latency in seconds of failed and slow requests during the fault.
 #[inline]
 fn mean_wait(seen: &Seen, site: usize) -> f64 {
     let (mut waited, mut badly) = (0.0, 0);
     for calls in [Stretch::Early, Stretch::Late].map(|stretch| seen.of(site, stretch)) {
-        // Who is not answered until the end has waited for more than a minute.
+        // A request still in flight at the end of the trial has waited for more than a minute.
         waited += calls.waited.as_secs_f64() + 60.0 * calls.begun.saturating_sub(calls.ended) as f64;
         badly += calls.begun.saturating_sub(calls.good);
     }
@@ -234,7 +234,7 @@ fn callers(trials: &Trials<'_>, service: usize) -> BTreeSet<Caller> {
     calls.map(|(_, (caller, _))| *caller).filter(|caller| matches!(caller, Caller::Service(_))).collect()
 }
 
-/// Who calls whom, as in "shop to payment".
+/// Describes a caller and callee, as in "shop to payment".
 #[inline]
 fn pair(trials: &Trials<'_>, caller: Caller, service: usize) -> String {
     let from = match caller {
@@ -476,7 +476,7 @@ fn rate_limiting(trials: &Trials<'_>, _: &Results) -> Line {
             "",
         );
     };
-    // The others in the flood are customers like these.
+    // The extra load consists of copies of these workloads, so they have the same goodput.
     let served = FLOOD as f64 * good(seen) as f64 / good(&trials.calm).max(1) as f64;
     if served >= ALL_SERVED * FLOOD as f64 {
         return Line::void(&format!("{}, the system is not overloaded", blow.words(trials.scenario)));

@@ -8,46 +8,46 @@ use language::schema::{Scenario, walk};
 use super::trial::{TrialFault, Trials};
 use super::watch::{Calls, Seen, Stretch};
 
-/// With fewer customers than this a share of them says little.
+/// The minimum number of requests from a call site for a percentage to be meaningful.
 const CUSTOMERS_LEAST: u64 = 20;
 
-/// Customers who were served worse than in calm.
+/// The goodput that one client call site lost under one fault.
 #[derive(Clone, Copy)]
 pub(super) struct Harm<'a> {
-    /// The share of them that was, in percent.
+    /// The loss as a percentage of the baseline's goodput.
     pub(super) share: f64,
     pub(super) blow: &'a TrialFault,
-    /// Where they ask.
+    /// The index of the call site.
     pub(super) site: usize,
 }
 
 impl Trials<'_> {
-    /// Where customers ask, if enough of them do.
+    /// The call sites of workloads that send enough requests to be measured.
     pub(super) fn customers(&self) -> impl Iterator<Item = usize> {
         let asks = |site: &usize| matches!(self.sites[*site].0, Caller::Workload(_));
         let are_many = |site: &usize| self.calm.of(*site, Stretch::Late).begun >= CUSTOMERS_LEAST;
         (0..self.sites.len()).filter(asks).filter(are_many)
     }
 
-    /// Trials of one kind: what `of` takes for one of them.
+    /// The trials for which `select` returns a value, each with that value.
     pub(super) fn of<T>(&self, of: impl Fn(&TrialFault) -> Option<T>) -> impl Iterator<Item = (T, &TrialFault, &Seen)> {
         self.others.iter().filter_map(move |(blow, seen)| Some((of(blow)?, blow, seen)))
     }
 
-    /// How many fewer customers at `site` are served well than in calm, in percent of those who were.
+    /// The goodput that `site` lost, as a percentage of its goodput in the baseline.
     pub(super) fn harm(&self, seen: &Seen, site: usize, stretch: Stretch) -> f64 {
         let good = |seen: &Seen| share(seen.of(site, stretch).good, seen.of(site, stretch).begun);
         let calm = good(&self.calm);
         if calm > 0.0 { 100.0 * (1.0 - good(seen) / calm).max(0.0) } else { 0.0 }
     }
 
-    /// Who is served worst in trials that `counts` for them.
+    /// The largest goodput loss among the pairs of fault and call site that `counts` accepts.
     pub(super) fn worst(&self, stretch: Stretch, counts: impl Fn(&TrialFault, usize) -> bool) -> Option<Harm<'_>> {
         let harms = self.others.iter().flat_map(|(blow, seen)| {
             self.customers().map(move |site| Harm { share: self.harm(seen, site, stretch), blow, site })
         });
         let counting = harms.filter(|harm| counts(harm.blow, harm.site));
-        // Of equals the first.
+        // Keep the first in a tie.
         counting.reduce(|worst, harm| if harm.share > worst.share { harm } else { worst })
     }
 
@@ -56,7 +56,7 @@ impl Trials<'_> {
         self.scenario.resolve(&self.sites[site].1).expect("it has been checked").0
     }
 
-    /// All services that a call at `site` may come to.
+    /// All services that a call at `site` can reach, directly or indirectly.
     pub(super) fn needed(&self, site: usize) -> BTreeSet<usize> {
         let (mut open, mut seen) = (vec![self.sites[site].1.as_str()], BTreeSet::new());
         while let Some(to) = open.pop() {
@@ -74,7 +74,7 @@ impl Trials<'_> {
         seen.into_iter().map(|(service, _)| service).collect()
     }
 
-    /// "buyers", or "crowd at shop/buy" of those who ask in several places.
+    /// The workload's name, such as "buyers", or "crowd at shop/buy" if it calls several endpoints.
     pub(super) fn who(&self, site: usize) -> String {
         let (caller, to) = &self.sites[site];
         let Caller::Workload(id) = caller else { return to.clone() };
@@ -99,7 +99,7 @@ pub(super) fn name(scenario: &Scenario, service: usize) -> &str {
     scenario.services.get_index(service).map_or("", |(name, _)| name)
 }
 
-/// In percent; of nothing, nothing.
+/// `part` as a percentage of `all`, or zero if both are zero.
 pub(super) fn share(part: u64, all: u64) -> f64 {
     100.0 * part as f64 / all.max(1) as f64
 }

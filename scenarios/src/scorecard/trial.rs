@@ -13,43 +13,43 @@ use sim_core::order::Order;
 
 use super::watch::{LASTS, Seen, WATCHED, Watch};
 
-/// A system that has run for so long is taken to be as it always is, whatever warm-up the file asks for.
+/// The longest warm-up of a trial. The system is assumed to be steady by then, whatever the scenario specifies.
 const WARM_UP_MAX: SimDuration = SimDuration::from_secs(300);
-/// After the warm-up, for what is only beginning.
+/// The extra time between the warm-up and the fault, in which start-up effects can settle.
 const CALM: SimDuration = SimDuration::from_secs(30);
-/// Customers come in such a flood: so many times as many.
+/// The load multiplier of the overload trial.
 pub(super) const FLOOD: usize = 5;
 
-/// What is wrong in a trial.
+/// The fault that a trial injects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum TrialFault {
-    /// Nothing: all others are compared with this.
+    /// No fault: the baseline for all other trials.
     Nothing,
-    /// Five times as many customers.
+    /// Five times the normal load.
     Flood,
-    /// A service refuses everybody.
+    /// A service rejects all requests.
     Away(usize),
-    /// All pods of a service stand still.
+    /// All pods of a service are paused.
     Frozen(usize),
-    /// One pod of several stands still.
+    /// One of a service's pods is paused.
     OneFrozen(usize),
-    /// A zone is dark.
+    /// One zone is down.
     Zone,
-    /// A store has lost its leader, or something else what it held.
+    /// A replicated store loses its leader, or another component is flushed.
     Component(usize),
 }
 
 /// All trials of a system.
 pub(super) struct Trials<'a> {
     pub(super) scenario: &'a Scenario,
-    /// By call site: who calls, and which endpoint.
+    /// The caller and the target endpoint of each call site.
     pub(super) sites: Vec<(Caller, String)>,
     pub(super) calm: Seen,
     pub(super) others: Vec<(TrialFault, Seen)>,
 }
 
 impl TrialFault {
-    /// The service that is in trouble.
+    /// The service that the fault targets.
     pub(super) fn service(&self) -> Option<usize> {
         match *self {
             TrialFault::Away(service) | TrialFault::Frozen(service) | TrialFault::OneFrozen(service) => Some(service),
@@ -78,7 +78,7 @@ impl TrialFault {
         }
     }
 
-    /// What does it, and where.
+    /// The disruption to inject, and its target.
     fn fault(&self, scenario: &Scenario) -> Option<(Disruption, Target)> {
         let of_service = |index: usize, count| {
             let service = scenario.services.get_index(index).map(|(name, _)| name.clone());
@@ -105,12 +105,13 @@ impl TrialFault {
         })
     }
 
-    /// The scenario with this wrong and nothing else, and when that begins; `None` if it cannot be.
+    /// Builds the scenario with only this fault, and returns it with the injection time. Returns `None` if the fault is
+    /// invalid for the scenario.
     pub(super) fn variant(&self, loaded: &Loaded) -> Option<(Scenario, SimDuration)> {
         let mut scenario = loaded.scenario.uneventful();
         let strike = scenario.warm_up.min(WARM_UP_MAX) + CALM;
         (scenario.warm_up, scenario.duration, scenario.guard) = (SimDuration::ZERO, strike + WATCHED, false);
-        // Objectives say what a good answer is.
+        // Keep the SLOs, because they define the latency threshold of a good request.
         scenario.expect.retain(|expect| expect.slo.is_some());
         scenario.expect.iter_mut().for_each(|expect| expect.during = During::Whole);
         if *self == TrialFault::Flood {
@@ -138,13 +139,13 @@ impl TrialFault {
         (!problems.iter().any(|problem| problem.path.starts_with("faults"))).then_some((scenario, strike))
     }
 
-    /// Watches for `variant` with this wrong.
+    /// Creates the observer for a trial of this fault on `variant`.
     pub(super) fn watch<'a>(&self, variant: &'a Scenario, strike: SimDuration) -> Watch<'a> {
         Watch::new(variant, strike, self.service().map(|index| ServiceId(index as u16)))
     }
 
-    /// What is worth trying of this system, whose services did so many `attempts` in calm: of the `most` busiest services all that can
-    /// befall them.
+    /// Lists the faults to test. Service faults are limited to the `most` services with the most `attempts` in the
+    /// baseline.
     pub(super) fn all(scenario: &Scenario, attempts: &[u64], most: usize) -> Vec<TrialFault> {
         let mut busiest: Vec<usize> = (0..attempts.len()).filter(|service| attempts[*service] > 0).collect();
         busiest.order_by_key(|service| std::cmp::Reverse(attempts[*service]));
@@ -159,7 +160,7 @@ impl TrialFault {
                 blows.push(TrialFault::OneFrozen(service));
             }
         }
-        // What is lost comes back by use, but for a database: nobody drops its tables to see what happens.
+        // Flush only components that refill through use. Dropping a database's tables is not a realistic test.
         let comes_back = |component: &Component| component.has_contents() && component.divides(1).is_none();
         let fragile = scenario.components.values().enumerate();
         let fragile = fragile.filter(|(_, component)| component.group().is_some() || comes_back(component));
@@ -168,12 +169,12 @@ impl TrialFault {
     }
 }
 
-/// How many pods a service has at first.
+/// The initial number of pods of a service.
 pub(super) fn pods(scenario: &Scenario, service: usize) -> u32 {
     scenario.services[service].all_groups().iter().map(|group| group.replicas).sum()
 }
 
-/// By call site: who calls, and which endpoint.
+/// Lists the caller and the target endpoint of each call site.
 pub(super) fn sites(scenario: &Scenario) -> Vec<(Caller, String)> {
     let mut sites = Vec::new();
     each_call(scenario, &mut |caller, to, _| sites.push((caller, to.to_owned())));

@@ -15,22 +15,22 @@ use sim_core::metric;
 use sim_core::sim::{self, Observer};
 use sim_core::{SimDuration, Time};
 
-/// Nobody means to wait for so long: a call that does has no limit, or none worth the name.
+/// A call that takes longer than this is assumed to have no effective timeout.
 const HUNG: SimDuration = SimDuration::from_secs(30);
 
-/// A part of a trial.
+/// A phase of a trial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stretch {
-    /// What is wrong has just begun.
+    /// The fault has just started.
     Early,
-    /// It is still wrong, and whoever can has noticed.
+    /// The fault is still active, and failure detectors have had time to react.
     Late,
-    /// It has been well again for half a minute, and for half a minute more.
+    /// From 30 to 60 seconds after the fault has ended.
     Settled,
 }
 
 impl Stretch {
-    /// From when to when, in seconds after the strike.
+    /// The start and end of the phase, in seconds after the injection.
     const fn seconds(self) -> (u64, u64) {
         match self {
             Stretch::Early => (0, 20),
@@ -40,52 +40,52 @@ impl Stretch {
     }
 }
 
-/// How long it is wrong.
+/// The duration of the fault.
 pub(super) const LASTS: SimDuration = SimDuration::from_secs(Stretch::Late.seconds().1);
-/// How long is looked, with some time for the last calls to end.
+/// How long a trial runs after the injection, including time for the last calls to end.
 pub(super) const WATCHED: SimDuration = SimDuration::from_secs(Stretch::Settled.seconds().1 + 10);
 
-/// Calls that began in a stretch.
+/// Counts of the calls that started in one phase.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Calls {
     pub(super) begun: u64,
     pub(super) ended: u64,
-    /// Answered, if only with something less.
+    /// Successful calls, including degraded responses.
     pub(super) answered: u64,
     pub(super) degraded: u64,
-    /// Answered in time; calls of services are always in time.
+    /// Calls that succeeded within the latency threshold. Calls between services have no threshold.
     pub(super) good: u64,
-    /// Not sent at all, since a breaker or a balancer knew better.
+    /// Calls that were never sent, because a circuit breaker was open or no backend was available.
     pub(super) spared: u64,
-    /// Took longer than anybody means to wait.
+    /// Calls that took longer than `HUNG`.
     pub(super) hung: u64,
-    /// What those waited in all who were not served well.
+    /// The total latency of failed and slow calls.
     pub(super) waited: SimDuration,
 }
 
-/// What was seen in a trial.
+/// The measurements of one trial.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Seen {
-    /// By call site, then stretch.
+    /// Call counts, indexed by call site, then phase.
     pub(super) calls: Vec<[Calls; 3]>,
-    /// Attempts by service, then stretch.
+    /// Attempt counts, indexed by service, then phase.
     pub(super) sent: Vec<[u64; 3]>,
-    /// Attempts in all, by service.
+    /// The total number of attempts to each service.
     pub(super) attempts: Vec<u64>,
-    /// What it took to run it.
+    /// The number of events simulated.
     pub(super) events: u64,
-    /// When something told that not all is well: a probe, a lost node, a check of the steady state.
+    /// The time from the injection to the first failed probe, lost node or failed steady-state check.
     pub(super) noticed: Option<SimDuration>,
-    /// What ledgers know to have been done again, and not to have been.
+    /// The operations that ledgers applied twice. `avoided` counts those that they deduplicated.
     pub(super) done_again: u64,
     pub(super) avoided: u64,
-    /// Calls that a server took up more than once.
+    /// Calls that a server started to process more than once.
     pub(super) taken_again: u64,
     /// Seconds between the first attempt of a call and the second.
     pub(super) gaps: Vec<f64>,
 }
 
-/// The attempts of a call to the service that is in trouble.
+/// The attempts of one call to the faulty service.
 #[derive(Clone, Copy, Debug)]
 struct Attempts {
     sent: u32,
@@ -93,11 +93,11 @@ struct Attempts {
     last: Time,
 }
 
-/// Watches a trial.
+/// Collects the measurements of a trial.
 pub(super) struct Watch<'a> {
     layout: Layout<'a>,
     strike: Time,
-    /// Who is in trouble, if it is a service.
+    /// The service that the fault targets, if any.
     struck: Option<ServiceId>,
     attempts: BTreeMap<CallId, Attempts>,
     seen: Seen,
@@ -119,14 +119,14 @@ impl Watch<'_> {
         self.seen
     }
 
-    /// The stretch that a time is in.
+    /// The index of the phase that contains `time`.
     fn stretch(&self, time: Time) -> Option<usize> {
         let after = time.as_nanos().checked_sub(self.strike.as_nanos())? / 1_000_000_000;
         let is_in = |stretch: &Stretch| (stretch.seconds().0..stretch.seconds().1).contains(&after);
         [Stretch::Early, Stretch::Late, Stretch::Settled].iter().position(is_in)
     }
 
-    /// How soon an answer to a call of this site is a good one.
+    /// The latency threshold for calls from `site`.
     fn limit(&self, site: usize) -> SimDuration {
         match self.layout.sites[site].caller {
             Caller::Workload(id) => {
@@ -166,7 +166,7 @@ impl Watch<'_> {
         }
     }
 
-    /// A ledger says what it has done, or not done, again.
+    /// Records a ledger's count of duplicated or deduplicated operations.
     fn told(&mut self, component: usize, reading: usize, value: u64) {
         let Some((_, component)) = self.layout.scenario.components.get_index(component) else { return };
         match component.readings().get(reading).map(|reading| reading.name) {

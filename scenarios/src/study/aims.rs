@@ -28,7 +28,7 @@ impl Goal {
         Ok(Goal { metric: known.find(metric.trim())?.clone(), least })
     }
 
-    /// The figure as the goal sees it: more is better.
+    /// Converts a metric value to a score for which higher is better.
     #[inline]
     pub(super) fn worth(&self, value: f64) -> f64 {
         if self.least { -value } else { value }
@@ -61,7 +61,7 @@ impl Limit {
         Ok(Limit { metric, below: text[at..].starts_with('<'), value, text: text.trim().to_owned() })
     }
 
-    /// How far `value` is beyond the limit, as a share of it; not positive where it is kept.
+    /// How far `value` is beyond the limit, as a fraction of the limit. Zero or negative if the limit is met.
     #[inline]
     pub(super) fn excess(&self, value: f64) -> f64 {
         let beyond = if self.below { value - self.value } else { self.value - value };

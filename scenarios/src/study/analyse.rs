@@ -16,13 +16,13 @@ use super::summary::{LEVEL, Summary, unpaired};
 use crate::figures::names::Catalogue;
 use crate::figures::{CHANCE, over_replications};
 
-/// A difference between shares that matters, in points of a hundred.
+/// The smallest difference between two percentages that matters, in percentage points.
 const SHARE_MARGIN: f64 = 0.1;
 
-/// Units of what is traded for each other: cost, latency and availability.
+/// The units of the metrics that trade off against each other: cost, latency and availability.
 const TRADED: [&[&str]; 3] = [&["$", "h"], &["ms"], &["%"]];
 
-/// What the samples of a plan's points say.
+/// Computes the results of a study from the samples of each point of its plan.
 ///
 /// # Panics
 ///
@@ -85,13 +85,13 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     }
 }
 
-/// `best` as the winner over `others`, by the metric with the number `metric`.
+/// Compares the point `best` with each of `others` on the metric at index `metric`.
 pub(super) fn against(plan: &Plan, results: &StudyResults, metric: usize, best: usize, others: &[usize]) -> Winner {
     let judge = Judge { points: &results.points, metrics: &results.metrics, margin: plan.margin };
     judge.over(metric, best, others, vec![None; results.factors.len()])
 }
 
-/// The points of `group` that keep the plan's limits, by their means.
+/// The points of `group` whose means meet the plan's limits.
 fn keeping(plan: &Plan, points: &[Point], group: &[usize]) -> Vec<usize> {
     let keeps = |point: &usize| {
         plan.limits.iter().all(|limit| limit.excess(points[*point].estimates[plan.index_of(&limit.metric)].mean) <= 0.0)
@@ -99,12 +99,12 @@ fn keeping(plan: &Plan, points: &[Point], group: &[usize]) -> Vec<usize> {
     group.iter().copied().filter(keeps).collect()
 }
 
-/// Studies held against the first of them, point by point, where all have a point of that label and
-/// met the same customers: what has changed since.
+/// Compares each study with the first, pairing the points that have the same label. All studies must have the same
+/// seed, so that they saw identical traffic.
 ///
 /// # Errors
 ///
-/// Why they cannot be compared, in a sentence.
+/// A message that explains why the studies cannot be compared.
 pub fn across(studies: &[(String, StudyResults)], margin: f64) -> Result<StudyResults, String> {
     across_metrics(studies, &[], margin)
 }
@@ -180,7 +180,7 @@ pub fn across_metrics(
     })
 }
 
-/// The factors with the settings that occur, quantities by size.
+/// The factors with the levels that occur in the plan. Numeric levels are sorted.
 fn factors(plan: &Plan) -> Vec<Factor> {
     let levels = |factor: usize| {
         let mut levels: Vec<&Level> = Vec::new();
@@ -221,7 +221,7 @@ fn estimate(samples: Vec<f64>, unit: &str) -> Estimate {
     Estimate {
         mean,
         half_width: over_replications(&values, unit).map(|one| match unit {
-            // Wilson's interval is uneven: its wider side, for there is one figure for both.
+            // Wilson's interval is asymmetric. Only one half-width is reported, so use the wider side.
             CHANCE => (one.high - mean).max(mean - one.low),
             _ => one.half_width(),
         }),
@@ -237,7 +237,7 @@ struct Judge<'a> {
 }
 
 impl Judge<'_> {
-    /// All pairs compared, the second with the first, corrected for there being so many.
+    /// Compares the second point of each pair with the first, with Holm's correction for multiple comparisons.
     fn family(&self, metric: usize, pairs: &[(usize, usize)]) -> Vec<Comparison> {
         let pair = |&(baseline, other): &(usize, usize)| self.pair(metric, baseline, other);
         let mut all: Vec<Comparison> = pairs.iter().filter_map(pair).collect();
@@ -250,7 +250,7 @@ impl Judge<'_> {
         all
     }
 
-    /// One comparison, its p-value not yet corrected; `None` if no replication has both figures.
+    /// A paired comparison with an uncorrected p-value. `None` if no replication has a value at both points.
     fn pair(&self, metric: usize, baseline: usize, other: usize) -> Option<Comparison> {
         let samples = |point: usize| &self.points[point].estimates[metric].samples;
         if samples(baseline).is_empty() || samples(other).is_empty() {
@@ -281,14 +281,14 @@ impl Judge<'_> {
         })
     }
 
-    /// What decides where nobody has said: how many customers are served well; where that is the same everywhere, how
-    /// many are answered at all; and then how slow the slowest hundredth of all is.
+    /// The default goal: the percentage of good requests. If that does not differ between points, it is the success
+    /// rate, and then the p99 latency of all requests.
     fn usual_goal(&self, groups: &[Vec<usize>]) -> Option<(usize, bool)> {
         let of_run = |name: &str| self.metrics.iter().position(|metric| metric.kind == "run" && metric.name == name);
         let differs = |metric: usize| {
             let pairs = groups.iter().flat_map(|group| group[1..].iter().map(|other| (group[0], *other)));
             let all = self.family(metric, &pairs.collect::<Vec<_>>());
-            // Of one run each nothing is certain; what it shows is all that there is.
+            // A single replication allows no significance test, so the observed difference decides.
             let is_told = |one: &Comparison| one.p.is_none() && one.difference.abs() >= SHARE_MARGIN;
             all.iter().any(|one| matches!(one.verdict, Verdict::Better | Verdict::Worse) || is_told(one))
         };
@@ -299,7 +299,8 @@ impl Judge<'_> {
     }
 
     fn verdict(&self, one: &Comparison) -> Verdict {
-        // Of a share points count, since one customer more in a thousand matters; of all else the ratio.
+        // Percentages are compared by absolute difference, because one request in 1,000 matters. Other metrics are
+        // compared by ratio.
         let is_share = self.metrics[one.metric].unit == "%";
         let matters = |difference: f64, relative: f64| match is_share {
             true => difference.abs() >= SHARE_MARGIN,
@@ -324,7 +325,7 @@ impl Judge<'_> {
         }
     }
 
-    /// The best of `candidates` and who of them may be as good; `None` if there is no figure of any.
+    /// The best of `candidates`, and those that are not significantly worse. `None` if none of them has a value.
     fn winner(&self, metric: usize, least: bool, candidates: &[usize], group: &[usize]) -> Option<Winner> {
         let mean = |point: usize| self.points[point].estimates[metric].mean;
         let worth = |point: &usize| if least { -mean(*point) } else { mean(*point) };
@@ -351,8 +352,8 @@ impl Judge<'_> {
     }
 }
 
-/// One metric in each of the [units that are traded](TRADED), of those that the plan looks at and that have a better way.
-/// The last: tails and money come after means and hours.
+/// Chooses one metric with a preferred direction for each of the [trade-off units](TRADED). The last match is used,
+/// because tail latency and cost are listed after means and hours.
 fn frontier_metrics(plan: &Plan) -> Vec<usize> {
     let is_traded = |metric: &Metric| metric.subject.is_empty() && metric.better != Better::Neither;
     let of = |units: &&[&str]| {
@@ -362,7 +363,7 @@ fn frontier_metrics(plan: &Plan) -> Vec<usize> {
     if found.len() < 2 { Vec::new() } else { found }
 }
 
-/// The points that no other is at least as good as in everything and better than in something.
+/// The Pareto frontier: the points that no other point dominates.
 fn frontier(points: &[Point], metrics: &[Metric], over: &[usize]) -> Vec<usize> {
     let cost = |point: &Point, metric: usize| match metrics[metric].better {
         Better::Higher => -point.estimates[metric].mean,
@@ -388,13 +389,13 @@ mod tests {
         Metric { better, ..MetricValue::new("run", "", name, "ms", 0.0).metric }
     }
 
-    /// A point with one list of samples a metric.
+    /// A point with one list of samples per metric.
     fn point(samples: &[Vec<f64>]) -> Point {
         let estimates = samples.iter().map(|list| estimate(list.clone(), "ms")).collect();
         Point { label: String::new(), levels: Vec::new(), replications: 20, digest: 0, estimates }
     }
 
-    /// Twenty days of luck that all points share, and a point that is `factor` times as slow, give or take.
+    /// Twenty samples: noise that all points share, multiplied by `factor`, plus independent noise of width `scatter`.
     fn days(factor: f64, scatter: f64, seed: u64) -> Vec<f64> {
         let (mut luck, mut own) = (RequestRng::new(1), RequestRng::new(seed));
         (0..20).map(|_| factor * (10.0 + 5.0 * luck.unit()) + scatter * (own.unit() - 0.5)).collect()
@@ -425,7 +426,7 @@ mod tests {
         let points = [point(&[days(1.0, 0.5, 2)]), point(&[days(1.0, 0.5, 3)]), point(&[vec![f64::NAN; 20]])];
         let metrics = [metric("latency.p99", Better::Lower)];
         let judge = Judge { points: &points, metrics: &metrics, margin: 0.05 };
-        // The days vary with 25 / 12 each, what is a point's own with 0.25 / 12: about a hundredfold.
+        // The shared noise has variance 25 / 12 and the independent noise 0.25 / 12, so pairing gains about 100 times.
         let gain = judge.pair(0, 0, 1).and_then(|one| one.gain).unwrap();
         assert!((30.0..300.0).contains(&gain), "{gain}");
         assert_eq!(judge.pair(0, 0, 2), None, "a figure that makes no sense is not compared");

@@ -17,28 +17,27 @@ use crate::figures::timeline::{self, Step};
 use crate::run::Finished;
 use crate::{Loaded, derived};
 
-/// What one replication at one point gave.
+/// The results of one replication at one point of a study.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cell {
-    /// Kind, subject and name of its figures with their values, but for those of single servers and those that make
-    /// no sense.
+    /// The kind, subject, name and value of each metric. Metrics of single servers and undefined values are omitted.
     pub figures: Vec<([String; 3], f64)>,
     /// The fingerprint of its events.
     pub digest: u64,
     /// Events executed.
     pub events: u64,
-    /// Customers' requests.
+    /// The number of client requests.
     pub requests: u64,
-    /// What they met over time; only the first replication keeps that.
+    /// Request outcomes over time. Only the first replication stores them.
     pub(crate) timeline: Vec<Step>,
 }
 
-/// Where a cell is kept.
+/// The key under which a cell is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CellName {
-    /// What was run.
+    /// The fingerprint of the scenario that was run.
     pub point: Fingerprint,
-    /// Which replication of it.
+    /// The index of the replication.
     pub replication: u32,
 }
 
@@ -53,26 +52,26 @@ impl fmt::Display for CellName {
 }
 
 impl Fingerprint {
-    /// The fingerprint of a scenario; how many replications it asks for does not count.
+    /// The fingerprint of a scenario. It does not depend on the number of replications.
     pub fn of(loaded: &Loaded) -> Fingerprint {
         Fingerprint(loaded.identity())
     }
 }
 
-/// The hash that `text` makes of the one before it.
+/// Mixes `text` into the hash `before`.
 fn hash(before: u64, text: &str) -> u64 {
     text.bytes().fold(before, |hash, byte| mix(hash ^ u64::from(byte)))
 }
 
 /// The names of the metrics in [`derived::fixed_replicas`].
 const REPLICA_METRICS: [&str; 2] = [metric::REPLICAS_MEAN, metric::REPLICA_HOURS];
-/// Begins the last line of a whole cell.
+/// The prefix of the last line of a complete cell.
 const END: &str = "end";
 /// Begins a line of the timeline.
 const STEP: &str = "step";
 
 impl Cell {
-    /// The cell of a replication that has ended with these figures.
+    /// Creates the cell of a finished replication from its metrics.
     pub(crate) fn of(figures: Vec<MetricValue>, run: &Finished, replication: u32) -> Cell {
         let told = |MetricValue { metric: Metric { kind, subject, name, .. }, value, .. }: MetricValue| {
             (kind != "server" && !value.is_nan()).then_some(([kind, subject, name], value))
@@ -130,7 +129,7 @@ impl Cell {
 }
 
 impl Piece for Cell {
-    /// Numbers are the shortest that read back as the same.
+    /// Writes each number in the shortest form that parses back to the same value.
     fn text(&self) -> String {
         let mut text = String::new();
         for (figure, value) in &self.figures {
@@ -170,12 +169,12 @@ impl Piece for Cell {
     }
 }
 
-/// A text with its hash behind it.
+/// Appends a checksum to `text`.
 pub(super) fn sealed(text: String) -> String {
     format!("{text}\t{:016x}\n", hash(0, &text))
 }
 
-/// The same without, if it is whole.
+/// Removes the checksum from `text`. Returns `None` if it does not match.
 pub(super) fn unsealed(text: &str) -> Option<&str> {
     let (whole, told) = text.strip_suffix('\n')?.rsplit_once('\t')?;
     (told == format!("{:016x}", hash(0, whole))).then_some(whole)

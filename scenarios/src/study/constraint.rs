@@ -6,7 +6,7 @@
 use super::factor::{Factor, Level, find};
 use super::quantity::magnitude;
 
-/// A constraint, read.
+/// A parsed constraint.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Constraint {
     left: Sum,
@@ -15,10 +15,10 @@ pub(super) struct Constraint {
     right: Sum,
 }
 
-/// Comparisons; two characters come before the one that begins them.
+/// The comparison operators. Two-character operators come first, so that `<=` is not read as `<`.
 const SIGNS: [&str; 6] = ["<=", ">=", "==", "!=", "<", ">"];
 
-/// Products that are added or taken away, each term with what stands before it: `*` or `/`.
+/// A sum of signed products. Each term of a product is stored with the operator before it, `*` or `/`.
 #[derive(Clone, Debug, PartialEq)]
 struct Sum(Vec<(f64, Vec<(char, Term)>)>);
 
@@ -51,7 +51,7 @@ impl Constraint {
         terms.into_iter().any(|(_, term)| matches!(term, Term::Factor(_)))
     }
 
-    /// Whether it holds of a point; why it cannot be told, where a strategy stands for a number.
+    /// Whether the constraint holds at `point`. Fails if a non-numeric value is used as a number.
     #[inline]
     pub(super) fn holds(&self, point: &[Level]) -> Result<bool, String> {
         if let (Some(left), Some(right)) = (self.left.word(point), self.right.word(point)) {
@@ -115,7 +115,7 @@ impl Sum {
         Ok(sum)
     }
 
-    /// The name that stands here alone: a word, or a factor's setting that is no quantity.
+    /// The expression's text, if it is a single word or a factor with a non-numeric value.
     #[inline]
     fn word<'a>(&'a self, point: &'a [Level]) -> Option<&'a str> {
         match &self.0[..] {
@@ -137,7 +137,7 @@ impl Term {
         }
         match find(factors, word) {
             Ok(index) => Ok(Term::Factor(index)),
-            // The setting of a strategy, where one of that name is among them.
+            // Otherwise the word must be a value of some factor, such as the name of a strategy.
             Err(message) => {
                 let settings = factors.iter().filter_map(Factor::grid).flatten();
                 settings

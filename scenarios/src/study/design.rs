@@ -11,7 +11,7 @@ use super::quantity::POINTS_MAX;
 use super::schema::Design;
 use super::sobol::{DIMENSIONS_MAX, sobol};
 
-/// The settings of every point, a level a factor; the path of what is wrong and why, where it cannot be.
+/// Generates the points of a design, each with one level per factor. An error holds the invalid path and a message.
 #[inline]
 pub(super) fn points(design: &Design, factors: &[Factor], seed: u64) -> Result<Vec<Vec<Level>>, (String, String)> {
     match *design {
@@ -90,7 +90,7 @@ fn one_at_a_time(grids: &[Vec<Level>]) -> Vec<Vec<Level>> {
     points
 }
 
-/// One share in each of `points` slices of every dimension, put together at random.
+/// Latin hypercube sampling: one value from each of `points` equal slices of every dimension, combined at random.
 #[inline]
 fn latin_hypercube(dimensions: usize, points: usize, seed: u64) -> Vec<Vec<f64>> {
     let mut rng = Seed::new(seed).stream("study/latin-hypercube");

@@ -19,7 +19,8 @@ use super::store::{ClaimResult, Piece, Store, gather, once};
 use crate::figures::over_replications;
 use crate::{Loaded, run};
 
-/// A sweep of more runs than this keeps them in batches, so many at most: shared file systems are slow with many small files.
+/// The maximum number of result files. Larger sweeps store runs in batches, because shared file systems are slow with
+/// many small files.
 const FILES_MAX: usize = 4_096;
 
 /// Receives the progress of a study. Its methods are called from several threads.
@@ -34,33 +35,33 @@ pub trait Progress: Sync {
 /// Ignores progress.
 impl Progress for () {}
 
-/// Which part of the work this process does; the others are done elsewhere.
+/// The shard of a study that this process runs. Other processes run the rest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share {
-    /// From 0.
+    /// The zero-based index of the shard.
     pub index: usize,
-    /// Out of so many.
+    /// The total number of shards.
     pub count: usize,
 }
 
 impl Share {
-    /// All of it.
+    /// A single shard that covers the whole study.
     pub const ALL: Share = Share { index: 0, count: 1 };
 }
 
-/// A plan at work.
+/// A plan with everything that is needed to execute it.
 pub struct Work<'a> {
-    /// What is run.
+    /// The plan to execute.
     pub plan: &'a Plan,
-    /// The scenarios of the points for [`run`](Work::run); if none, only what the store has can be had.
+    /// The scenarios of the points for [`run`](Work::run). If empty, only stored results are used.
     pub scenarios: &'a [Loaded],
-    /// Where cells are kept.
+    /// The store for finished cells.
     pub store: &'a dyn Store,
-    /// Who is told.
+    /// The receiver of progress reports.
     pub progress: &'a dyn Progress,
     /// Ends the work early when it turns true.
     pub stop: &'a AtomicBool,
-    /// What this process does of it.
+    /// The shard that this process runs.
     pub share: Share,
 }
 
@@ -75,15 +76,15 @@ pub struct Sample {
 /// How the work ended.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Finished {
-    /// Everything is there: the samples of each point, in order.
+    /// The study is complete. Holds the samples of each point, in order.
     Whole(Vec<Vec<Sample>>),
-    /// So many cells are missing that are done elsewhere, or would have to be.
+    /// This many cells are missing, and this process is not the one to run them.
     Missing(usize),
-    /// It was stopped.
+    /// The stop flag was set before the study was complete.
     Stopped,
 }
 
-/// A batch: a line a run, with the plan's metrics and no others.
+/// A batch is stored as one line per run, with only the plan's metrics.
 impl Piece for Vec<Sample> {
     fn text(&self) -> String {
         let line = |Sample { values, digest, events }: &Sample| {
@@ -103,7 +104,7 @@ impl Piece for Vec<Sample> {
 }
 
 impl Work<'_> {
-    /// Runs the plan, as far as it is this process's.
+    /// Runs this process's shard of the plan.
     ///
     /// # Errors
     ///
@@ -127,7 +128,7 @@ impl Work<'_> {
                 Some(elsewhere) => missing += elsewhere,
                 None => return Ok(Finished::Stopped),
             }
-            // A point with a gap cannot be judged; it waits for who has the rest.
+            // A point with missing replications cannot be judged until another shard has run them.
             open.retain(|&point| samples[point].len() as u32 == target && !self.is_settled(&samples[point]));
             target = (target + target.div_ceil(2)).min(self.plan.repeat.most());
         }
@@ -147,8 +148,8 @@ impl Work<'_> {
         samples.len() as u32 >= precision.cap || metrics.iter().all(narrow)
     }
 
-    /// Runs `points` until each has had so many replications; how many of them are not there and not this process's to
-    /// run. `None` if it was stopped; what was finished by then is there, without gaps.
+    /// Runs each of `points` up to `replications`, and returns the number of missing cells that belong to other shards.
+    /// Returns `None` if it was stopped; `samples` then holds the finished replications, without gaps.
     pub(super) fn extend(
         &self,
         configurations: &Configurations,
@@ -167,7 +168,7 @@ impl Work<'_> {
         let size = if is_fixed { wanted.len().div_ceil(FILES_MAX).next_power_of_two() } else { 1 };
         let batches: Vec<(usize, &[(usize, u32)])> = wanted.chunks(size).enumerate().collect();
         let all = gather(&batches, |&(number, cells)| {
-            // Where a point's own figures say how often it is run, all of it is one shard's.
+            // If the replication count depends on a point's own results, one shard must run all of that point.
             let number = if is_fixed { number } else { cells[0].0 };
             let is_mine = !configurations.is_empty() && number % self.share.count == self.share.index;
             self.batch(configurations, cells, is_mine)
@@ -188,7 +189,7 @@ impl Work<'_> {
         Ok(stopped.is_empty().then_some(missing))
     }
 
-    /// The samples of these cells. One alone is kept with all its figures, for whoever wants that run.
+    /// Loads or runs `cells`. A batch of one cell is stored with all its metrics, so that other studies can reuse it.
     fn batch(
         &self,
         configurations: &Configurations,

@@ -7,12 +7,12 @@ use sim_core::study;
 use super::quantity::{Range, magnitude};
 use language::text::{Outline, did_you_mean};
 
-/// Something that a study varies.
+/// A parameter that a study varies.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Factor {
-    /// What tables call it: the end of its path, as much as it takes to tell it from others.
+    /// The display name: the shortest suffix of the path that no other factor has.
     pub name: String,
-    /// The path of the value; a name of its own where several values are set at once.
+    /// The path of the setting, or an arbitrary name if each level sets several settings.
     pub path: String,
     pub(crate) domain: Domain,
 }
@@ -23,10 +23,10 @@ pub(crate) enum Domain {
     Range(Range),
 }
 
-/// A setting of a factor.
+/// One value of a factor.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Level {
-    /// What tables call it.
+    /// The display name of the value.
     pub label: String,
     /// The overrides that it stands for, as `--set` takes them.
     pub settings: Vec<String>,
@@ -40,7 +40,7 @@ impl Level {
         Level { label: label.to_owned(), settings: vec![format!("{path}={}", value.trim())] }
     }
 
-    /// Its size, for quantities: in seconds, per second, bytes, cores, or as it is.
+    /// The numeric value of a quantity, in its base unit: seconds, per second, bytes, cores or none.
     #[inline]
     pub fn magnitude(&self) -> Option<f64> {
         magnitude(&self.label)
@@ -53,7 +53,7 @@ impl Level {
 }
 
 impl Factor {
-    /// The factor of a study file.
+    /// Parses a factor from a study file.
     #[inline]
     pub(super) fn read(path: &str, text: &RawValue) -> Result<Factor, String> {
         let text = text.get_ron().trim();
@@ -75,11 +75,11 @@ impl Factor {
         Factor::new(path, domain)
     }
 
-    /// The factor of a command line: `path=a,b,c` or `path=1..5:3`.
+    /// Parses a factor from the command line: `path=a,b,c` or `path=1..5:3`.
     ///
     /// # Errors
     ///
-    /// What is wrong with it, in a sentence.
+    /// A message that explains why the argument is invalid.
     #[inline]
     pub fn parse(argument: &str) -> Result<Factor, String> {
         let (path, values) = argument
@@ -110,7 +110,7 @@ impl Factor {
         Ok(Factor { name: path.to_owned(), path: path.to_owned(), domain })
     }
 
-    /// The settings of a grid; `None` for a range without steps.
+    /// All levels of the factor, or `None` for a range without steps.
     #[inline]
     pub(super) fn grid(&self) -> Option<Vec<Level>> {
         match &self.domain {
@@ -121,7 +121,7 @@ impl Factor {
         }
     }
 
-    /// The setting at `share` in [0, 1).
+    /// The level at the relative position `share`, in [0, 1).
     #[inline]
     pub(super) fn at(&self, share: f64) -> Level {
         match (self.grid(), &self.domain) {
@@ -131,7 +131,7 @@ impl Factor {
         }
     }
 
-    /// Whether its settings are quantities.
+    /// Whether all of the factor's levels are numeric.
     #[inline]
     pub(super) fn is_numeric(&self) -> bool {
         match &self.domain {
@@ -141,7 +141,7 @@ impl Factor {
     }
 }
 
-/// Gives every factor the shortest end of its path that no other has.
+/// Names each factor with the shortest unique suffix of its path.
 #[inline]
 pub(super) fn name(factors: &mut [Factor]) {
     let parts = |factor: &Factor| split_outside(&factor.path, '.').into_iter().map(str::to_owned).collect();
@@ -156,7 +156,7 @@ pub(super) fn name(factors: &mut [Factor]) {
     }
 }
 
-/// The factor that `name` means: its name or its path.
+/// The index of the factor whose name or path is `name`.
 #[inline]
 pub(super) fn find(factors: &[Factor], name: &str) -> Result<usize, String> {
     let found = factors.iter().position(|factor| factor.name == name || factor.path == name);

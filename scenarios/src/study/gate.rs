@@ -78,7 +78,7 @@ pub struct Observed {
 }
 
 impl Observed {
-    /// From recorded results.
+    /// Creates the value from recorded results.
     pub fn new(checks: Vec<Check>, cells: Vec<Cell>) -> Observed {
         Observed { checks, cells }
     }
@@ -181,7 +181,7 @@ pub enum Change {
     Inconclusive,
     /// A check passes that did not, or harm is gone or clearly less.
     Improved,
-    /// None of these.
+    /// There is no relevant difference.
     Unchanged,
 }
 
@@ -193,7 +193,7 @@ pub struct CheckChange {
     pub baseline: Option<Check>,
     /// Its result in the variant.
     pub other: Option<Check>,
-    /// The conclusion.
+    /// How the check changed.
     pub change: Change,
 }
 
@@ -210,7 +210,7 @@ pub struct HarmChange {
     pub baseline: f64,
     /// The size in the variant.
     pub other: f64,
-    /// The conclusion.
+    /// How the harm changed.
     pub change: Change,
 }
 

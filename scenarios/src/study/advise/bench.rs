@@ -1,4 +1,4 @@
-//! A growing set of configurations, and the replications that each has had.
+//! Runs replications of a growing set of configurations, and keeps their samples.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,7 +21,7 @@ impl<'a> Bench<'a> {
         Bench { samples: vec![Vec::new(); roster.plan.points.len()], roster, work }
     }
 
-    /// A bench that records the same metrics, and has no configurations yet.
+    /// A runner that records the same metrics, and has no configurations yet.
     #[inline]
     pub(super) fn emptied(&self) -> Bench<'a> {
         Bench::new(self.roster.emptied(), self.work)
@@ -40,7 +40,7 @@ impl<'a> Bench<'a> {
         result
     }
 
-    /// Adds a change as [`Roster::add`] does. `None` if it is invalid, or if the work was stopped.
+    /// Adds a change as [`ConfigurationSet::add`] does. `None` if it is invalid, or if the work was stopped.
     #[inline]
     pub(super) fn add(&mut self, change: Level) -> Option<(usize, bool)> {
         let applied = (!self.is_stopped()).then(|| self.roster.apply(change))?.ok()?;

@@ -34,7 +34,7 @@ pub struct Candidates {
     pub(super) offers: Offers,
 }
 
-/// The candidate changes, and what has become of each.
+/// The candidate changes and their loading state.
 #[derive(Clone, Debug)]
 pub(super) struct Offers {
     pub(super) all: Vec<Offer>,
@@ -142,7 +142,7 @@ fn own_changes(factor: &Factor, roster: &Roster) -> Result<Vec<Level>, Diagnosti
 }
 
 impl Offers {
-    /// Adds those of the offers at `indices` to `roster` that are still waiting, until `stop` is set.
+    /// Loads the offers at `indices` that are still waiting into `configs`, until `stop` is set.
     #[inline]
     pub(super) fn load(&mut self, indices: &[usize], roster: &mut Roster, stop: &AtomicBool) {
         let waiting: Vec<usize> = indices.iter().copied().filter(|at| self.all[*at].state == State::Waiting).collect();
@@ -185,7 +185,7 @@ impl Offers {
         }
     }
 
-    /// The points of those of the offers at `indices` that have been loaded.
+    /// The points of the loaded offers among `indices`.
     #[inline]
     pub(super) fn points(&self, indices: &[usize]) -> Vec<usize> {
         let point = |index: &usize| if let State::Loaded(point) = self.all[*index].state { Some(point) } else { None };

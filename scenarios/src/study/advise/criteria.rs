@@ -113,7 +113,7 @@ impl Criteria {
         Criteria { checks, harms, invariants, incidents, own, present: Vec::new(), target: None, is_default_goal: true }
     }
 
-    /// Fixes what the candidates should remove, once the baseline has run and the goal is set.
+    /// Determines which kinds of harm the candidates should remove, once the baseline has run and the goal is set.
     #[inline]
     pub(super) fn aim(&mut self, bench: &Bench<'_>, is_default_goal: bool) {
         let goal = &bench.roster.plan.goal.as_ref().expect("the goal is set").metric;

@@ -126,7 +126,7 @@ fn neighbours<'a>(scenario: &'a Scenario, name: &str) -> Vec<&'a str> {
     links.into_iter().filter_map(other).collect()
 }
 
-/// The services that were busy or scaled to their maximum in the baseline, and the components that turned work away.
+/// The services that were busy or scaled to their maximum in the baseline, and the components that rejected work.
 #[inline]
 fn at_limit<'a>(scenario: &Scenario, baseline: &'a Results) -> BTreeSet<&'a str> {
     let most = |name: &str| Some(scenario.services.get(name)?.autoscaler.limits()?.max);

@@ -17,10 +17,10 @@ use crate::study::{Configurations, Fingerprint, Level, Plan, PlannedPoint, Study
 pub(super) struct Roster {
     pub(super) plan: Plan,
     pub(super) configurations: Configurations,
-    /// By point.
+    /// How each point differs from the baseline.
     pub(super) traits: Vec<Traits>,
     pub(super) baseline: Arc<Loaded>,
-    /// What changes are applied to, or why that could not be read.
+    /// The template that changes are applied to, or the errors from reading it.
     template: Result<Arc<Template>, Diagnostics>,
 }
 
@@ -42,7 +42,7 @@ impl Roster {
         Roster { plan, configurations, traits, baseline, template }
     }
 
-    /// A roster with the same metrics and baseline, and without points.
+    /// An empty set with the same metrics and baseline.
     #[inline]
     pub(super) fn emptied(&self) -> Roster {
         let plan = Plan { points: Vec::new(), ..self.plan.clone() };
@@ -106,7 +106,7 @@ pub(super) struct Traits {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Size {
     Fixed(u32),
-    /// It is measured. Holds the index of the service in the baseline, if it is there.
+    /// The service is autoscaled, so its size is measured. Holds its index in the baseline, if it exists there.
     Scaled(Option<u32>),
 }
 

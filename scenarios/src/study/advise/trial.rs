@@ -39,7 +39,7 @@ pub(super) struct Trial<'a> {
     controls: Controls<'a>,
     /// Returns the total number of runs that can be afforded, given the number that have been spent.
     budget: &'a dyn Fn(u64) -> u64,
-    /// Its latest result.
+    /// The latest value that `budget` returned.
     pub(super) runs: u64,
     /// The candidates by their relevance to the root cause, which breaks ties.
     pub(super) order: Vec<usize>,
@@ -115,7 +115,7 @@ impl<'a> Trial<'a> {
         Ok(is_complete)
     }
 
-    /// Tests those of `points` that help with healthy releases, where that is needed.
+    /// Runs the helpful candidates among `points` with healthy releases, where that is needed.
     #[inline]
     pub(super) fn control(&mut self, points: &[usize], replications: u32) -> io::Result<()> {
         for &point in points {
