@@ -19,7 +19,7 @@ use crate::service::{Service, SplitDraws};
 use crate::world::{Fact, World};
 
 impl World {
-    /// Panics unless the world is consistent with itself; to be called between two events.
+    /// Panics if the world's state is inconsistent. Call this between events.
     pub fn check(&self) {
         assert!(self.agenda.is_empty(), "the agenda must be empty between events");
         self.servers.services().ids().for_each(|id| self.check_service(id));
@@ -33,7 +33,7 @@ impl World {
         self.components.iter().for_each(|component| component.check());
     }
 
-    /// What is broken is broken by an injection that is not over; all else is as it was.
+    /// Checks that every fault effect belongs to an active injection, and that replicas keep their base settings.
     fn check_chaos(&self) {
         let active: Vec<InjectionId> = self.active_injections().collect();
         let lasts = |injection: &InjectionId| active.contains(injection);
@@ -74,7 +74,7 @@ impl World {
         assert!(!(closed && active.is_empty()), "a zone or pool is closed without an active injection");
     }
 
-    /// What a service's replicas do together is the sum of what each does.
+    /// Checks that a service's gauges equal the sums over its replicas.
     fn check_service(&self, id: ServiceId) {
         let service = &self.servers[id];
         let (mut busy, mut waiting, mut working) = (0, 0, 0);
@@ -95,10 +95,10 @@ impl World {
         assert_eq!(levels.running.value(), running, "running replicas of service {}", id.0);
     }
 
-    /// A replica holds no more than it can, and nothing at all where nothing runs.
+    /// Checks that a replica is within its capacity, and holds no requests unless it is running.
     fn check_replica(&self, id: ReplicaId) {
         let replica = &self.servers[id];
-        // Who was let in under other settings stays.
+        // Requests admitted before a capacity change may exceed the new limits.
         let was_resized = self.chaos.has_resized(replica.service);
         if !was_resized {
             assert!(replica.busy <= replica.workers, "{id:?} has more requests in service than workers");
@@ -124,7 +124,7 @@ impl World {
                 assert_eq!(record.replica, Some(id), "a pod must refer to its replica");
                 record.containers[MAIN].runs()
             }
-            // Without a pod, only those run that no replica set ever had.
+            // A replica without a pod runs only if its service has no replica set.
             None => !self.cluster.replica_sets().iter().any(|one| one.service == replica.service),
         };
         if !runs {
@@ -136,7 +136,7 @@ impl World {
         }
     }
 
-    /// A replica set's counts are those of its pods, and each of them goes on some day.
+    /// Checks that a replica set's counters match its pods, and that no pod is stuck.
     fn check_deployment(&self, id: ReplicaSetId) {
         let replica_set = &self.cluster[id];
         let (mut active, mut ready, mut marked) = (0, 0, 0);
@@ -169,7 +169,7 @@ impl World {
         self.check_commands(id);
     }
 
-    /// A pod without a node waits for one, or is on its way there.
+    /// Checks that a pod without a node is either queued for scheduling or being bound.
     fn check_waiting(&self, pod: PodId) {
         let record = &self.cluster[pod];
         assert!(record.deleting.is_none(), "{pod:?} is terminating without a node");
@@ -180,7 +180,7 @@ impl World {
         assert!(!(waits && comes), "{pod:?} is both queued for scheduling and being bound");
     }
 
-    /// What is commanded is on its way, and makes the replica set what it shall be.
+    /// Checks that a replica set's pending changes have commands, and that it has its desired size if none is pending.
     fn check_commands(&self, id: ReplicaSetId) {
         let replica_set = &self.cluster[id];
         let commands: Vec<Command> = self.cluster.issued().map(|issued| issued.command).collect();
@@ -221,7 +221,7 @@ impl World {
         assert!(fits || node.pool.is_none(), "{id:?} has {room:?}; its pods ask for {cpu}m and {memory} B");
     }
 
-    /// Every task is on its way, or held by a replica.
+    /// Checks that each replica's count of held requests matches the tasks that it holds.
     fn check_tasks(&self) {
         let mut here = vec![0; self.servers.replicas().len()];
         for task in self.requests.tasks().iter() {
@@ -233,12 +233,13 @@ impl World {
         assert_eq!(held, here, "requests held by each replica");
     }
 
-    /// A balancer's connections are the calls in flight to its backends, and the clients and pools that stay connected.
+    /// Checks that a balancer's connection counts equal the calls in flight plus the open connections of clients and
+    /// pools.
     fn check_connections(&self) {
         let none = |service: &Service| service.upstreams.iter().map(|one| vec![0; one.replicas.len()]).collect();
         let mut in_flight: Vec<Vec<Vec<u32>>> = self.servers.services().iter().map(none).collect();
         for call in self.requests.calls().iter().filter(|call| call.in_flight) {
-            // Some go past the balancer.
+            // Some calls bypass the balancer.
             let Some(picked) = call.picked else { continue };
             let service = self.requests.target(call.site).1;
             in_flight[usize::from(service.0)][usize::from(call.upstream)][picked.backend.index()] += 1;
@@ -270,7 +271,8 @@ impl World {
         }
     }
 
-    /// No version has traffic that is not to serve, and the sets of a rollout keep their bounds.
+    /// Checks that only the stable version and the one being released get traffic, and that rollouts respect their
+    /// surge limit.
     fn check_releases(&self) {
         for deployment in self.cluster.deployments() {
             let versions = self.servers[deployment.service].versions.as_ref().expect("releases have versions");
@@ -302,8 +304,8 @@ impl World {
         }
     }
 
-    /// Panics unless routers have sent as many requests to new versions as their weights say, give or take what
-    /// chance explains: six standard errors.
+    /// Panics if the number of requests routed to new versions differs from what the traffic weights predict by more
+    /// than six standard errors.
     pub fn check_shares(&self) {
         for versions in self.servers.services().iter().filter_map(|service| service.versions.as_ref()) {
             let SplitDraws { canary, expected, variance } = versions.draws;
@@ -312,7 +314,7 @@ impl World {
         }
     }
 
-    /// Panics if a balancer knows something else of a pod than what has been so for this long.
+    /// Panics if a balancer has an outdated view of a pod whose state has not changed for `long`.
     pub fn check_endpoints(&self, now: Time, long: SimDuration) {
         for replica_set in self.cluster.replica_sets() {
             for &pod in &replica_set.pods {
@@ -334,7 +336,7 @@ impl World {
         }
     }
 
-    /// Panics if a budget is not kept; it need not be where pods end that nobody evicts.
+    /// Panics if a PodDisruptionBudget is violated. Use this only if all pod terminations are evictions.
     pub fn check_budgets(&self) {
         for (id, replica_set) in self.cluster.replica_sets().entries() {
             let kin = self.cluster.replica_sets().iter().filter(|other| other.service == replica_set.service);
@@ -345,7 +347,7 @@ impl World {
         }
     }
 
-    /// Panics unless every pod is ready that can be, and nothing is ill, this long after the last trouble.
+    /// Panics unless every pod that can run is ready and no incident is open. `long` is the time since the last fault.
     pub fn check_recovered(&self, now: Time, long: SimDuration) {
         for (index, replica_set) in self.cluster.replica_sets().iter().enumerate() {
             let ready = if replica_set.template.down { replica_set.desired } else { replica_set.ready };
@@ -360,33 +362,33 @@ impl World {
     }
 }
 
-/// What a world has told, added up.
+/// Totals of the facts that a world has emitted.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
     arrived: u64,
     ended: [u64; Outcome::ALL.len()],
     struck: u64,
     mended: u64,
-    /// The least and the most replicas of each replica set, and whether its autoscaler has spoken.
+    /// The minimum and maximum replicas of each replica set, and whether its autoscaler has scaled it.
     bounds: Vec<Option<(u32, u32, bool)>>,
-    /// What components never tell.
+    /// The component metrics that must never be emitted.
     never: Vec<(ComponentId, u8)>,
 }
 
 impl Ledger {
-    /// A ledger of a world whose autoscalers keep these limits, replica set by replica set.
+    /// Creates a ledger with the autoscaler's minimum and maximum replicas for each replica set.
     pub fn new(bounds: impl IntoIterator<Item = Option<(u32, u32)>>) -> Ledger {
         let bounds = bounds.into_iter().map(|bounds| bounds.map(|(min, max)| (min, max, false))).collect();
         Ledger { bounds, ..Ledger::default() }
     }
 
-    /// The same, of a world in which a component never tells this reading.
+    /// Adds the invariant that `component` never emits this metric.
     pub fn never(mut self, component: ComponentId, reading: u8) -> Ledger {
         self.never.push((component, reading));
         self
     }
 
-    /// Panics unless what `world` is agrees with what it has told.
+    /// Panics unless the state of `world` agrees with the facts that it has emitted.
     pub fn check(&self, world: &World) {
         assert_eq!(self.arrived, world.requests());
         let (ended, in_flight) = (self.ended.iter().sum::<u64>(), world.requests_in_flight() as u64);

@@ -15,7 +15,7 @@ use crate::world::World;
 #[serde(transparent)]
 pub struct Deploy(pub String);
 
-/// A release that begins.
+/// The built form of `Deploy`, with the release resolved to its id.
 #[derive(Clone)]
 struct Begin(ReleaseId);
 

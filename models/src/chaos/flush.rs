@@ -16,7 +16,7 @@ use crate::world::World;
 #[serde(transparent)]
 pub struct Flush(pub String);
 
-/// A component that is emptied.
+/// The built form of `Flush`, with the component resolved to its id.
 #[derive(Clone)]
 struct Empty(ComponentId);
 

@@ -26,15 +26,15 @@ pub struct Injection {
     pub(super) from: Target,
     pods: Vec<PodId>,
     nodes: Vec<NodeId>,
-    /// The members of the control plane, or of a component, that it hit.
+    /// The affected Raft members of the control plane or of a component.
     pub(super) members: Vec<Seat>,
-    /// Where it took all machines, or all that could be had.
+    /// The zones that the injection took down, or in which it makes new nodes unavailable.
     zones: Vec<ZoneId>,
     /// The zones in which the servers of remote components and Raft members fail together with the nodes.
     hosting_zones: Vec<ZoneId>,
-    /// The pools of which no node can be had.
+    /// The node pools in which the injection makes new nodes unavailable.
     pub(super) pools: Vec<PoolId>,
-    /// What pods get that come while it lasts.
+    /// The effects on the victim pods. They also apply to pods that start later if `affects_new_pods` is set.
     effects: Vec<Effect>,
     newcomers: bool,
 }
@@ -65,7 +65,7 @@ impl Injection {
         &self.nodes
     }
 
-    /// Whether members are hit, and neither pods nor nodes.
+    /// Whether the victims are Raft members rather than pods or nodes.
     fn is_about_members(&self, hits: Hits) -> bool {
         hits.are_members() || self.target.component.is_some()
     }
@@ -76,7 +76,7 @@ impl Injection {
         self.newcomers = !self.target.is_drawn();
     }
 
-    /// Whose messages it hits, where they were drawn.
+    /// The pods or members whose messages are affected, if the target selects a random subset.
     pub(super) fn drawn(&self) -> Option<Drawn> {
         fn sorted<T: Ord + Clone>(drawn: &[T]) -> Vec<T> {
             let mut drawn = drawn.to_vec();
@@ -129,17 +129,17 @@ impl World {
         self.cluster.set_target_container(fault, container);
     }
 
-    /// Lets a broken check of the steady state end all chaos, if it breaks while a fault is active.
+    /// Enables the guard: if a steady-state check fails while a fault is active, all faults are ended.
     pub fn guard_chaos(&mut self) {
         self.chaos.guarded = true;
     }
 
-    /// Injections that are not healed.
+    /// Returns the injections that have not ended.
     pub fn active_injections(&self) -> impl Iterator<Item = InjectionId> {
         self.chaos.active.iter().map(|injection| injection.id)
     }
 
-    /// It is time for a fault to strike, or for people to do what they have decided.
+    /// Handles a fault or operator action that is due, and schedules its next injection.
     pub(crate) fn inject(&mut self, cx: &mut Cx<'_, World>, id: FaultId) {
         let people = self.chaos.faults[id].people.as_ref().map(|people| people.command);
         if self.chaos.halted && people.is_none() {
@@ -152,7 +152,8 @@ impl World {
         }
     }
 
-    /// A fault strikes, or people do something. False if nobody is there whom it could meet.
+    /// Applies a fault or operator action. Returns false if it is skipped, because random selection found no victim or
+    /// the action's end condition already holds.
     pub(crate) fn strike(&mut self, cx: &mut Cx<'_, World>, id: FaultId) -> bool {
         if self.chaos.faults[id].people.is_some() && self.is_over_already(id) {
             return false;
@@ -186,7 +187,7 @@ impl World {
         true
     }
 
-    /// What was begun goes on, unless it is over.
+    /// Runs the next stage of an injection, unless it has ended.
     pub(crate) fn advance(&mut self, cx: &mut Cx<'_, World>, id: InjectionId) {
         let Some(injection) = self.chaos.active.iter().find(|injection| injection.id == id).cloned() else { return };
         let mut disruption = self.chaos.take_disruption(injection.fault);
@@ -298,8 +299,8 @@ impl World {
         places
     }
 
-    /// It is time for an injection to end; what people did through the control plane they take back through it, and so is
-    /// removed what came to the nodes.
+    /// Ends an injection. If that requires the control plane, as for most operator actions and for agents on nodes, an
+    /// undo command is submitted instead.
     pub(crate) fn end(&mut self, cx: &mut Cx<'_, World>, id: InjectionId) {
         let injection = self.chaos.active.iter().find(|injection| injection.id == id);
         match injection.is_some_and(|injection| self.chaos.faults[injection.fault].ends_by_command) {
@@ -308,7 +309,7 @@ impl World {
         }
     }
 
-    /// An injection is over. False if it was ended before.
+    /// Reverts an injection. Returns false if it has already ended.
     pub(crate) fn revert(&mut self, cx: &mut Cx<'_, World>, id: InjectionId) -> bool {
         let Some(index) = self.chaos.active.iter().position(|injection| injection.id == id) else { return false };
         let injection = self.chaos.active.remove(index);
@@ -330,7 +331,8 @@ impl World {
         true
     }
 
-    /// A check has broken: if a fault is active then, the guard heals all, and no more come.
+    /// Handles a failed steady-state check. If any fault is active, the guard ends all faults and prevents further
+    /// ones.
     pub(crate) fn halt_chaos(&mut self, cx: &mut Cx<'_, World>, check: super::CheckId) {
         let broken = self.chaos.active.iter().filter(|injection| self.chaos.faults[injection.fault].people.is_none());
         let broken: Vec<InjectionId> = broken.map(Injection::id).collect();
@@ -342,7 +344,7 @@ impl World {
         broken.into_iter().for_each(|id| self.end(cx, id));
     }
 
-    /// No machine can be had where the injection hits: in its zones, or of its pool.
+    /// Makes new nodes unavailable in the injection's node pool, or else in its zones.
     pub(super) fn close_places(&mut self, injection: &mut Injection) {
         match injection.target.pool {
             Some(pool) => injection.pools.push(pool),
@@ -390,7 +392,7 @@ impl World {
         }
     }
 
-    /// A machine is free of one injection, and back if that was the last that held it.
+    /// Removes an injection's outage from a node, and revives the node if that was its last outage.
     fn find_node(&mut self, cx: &mut Cx<'_, World>, node: NodeId, id: InjectionId) {
         let outages = &mut self.cluster.node(node).outages;
         let before = outages.len();
@@ -400,7 +402,7 @@ impl World {
         }
     }
 
-    /// The victims of an injection get a condition, and so do those who come, if it meets them.
+    /// Applies an effect to the injection's victim pods, and records it for pods that start later.
     pub(super) fn apply_effect(&mut self, cx: &mut Cx<'_, World>, injection: &mut Injection, effect: Effect) {
         for &pod in &injection.pods {
             if self.cluster.pod(pod).is_some() {
@@ -410,7 +412,8 @@ impl World {
         injection.effects.push(effect);
     }
 
-    /// A pod has come to its node: what is so of its place and its service is so of it.
+    /// Applies the active injections that include new pods to a pod that was just placed on a node, if it matches their
+    /// target.
     pub(crate) fn apply_to_newcomer(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         for index in 0..self.chaos.active.len() {
             let injection = &self.chaos.active[index];
@@ -423,7 +426,7 @@ impl World {
         }
     }
 
-    /// Takes back what an injection did to pods.
+    /// Removes an injection's effects from its pods.
     fn revert_effects(&mut self, cx: &mut Cx<'_, World>, injection: &Injection) {
         if injection.effects.is_empty() {
             return;
@@ -479,7 +482,7 @@ impl Fault {
         self
     }
 
-    /// How long it takes until this is done; a fault does not hesitate.
+    /// Draws the operator's response time. It is zero for a fault.
     pub(super) fn decides(&mut self) -> SimDuration {
         self.people.as_ref().map_or(SimDuration::ZERO, |people| people.takes.draw(&mut self.times))
     }
@@ -493,7 +496,7 @@ impl Injection {
 }
 
 impl Chaos {
-    /// What a fault does, to be put back when it is done: it acts on the world that holds it.
+    /// Moves a fault's behaviour out, so that it can mutate the world that owns it. The caller must put it back.
     fn take_disruption(&mut self, id: FaultId) -> Box<dyn Disrupt> {
         std::mem::replace(&mut self.faults[id].disruption, Box::new(super::crash::Crash {}))
     }

@@ -24,7 +24,7 @@ use crate::service::Servers;
 use crate::support::slots::{SlotId, Slots};
 use crate::world::{Event, World};
 
-/// What happens to messages.
+/// The effect of a network rule on matching messages.
 #[derive(Clone)]
 pub(super) enum Disturbance {
     Latency {
@@ -38,14 +38,14 @@ pub(super) enum Disturbance {
         gap: SimDuration,
     },
     Partition,
-    /// When the link is free again, there and back.
+    /// A rate-limited link. `free` is the time at which each direction (forward, reverse) becomes idle.
     Bandwidth {
         link: Bandwidth,
         free: [Time; 2],
     },
-    /// This share of new calls finds no name.
+    /// DNS lookups fail for this fraction of new calls.
     Unresolved(f64),
-    /// Nobody answers for names from then on; nodes use what they know.
+    /// Cluster DNS has been down since `since`, so nodes depend on their DNS caches.
     Forgotten {
         since: Time,
         cache: DnsCache,
@@ -53,35 +53,35 @@ pub(super) enum Disturbance {
     Refused,
     /// This fraction of the operations on a remote component fails.
     Errors(f64),
-    /// Who is not let in is turned away.
+    /// Calls that exceed this rate limit are rejected.
     Throttled(Box<dyn Limit>),
 }
 
-/// From whom, to whom, what.
+/// A network fault rule: a source, a destination and the effect on messages between them.
 #[derive(Clone)]
 pub(super) struct Rule {
-    /// None where it follows from something else.
+    /// The injection that added the rule, or `None` for a side effect such as a cluster DNS outage.
     injection: Option<InjectionId>,
     /// The fault's [`identity`](super::Fault::identity).
     fault: u64,
     from: Target,
     to: Target,
-    /// Those of that target, if they were drawn.
+    /// The selected victims, if `to` selects a random subset.
     drawn: Option<Drawn>,
     both_ways: bool,
     disturbance: Disturbance,
 }
 
-/// All rules.
+/// The active network fault rules.
 #[derive(Clone, Default)]
 pub(crate) struct Links {
     rules: Vec<Rule>,
-    /// What its senders will send again.
+    /// The messages that await retransmission.
     resends: Slots<Resend>,
 }
 
 impl Rule {
-    /// Whether a message from one to the other goes the way that it is about.
+    /// Whether a message from `from` to `to` matches the rule in its forward direction.
     fn is_between(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> bool {
         self.from.has(None, from, servers, cluster) && self.to.has(self.drawn.as_ref(), to, servers, cluster)
     }
@@ -130,19 +130,19 @@ impl Links {
         self.rules.iter().any(|rule| rule.fails_lookup(now, ends, seed, servers, cluster))
     }
 
-    /// Whether any message is hit by anything.
+    /// Whether any network rule is active.
     #[inline]
     pub(crate) fn are_disturbed(&self) -> bool {
         !self.rules.is_empty()
     }
 
-    /// Whether one is not let in by the other.
+    /// Whether `to` refuses connections from `from`.
     pub(crate) fn are_refused(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> bool {
         let mut refusing = self.rules.iter().filter(|rule| matches!(rule.disturbance, Disturbance::Refused));
         refusing.any(|rule| rule.is_between(from, to, servers, cluster))
     }
 
-    /// Whether no message gets from one to the other.
+    /// Whether a partition blocks messages from `from` to `to`.
     pub(crate) fn are_cut(&self, from: Side, to: Side, servers: &Servers, cluster: &Cluster) -> bool {
         self.rules.iter().filter(|rule| matches!(rule.disturbance, Disturbance::Partition)).any(|rule| {
             let is_between = |from, to| rule.is_between(from, to, servers, cluster);
@@ -150,13 +150,13 @@ impl Links {
         })
     }
 
-    /// Whether the limit of a rule turns away who asks now, and with what.
+    /// Applies a rule's rate limit to a call. Returns the call's outcome if it is rejected.
     fn turns_away(&mut self, rule: usize, now: Time) -> Option<Outcome> {
         let Disturbance::Throttled(limit) = &mut self.rules[rule].disturbance else { return None };
         limit.ask(now).is_none().then_some(Outcome::Throttled)
     }
 
-    /// The injections that rules are of.
+    /// The injections that have active rules.
     pub(crate) fn injections(&self) -> impl Iterator<Item = InjectionId> {
         self.rules.iter().filter_map(|rule| rule.injection)
     }
@@ -169,10 +169,10 @@ pub struct Resend {
     sent: Time,
 }
 
-/// Names a message that will be sent again.
+/// Identifies a message that awaits retransmission.
 pub type ResendId = SlotId<Resend>;
 
-/// A message on its way.
+/// A request or response in transit.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Message {
     pub(crate) call: CallId,
@@ -180,7 +180,7 @@ pub(crate) struct Message {
     pub(crate) replica: ReplicaId,
     pub(crate) route: Route,
     pub(crate) seed: RequestRng,
-    /// What it says, if it is an answer.
+    /// The outcome if the message is a response, or `None` for a request.
     pub(crate) answer: Option<Outcome>,
 }
 
@@ -195,19 +195,19 @@ pub(crate) struct Transmission {
     pub(crate) needs_handshake: bool,
 }
 
-/// What becomes of a message.
+/// The result of applying the network rules to a message.
 pub(crate) enum Fate {
-    /// It arrives so much later, once or twice.
+    /// The message arrives with this extra delay. The flag is set if it is delivered twice.
     Later(SimDuration, bool),
-    /// It is given up.
+    /// The message is lost, and the transport gives up.
     Lost,
-    /// It does not arrive, and is sent again.
+    /// The message is dropped, and will be retransmitted.
     Again,
     Refused(SimDuration),
 }
 
 impl World {
-    /// A message that did not arrive is sent again, if anybody still waits for what comes of it.
+    /// Retransmits a dropped message, if its call is still waiting for that attempt.
     pub(crate) fn resend(&mut self, cx: &mut Cx<'_, World>, id: ResendId) {
         let Resend { message, sent } = self.chaos.links.resends[id];
         self.chaos.links.resends.remove(id);
@@ -240,7 +240,7 @@ impl World {
         failed
     }
 
-    /// A message sets out that was `sent` for the first time then.
+    /// Transmits a message under the network rules. `sent` is the time of its first transmission.
     #[cold]
     pub(crate) fn carry(&mut self, cx: &mut Cx<'_, World>, mut message: Message, sent: Time) {
         let (call, attempt, round_trip) = (message.call, message.attempt, self.network.round_trip(message.route));
@@ -370,7 +370,7 @@ impl Links {
 }
 
 impl Chaos {
-    /// An injection disturbs messages.
+    /// Adds a network rule for an injection.
     pub(super) fn disturb(&mut self, injection: &Injection, both_ways: bool, disturbance: Disturbance) {
         self.links.rules.push(Rule {
             injection: Some(injection.id()),
@@ -383,7 +383,7 @@ impl Chaos {
         });
     }
 
-    /// Nobody answers for the names of services any longer.
+    /// Starts a cluster DNS outage.
     pub(crate) fn lose_names(&mut self, since: Time, cache: DnsCache) {
         self.links.rules.push(Rule {
             injection: None,
@@ -396,12 +396,12 @@ impl Chaos {
         });
     }
 
-    /// Names are found again.
+    /// Ends the cluster DNS outage.
     pub(crate) fn find_names(&mut self) {
         self.links.rules.retain(|rule| !matches!(rule.disturbance, Disturbance::Forgotten { .. }));
     }
 
-    /// An injection disturbs messages no longer.
+    /// Removes the network rules of an injection.
     pub(super) fn clear_links(&mut self, id: InjectionId) {
         self.links.rules.retain(|rule| rule.injection != Some(id));
     }

@@ -2,7 +2,7 @@
 //!
 //! Synced writes survive on disk, and a torn write is truncated. The remaining members elect a new leader if they have
 //! a quorum; otherwise nothing commits until enough members return. A member that loses its disk does not rejoin by
-//! itself; see [`council`](crate::council).
+//! itself; see [`consensus`](crate::consensus).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -308,11 +308,11 @@ pub struct BuildContext {
     pub components: Vec<String>,
     /// The names of all alerts that could fire.
     pub alerts: Vec<String>,
-    /// The resolved changes of each [`Set`](people::Set) action.
+    /// The resolved changes of each [`Set`](operator::Set) action.
     pub changes: people::Changes,
 }
 
-/// Each is found by its name, and has to be there.
+/// Look-ups by name. They panic on an unknown name, which validation rules out.
 impl BuildContext {
     fn release(&self, name: &str) -> ReleaseId {
         ReleaseId(index(&self.releases, name))
@@ -444,42 +444,42 @@ pub struct Fault {
     pub times: Rng,
 }
 
-/// The operator behind an action. See [`Fault::by_people`].
+/// The operator behind an action. See [`Fault::by_operator`].
 #[derive(Clone, Debug)]
 pub struct People {
-    /// How long they take to notice and to decide.
+    /// The time that the operator takes to notice the problem and decide.
     takes: Sampler,
-    /// Whether the control plane has to hear of it.
+    /// Whether the action is a command to the control plane.
     command: bool,
 }
 
-/// All chaos of a world.
+/// The fault injection state of a world.
 #[derive(Clone, Default)]
 pub(crate) struct Chaos {
     faults: Table<FaultId, Fault>,
-    /// Injections that are not healed, oldest first.
+    /// The injections that have not ended, oldest first.
     active: Vec<Injection>,
-    /// How many there were.
+    /// The number of injections so far.
     injections: u32,
-    /// What injections do to messages.
+    /// The active network fault rules.
     links: Links,
     /// The servers of remote components.
     hosts: Hosts,
     /// The requests on their way to those servers.
     transits: Transits,
-    /// The checks of the steady state.
+    /// The steady-state checks.
     steady: Table<CheckId, Watch>,
-    /// Whether a broken check ends it all, and whether one has.
+    /// Whether a failed check ends all faults, and whether that has happened.
     guarded: bool,
     halted: bool,
-    /// The settings that people have changed and not taken back, the last change last.
+    /// The setting changes that operators have made and not reverted, oldest first.
     changes: Vec<(InjectionId, people::Change)>,
-    /// Services whose servers have ever been told to take in more or fewer than before.
+    /// The services whose worker count or queue capacity was changed during the run.
     resized: BTreeSet<ServiceId>,
 }
 
 impl Chaos {
-    /// What injections do to messages.
+    /// The active network fault rules.
     pub(crate) fn links(&self) -> &Links {
         &self.links
     }
@@ -494,18 +494,19 @@ impl Chaos {
         (&mut self.links, &mut self.hosts, &mut self.transits)
     }
 
-    /// Whether servers of a service may hold more than they take in now, since they once took in more.
+    /// Whether a service's capacity was changed during the run, so its replicas may hold more requests than they now
+    /// admit.
     pub(crate) fn has_resized(&self, service: ServiceId) -> bool {
         self.resized.contains(&service)
     }
 
-    /// Whether anything is checked.
+    /// Whether there are any steady-state checks.
     pub(crate) fn is_watched(&self) -> bool {
         !self.steady.is_empty()
     }
 }
 
-/// A factor that makes things worse.
+/// Validates a slowdown factor, which must be finite and greater than 1.
 fn check_factor(factor: f64) -> Result<(), SettingsError> {
     match factor.is_finite() && factor > 1.0 {
         true => Ok(()),
@@ -513,7 +514,7 @@ fn check_factor(factor: f64) -> Result<(), SettingsError> {
     }
 }
 
-/// A share of something that is hit.
+/// Validates a percentage, which must be greater than 0% and at most 100%.
 fn check_share(place: &str, share: sim_core::Ratio) -> Result<(), SettingsError> {
     match share {
         sim_core::Ratio::ZERO => Err(SettingsError::at(place, format_args!("must be greater than 0%"))),

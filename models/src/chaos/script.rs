@@ -34,7 +34,7 @@ pub struct Script {
 }
 
 impl Script {
-    /// Whether the answer with this number, counted from 0, fails.
+    /// Whether the response with this number, counted from 0, fails.
     pub(crate) fn fails(&self, number: usize) -> bool {
         let number = if self.repeat { number % self.answers.len() } else { number };
         self.answers.get(number) == Some(&Answer::Fail)

@@ -14,54 +14,54 @@ use crate::outcome::Outcome;
 use crate::requests::call::Origin;
 use crate::world::{Event, Fact, World};
 
-/// Parts of a window.
+/// The number of buckets in a sliding window.
 const PARTS: usize = 10;
 
-/// What shall be so.
+/// A steady-state condition that must hold during the run.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum SteadyState {
-    /// This share of a workload's requests, of those that ended within the window, was answered, and
-    /// within the limit if there is one. Who has waited for longer than that counts as badly served.
+    /// A minimum fraction of the workload's requests that ended in the window must have succeeded, within the latency
+    /// limit if there is one. Requests still in flight beyond the limit count as bad.
     Requests {
-        /// Of which workload.
+        /// The workload whose requests are counted.
         workload: WorkloadId,
-        /// The share, from 0 to 1.
+        /// The required fraction of good requests, from 0 to 1.
         good: f64,
-        /// The most time that a good answer takes.
+        /// The latency limit of a good request.
         within: Option<SimDuration>,
-        /// How far back it looks.
+        /// The length of the sliding window.
         window: SimDuration,
     },
-    /// So many replicas of a service are ready.
+    /// A service must have a minimum number of ready replicas.
     Ready {
-        /// Of which service.
+        /// The service whose replicas are counted.
         service: ServiceId,
-        /// How many at least.
+        /// The minimum number of ready replicas.
         least: u32,
     },
 }
 
-/// A check at run time.
+/// The run-time state of a steady-state check.
 #[derive(Clone, Debug)]
 pub(crate) struct Watch {
     check: SteadyState,
-    /// Good requests and all, in each part of the window.
+    /// The numbers of good requests and of all requests in each bucket of the window.
     parts: [(u32, u32); PARTS],
     part: usize,
-    /// Whether it holds.
+    /// Whether the check currently passes.
     pub(super) holds: bool,
 }
 
 impl World {
-    /// Adds a check.
+    /// Adds a steady-state check.
     ///
-    /// To be called before the world starts; panics on a window of no time.
+    /// Call this before the world starts. Panics if the window has length zero.
     pub fn add_check(&mut self, check: SteadyState) -> CheckId {
         assert!(!matches!(check, SteadyState::Requests { window: SimDuration::ZERO, .. }), "a window has a length");
         self.chaos.steady.push(Watch { check, parts: Default::default(), part: 0, holds: true })
     }
 
-    /// A part of a check's window is over, or the world has begun.
+    /// Evaluates a check at the end of a bucket, or at the start of the run.
     pub(crate) fn judge_check(&mut self, cx: &mut Cx<'_, World>, id: CheckId) {
         let watch = &mut self.chaos.steady[id];
         let (workload, good, within) = match watch.check {
@@ -72,7 +72,7 @@ impl World {
             }
         };
         let (well, all) = watch.parts.iter().fold((0, 0), |(well, all), part| (well + part.0, all + part.1));
-        // Who has waited too long already is not served well, even if the answer never comes.
+        // A request in flight beyond the latency limit is already bad, even if it never completes.
         let is_late = |began: Time| within.is_some_and(|within| cx.now.since(began) > within);
         let is_asked = |origin: Origin| matches!(origin, Origin::Workload(of) if of == workload);
         let late = self.requests.calls().iter().filter(|call| is_asked(call.origin) && is_late(call.began));
@@ -101,7 +101,7 @@ impl Chaos {
         }
     }
 
-    /// A request of a customer has ended.
+    /// Records a completed client request in the checks of its workload.
     pub(crate) fn watch(&mut self, of: WorkloadId, outcome: Outcome, latency: SimDuration) {
         for watch in &mut self.steady {
             let SteadyState::Requests { workload, within, .. } = watch.check else { continue };
@@ -113,7 +113,7 @@ impl Chaos {
         }
     }
 
-    /// Another number of a service's replicas is ready.
+    /// Evaluates the checks of a service whose number of ready replicas changed.
     pub(super) fn judge_ready(&mut self, cx: &mut Cx<'_, World>, of: ServiceId, ready: u32) {
         for id in self.steady.ids() {
             if let SteadyState::Ready { service, least } = self.steady[id].check
@@ -124,7 +124,7 @@ impl Chaos {
         }
     }
 
-    /// A check holds or does not.
+    /// Records the result of a check. If it changed, notifies triggers and the guard.
     fn found(&mut self, cx: &mut Cx<'_, World>, check: CheckId, holds: bool) {
         if std::mem::replace(&mut self.steady[check].holds, holds) == holds {
             return;
@@ -132,7 +132,7 @@ impl Chaos {
         cx.emit(Fact::Steady { check, holds });
         self.occurred(cx, if holds { Occurrence::Holds(check) } else { Occurrence::Broken(check) });
         if !holds && self.guarded {
-            // Not in the middle of what broke it.
+            // Halt in a separate event, after the one that broke the check has finished.
             cx.after(SimDuration::ZERO, Event::Halt(check));
         }
     }

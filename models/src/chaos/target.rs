@@ -44,14 +44,14 @@ pub struct Target {
 pub(crate) enum Side {
     Customer(WorkloadId, RegionId),
     Replica(ReplicaId),
-    /// Who watches the system from here, and is no part of it.
+    /// An external monitor at this location, which is not a pod or a Raft member.
     Watcher(Place),
     Member(ConsensusGroupId, MemberId, Place),
     /// A remote component. It has no zone if it is replicated across several.
     Component(ComponentId, RegionId, Option<ZoneId>),
 }
 
-/// Who was drawn of a target, in ascending order.
+/// The randomly selected victims of a target, in ascending order.
 #[derive(Clone, Debug)]
 pub(crate) enum Drawn {
     Pods(Vec<PodId>),
@@ -59,36 +59,37 @@ pub(crate) enum Drawn {
 }
 
 impl Target {
-    /// Whether only a part of what fits is hit, drawn at random.
+    /// Whether the target selects a random subset of its matches.
     pub(crate) fn is_drawn(&self) -> bool {
         self.count.is_some() || self.share.is_some()
     }
 
-    /// Whether it means all that is in a place, or in the world.
+    /// Whether the target selects everything in a zone, a region or the whole world.
     pub(super) fn is_place(&self) -> bool {
         let part = self.is_about_pods() || self.pool.is_some() || self.node.is_some() || self.is_drawn();
         !part && self.component.is_none()
     }
 
-    /// Whether it names pods by what they run.
+    /// Whether the target selects pods by service, replica set or ordinal.
     pub(crate) fn is_about_pods(&self) -> bool {
         self.service.is_some() || self.replica_sets.is_some() || self.pod.is_some()
     }
 
-    /// Whether no customer can be meant.
+    /// Whether the target has a condition that no workload client can match.
     fn is_about_servers(&self) -> bool {
         let machines = self.zone.is_some() || self.pool.is_some() || self.node.is_some();
         self.is_about_pods() || self.component.is_some() || machines || self.is_drawn()
     }
 
-    /// Whether it is in the region and the zone.
+    /// Whether this region and zone satisfy the target's location conditions.
     pub(crate) fn holds(&self, region: RegionId, zone: ZoneId) -> bool {
         self.region.is_none_or(|wanted| wanted == region) && self.zone.is_none_or(|wanted| wanted == zone)
     }
 
-    /// As many of the candidates as are wanted, in their order: those that `chance` hits, or so many.
+    /// Selects victims from `candidates`, keeping their order. Each is selected with probability `chance` if that is
+    /// set. Otherwise the target's count or fraction applies.
     ///
-    /// Each draws a lot of its own, by its `identity`: who else is there changes nothing for it.
+    /// Each candidate's random number derives from its `identity`, so it does not depend on the other candidates.
     pub(super) fn draw<T: Copy>(
         &self,
         mut candidates: Vec<T>,
@@ -126,7 +127,7 @@ pub(super) fn identity_of_zone(
 }
 
 impl Target {
-    /// Whether one end of a message is the target's, or among those who were drawn.
+    /// Whether one end of a message matches the target or, if victims were `drawn`, is one of them.
     pub(super) fn has(&self, drawn: Option<&Drawn>, side: Side, servers: &Servers, cluster: &Cluster) -> bool {
         let replica = match side {
             Side::Customer(workload, region) => {

@@ -130,7 +130,7 @@ impl Awaited {
 }
 
 impl World {
-    /// Whether what would end an action is so already: then nobody does it any more.
+    /// Whether an action's `until` condition already holds, in which case the action is skipped.
     pub(super) fn is_over_already(&self, id: FaultId) -> bool {
         match &self.chaos.faults[id].until {
             Some(Awaited::ReadyAbove(service, least)) => self.cluster.ready(*service) >= *least,
@@ -143,20 +143,20 @@ impl World {
         }
     }
 
-    /// Whatever watches the world says that an alert begins to fire.
+    /// Reports that an alert has started firing, which can trigger faults and actions.
     pub fn ring(&mut self, cx: &mut Cx<'_, World>, alert: AlertId) {
         self.chaos.occurred(cx, Occurrence::Rang(alert));
     }
 
-    /// A breaker is in another state.
+    /// Reports that a circuit breaker changed state.
     pub(crate) fn turned(&mut self, cx: &mut Cx<'_, World>, policy: PolicyId, turn: Turn) {
         cx.emit(Fact::Turned { policy, turn });
         self.chaos.occurred(cx, Occurrence::Turned(self.requests.target(policy.site).1, turn));
     }
 
-    /// One more replica of a service is ready, or one less.
+    /// Reports that a service's number of ready replicas rose or fell by one.
     pub(crate) fn ready_changed(&mut self, cx: &mut Cx<'_, World>, service: ServiceId, rises: bool) {
-        // Who is there when the run begins has not come.
+        // Replicas that are ready at the start of the run do not count as a change.
         if self.chaos.faults.is_empty() && self.chaos.steady.is_empty() || cx.now == Time::ZERO {
             return;
         }
@@ -168,7 +168,7 @@ impl World {
 }
 
 impl Chaos {
-    /// Tells all faults what has happened; those that have waited for it will strike, or be healed.
+    /// Schedules the injections that `occurrence` triggers, and the end of those whose `until` condition it meets.
     pub(crate) fn occurred(&mut self, cx: &mut Cx<'_, World>, occurrence: Occurrence) {
         for (id, fault) in self.faults.ids().zip(&mut self.faults) {
             if let Some(after) = fault.schedule.occurred(&occurrence) {

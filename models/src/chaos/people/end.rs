@@ -14,7 +14,7 @@ use crate::world::World;
 #[serde(transparent)]
 pub struct End(pub String);
 
-/// A fault that is mended.
+/// The built form of `End`, with the fault resolved to its id.
 #[derive(Clone)]
 struct Mend(FaultId);
 

@@ -29,7 +29,7 @@ pub struct Load {
     pub to: Ratio,
 }
 
-/// A workload that is turned up or down.
+/// The built form of `Load`: the workload and the multiplier of its rate.
 #[derive(Clone)]
 struct Dial(WorkloadId, f64);
 

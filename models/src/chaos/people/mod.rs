@@ -72,7 +72,7 @@ strategies! {
 /// The settings of an operator action: [`Settings`], plus its label and whether it needs the control plane.
 ///
 /// The action's behaviour is a [`Disrupt`](super::Disrupt). Pass the settings to
-/// [`Fault::by_people`](super::Fault::by_people).
+/// [`Fault::by_operator`](super::Fault::by_operator).
 pub trait Act: Settings {
     /// Returns a short description for the action's default name, such as "shop to 1000". With `None`, the default, the
     /// target is described instead.

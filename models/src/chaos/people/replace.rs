@@ -1,6 +1,6 @@
 //! Operator action that replaces a Raft member whose disk or machine is permanently lost.
 //!
-//! `council/replacement.rs` implements the steps.
+//! `consensus/replacement.rs` implements the steps.
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ pub struct Replace {
     pub boot: SimDuration,
 }
 
-/// What the old member has sent has arrived by then, and is not taken for the new one's.
+/// The minimum boot time. By then, the old member's messages have arrived and cannot be mistaken for the new member's.
 const BOOT_MIN: SimDuration = SimDuration::from_secs(1);
 
 impl Default for Replace {
@@ -48,7 +48,7 @@ impl Settings for Replace {
 }
 
 impl Act for Replace {
-    /// Members are seen to on their machines.
+    /// Operators manage members directly on their machines, without the control plane.
     fn is_command(&self) -> bool {
         false
     }

@@ -63,7 +63,7 @@ pub enum Change {
 }
 
 impl Change {
-    /// What it is a value of.
+    /// A key that identifies the setting, regardless of its value.
     fn setting(&self) -> (u8, u16, usize) {
         match self {
             Change::Workers(service, _) => (0, service.0, 0),
@@ -84,7 +84,7 @@ struct Push {
     changes: Vec<[Change; 2]>,
     stages: Vec<f64>,
     every: SimDuration,
-    /// How many stages it is through.
+    /// The number of stages applied so far.
     stage: usize,
 }
 
@@ -159,7 +159,7 @@ impl Disrupt for Push {
     fn revert(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &Injection) {
         world.chaos.changes.retain(|(by, _)| *by != injection.id());
         for [new, before] in &self.changes {
-            // Whoever has changed it too, and last, is right now.
+            // If other active actions changed the same setting, the latest of them applies.
             let others = world.chaos.changes.iter().rev();
             let other = others.map(|(_, change)| change).find(|change| change.setting() == new.setting()).cloned();
             world.take_in(cx, other.as_ref().unwrap_or(before), 1.0, false);
@@ -168,7 +168,7 @@ impl Disrupt for Push {
 }
 
 impl World {
-    /// This share of those whom a change is about take it in.
+    /// Applies a change to the fraction `share` of the affected replicas or callers.
     fn take_in(&mut self, cx: &mut Cx<'_, World>, change: &Change, share: f64, is_next_stage: bool) {
         match change {
             Change::Workers(service, workers) => {
@@ -203,7 +203,7 @@ impl World {
         }
     }
 
-    /// The servers of a service that are among this share of them.
+    /// The replicas of a service that a stage with this `share` includes.
     fn whose_turn(&self, service: ServiceId, share: f64) -> Vec<ReplicaId> {
         let service = &self.servers[service];
         let replicas = service.all_replicas().zip(0..);
@@ -212,32 +212,32 @@ impl World {
     }
 }
 
-/// When it is somebody's turn: a number from 0 to 1 that is always the same.
+/// A fixed pseudo-random rank from 0 to 1, which decides the stage in which a replica or key gets a change.
 fn lot(identity: u64) -> f64 {
     RequestRng::new(identity).unit()
 }
 
-/// A policy and those that take its place, one after the other. Each call is settled where it was admitted.
+/// A call policy and its successive replacements. Each call is settled by the version that admitted it.
 ///
-/// While a change is pushed in stages some callers have the new settings and the others still the old: each server that calls has
-/// its turn, and each customer; only where a policy remembers what became of others' calls do all customers wait for the last stage.
+/// During a staged change, each calling replica and each client key switches at its own stage. The exception is a
+/// policy that keeps state across calls: clients then all switch at the last stage.
 #[derive(Clone)]
 struct Exchange {
     first: Box<dyn Policy>,
-    /// By their number, the newest last; those before it that nobody waits for are gone.
+    /// The replacements by version number. Superseded versions are removed once they have no open calls.
     others: BTreeMap<u32, Other>,
-    /// The share of callers for whom the newest is; the one before it is for the rest.
+    /// The fraction of callers that use the newest version. The rest use the previous one.
     share: f64,
-    /// Which of the others has let a call pass.
+    /// The version that admitted each open call, unless it was the original.
     passed: BTreeMap<CallId, u32>,
-    /// What those have counted that are gone.
+    /// The sum of the counters of removed versions.
     counted: [u64; 2],
 }
 
 #[derive(Clone)]
 struct Other {
     policy: Box<dyn Policy>,
-    /// Calls that it has let pass and that are not over.
+    /// The number of admitted calls that have not ended.
     open: u32,
 }
 
@@ -254,7 +254,7 @@ impl Exchange {
         }
     }
 
-    /// The newest and the one before it; 0 is the first of all.
+    /// The numbers of the newest version and the previous one. The original policy is 0.
     fn latest(&self) -> [u32; 2] {
         let mut numbers = self.others.keys().rev().copied().chain([0, 0]);
         std::array::from_fn(|_| numbers.next().unwrap_or(0))
@@ -271,7 +271,7 @@ impl Exchange {
         if self.share == 1.0 || lot < self.share { newest } else { before }
     }
 
-    /// Forgets those that let nobody pass any more, and wait for nobody.
+    /// Removes the versions that no longer admit calls and have none open.
     fn tidy(&mut self) {
         let [newest, before] = self.latest();
         let (share, counted) = (self.share, &mut self.counted);

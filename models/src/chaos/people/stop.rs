@@ -20,7 +20,7 @@ use crate::world::World;
 #[serde(default, deny_unknown_fields)]
 pub struct Stop {}
 
-/// How often a member looks whether it has handed over.
+/// The interval at which a stopping member checks whether its leadership transfer has finished.
 const LOOKS_EVERY: SimDuration = SimDuration::from_millis(1);
 
 impl Settings for Stop {
@@ -30,7 +30,7 @@ impl Settings for Stop {
 }
 
 impl Act for Stop {
-    /// Members are seen to on their machines.
+    /// Operators manage members directly on their machines, without the control plane.
     fn is_command(&self) -> bool {
         false
     }

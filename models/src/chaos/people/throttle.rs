@@ -27,7 +27,7 @@ pub struct Throttle {
     pub to: Rate,
 }
 
-/// A workload that is throttled.
+/// The built form of `Throttle`: the workload and its rate limit.
 #[derive(Clone)]
 struct Throttled(WorkloadId, TokenBucket);
 

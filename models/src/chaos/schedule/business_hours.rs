@@ -57,7 +57,7 @@ fn closes_default() -> u8 {
 }
 
 impl BusinessHours {
-    /// The first time at work at or after `time` of the run, and how long work goes on then.
+    /// The first time within business hours at or after `time`, and the time from then until closing.
     fn at_work(&self, time: Time) -> (Time, SimDuration) {
         let offset = self.day as u64 * DAY + u64::from(self.hour) * HOUR;
         let mut clock = time.as_nanos().saturating_add(offset);

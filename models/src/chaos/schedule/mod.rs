@@ -92,7 +92,7 @@ strategies! {
     }
 }
 
-/// Whether there is such a time in a run.
+/// Validates that `at` is before the end of the run.
 fn happens(place: &str, at: SimDuration, duration: SimDuration) -> Result<(), SettingsError> {
     match at < duration {
         true => Ok(()),
@@ -105,12 +105,12 @@ fn exponential(mean: SimDuration, rng: &mut Rng) -> SimDuration {
     mean.scale(-libm::log(rng.unit_open())).max(SimDuration::from_nanos(1))
 }
 
-/// `time`, unless it is not before the end.
+/// Returns `time` if it is before `until`, or if there is no limit.
 fn before(time: Time, until: Option<SimDuration>) -> Option<Time> {
     until.is_none_or(|until| time < Time::ZERO + until).then_some(time)
 }
 
-/// Says what is wrong with an interval, or with a window of time.
+/// Validates that `interval` is positive and that `until` is later than `from`.
 fn check_window(
     place: &str,
     interval: SimDuration,

@@ -73,7 +73,8 @@ struct Ends {
     size: u64,
 }
 
-/// The bits of a mark: the list, what the entry says (all set: a wrong answer), and what a policy notes.
+/// The bit fields of a mark: the list, the `EntryState` (both bits set for an incorrect response), and the policy's
+/// note.
 const LIST: u8 = 0b0000_0111;
 const SAYS: u8 = 0b0001_1000;
 const SAYS_SHIFT: u32 = 3;
@@ -97,22 +98,22 @@ pub enum EntryState {
 pub struct Entries {
     slots: Vec<Slot>,
     marks: Vec<u8>,
-    /// Empty as long as each is good for ever.
+    /// The expiry time of each entry. Empty while no entry expires.
     good_until: Vec<Time>,
-    /// Empty as long as each counts as one.
+    /// The size of each entry. Empty while all sizes are 1.
     sizes: Vec<u32>,
     lists: [Ends; LISTS],
-    /// The first of the unused places, which are linked by `behind`.
+    /// The head of the list of free slots, which are linked by `behind`.
     unused: EntryId,
     index: Vec<u32>,
-    /// The bits of a place in the index that say where the entry is.
+    /// The bits of an index word that hold the slot number.
     id_bits: u32,
     capacity: u64,
     held: u64,
     evicted: u64,
 }
 
-/// Nothing is at this place of the index.
+/// Marks an empty position in the index.
 const VACANT: u32 = u32::MAX;
 
 impl Entries {
