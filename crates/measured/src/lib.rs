@@ -62,7 +62,7 @@ pub struct Recordings {
     options: Options,
 }
 
-/// What the files do not say about themselves.
+/// Settings that cannot always be inferred from the telemetry files.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Options {
@@ -75,7 +75,7 @@ pub struct Options {
 }
 
 impl Recordings {
-    /// No telemetry yet, to be read with these options.
+    /// Creates an empty collection that reads files with these options.
     pub fn new(options: Options) -> Recordings {
         Recordings { options, ..Recordings::default() }
     }
@@ -105,7 +105,7 @@ impl Recordings {
         &self.formats
     }
 
-    /// Calibrates a scenario. Paths of data files are relative to `folder`. `progress` gets the share that is done.
+    /// Calibrates a scenario. Paths of data files are relative to `folder`. `progress` receives the completed fraction.
     ///
     /// # Errors
     ///

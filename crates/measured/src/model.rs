@@ -10,7 +10,7 @@ use telemetry::Latency;
 use crate::profile::LoadProfile;
 use crate::shape::Shape;
 
-/// The requests per second of the busiest workload whose rate is not recorded.
+/// The assumed rate, in req/s, of the busiest workload whose rate was not recorded.
 const GUESSED_RATE: f64 = 10.0;
 /// The share of a service's spans, or of all calls, that a recording can lack and still validate a scenario.
 const MISSING_MAX: f64 = 0.25;
@@ -19,12 +19,12 @@ const MISSING_MAX: f64 = 0.25;
 pub(crate) struct Model {
     pub(crate) services: Vec<Service>,
     pub(crate) endpoints: Vec<Endpoint>,
-    /// By the services of the caller and the callee.
+    /// The call settings between services, keyed by the indices of the caller and the callee.
     pub(crate) links: BTreeMap<(usize, usize), Link>,
     pub(crate) queues: Vec<Queue>,
     pub(crate) caches: Vec<Cache>,
     pub(crate) workloads: Vec<Workload>,
-    /// The workloads of the base scenario that stand for callers which the telemetry shows not to exist.
+    /// The guessed workloads of the base scenario that the telemetry shows to have no real clients.
     pub(crate) obsolete_workloads: Vec<String>,
     /// The share of the requests that have a trace; `None` if nothing shows it.
     pub(crate) sampling: Option<f64>,
@@ -40,7 +40,7 @@ pub(crate) struct Model {
 pub(crate) struct Objection {
     /// Whether the scenario contradicts the recording, as opposed to the recording being unsuitable.
     pub(crate) is_mismatch: bool,
-    /// As a sentence.
+    /// The objection as a complete sentence.
     pub(crate) text: String,
 }
 
@@ -72,7 +72,7 @@ pub(crate) struct Service {
     /// The cores that all its replicas can use; `None` if they are unlimited.
     pub(crate) cores: Option<f64>,
     pub(crate) is_event_loop: bool,
-    /// Whether traces show it only from the side of its callers.
+    /// Whether the service appears only in the client spans of its callers.
     pub(crate) is_dependency: bool,
     /// The CPU usage in the latest simulation, in cores.
     pub(crate) used_cores: f64,
@@ -88,13 +88,13 @@ pub(crate) struct Service {
 /// The evidence on how much of a service's own time is CPU time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) enum Cpu {
-    /// A metric gives the cores that it used.
+    /// A metric reports the number of cores that the service used.
     Measured { cores: f64, source: String },
-    /// No more requests work at once than it has cores, so all of it is.
+    /// Concurrency stops at the number of cores, so all own time is CPU time.
     Saturating,
-    /// Requests overlap without slowing each other, or it is outside the system, so little is.
+    /// Requests overlap without slowing each other, or the service is external, so little own time is CPU time.
     Waiting,
-    /// There is none, so it is assumed to be, as far as that leaves the recorded load calm.
+    /// No evidence. Own time is assumed to be CPU time, as long as utilisation stays moderate at the recorded load.
     #[default]
     Unknown,
 }
@@ -103,13 +103,13 @@ pub(crate) enum Cpu {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Lock {
     pub(crate) holders: usize,
-    /// The part of the time for which it is held.
+    /// The fraction of a request's own time for which it holds the lock.
     pub(crate) share: f64,
     pub(crate) is_shared: bool,
     pub(crate) evidence: String,
 }
 
-/// What a request asks for, as the telemetry names it. Either part can be empty.
+/// The method and path of a request, as the telemetry names them. Either can be empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Route {
     pub(crate) method: String,
@@ -121,7 +121,7 @@ pub(crate) struct Endpoint {
     pub(crate) service: usize,
     pub(crate) name: String,
     pub(crate) route: Route,
-    /// The comment above it.
+    /// The comment to write above the endpoint in the scenario.
     pub(crate) description: String,
     /// The endpoint of the base scenario that it is derived from.
     pub(crate) base: Option<usize>,
@@ -135,16 +135,17 @@ pub(crate) struct Endpoint {
 /// Where the steps of an endpoint come from.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) enum Body {
-    /// The base scenario has them, and they are not changed.
+    /// The steps of the base scenario are kept unchanged.
     #[default]
     Fixed,
-    /// The base scenario has all but the service time and the failures.
+    /// The steps of the base scenario are kept, except for the service time and failures.
     Kept,
-    /// Traces show them.
+    /// The steps are inferred from traces.
     Traced(Flow),
-    /// Only its callers' spans show it, so it makes no calls. It has the messages per request for each queue.
+    /// The endpoint appears only in client spans, so it makes no calls. Holds the messages per request that it
+    /// publishes to each queue.
     Dependency(Vec<(usize, f64)>),
-    /// It is a proxy's copy of its base endpoint, for the route of this endpoint behind it.
+    /// A copy of a proxy's base endpoint that forwards one route to the endpoint with this index.
     Forward(usize),
 }
 
@@ -183,12 +184,12 @@ pub(crate) enum Node {
 /// The time that a request spends in its service, outside calls and held connections.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OwnTime {
-    /// As measured, so it can include queueing. Without traces it is the whole latency.
+    /// The measured distribution, which can include queueing. Without traces it is the whole latency.
     pub(crate) measured: Shape,
     pub(crate) is_whole_latency: bool,
-    /// The waiting that was measured apart from it: for a connection or a lock.
+    /// The mean wait for a connection or lock, which was measured separately and is not part of `measured`.
     pub(crate) known_wait: f64,
-    /// Whether it is known to include no queueing.
+    /// Whether `measured` is known to include no queueing.
     pub(crate) is_exact: bool,
     /// The fitted mean. It is negative if the transit of its calls includes more queueing than this time has.
     pub(crate) mean: f64,
@@ -208,13 +209,14 @@ pub(crate) struct OwnTime {
 pub(crate) struct Transit {
     /// The measured mean; `None` if no caller saw the requests.
     pub(crate) measured: Option<f64>,
-    /// The measured median, which a calm recording has without queueing.
+    /// The measured median, which includes no queueing if the recorded load is low.
     pub(crate) typical: f64,
     /// The measured time of the fastest calls, if spans show it.
     pub(crate) least: Option<f64>,
     /// The part that is not simulated as queueing or CPU time. The callers wait for it.
     pub(crate) fitted: f64,
-    /// How much of it counts as the service's own time: the error of sampled spans, or all if no caller can have it.
+    /// The most transit that counts as the service's own time: the sampling error of the spans, or all of it if there
+    /// is no caller to simulate it in.
     pub(crate) own_max: f64,
 }
 
@@ -233,7 +235,7 @@ pub(crate) struct Failure {
 pub(crate) struct Observed {
     pub(crate) count: f64,
     pub(crate) rate: Option<f64>,
-    /// The share that failed.
+    /// The error rate, from 0 to 1.
     pub(crate) failed: Option<f64>,
     pub(crate) latency: Option<Latency>,
     /// Whether the latency includes the wait for a worker.
@@ -247,7 +249,7 @@ pub(crate) struct Link {
     pub(crate) retry: Option<Retry>,
     /// The HTTP methods or commands that were seen to be retried.
     pub(crate) retried_methods: BTreeSet<String>,
-    /// The calls without which requests succeed, by the endpoints of the caller and the callee.
+    /// The calls whose failure does not fail the request, as pairs of caller and callee endpoints.
     pub(crate) optional: BTreeSet<(usize, usize)>,
     pub(crate) pool: Option<Pool>,
 }
@@ -266,7 +268,7 @@ pub(crate) struct Retry {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Pool {
     pub(crate) name: String,
-    /// The connections of a replica, if the telemetry changes them.
+    /// The number of connections per replica, if the telemetry changes it.
     pub(crate) size: Option<(usize, Mark)>,
 }
 
@@ -274,7 +276,7 @@ pub(crate) struct Pool {
 pub(crate) struct Queue {
     pub(crate) name: String,
     pub(crate) consumer: usize,
-    /// The component of the base scenario whose settings it has.
+    /// The component of the base scenario from which the queue takes its settings.
     pub(crate) base: Option<String>,
     pub(crate) prefetch: Option<(usize, Mark)>,
     /// The partitions of a Kafka topic.
@@ -285,7 +287,7 @@ pub(crate) struct Queue {
 pub(crate) struct Cache {
     pub(crate) name: String,
     pub(crate) server: usize,
-    /// The endpoint that looks it up, and the number of keys that its requests have.
+    /// The endpoint that reads the cache, and the number of distinct keys in its requests.
     pub(crate) endpoint: usize,
     pub(crate) keys: u64,
     pub(crate) hit_ratio: f64,
@@ -301,20 +303,20 @@ pub(crate) struct Workload {
     pub(crate) profile: Option<LoadProfile>,
     /// Whether requests arrive evenly spaced, as from a load generator.
     pub(crate) is_even: bool,
-    /// Whether they are known to vary at least about as much as random arrivals.
+    /// Whether arrivals are known to be at least about as variable as a Poisson process.
     pub(crate) is_random: bool,
     pub(crate) source: String,
     pub(crate) observed: Observed,
 }
 
 impl Model {
-    /// "service/endpoint".
+    /// The endpoint's name in the form "service/endpoint".
     pub(crate) fn reference(&self, endpoint: usize) -> String {
         let endpoint = &self.endpoints[endpoint];
         format!("{}/{}", self.services[endpoint.service].name, endpoint.name)
     }
 
-    /// The rate of a workload whose recording has none. Those with only totals keep their proportions.
+    /// The assumed rate of a workload without a recorded rate. Workloads with only total counts keep their proportions.
     pub(crate) fn guessed_rate(&self, workload: &Workload) -> f64 {
         let totals = self.workloads.iter().filter(|one| one.profile.is_none()).map(|one| one.observed.count);
         let share = workload.observed.count / totals.fold(0.0, f64::max);
@@ -328,7 +330,7 @@ impl Model {
         all
     }
 
-    /// Adds the services of `names` that it lacks.
+    /// Adds the services in `names` that the model does not have yet.
     pub(crate) fn add_services(&mut self, names: &[String]) {
         let new = names.iter().skip(self.services.len());
         self.services.extend(new.map(|name| Service { name: name.clone(), ..Service::default() }));
@@ -348,7 +350,8 @@ impl Model {
         self.add_unknown(about, limit, measure);
     }
 
-    /// Adds an unknown about a `share` of the data that is missing. A large one is a doubt.
+    /// Adds an unknown about a missing fraction `share` of the data. A large fraction makes the verdict `Unvalidated`
+    /// at best.
     pub(crate) fn add_missing(&mut self, share: f64, about: &str, limit: String, measure: &str) {
         if share > MISSING_MAX {
             self.add_doubt(about, limit, measure)

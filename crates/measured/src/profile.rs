@@ -14,8 +14,8 @@ const INITIAL_STEPS: f64 = 720.0;
 const STEPS_MAX: usize = 24;
 /// The seconds without a request that count as a gap in the recording.
 pub(crate) const GAP_MIN: f64 = 30.0;
-/// Neighbours differ if they are six standard deviations apart, squared. Among hundreds of thousands of pairs, chance
-/// alone gives five.
+/// The squared z-score above which adjacent steps differ significantly: six standard deviations. Among hundreds of
+/// thousands of pairs, five occur by chance.
 const SIGNIFICANT: f64 = 36.0;
 
 /// The request rate over time.
@@ -54,7 +54,8 @@ impl Step {
     }
 }
 
-/// The counts of arrivals, which can overlap, in equal parts of a period. `None` if the period is empty.
+/// Divides a period into equal bins and counts the arrivals in each. The intervals may overlap. `None` if the period is
+/// empty.
 fn bins(arrivals: &[Interval], period: &Range<f64>) -> Option<Vec<Step>> {
     let seconds = period.end - period.start;
     let resolution = arrivals.iter().map(|interval| interval.length).fold(1.0, f64::max);
@@ -77,7 +78,7 @@ fn bins(arrivals: &[Interval], period: &Range<f64>) -> Option<Vec<Step>> {
             bin.count += interval.count * if length > 0.0 { (end - start) / length } else { 1.0 };
         }
     }
-    // Counts have no interval while nothing was scraped, which is not the same as no requests.
+    // A bin that no interval covers was not scraped, which does not mean zero requests. Fill it with the mean.
     if arrivals.iter().all(|interval| interval.length > 0.0) {
         let mean = bins.iter().map(|bin| bin.count).sum::<f64>() / is_covered.iter().filter(|one| **one).count() as f64;
         bins.iter_mut().zip(is_covered).filter(|(_, is_covered)| !is_covered).for_each(|(bin, _)| bin.count = mean);
@@ -85,7 +86,8 @@ fn bins(arrivals: &[Interval], period: &Range<f64>) -> Option<Vec<Step>> {
     Some(bins)
 }
 
-/// The long stretches inside a period that have no arrivals, as between two exports. A fault there would hit nothing.
+/// The long intervals without arrivals inside a period, such as between two exports. A fault there would affect no
+/// request.
 pub(crate) fn gaps(arrivals: &[Interval], period: &Range<f64>) -> Vec<Range<f64>> {
     let steps = bins(arrivals, period).map(merged).unwrap_or_default();
     let inner = steps.iter().take(steps.len().saturating_sub(1)).skip(1);

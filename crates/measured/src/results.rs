@@ -1,4 +1,4 @@
-//! What reading and calibrating return.
+//! The result types of reading telemetry and of calibration.
 
 use scenarios::text::Source;
 
@@ -47,9 +47,9 @@ pub struct Calibration {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verdict {
-    /// It matches a part of the recording that was not used for fitting.
+    /// The scenario matches a part of the recording that was not used for fitting.
     Matches,
-    /// Its latency, its error rate or the load on a service differs from the recording.
+    /// The simulated latency, error rate or load on a service differs from the recording.
     Mismatch,
     /// The recording has too few requests, or no latency.
     Unvalidated,

@@ -2,7 +2,7 @@
 
 use telemetry::Latency;
 
-/// The values that stand for a larger sample.
+/// The number of values to which a larger sample is condensed.
 const KEPT: usize = 1_000;
 
 pub(crate) fn sorted(mut values: Vec<f64>) -> Vec<f64> {

@@ -11,9 +11,9 @@ use crate::units::{duration, significant};
 const SHORTEST: f64 = 1e-6;
 /// A component with less variation is written as a constant.
 const CV_MIN: f64 = 0.02;
-/// The samples that each further component needs.
+/// The minimum number of samples for each additional mixture component.
 const SAMPLES_PER_COMPONENT: usize = 25;
-/// The share of the samples by which a distribution can be off before its longest ones get a component of their own.
+/// The Kolmogorov-Smirnov distance above which the longest samples may get a component of their own.
 const DISTANCE_MAX: f64 = 0.05;
 const ITERATIONS: usize = 25;
 
@@ -107,7 +107,8 @@ impl Shape {
         self.parts.iter().map(of).sum()
     }
 
-    /// The shape as one component, if its variation is too small to show in `latency`, in seconds.
+    /// Collapses the shape to one component if its standard deviation is negligible compared with `latency`, in
+    /// seconds.
     pub(crate) fn simplified(&self, latency: f64) -> Shape {
         let whole = Part { weight: 1.0, mean: self.mean(), deviation: self.variance().sqrt() };
         if whole.deviation < 0.03 * latency { Shape { parts: vec![whole], is_gamma: false } } else { self.clone() }

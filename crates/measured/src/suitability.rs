@@ -1,11 +1,11 @@
-//! Finds signs that the recording was not calm, and says what its entry points do not measure.
+//! Detects signs of an incident or overload in the recording, and reports measurements that its entry points lack.
 
 use crate::model::Model;
 use crate::units::{percent, time};
 
 /// A higher error rate at an entry point is an incident.
 const FAILED_MAX: f64 = 0.25;
-/// The requests that such a sign needs.
+/// The minimum number of requests for reporting a high error rate or an unexplained wait.
 const REQUESTS_MIN: f64 = 50.0;
 /// A wait before a service's spans matters above this many seconds, and above this part of its latency.
 const UNEXPLAINED: (f64, f64) = (0.005, 0.1);

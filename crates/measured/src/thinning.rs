@@ -25,7 +25,7 @@ impl Model {
     }
 }
 
-/// Whether a typical request takes long enough for one of the callee's fastest.
+/// Whether a median request is long enough to contain one of the callee's fastest calls (its p5).
 fn has_room(own: &Latency, callee: &Latency) -> bool {
     quantile(&own.samples, 0.5) >= quantile(&callee.samples, 0.05)
 }

@@ -1,6 +1,6 @@
 //! Formats numbers for scenarios and messages.
 
-/// The names that a sentence lists one by one.
+/// The maximum number of names that a message lists.
 const LISTED_MAX: usize = 5;
 
 /// A number rounded to `digits` significant digits.
@@ -22,7 +22,7 @@ pub(crate) fn duration(seconds: f64) -> String {
     format!("{}{name}", significant(seconds / unit, 3))
 }
 
-/// A duration for a sentence.
+/// Formats a duration for a message.
 pub(crate) fn time(seconds: f64) -> String {
     match seconds < 1.0 {
         true => format!("{} ms", significant(seconds * 1e3, 3)),

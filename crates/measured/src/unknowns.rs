@@ -10,7 +10,7 @@ use crate::model::{Body, Cpu, Model, Unknown, Workload};
 use crate::profile::rate_text;
 use crate::units::{listed, percent, significant, time};
 
-/// Adds them to the model, those of the busiest services first.
+/// Adds the unknown limits to the model, starting with those of the busiest services.
 pub(crate) fn add(base: &Base<'_>, model: &mut Model, simulation: Option<&Simulation>) {
     let by_service = model.by_service();
     // The mean number of requests in progress, outside their calls.
@@ -169,7 +169,7 @@ fn cpu_time(model: &mut Model, service: &crate::model::Service) {
     }
 }
 
-/// The configured calls of a traced service that no trace has.
+/// Reports the configured calls of a traced service that appear in no trace.
 fn missing_calls(base: &Base<'_>, model: &mut Model, service: usize, endpoints: &[usize]) {
     if !endpoints.iter().any(|one| matches!(model.endpoints[*one].body, Body::Traced(_))) {
         return;
@@ -177,7 +177,7 @@ fn missing_calls(base: &Base<'_>, model: &mut Model, service: usize, endpoints: 
     let sites =
         base.endpoints_of(service).iter().filter(|one| one.role == Role::Placeholder).flat_map(|one| &one.sites);
     let sites = sites.filter(|site| !base.endpoints[site.service][site.endpoint].is_poll());
-    // A named endpoint is someone's statement about the system, so its loss is reported even if its service is called.
+    // A call that names its endpoint is hand-written, so report its removal even if the service is still called.
     let is_called = |site: &crate::base::Site<'_>| {
         let is_own = |one: &&crate::model::Endpoint| one.service == site.service && one.base == Some(site.endpoint);
         model.endpoints.iter().filter(is_own).any(|one| one.observed.count > 0.0)

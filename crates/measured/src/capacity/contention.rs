@@ -1,4 +1,4 @@
-//! Finds what a service's own time competes for: its cores, a lock, or nothing.
+//! Infers what a service's own time (the time outside its calls) contends for: its cores, a lock, or nothing.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let cores = service.cores.map(|cores| (cores / subject.processes as f64).ceil().max(1.0) as usize);
     let busy = groups.iter().flatten().map(|period| period.seconds()).sum::<f64>()
         / (subject.traced.period.end - subject.traced.period.start);
-    // The wait for a core is simulated, so it needs no lock, unless requests take turns where threads would share it.
+    // The simulation already models waiting for a core. A CPU-bound service needs a lock only if its requests run one
+    // after another, whereas simulated threads would share the core.
     let shares_cores = !service.is_event_loop && !subject.is_dependency;
     let is_computing =
         matches!(service.cpu, Cpu::Measured { cores, .. } if cores > 0.5 * busy) || service.cpu == Cpu::Saturating;
@@ -28,7 +29,7 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         .then(|| Serialisation::find(&groups, overlap.peak()))
         .flatten()
         .filter(|lock| !is_computing || Some(lock.holders) == cores && lock.share > 0.7);
-    // If it computes, its cores already give that limit.
+    // Ignore an uncertain lock in a CPU-bound service, because its cores impose the same limit.
     let uncertain = lock.take_if(|lock| !lock.is_certain).filter(|_| !is_computing);
     let is_at_cores = |limit: usize| Some(limit) == cores && service.cpu == Cpu::Unknown;
     let has_ceiling = subject.is_complete && overlap.ceiling().is_some_and(|ceiling| is_at_cores(ceiling.limit));
@@ -77,7 +78,7 @@ fn is_mostly_network(subject: &Subject<'_>, base: &Base<'_>) -> bool {
     subject.is_dependency && (has_no_cores || is_light)
 }
 
-/// Replaces each endpoint's own time with that without the wait for the lock.
+/// Subtracts the wait for the lock from each endpoint's own time.
 fn remove_waits(subject: &Subject<'_>, groups: &[Group], lock: &Serialisation, model: &mut Model) {
     let mut times: BTreeMap<u32, (Vec<f64>, Vec<f64>)> = BTreeMap::new();
     for group in groups {

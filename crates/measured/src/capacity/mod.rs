@@ -30,7 +30,7 @@ struct Subject<'a> {
     endpoints: &'a [usize],
     traced: &'a Traced<'a>,
     timelines: &'a [Timeline],
-    /// The indices of the requests that have spans of their own, or else of those that callers saw.
+    /// The indices of the service's requests that have server spans. If none has, those known only from client spans.
     requests: Vec<usize>,
     is_dependency: bool,
     replicas: usize,
@@ -41,7 +41,7 @@ struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// The periods that `of` gives for the requests, grouped by process.
+    /// The periods that `times_of` returns for each request, grouped by process.
     fn groups(&self, of: &dyn Fn(usize, &Request) -> Vec<Times>) -> Vec<Group> {
         let periods = self.requests.iter().flat_map(|index| {
             let request = &self.traced.requests[*index];
@@ -59,7 +59,7 @@ impl Subject<'_> {
         overlap::groups(periods)
     }
 
-    /// A count for one process as a count for one replica.
+    /// Converts a count per process to a count per replica.
     fn per_replica(&self, count: usize) -> usize {
         (count * self.processes).div_ceil(self.replicas)
     }
@@ -123,7 +123,8 @@ fn name(usage: &CpuUsage) -> &str {
     name
 }
 
-/// Gives each service its measured CPU usage, and a service time to the endpoints that only this can give one.
+/// Records each service's measured CPU usage. Endpoints without a measured latency get an empty service time, which
+/// fitting derives from that usage.
 fn add_cpu(cpu: &[CpuUsage], by_service: &[Vec<usize>], base: &Base<'_>, model: &mut Model) {
     let mut unused = Vec::new();
     for usage in cpu {

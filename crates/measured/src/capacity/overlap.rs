@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BinaryHeap};
 use crate::normalise::{resolution, seconds};
 use crate::samples::median;
 
-/// A ceiling counts if random arrivals would have exceeded it this often. The chance of none is 0.03%.
+/// A ceiling is accepted only if random arrivals would have exceeded it this many times on average. The probability
+/// that they never do is then 0.03%.
 const EXCEEDED_MIN: f64 = 8.0;
 
 /// A period of work. Times are in nanoseconds.
@@ -20,7 +21,7 @@ pub(super) struct Period {
     pub(super) trace: u64,
     /// The periods of one class have the same distribution of lengths.
     pub(super) class: u32,
-    /// The request that it belongs to.
+    /// The index of the request that the period belongs to.
     pub(super) request: u32,
 }
 
@@ -32,7 +33,7 @@ impl Period {
         seconds(self.start, self.end)
     }
 
-    /// Its end, less the overlap that inexact timestamps can cause.
+    /// The end time, minus a margin for the overlap that inexact timestamps can cause.
     pub(super) fn certain_end(&self) -> u64 {
         self.end - resolution(self.start).max((self.end - self.start) / 100).min((self.end - self.start) / 2)
     }
@@ -47,13 +48,13 @@ pub(super) fn groups<K: Ord>(periods: impl Iterator<Item = (K, Period)>) -> Vec<
     groups.into_values().collect()
 }
 
-/// What happened at one level of concurrency.
+/// Statistics for one level of concurrency.
 #[derive(Clone, Debug, Default)]
 struct Level {
-    /// The starts that random arrivals would give, and those that there were.
+    /// The number of starts at this level that random arrivals would give, and the observed number.
     expected: f64,
     starts: f64,
-    /// The delays of the starts that directly followed an end, and how many of these chance would give.
+    /// The delay of each start that directly followed an end, and the number of such handovers expected by chance.
     handovers: Vec<f64>,
     by_chance: f64,
 }
@@ -109,12 +110,12 @@ impl Overlap {
         self.levels.len() - 1
     }
 
-    /// The most that were in progress several times, which a wrong timestamp does not explain.
+    /// The highest concurrency that was reached at least five times, which one wrong timestamp cannot explain.
     pub(super) fn usual_peak(&self) -> usize {
         self.levels.iter().rposition(|level| level.starts >= 5.0).map_or(self.peak().min(1), |level| level + 1)
     }
 
-    /// The limit that the periods waited for before they began.
+    /// The concurrency limit, if periods evidently waited for a free slot before they began.
     pub(super) fn ceiling(&self) -> Option<Ceiling> {
         let all: f64 = self.levels.iter().map(|level| level.expected).sum();
         (1..self.levels.len()).find_map(|limit| {
@@ -122,7 +123,7 @@ impl Overlap {
             let handovers = below.handovers.len() as f64;
             let is_kept = *expected >= EXCEEDED_MIN && *starts <= 0.05 * expected;
             let have_waited = handovers >= 0.4 * expected && handovers > below.by_chance + 4.0 * below.by_chance.sqrt();
-            // A fixed number of clients without pauses stays at its number all the time.
+            // Closed-loop clients without think time keep the concurrency constant, which is no evidence of a limit.
             let is_closed_loop = *expected > 0.85 * all;
             let ceiling =
                 || Ceiling { limit, handovers: below.handovers.len(), delay: median(below.handovers.clone()) };
@@ -138,8 +139,8 @@ mod tests {
     use super::*;
     use crate::capacity::slowdown::{Serialisation, overlap_freely};
 
-    /// 2,000 random arrivals of 100 ms on average at `rate`, with `servers` servers. The wait is inside the periods or
-    /// before them.
+    /// Simulates 2,000 Poisson arrivals at `rate` on `servers` servers, with a mean service time of 100 ms. The periods
+    /// include the wait in the queue if `is_inside`.
     fn queue(rate: f64, servers: usize, is_inside: bool) -> Vec<Group> {
         let uniform = |index: u64| (mix(index) >> 11) as f64 / (1_u64 << 53) as f64;
         let (mut now, mut free) = (1_000_000_007_u64, vec![0; servers]);

@@ -10,7 +10,7 @@ use crate::base::{Base, component_path};
 use crate::model::{Mark, Model, Pool};
 use crate::units::{count, percent};
 
-/// The share of the requests from which calls between their queries are reported.
+/// Calls between two queries are reported if at least this fraction of requests makes them.
 const INTERRUPTED_MIN: f64 = 0.01;
 
 /// The pool of the base scenario through which one service calls another: its name, its size, and if that is known.

@@ -12,7 +12,7 @@ use crate::units::counted;
 /// The instrumentations of Python's asynchronous servers.
 const ASYNC_SCOPES: [&str; 6] = ["asgi", "fastapi", "starlette", "aiohttp", "tornado", "aio_pika"];
 
-/// What tells the process of a request from the others of its service.
+/// The identifier that distinguishes the process of a request from the other processes of its service.
 pub(super) fn instance<'a>(traced: &Traced<'a>, request: &Request) -> &'a str {
     let process = &traced.traces.processes()[request.process as usize];
     if process.instance.is_empty() { &process.replica } else { &process.instance }
@@ -72,7 +72,7 @@ pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Bas
     service.cores = cores.map(|cores| cores * subject.replicas as f64);
 }
 
-/// Reports that `seen` replicas are in the recording, and not those of the scenario.
+/// Reports that the recording shows `seen` replicas, which differs from the scenario's count.
 fn report_replicas(subject: &mut Subject<'_>, seen: usize, (is_scaled, is_certain): (bool, bool), model: &mut Model) {
     let (name, replicas) = (model.services[subject.service].name.clone(), subject.replicas);
     let difference = format!("has {} in the scenario, but {seen} reported", counted(replicas, "replica"));
@@ -89,7 +89,7 @@ fn report_replicas(subject: &mut Subject<'_>, seen: usize, (is_scaled, is_certai
     }
 }
 
-/// The most of the processes or replicas that `key` names that were alive at once.
+/// The peak number of processes or replicas that were alive at once. `key` identifies the one that served a request.
 fn concurrent<'a>(subject: &Subject<'a>, key: &dyn Fn(&Request) -> &'a str) -> usize {
     let mut lives: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for request in subject.requests.iter().map(|index| &subject.traced.requests[*index]) {

@@ -1,7 +1,7 @@
 //! Finds whether periods of work take longer when they overlap.
 //!
-//! If the wait for a limit is inside the spans, as for a mutex, a span is longer by the time that those before it still
-//! needed.
+//! If requests wait inside their spans, as for a mutex, each span is longer by the remaining work of the requests ahead
+//! of it.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -10,7 +10,7 @@ use super::overlap::{Group, Period};
 use crate::normalise::seconds;
 use crate::samples::{mean, median};
 
-/// The periods of a group that the search for a lock uses.
+/// The approximate number of periods, over all groups, that the search for a lock examines.
 const SEARCHED_MAX: usize = 4_000;
 const HOLDERS_MAX: usize = 32;
 /// A lock that explains less of the variance is uncertain. Any busy machine makes overlapping requests a little slower.
@@ -20,11 +20,11 @@ const EXPLAINED_MIN: f64 = 0.1;
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Serialisation {
     pub(super) holders: usize,
-    /// The part of a period's own length for which it holds the lock.
+    /// The fraction of a period's length, excluding its wait, for which it holds the lock.
     pub(super) share: f64,
     /// The number of periods that waited.
     pub(super) contended: usize,
-    /// The part of the time for which it was held.
+    /// The fraction of the time for which the lock was held.
     pub(super) utilisation: f64,
     pub(super) is_certain: bool,
 }
@@ -41,8 +41,8 @@ impl Serialisation {
         group.iter().map(wait).collect()
     }
 
-    /// The lock that explains the most of the variance of the lengths, if the periods that it makes wait are otherwise
-    /// like the rest.
+    /// Finds the lock that explains the most variance in the lengths of the periods. It is accepted only if the periods
+    /// that waited for it otherwise resemble the rest.
     pub(super) fn find(groups: &[Group], peak: usize) -> Option<Serialisation> {
         let each = (SEARCHED_MAX / groups.len().max(1)).max(200);
         let groups: Vec<&[Period]> = groups.iter().take(50).map(|group| &group[..group.len().min(each)]).collect();
@@ -92,7 +92,8 @@ fn squares(periods: &[Period], values: &[f64]) -> f64 {
         .sum()
 }
 
-/// The number of periods with a clear wait, if without it they are as long as those that did not wait.
+/// The number of periods that clearly waited. `None` unless their length without the wait matches that of the other
+/// periods.
 fn contended(periods: &[Period], waits: &[f64]) -> Option<usize> {
     let free =
         || periods.iter().zip(waits).filter(|(_, wait)| **wait == 0.0).map(|(period, _)| (period, period.seconds()));
@@ -125,6 +126,6 @@ pub(super) fn overlap_freely(groups: &[Group], cores: usize) -> bool {
     let usual = class_means(free.iter().copied());
     let ratios: Vec<f64> =
         crowded.iter().filter_map(|(period, length)| Some(length / usual.get(&period.class)?)).collect();
-    // Sharing the cores with one more would add about half of this much.
+    // Sharing the cores with one more request would add about `0.5 / cores`. The threshold is half of that.
     ratios.len() >= 15 && mean(&ratios) < 1.0 + 0.25 / cores as f64
 }

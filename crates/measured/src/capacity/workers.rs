@@ -23,7 +23,7 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let is_guess = !has_runtime && (settings.is_none() || base.is_unknown(&format!("{}.workers", service_path(&name))));
     let ceiling = overlap.ceiling().filter(|_| subject.is_complete);
     let (workers, mark) = match ceiling {
-        // Without calls, the spans of an event loop that computes never overlap.
+        // The spans of a CPU-bound event loop that makes no calls never overlap, so this is no worker limit.
         Some(ceiling)
             if service.is_event_loop
                 && ceiling.limit == 1

@@ -5,12 +5,13 @@
 
 use crate::model::{Body, Cpu, Model};
 
-/// The CPU utilisation up to which own time without any evidence counts as CPU time. The recording was calm.
+/// Without CPU evidence, own time counts as CPU time up to this utilisation, because the recording is assumed to be
+/// free of overload.
 const UTILISATION_MAX: f64 = 0.5;
-/// The CPU time of a request that mostly waits, in seconds, and the same as a part of its time.
+/// Two upper limits on the CPU time of a request that mostly waits: in seconds, and as a fraction of its own time.
 const WAITING: (f64, f64) = (5e-4, 0.1);
-/// By how much the CPU time of a request can exceed the time that it was seen to take, for exporting spans and
-/// collecting garbage. More is taken to be background work.
+/// The fraction by which a request's CPU time can exceed its observed time, for span export and garbage collection. Any
+/// more is treated as background work.
 const UNSEEN: f64 = 0.25;
 
 /// Sets the CPU time of each endpoint, given their rates. Returns the largest relative change.
@@ -46,7 +47,7 @@ pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64
         model.services[service].used_cores = sum(&mut cpu.iter().copied());
         for (index, cpu) in timed.iter().zip(cpu) {
             let Some(time) = &mut model.endpoints[*index].time else { continue };
-            // The rates of a run vary by chance.
+            // Ignore tiny changes, because simulated rates are noisy.
             if (cpu - time.cpu).abs() > 0.004 * time.cpu {
                 change = change.max((cpu - time.cpu).abs() / cpu.max(2e-3) / 2.0);
                 time.cpu = cpu;
@@ -72,7 +73,7 @@ fn room(model: &Model, index: usize, own: f64) -> f64 {
     let endpoint = &model.endpoints[index];
     let transit = |index: usize| model.endpoints[index].transit.measured.unwrap_or(0.0);
     match &endpoint.time {
-        // Nothing else is known about its time.
+        // Nothing else is known about the endpoint's time, so there is no limit.
         Some(time)
             if time.source.is_empty()
                 && (endpoint.body == Body::Kept || model.sum_over_calls(index, &transit) == 0.0) =>

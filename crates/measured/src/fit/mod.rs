@@ -17,7 +17,7 @@ use crate::model::{Body, Model};
 use crate::write;
 
 const RUNS_MAX: usize = 14;
-/// A run that changes no value by more than this is the last.
+/// Fitting stops when no value changes by more than this fraction in one iteration.
 const TOLERANCE: f64 = 0.005;
 /// The factor on the times that include queueing, after a run that was too saturated to finish.
 const SATURATED_FACTOR: f64 = 0.6;
@@ -44,7 +44,7 @@ pub(crate) fn fit(
             None => shorten(model),
         };
         if change < TOLERANCE || run == RUNS_MAX {
-            // The scenario is the one that was run.
+            // Undo the last adjustment, so that the model matches the scenario that was run.
             let used: Vec<f64> = model.services.iter().map(|service| service.used_cores).collect();
             *model = before;
             model.services.iter_mut().zip(used).for_each(|(service, used)| service.used_cores = used);

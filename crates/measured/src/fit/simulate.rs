@@ -22,13 +22,14 @@ use sim_core::{Rate, SimDuration, Time};
 
 use crate::model::{Body, Model};
 
-/// The clients' requests in a run, and in one that an autoscaler must follow in real time.
+/// The target number of client requests in a run. The maximum applies if an autoscaler needs an uncompressed timeline.
 const REQUESTS: f64 = 30_000.0;
 const REQUESTS_MAX: f64 = 500_000.0;
-/// A run has fewer requests if they would make more calls than this, but at least the second number.
+/// A run is shortened if it would make more calls than this, but keeps at least `REQUESTS_MIN` requests.
 const CALLS_MAX: f64 = 1_500_000.0;
 const REQUESTS_MIN: f64 = 30.0;
-/// The simulated time of a run in which idle time costs nothing, of another, and of one with an autoscaler.
+/// Limits on the simulated duration: for a run whose idle time costs nothing, for other runs, and for runs with an
+/// autoscaler.
 const PLAIN_SECONDS_MAX: f64 = 100.0 * SECONDS_MAX;
 const SECONDS_MAX: f64 = 86_400.0;
 const SCALED_SECONDS_MAX: f64 = 7_200.0;
@@ -37,7 +38,7 @@ const SCALED_SECONDS_MAX: f64 = 7_200.0;
 #[derive(Debug, Default)]
 pub(crate) struct Simulation {
     pub(crate) seconds: f64,
-    /// By "service/endpoint", and by the name of a workload.
+    /// The results by "service/endpoint". `workloads` has them by workload name.
     pub(crate) endpoints: BTreeMap<String, Simulated>,
     pub(crate) workloads: BTreeMap<String, Simulated>,
 }
@@ -47,13 +48,13 @@ pub(crate) struct Simulation {
 pub(crate) struct Simulated {
     pub(crate) attempts: f64,
     pub(crate) failed: f64,
-    /// Of the successful ones, with and without the wait for a worker.
+    /// The latency of successful attempts. `after_queue` excludes the wait for a worker.
     pub(crate) latency: Histogram,
     pub(crate) after_queue: Histogram,
-    /// The wait for a worker, and the time after it outside calls, of the calls that succeeded at once.
+    /// The wait for a worker and the own time of the calls that succeeded at the first attempt.
     pub(crate) queued: Moments,
     pub(crate) own: Moments,
-    /// The number of calls that they made to each endpoint.
+    /// The number of downstream calls that those successful calls made to each endpoint.
     pub(crate) calls: BTreeMap<String, f64>,
 }
 

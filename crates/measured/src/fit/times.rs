@@ -3,14 +3,14 @@
 use super::Simulated;
 use crate::model::{Body, Cpu, Model, OwnTime, Transit, Workload};
 
-/// The part of its measured own time that an endpoint keeps at least.
+/// Fitting never reduces an endpoint's own time below this fraction of the measured value.
 const KEPT_MIN: f64 = 0.05;
 /// The largest relative change in one run.
 const CHANGE_MAX: f64 = 0.4;
 /// The factor on the assumed CPU time of a service, after a run that refutes it.
 const REFUTED_FACTOR: f64 = 0.5;
 
-/// How far an endpoint moves towards its target. The step is halved whenever it has gone too far.
+/// The step size with which an endpoint's time approaches its target. The gain is reduced after each overshoot.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Step {
     gain: f64,
@@ -24,7 +24,8 @@ impl Default for Step {
 }
 
 impl Step {
-    /// `stretch` is the simulated time over the planned one. The more a queue stretches a time, the more it reacts.
+    /// Moves `current` towards `target`. `stretch` is the ratio of simulated to planned time. Queueing amplifies any
+    /// change, so a larger `stretch` gives a smaller step.
     fn towards(&mut self, current: f64, target: f64, planned: f64, stretch: f64) -> f64 {
         let is_up = target > current;
         if self.was_up.replace(is_up).is_some_and(|was_up| was_up != is_up) {
@@ -35,7 +36,7 @@ impl Step {
     }
 }
 
-/// Returns the largest relative change.
+/// Adjusts all endpoints, and returns the largest relative change.
 pub(super) fn adjust(model: &mut Model, runs: &[Option<&Simulated>], steps: &mut [Step], is_loaded: bool) -> f64 {
     let before = model.clone();
     let errors = latency_errors(&before, runs);
@@ -50,7 +51,7 @@ pub(super) fn adjust(model: &mut Model, runs: &[Option<&Simulated>], steps: &mut
             false => {}
         }
     }
-    // Paced requests do not queue for a core either, so only random ones can refute CPU time.
+    // Evenly spaced requests never queue for a core, so only random arrivals can refute the assumed CPU time.
     let signed = |one: &Workload| if one.is_random { one.observed.count } else { -one.observed.count };
     let is_random = before.workloads.iter().map(signed).sum::<f64>() > 0.0;
     let refuted =
@@ -61,20 +62,21 @@ pub(super) fn adjust(model: &mut Model, runs: &[Option<&Simulated>], steps: &mut
     let change = |index: usize| {
         let total = |model: &Model| model.planned_time(index) + model.endpoints[index].transit.fitted;
         let spread = |model: &Model| model.endpoints[index].time.as_ref().map_or(1.0, |time| time.spread);
-        // A few microseconds of a cache lookup change no prediction.
+        // The 2 ms floor ignores microsecond changes in fast endpoints, such as cache lookups.
         ((total(model) - total(&before)).abs() / total(&before).max(2e-3))
             .max((spread(model) - spread(&before)).abs() / 10.0)
     };
     (0..runs.len()).map(change).fold(0.0, f64::max)
 }
 
-/// Whether the wait for CPU time that is only assumed varies more than the whole measured latency does.
+/// Whether the assumed CPU time is too high: queueing for it gives the simulated latency more variance than was
+/// measured.
 fn refutes_cpu(model: &Model, index: usize, run: &Simulated) -> bool {
     let endpoint = &model.endpoints[index];
     let Some(time) = endpoint.time.as_ref().filter(|time| time.is_whole_latency) else { return false };
     let simulated = if endpoint.observed.includes_queue { &run.latency } else { &run.after_queue };
     let (measured, is_narrow) = (time.measured.variance(), time.spread < 0.35);
-    // With the right mean, too long a tail is not due to too much work.
+    // Wait until the mean matches, so that excess variance cannot come from too long a service time.
     let is_settled = (simulated.mean() / 1e9 / time.measured.mean() - 1.0).abs() < 0.1;
     model.services[endpoint.service].cpu == Cpu::Unknown
         && endpoint.observed.count.min(run.own.count) >= 100.0
@@ -119,13 +121,14 @@ fn fit_latency(
     let least = if queues_for_cpu && time.spread < spread { time.cpu.min(time.mean) } else { 0.0 };
     if (error - of_callees).abs() > 2.0 * (variance / run.own.count).sqrt() {
         let target = time.mean + error - of_callees;
-        // Calls take the same time whatever this one is, so their part can go at once.
+        // Without queueing, latency changes one for one with the own time, so apply the whole correction at once.
         let next = if stretch < 1.1 { target } else { step.towards(time.mean, target, planned, stretch) };
         time.mean = next.max(least).min(time.measured.mean()).max(1e-6);
     }
 }
 
-/// Fits an endpoint whose own time and transit are known. With the simulated waiting, they must be as measured.
+/// Fits an endpoint whose own time and transit are traced, so that they match the measurements once simulated waiting
+/// is added.
 fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, step: &mut Step) {
     let (planned, carried) = (before.planned_time(index), before.carried_transit(index));
     let is_event_loop = model.services[model.endpoints[index].service].is_event_loop;
@@ -166,11 +169,11 @@ fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, 
 /// The transit of a call without the `queued` time that a run adds to it.
 fn transit(transit: Transit, queued: f64) -> f64 {
     let rest = transit.measured.unwrap_or(0.0) - queued;
-    // If queueing explains much of the difference between the mean and the median, the rest of it is chance.
+    // If queueing explains much of the gap between the mean and the median, treat the rest as noise and use the median.
     if transit.typical > 0.0 && queued > 0.5 * (rest - transit.typical) { rest.min(transit.typical) } else { rest }
 }
 
-/// Takes a caller's wait for its event loop off the dependencies whose client spans include it.
+/// Subtracts a caller's wait for its event loop from the dependencies whose client spans include that wait.
 fn charge_dependencies(model: &mut Model, caller: usize, wait: f64) {
     let dependencies = std::cell::RefCell::new(Vec::new());
     let calls = model.sum_over_calls(caller, &|callee| {
@@ -194,7 +197,7 @@ fn fit_spread(time: &mut OwnTime, simulated: f64, count: f64) {
     }
 }
 
-/// In seconds squared.
+/// The variance of a latency histogram, in seconds squared.
 fn histogram_variance(histogram: &sim_core::stats::Histogram) -> f64 {
     let square = |bucket: sim_core::stats::Bucket| {
         let distance = (bucket.lower as f64 + bucket.upper as f64) / 2.0 - histogram.mean();

@@ -137,7 +137,8 @@ fn services(
             }
             Some(store)
         });
-        // A span without a host, such as a pool's, is for the only such store that its service calls.
+        // A span without a host, such as a pool checkout, belongs to the only store of that kind that its service
+        // calls.
         let sibling = || {
             let is_sibling = |other: &Client| {
                 let other = &operations[other.1 as usize];

@@ -34,18 +34,18 @@ pub(crate) struct Request {
     /// The number of messages in its batch.
     pub(crate) messages: u16,
     pub(crate) partition: Option<u16>,
-    /// In the order of their starts.
+    /// The outgoing calls, sorted by start time.
     pub(crate) calls: Vec<Call>,
 }
 
 /// What started a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
-    /// It is the root of its trace.
+    /// An external client: the request is the root of its trace.
     Client,
-    /// Its parent span is not in the recording.
+    /// The request's parent span is not in the recording.
     MissingParent,
-    /// The call of this request.
+    /// A call from the request with this index.
     Call(u32),
     /// A message, with the request to the broker that published it, if that is known.
     Message(Option<u32>),
@@ -62,7 +62,7 @@ pub(crate) struct Call {
     pub(crate) peer: u32,
     pub(crate) status: Status,
     pub(crate) callee: Option<u32>,
-    /// For a call without a callee, which is the checkout of a connection: the database.
+    /// The database, if this is a connection checkout. A checkout has no callee.
     pub(crate) database: Option<u32>,
     /// False if the caller has no client span, so that the times are those of the callee.
     pub(crate) has_span: bool,

@@ -34,7 +34,7 @@ pub(super) struct Builder<'a> {
 #[derive(Clone, Copy, Debug, Default)]
 struct Position {
     request: Option<u32>,
-    /// The call of that request within which it is.
+    /// The index of the enclosing call within that request.
     call: Option<usize>,
 }
 

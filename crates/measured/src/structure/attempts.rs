@@ -105,7 +105,7 @@ impl History {
         let are_timeouts = self.timeouts.is_empty() && are_alike && quantile(&successes, 0.5) < 0.95 * low;
         let lengths = if are_timeouts { errors } else { sorted(self.timeouts.clone()) };
         let length = quantile(&lengths, 0.25);
-        // A timer fires a little late, and people choose round numbers.
+        // Timers fire slightly late, and configured timeouts are usually round numbers.
         let round = [1, 2].map(|digits| significant(length, digits));
         let round = round.into_iter().find(|round| (round - length).abs() < 0.04 * length + 0.001);
         (length > 0.0 && length >= 0.9 * longest).then(|| (round.unwrap_or(significant(length, 3)), lengths.len()))
@@ -176,7 +176,8 @@ pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Mode
     extend_timed_out(traced, model);
 }
 
-/// Finds the calls after whose failure a request goes on with its next one. A retry would add a call, and they do not.
+/// Finds calls that are made in a loop, which can look like retries after a failure. Unlike retries, they do not add to
+/// the request's number of calls.
 fn loops(traced: &Traced<'_>, targets: &Targets) -> BTreeSet<(usize, usize)> {
     // The numbers of calls of the requests without an apparent retry, and of those with one.
     let mut counts: BTreeMap<(usize, usize), [Vec<f64>; 2]> = BTreeMap::new();
@@ -194,7 +195,8 @@ fn loops(traced: &Traced<'_>, targets: &Targets) -> BTreeSet<(usize, usize)> {
     counts.into_keys().collect()
 }
 
-/// A dependency has not failed if its caller stopped waiting, but it took longer than the span shows.
+/// Treats a dependency's timed-out request as a slow success: the caller stopped waiting, so it took longer than the
+/// span shows.
 fn extend_timed_out(traced: &mut Traced<'_>, model: &Model) {
     for index in 0..traced.requests.len() {
         let request = &traced.requests[index];

@@ -15,7 +15,7 @@ use crate::units::{listed, percent};
 const KEYS: u64 = 10_000;
 /// A cache with more keys would take too long to fill in each run.
 const KEYS_MAX: u64 = 1_000_000;
-/// The lookups per request from which those without a `Cache` are reported.
+/// Lookups that are not modelled as a `Cache` are reported above this many per request.
 const LOOKUPS_MIN: f64 = 0.01;
 
 pub(super) fn infer(traced: &Traced<'_>, base: &Base<'_>, model: &mut Model) {

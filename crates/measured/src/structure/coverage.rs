@@ -13,13 +13,13 @@ use crate::model::Model;
 use crate::normalise::Request;
 use crate::profile::gaps;
 
-/// The traces, of all workloads together, that show how long the recording is.
+/// The minimum number of traces, over all workloads, needed to estimate the length of the recording.
 pub(super) const TRACES_MIN: usize = 5;
 
 pub(super) struct Coverage {
-    /// In seconds since 1970.
+    /// The gaps, in seconds since 1970.
     pub(super) gaps: Vec<Range<f64>>,
-    /// The length of the recording over that without its gaps.
+    /// The ratio of the recording's full length to its length without gaps.
     pub(super) factor: f64,
     pub(super) has_traced_rate: bool,
 }
@@ -29,7 +29,8 @@ pub(super) fn arrival(root: &Request) -> Interval {
 }
 
 impl Coverage {
-    /// Also corrects the measured rate of each endpoint. `roots` are the traced requests from outside.
+    /// Computes the coverage, and corrects each endpoint's measured rate for the gaps. `roots` are the traced external
+    /// requests.
     pub(super) fn new(traced: &Traced<'_>, roots: &[&Request], counted: &[Counted], model: &mut Model) -> Coverage {
         let timed = counted.iter().filter(|one| one.rate().is_some());
         let period = timed.clone().map(|one| one.period.clone()).reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));

@@ -14,7 +14,7 @@ use crate::model::{Body, Endpoint, Flow, Model, Route};
 use crate::normalise::Cause;
 use crate::units::listed;
 
-/// The requests that a dependency's endpoint needs, below which it is merged with those of the same command.
+/// A dependency's endpoint with fewer requests than this is merged with the others for the same command.
 const DEPENDENCY_REQUESTS_MIN: usize = 15;
 /// A route with a smaller share of its service's requests is merged into `other`, unless it is the only one.
 const ROUTE_SHARE_MIN: f64 = 0.001;
@@ -64,12 +64,13 @@ pub(super) fn assign(traced: &mut Traced<'_>, base: &Base<'_>, model: &mut Model
     traced.roots = traced.by_endpoint.iter().map(|all| roots(all, traced)).collect();
 }
 
-/// The requests of an endpoint that come from outside. If most have a traced caller, the others have only lost theirs.
+/// The external requests of an endpoint. Requests with a missing parent span count only if they are the majority;
+/// otherwise the span was probably lost.
 fn roots(all: &[usize], traced: &Traced<'_>) -> Vec<usize> {
     let with = |cause: Cause| all.iter().copied().filter(move |index| traced.requests[*index].source == cause);
     let are_external = 2 * with(Cause::MissingParent).count() > all.len();
     let roots: Vec<usize> = with(Cause::Client).chain(with(Cause::MissingParent).filter(|_| are_external)).collect();
-    // A few requests to an inner service are someone's manual test.
+    // A few external requests to an internal service are probably manual tests.
     if roots.len() >= 5 || 10 * roots.len() > all.len() { roots } else { Vec::new() }
 }
 

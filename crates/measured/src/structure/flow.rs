@@ -14,9 +14,9 @@ use crate::normalise::{resolution, seconds};
 use crate::samples::{median, sorted};
 use crate::shape::Shape;
 
-/// The alternatives of one branch.
+/// The maximum number of alternatives in one branch.
 const WAYS_MAX: usize = 8;
-/// How many slots ahead a slot can vary together with an earlier one.
+/// How many slots ahead to search for a correlated slot.
 const REACH: usize = 12;
 /// Beyond this many slots, steps are added to any slot of their kind.
 const SLOTS_MAX: usize = 200;
@@ -173,7 +173,7 @@ fn ways(slots: &[Slot<'_>]) -> Vec<(f64, Vec<usize>)> {
     patterns.into_iter().rev().map(|(counts, count)| (count as f64 / requests as f64, counts)).collect()
 }
 
-/// What a slot does for each of its count.
+/// The step that a slot represents, which is repeated according to the slot's count.
 enum Kind {
     Repeated(Node),
     /// The endpoint of each call in the order of their starts, and how many calls a request has in flight at most.
@@ -214,7 +214,8 @@ impl Kind {
     }
 }
 
-/// The limit on a request's calls in flight, if waves of that many come closer to the measured time than one wave.
+/// Infers a limit on a request's concurrent calls, if batches of that size fit the measured time better than a single
+/// batch.
 fn width(stages: &[&Item]) -> Option<usize> {
     let peak = |stage: &&Item| {
         let running = |at: u64| stage.calls.iter().filter(|call| call.1 <= at && at + resolution(at) < call.2).count();

@@ -41,7 +41,7 @@ pub(crate) enum Part {
 }
 
 impl Part {
-    /// The gaps among the `arrivals` do not count towards the length of a part.
+    /// The time range of this part within `period`. Gaps among the `arrivals` do not count towards its length.
     fn of(self, period: &Range<f64>, arrivals: &dyn Fn() -> Vec<Interval>) -> Range<f64> {
         let split = || {
             let gaps = profile::gaps(&arrivals(), period);
@@ -78,11 +78,11 @@ pub(crate) struct Traced<'a> {
     pub(crate) requests: Vec<Request>,
     /// The indices of the requests of each endpoint.
     pub(crate) by_endpoint: Vec<Vec<usize>>,
-    /// Those of them that come from outside the traced services.
+    /// For each endpoint, the indices of the requests that come from outside the traced services.
     roots: Vec<Vec<usize>>,
     /// The calls that a request repeats whether or not they fail, by the endpoints of the caller and the callee.
     loops: std::collections::BTreeSet<(usize, usize)>,
-    /// In seconds since 1970.
+    /// The period of this part of the recording, in seconds since 1970.
     pub(crate) period: Range<f64>,
     pub(crate) files: &'a str,
 }
@@ -169,7 +169,7 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     model
 }
 
-/// The period in which traces begin. It has room for the interval after the last, so that their rate is unbiased.
+/// The period in which traces begin. It extends one mean interval beyond the last trace, so that the rate is unbiased.
 fn trace_period(traces: &telemetry::traces::Traces, part: Part) -> Range<f64> {
     let mut starts: Vec<u64> = traces.spans().chunk_by(|a, b| a.trace == b.trace).map(|trace| trace[0].start).collect();
     starts.order_by_key(|start| *start);

@@ -1,4 +1,4 @@
-//! Leads measured routes through the proxies of the base scenario that have no spans of their own.
+//! Routes measured traffic through the proxies of the base scenario that have no spans of their own.
 //!
 //! Such a proxy gets a copy of its endpoint for each route, so that a mix of routes reaches the services behind it.
 
@@ -27,7 +27,7 @@ pub(super) struct Proxies<'a, 'b> {
     copies: BTreeMap<(Hop, Route), usize>,
 }
 
-/// The endpoint that a service calls to reach another endpoint, if that is a proxy's.
+/// Maps a calling service and a destination endpoint to the proxy endpoint between them, if there is one.
 #[derive(Default)]
 pub(super) struct Targets(BTreeMap<(usize, usize), usize>);
 
@@ -77,8 +77,8 @@ impl<'a, 'b> Proxies<'a, 'b> {
         fronts
     }
 
-    /// The one of `fronts` by which a route reaches `service`, or any service. A proxy's endpoints are named after
-    /// their paths.
+    /// Chooses the front through which a route reaches `service`, or any service if that is `None`. It matches by name,
+    /// because a proxy's endpoints are named after their paths.
     pub(super) fn choose<'f>(&self, fronts: &'f [Front], service: Option<usize>, route: &Route) -> Option<&'f Front> {
         let score = |front: &&Front| {
             let hops = front.proxies.iter().copied().chain([(front.service, front.endpoint)]);
@@ -99,7 +99,7 @@ impl<'a, 'b> Proxies<'a, 'b> {
         let Endpoint { route, name, description, .. } = model.endpoints[endpoint].clone();
         let name = if route == Route::default() { name } else { routes::name(&route) };
         front.proxies.iter().rev().fold(endpoint, |callee, hop @ (service, index)| {
-            // Servers that a proxy balances across share its copy.
+            // All backends that a proxy balances across share one copy of its endpoint.
             let is_shared = |copy: &&usize| match model.endpoints[**copy].body {
                 Body::Forward(other) => self.same_step(*hop, [other, callee].map(|one| model.endpoints[one].service)),
                 _ => false,
@@ -132,7 +132,7 @@ impl<'a, 'b> Proxies<'a, 'b> {
         })
     }
 
-    /// Whether a proxy's endpoint chooses between two services by itself, and not by a guessed share of the paths.
+    /// Whether one step of a proxy's endpoint balances across both services, as opposed to a guessed split by path.
     fn same_step(&self, (service, index): Hop, callees: [usize; 2]) -> bool {
         let endpoint = &self.base.endpoints[service][index];
         let [one, other] =

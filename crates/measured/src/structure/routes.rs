@@ -7,16 +7,16 @@ use crate::model::{Endpoint, Model, Route};
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"];
 const NAME_LENGTH_MAX: usize = 48;
-/// The endpoints of one service, and of all together. Each is simulated in every round of fitting.
+/// The maximum number of endpoints per service, and in total. Each is simulated in every round of fitting.
 const SERVICE_ENDPOINTS_MAX: usize = 40;
 const ENDPOINTS_MAX: usize = 1_500;
 
-/// The route that stands for the rare ones.
+/// The catch-all route into which rare routes are merged.
 pub(super) fn other() -> Route {
     Route { method: String::new(), path: "other".to_owned() }
 }
 
-/// The routes of one service that get an endpoint of their own.
+/// The maximum number of routes per service that get an endpoint of their own.
 pub(super) fn limit(model: &Model) -> usize {
     (ENDPOINTS_MAX / model.services.len().max(1)).clamp(1, SERVICE_ENDPOINTS_MAX)
 }
@@ -99,7 +99,7 @@ pub(super) fn default(endpoints: &[BaseEndpoint<'_>], preferred: &[&str]) -> Opt
     named.or_else(open).or_else(|| endpoints.iter().position(|endpoint| !is_probe(endpoint)))
 }
 
-/// The endpoint of the model that is a base endpoint. These come first, in the same order.
+/// The index in the model of a base endpoint. Base endpoints come first, in their original order.
 pub(super) fn of_base(base: &Base<'_>, service: usize, endpoint: usize) -> usize {
     base.endpoints[..service].iter().map(Vec::len).sum::<usize>() + endpoint
 }

@@ -12,7 +12,8 @@ use crate::normalise::{Cause, Request};
 use crate::samples::{mean, variance};
 use crate::units::{percent, time};
 
-/// Above this share, the difference from 1 is put down to the edges of the recordings.
+/// A sampling ratio above this counts as 1. The shortfall is attributed to recordings that start and end at different
+/// times.
 const COMPLETE: f64 = 0.9;
 /// A time before 1980 counts from the start of the recording, as in a Chrome trace, so its real date is unknown.
 const UNDATED: f64 = 315_532_800.0;
@@ -52,7 +53,7 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
     if let Some((ratio, basis)) = found.filter(|(ratio, _)| *ratio / kept <= COMPLETE) {
         model.notes.push(format!("the traces are {} of the requests, judging by {basis}", percent(ratio / kept)));
     }
-    // The rate of a few traces is reported as unknown.
+    // With too few traces, the rate itself is reported as unknown elsewhere.
     if found.is_none()
         && traced.requests.iter().filter(|one| !matches!(one.source, Cause::Call(_))).count() >= TRACES_MIN
     {
@@ -80,7 +81,7 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
     }
 }
 
-/// Reports counts from another time than the traces, since their ratio is then not that of the sampling.
+/// Reports counts from a different period than the traces, because their ratio then does not give the sampling ratio.
 fn report_other_period(traced: &Traced<'_>, counted: &[Counted], model: &mut Model) {
     let distance = |one: &Counted| (one.period.start - traced.period.end).max(traced.period.start - one.period.end);
     let timed = counted.iter().filter(|one| one.rate().is_some());
@@ -132,7 +133,7 @@ fn rate_during(counted: &Counted, traced: &Traced<'_>) -> Option<f64> {
     Some(counted.stats.arrivals.iter().map(inside).sum::<f64>() / (end - start))
 }
 
-/// How the traced requests differ from all, if it is more than chance explains.
+/// Describes how the traced requests differ from all requests, if the difference is statistically significant.
 fn bias(requests: &[&Request], counted: &[&Counted]) -> Option<String> {
     let (all, size) = (combined(counted), requests.len() as f64);
     let failed = requests.iter().filter(|one| !one.is_ok()).count() as f64;

@@ -13,22 +13,23 @@ use super::attempts::{LogicalCall, logical_calls};
 use super::proxies::Targets;
 use crate::normalise::{Request, resolution, seconds};
 
-/// Less own time than this inside a held connection is counted outside it.
+/// Own time shorter than this many seconds inside a held connection is counted as outside it.
 const HELD_MIN: f64 = 3e-4;
 
 /// What a request did, without the order of its calls.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Timeline {
-    /// Its own time outside held connections, in seconds.
+    /// The request's own time outside held connections, in seconds.
     pub(crate) own: f64,
-    /// The time of its checkouts.
+    /// The total time spent checking out connections, in seconds.
     pub(crate) checkout: f64,
-    /// The longest stretch of its own time.
+    /// The start and end of the longest uninterrupted interval of own time.
     pub(crate) longest: (u64, u64),
     /// The database and the period of each held connection.
     pub(crate) holds: Vec<(usize, u64, u64)>,
     pub(crate) has_parallel_queries: bool,
-    /// A database that it queries before and after another call, while no span shows who has the connection.
+    /// A database that the request queries before and after another call, if no span shows whether it keeps the
+    /// connection.
     pub(crate) interrupted: Option<usize>,
     /// Whether a call failed in the end.
     pub(crate) has_failed_call: bool,
@@ -38,7 +39,7 @@ pub(crate) struct Timeline {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Token {
     Call(usize),
-    /// The different endpoints, sorted.
+    /// Parallel calls to these distinct endpoints, sorted.
     Parallel(Vec<usize>),
     Detached(usize),
     /// The database, and the endpoint of the first query.
@@ -49,7 +50,7 @@ pub(super) enum Token {
 #[derive(Clone, Debug)]
 pub(super) struct Item {
     pub(super) token: Token,
-    /// The own time before it.
+    /// The request's own time before this step, in seconds.
     pub(super) gap: f64,
     /// For parallel calls, the endpoint and the period of each.
     pub(super) calls: Vec<(usize, u64, u64)>,

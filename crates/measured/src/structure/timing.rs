@@ -13,7 +13,7 @@ use crate::samples::{latency, mean, quantile, sorted};
 use crate::shape::Shape;
 use crate::units::{count, counted};
 
-/// The requests that a flow is inferred from. More are thinned evenly.
+/// The maximum number of requests from which a flow is inferred. Larger sets are sampled evenly.
 const FLOW_REQUESTS_MAX: usize = 4_000;
 
 /// Returns the timeline of each request.

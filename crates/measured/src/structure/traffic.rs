@@ -20,15 +20,16 @@ use crate::profile::LoadProfile;
 use crate::samples::merged;
 use crate::units::{count, counted};
 
-/// Below this variance of the counts over their mean, arrivals are evenly spaced; above the next, they are bursty.
+/// Thresholds on the index of dispersion (variance over mean) of the counts. Arrivals are evenly spaced below `EVEN`,
+/// and bursty above `BURSTY`.
 const EVEN: f64 = 0.25;
 const BURSTY: f64 = 4.0;
-/// From this variance, arrivals overlap about as often as random ones.
+/// At or above this dispersion, requests overlap about as often as with Poisson arrivals.
 const RANDOM: f64 = 0.7;
-/// The traces that show how requests are spaced.
+/// The minimum number of traces needed to estimate the spacing of requests.
 const SPACED_MIN: usize = 5;
 
-/// What reaches one workload's endpoints.
+/// The traced and counted requests of one workload.
 #[derive(Default)]
 struct Traffic<'a> {
     /// The endpoint that clients call, the one behind it that handles the request, and the traced roots there.
@@ -203,8 +204,8 @@ fn workload(
     Workload { name, mix, profile, is_even, is_random, source, observed }
 }
 
-/// The share of each endpoint that clients call, the rate of the traced ones that the counts lack, and what was
-/// measured of all together. `per_trace` is the rate that one trace stands for, and `factor` corrects the counts.
+/// Returns each endpoint's fraction of the client traffic, the rate of traced routes that the counts omit, and the
+/// combined measurements. `per_trace` is the rate that one trace represents, and `factor` corrects the counts for gaps.
 fn mix(traffic: &Traffic<'_>, per_trace: f64, factor: f64, model: &Model) -> (Vec<(usize, f64)>, f64, Observed) {
     // Each target with the endpoint behind it, and its weight.
     let mut parts: Vec<(usize, usize, f64)> = Vec::new();

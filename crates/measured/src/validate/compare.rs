@@ -14,12 +14,13 @@ use crate::units::{percent, time};
 
 const ERROR_RATE_TOLERANCE: f64 = 0.01;
 const RATE_TOLERANCE: f64 = 0.2;
-/// A route with this share and number of the requests must have its p50 within a factor of two, or these seconds.
+/// A route with at least this fraction and number of requests must match its measured p50 within a factor of two, or
+/// within `ROUTE_FLOOR` seconds.
 const ROUTE_SHARE_MIN: f64 = 0.1;
 const ROUTE_REQUESTS_MIN: f64 = 50.0;
 const ROUTE_FLOOR: f64 = 0.005;
 const ROUTE_ERROR_RATE_TOLERANCE: f64 = 0.05;
-/// With fewer simulated requests, a difference that their own sampling error explains decides nothing.
+/// With fewer simulated requests than this, a difference within their sampling error is inconclusive.
 const SIMULATED_MIN: f64 = 1_000.0;
 
 impl Comparison {
@@ -47,7 +48,7 @@ impl Comparison {
             }
             comparison.entry_points.push(rows::row(name.clone(), observed, run, simulation.seconds));
         }
-        // A small entry point cannot vouch for the others.
+        // Agreement counts only if the compared entry points have at least half of the requests.
         comparison.agreement.take_if(|_| uncompared > 0.5 * comparison.requests);
         comparison.has_latency = measured.workloads.iter().any(|one| one.observed.latency.is_some());
         comparison.has_rate = measured.workloads.iter().any(|one| one.profile.is_some());
@@ -68,7 +69,8 @@ impl Comparison {
         (simulated > 0.0).then(|| measured / simulated)
     }
 
-    /// Adds the misses of an entry point. Returns its latency in words, unless there is too little to compare.
+    /// Records the mismatches of an entry point. Returns a description of its latency, or `None` if there is too little
+    /// data.
     fn judge(&mut self, name: &str, measured: &Observed, run: &Simulated) -> Option<String> {
         let chance = |share: f64, count: f64| match count < SIMULATED_MIN {
             true => ERRORS * (share * (1.0 - share) / count).sqrt(),
@@ -117,7 +119,8 @@ impl Comparison {
         }
     }
 
-    /// Errors in two busy routes can cancel at the entry point, but not when one of them has a fault.
+    /// Checks each busy route separately. Errors in two routes can cancel out at the entry point, but would show once a
+    /// fault affects one of them.
     fn check_routes(&mut self, endpoints: &[(Row, &Endpoint)], scale: Option<f64>) {
         let is_busy = |one: &Endpoint| one.observed.count >= (ROUTE_SHARE_MIN * self.requests).max(ROUTE_REQUESTS_MIN);
         // The spans of a dependency include the waits of its callers.
@@ -126,7 +129,7 @@ impl Comparison {
             let observed = &endpoint.observed;
             let text =
                 route_rate(row, scale).or_else(|| route_errors(row, observed)).or_else(|| route_p50(row, observed))?;
-            // The miss of an entry point is the one to report.
+            // Size 0 gives any mismatch at an entry point priority in the report.
             Some(Miss { size: 0.0, text, workload: None })
         };
         let misses: Vec<Miss> =
@@ -134,7 +137,8 @@ impl Comparison {
         self.misses.extend(misses);
     }
 
-    /// A service that gets another load than it really has saturates at the wrong time, whatever the latency is now.
+    /// Checks the load on each service. With the wrong load it would saturate at the wrong point, even if its latency
+    /// matches now.
     fn check_rates(&mut self, model: &Model, simulation: &Simulation) {
         let total: f64 = model.workloads.iter().filter_map(|one| one.observed.rate).sum();
         let workloads = model.workloads.iter().filter_map(|one| simulation.workloads.get(&one.name));

@@ -10,8 +10,8 @@ use crate::model::{Body, Endpoint, Model};
 use crate::profile::rate_text;
 use crate::units::time;
 
-/// The suspect among the endpoints that `workload` reaches, or among all. `scale` turns simulated rates into measured
-/// ones.
+/// Describes the likely cause among the endpoints that `workload` reaches, or among all endpoints. `scale` converts
+/// simulated rates to measured ones.
 pub(super) fn suspect(
     model: &Model,
     simulation: &Simulation,
@@ -44,7 +44,8 @@ fn excess_load(service: &str, rows: &[(Row, &Endpoint)], scale: f64) -> Option<S
     is_higher.then(|| format!("{} instead of {}", rate_text(simulated), rate_text(real)))
 }
 
-/// The service in which requests queue for longer than they take, which is unlikely on a calm day, and their wait.
+/// The service with the most queueing, and its mean wait, if the wait exceeds 30% of the latency. That is unlikely
+/// under normal load.
 fn queueing<'a>(
     model: &'a Model,
     simulation: &Simulation,
@@ -57,7 +58,7 @@ fn queueing<'a>(
             Body::Fixed => 0.0,
             _ => run.own.mean() - model.planned_time(index) - model.held_time(index),
         };
-        // A few draws from a long tail also raise the mean.
+        // Require significance, because a few samples from a long tail also raise the mean.
         let is_real = inside > 3.0 * (run.own.variance() / run.own.count).sqrt();
         let wait = run.queued.mean() + if is_real { inside } else { 0.0 };
         (wait > 0.3 * run.latency.mean() / 1e9 && wait > LATENCY_FLOOR).then_some((wait * run.attempts, wait, index))

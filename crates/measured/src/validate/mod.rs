@@ -12,7 +12,7 @@ use crate::{Row, Verdict};
 const PERCENTILES: [(&str, f64, f64); 3] = [("p50", 0.5, 0.15), ("p95", 0.95, 0.25), ("p99", 0.99, 0.3)];
 /// A difference in latency that no client notices, in seconds.
 const LATENCY_FLOOR: f64 = 0.001;
-/// The held-out requests that a validation needs.
+/// The minimum number of held-out requests for a validation.
 pub(crate) const REQUESTS_MIN: f64 = 20.0;
 /// The width of a measurement's range in standard errors.
 const ERRORS: f64 = 2.0;
@@ -31,7 +31,7 @@ pub(crate) struct Validation {
 /// A difference beyond its tolerance.
 #[derive(Clone, Debug)]
 struct Miss {
-    /// As a multiple of the tolerance.
+    /// The size of the difference, as a multiple of the tolerance.
     size: f64,
     text: String,
     workload: Option<String>,
@@ -43,7 +43,7 @@ pub(crate) struct Comparison {
     misses: Vec<Miss>,
     /// The differences at busy entry points that the simulation has too few requests to confirm.
     undecided: Vec<String>,
-    /// The latency of the busiest entry point, if that of most requests was compared.
+    /// A description of the busiest entry point's latency, if the comparison covered most requests.
     agreement: Option<String>,
     /// The entry points whose latency was compared.
     compared: Vec<String>,

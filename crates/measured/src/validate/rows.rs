@@ -1,4 +1,4 @@
-//! Puts the measured and the simulated figures of each endpoint side by side.
+//! Builds the rows that compare the measured and simulated metrics of each endpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use crate::model::{Endpoint, Model, Observed};
 use crate::samples::quantile;
 use crate::{Figures, Row};
 
-/// The requests beyond a percentile that make it worth comparing.
+/// A percentile is compared only if at least this many requests lie above it.
 const BEYOND_MIN: f64 = 3.0;
 
 /// The row of each measured endpoint.

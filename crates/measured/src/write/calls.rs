@@ -44,7 +44,8 @@ impl<'b> Writer<'_, 'b> {
         }
     }
 
-    /// Whether a step of the base scenario always calls something, and decides what by more than a guess.
+    /// Whether a step of the base scenario is configured routing (load balancing, a fallback or a traffic split) rather
+    /// than a guess.
     fn is_routing(&self, endpoint: &BaseEndpoint<'_>, index: usize) -> bool {
         let path = endpoint.step_path(index);
         let is_routing = match &endpoint.steps[index] {
@@ -59,7 +60,7 @@ impl<'b> Writer<'_, 'b> {
         is_routing && !self.base.is_open(&path)
     }
 
-    /// The fields of a call after `open`.
+    /// Writes the fields of a call, after the opening text `open`.
     pub(super) fn arguments(&self, open: &str, caller: usize, callee: usize, times: usize) -> Item {
         let mut fields = vec![Item::new(self.refer(callee)).named("to")];
         fields.extend((times > 1).then(|| Item::new(format!("times: {}", times.min(usize::from(u16::MAX))))));
@@ -67,7 +68,7 @@ impl<'b> Writer<'_, 'b> {
         let has_guess = policies.iter().any(Item::has_guess);
         match &policies[..] {
             [] => Item::group(open, fields, ")"),
-            // A guessed timeout is on every call to a store, so it shares the call's line.
+            // Every call to a store has a guessed timeout, so keep it on the call's line for brevity.
             [only] if has_guess && only.clone().unmarked().lines_in_list().len() == 1 => {
                 fields.push(Item::group("[", vec![only.clone().unmarked()], "]").named("policies"));
                 Item::group(open, fields, ")").marked(&Mark::Guess)
@@ -131,7 +132,8 @@ impl<'b> Writer<'_, 'b> {
         items
     }
 
-    /// A step of the base scenario. With `callee`, its calls go to the endpoints that have this one's route.
+    /// Copies a step of the base scenario. With `callee`, its calls are redirected to the endpoints that have the same
+    /// route as `callee`.
     pub(super) fn copy(&self, endpoint: &BaseEndpoint<'_>, path: &str, callee: Option<usize>) -> Option<Item> {
         let mut replacements = Vec::new();
         let is_unsafe = callee.is_some_and(|callee| {
@@ -168,7 +170,7 @@ impl<'b> Writer<'_, 'b> {
         if wanted.service == service { Some(endpoint) } else { self.by_service[service].iter().find(is_same).copied() }
     }
 
-    /// The reference to an endpoint, which is written from now on.
+    /// Returns a quoted reference to an endpoint, and marks the endpoint as needed in the output.
     pub(super) fn refer(&self, endpoint: usize) -> String {
         self.needed.borrow_mut().insert(endpoint);
         quoted(&self.model.reference(endpoint))

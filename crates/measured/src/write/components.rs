@@ -65,7 +65,7 @@ impl Writer<'_, '_> {
         self.model.queues.iter().filter(is_new).map(check).collect()
     }
 
-    /// With equally popular keys, the part of them that fits is the hit ratio.
+    /// Writes a cache. With uniform keys, the hit ratio is the fraction of the keys that fit in it.
     fn cache(&self, cache: &Cache) -> Item {
         let entries = ((cache.hit_ratio * cache.keys as f64).round() as u64).max(1);
         let mark =
@@ -80,14 +80,14 @@ impl Writer<'_, '_> {
         Item::group("Cache(", fields, ")")
     }
 
-    /// The value of a queue that the base scenario lacks. One that it has is changed in place.
+    /// Returns the value of a new queue. A queue that the base scenario already has is changed in place instead.
     fn queue(&self, queue: &Queue, patch: &mut Patch<'_, '_>) -> Option<Item> {
         let (to, traced) =
             (quoted(&self.model.reference(queue.consumer)), Mark::Measured("the consumer's spans".to_owned()));
         let prefetch = queue.prefetch.as_ref().map(|(limit, mark)| Item::new(limit.to_string()).marked(mark));
         let configured =
             queue.base.as_ref().and_then(|name| Some((component_path(name), self.base.scenario.components.get(name)?)));
-        // The recorded rate includes any redeliveries, and unlimited ones of this many failures would multiply it.
+        // The recorded rate already includes redeliveries. At this error rate, unlimited redelivery would multiply it.
         let failure = self.model.endpoints[queue.consumer].failure.as_ref();
         let deliveries =
             failure.filter(|failure| failure.share > 0.25).map(|_| field("max_deliveries", 1, &Mark::Guess));

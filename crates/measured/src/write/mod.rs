@@ -74,7 +74,7 @@ fn record(model: &Model, validation: &Validation) -> Item {
 }
 
 impl Writer<'_, '_> {
-    /// The endpoint of the model that is a base endpoint. These come first in their service, in the same order.
+    /// The index in the model of a base endpoint. Base endpoints come first in their service, in their original order.
     fn of_base(&self, service: usize, endpoint: usize) -> usize {
         self.by_service[service][endpoint]
     }

@@ -9,18 +9,19 @@ use crate::base::Base;
 struct Edit {
     range: Range<usize>,
     text: String,
-    /// For a replaced value, the mark of its line from now on.
+    /// For a replaced value, the new mark of its line. `Some(None)` removes the mark.
     mark: Option<Option<String>>,
 }
 
-/// The positions of each text in quotes, and of each of its parts before a dot. New text has no position in the old.
+/// The positions of each quoted string, and of each of its prefixes that ends before a dot. New text has the position
+/// `usize::MAX`.
 #[derive(Default)]
 pub(super) struct Mentions(BTreeMap<String, Vec<usize>>);
 
 impl Mentions {
     fn add(&mut self, text: &str, position: usize) {
         let ends = text.match_indices('.').map(|(at, _)| at).chain([text.len()]);
-        // The text between two strings is no name.
+        // Text with a line break lies between two strings, so it is not a name.
         for end in ends.filter(|_| !text.contains('\n')) {
             self.0.entry(text[..end].to_owned()).or_default().push(position);
         }
@@ -108,7 +109,7 @@ impl<'a, 'b> Patch<'a, 'b> {
                 self.edits.push(Edit { range: last..last, text: ",".to_owned(), mark: None });
             }
             if !self.base.line_before(close).trim().is_empty() {
-                // The mark of this line is for what is on it already.
+                // The line's mark applies to the existing values, so keep it with them.
                 let rest = self.base.line_after(close);
                 let mark = mark_position(rest)
                     .filter(|_| last > span.start + 1)
@@ -132,7 +133,8 @@ impl<'a, 'b> Patch<'a, 'b> {
         }
     }
 
-    /// Removes a field, an entry or an element, with its lines and the comments above them if it has them to itself.
+    /// Removes a field, entry or element. If nothing else is on its lines, also removes those lines and the comments
+    /// above them.
     pub(super) fn remove(&mut self, path: &str) {
         let Some(Range { mut start, mut end }) = self.with_key(path) else { return };
         let text = self.base.source.text();

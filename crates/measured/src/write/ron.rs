@@ -12,9 +12,9 @@ pub(super) const INDENT: &str = "    ";
 /// A value, a field or an entry, without its comma.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Item {
-    /// Comment lines above it.
+    /// The comment lines above the item.
     comments: Vec<String>,
-    /// At least one, without the indentation of the first.
+    /// The item's lines, of which there is at least one. Indentation is relative to the first.
     lines: Vec<String>,
     /// The comment at the end of its last line.
     mark: Option<String>,
@@ -133,7 +133,7 @@ impl Item {
         self.lines.iter().chain(&self.comments).any(|line| line.contains(text))
     }
 
-    /// Its lines as an element of a list.
+    /// The item's lines as a list element, with its comments and a trailing comma.
     pub(super) fn lines_in_list(&self) -> Vec<String> {
         let mut lines = [&self.comments[..], &self.lines].concat();
         if let Some(last) = lines.last_mut() {
@@ -143,7 +143,7 @@ impl Item {
         lines
     }
 
-    /// Its text in place of a value on a line with this indentation, and its mark.
+    /// The text and mark with which the item replaces a value on a line that has this indentation.
     pub(super) fn in_place(&self, indent: &str) -> (String, Option<&str>) {
         (self.lines.join(&format!("\n{indent}")), self.mark.as_deref())
     }

@@ -11,7 +11,7 @@ use crate::model::{Body, Flow, Node};
 use crate::shape::Shape;
 use crate::units::{counted, percent, significant};
 
-/// A held connection with less own time than this gets no step for it, in seconds.
+/// The minimum own time, in seconds, that gets a step inside a held connection.
 const HELD_MIN: f64 = 5e-5;
 
 fn branch(ways: Vec<(f64, Vec<Item>)>) -> Item {
@@ -118,7 +118,8 @@ impl<'b> Writer<'_, 'b> {
         time.into_iter().flatten().chain(items).collect()
     }
 
-    /// What a step of the base scenario stands for, if it is a guess or an earlier measurement of this.
+    /// Whether a step of the base scenario is a guessed or previously measured service time or failure, which
+    /// calibration replaces.
     fn replaced(&self, own: &BaseEndpoint<'_>, position: usize, step: &Step) -> Option<Replaced> {
         let (mut has_time, mut has_failure, mut has_other) = (false, false, false);
         walk("", std::slice::from_ref(step), &mut |_, step| match step {
@@ -146,7 +147,7 @@ impl<'b> Writer<'_, 'b> {
     }
 
     fn traced(&self, index: usize, flow: &Flow) -> Vec<Item> {
-        // Steps without a counterpart in traces stay: someone's delay or lock, a mirror, and a consumer's polls.
+        // Keep the steps that traces cannot show: hand-written delays and locks, mirrors, and a consumer's polls.
         let mut items = Vec::new();
         for own in self.base_of(index).into_iter() {
             for (position, step) in own.steps.iter().enumerate() {
@@ -174,7 +175,7 @@ impl<'b> Writer<'_, 'b> {
         items.extend(turn().filter(|_| flow.time_position > 0));
         for position in 0..=flow.nodes.len() {
             if position == flow.time_position {
-                // The main turn takes the place of one that only resumes.
+                // The main work replaces the short event-loop turn that follows the previous call.
                 let follows_call =
                     position > 0 && matches!(flow.nodes[position - 1], Node::Call(_) | Node::Parallel(_));
                 items.truncate(items.len() - usize::from(resume > 0.0 && follows_call));
@@ -194,7 +195,7 @@ impl<'b> Writer<'_, 'b> {
                 Node::Call(callee) => {
                     let (call, service) = (self.call(caller, *callee), self.model.endpoints[*callee].service);
                     let steps = std::iter::once(call).chain((context.turn)()).collect();
-                    // Someone's limit on the calls to a service that is not a database.
+                    // Apply any configured pool for this service, unless its connection is already held.
                     items.extend(if context.held == Some(service) {
                         steps
                     } else {
@@ -256,7 +257,7 @@ enum Replaced {
     Failure,
 }
 
-/// What the nodes of one flow share.
+/// The context for writing the nodes of one flow.
 #[derive(Clone, Copy)]
 struct Context<'a> {
     source: &'a str,

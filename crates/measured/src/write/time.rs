@@ -9,7 +9,7 @@ use crate::model::{Body, Cpu, Mark};
 use crate::shape::Shape;
 use crate::units::time;
 
-/// A shorter part is left out, in seconds.
+/// A `Work` or `Sleep` step shorter than this many seconds is omitted.
 const NEGLIGIBLE: f64 = 1e-5;
 /// The CPU time with which an event loop resumes a request after a call, and the utilisation from which it matters.
 const RESUME: f64 = 1e-4;
@@ -38,7 +38,7 @@ impl Writer<'_, '_> {
         }
     }
 
-    /// A shape without the detail that the endpoint's latency hides.
+    /// Simplifies a distribution whose variation is negligible compared with the endpoint's latency.
     pub(super) fn simplified(&self, endpoint: usize, shape: &Shape) -> Shape {
         shape.simplified(self.model.endpoints[endpoint].observed.latency.as_ref().map_or(0.0, |latency| latency.mean))
     }
@@ -68,7 +68,7 @@ impl Writer<'_, '_> {
         };
         let shape = self.simplified(index, &own.measured).moved(own.spread, total);
         let Some(lock) = service.lock.as_ref().filter(|_| !matches!(endpoint.body, Body::Forward(_))) else {
-            // What is left of refuted CPU time is only a bound.
+            // CPU time that fitting had to reduce is only an upper bound, so mark it as a guess.
             let is_guess = |item: &Item| service.refuted_cpu > 0.0 && item.contains("Work(");
             let steps = split(&shape, cpu, [&cpu_source, &source]).into_iter();
             return steps.map(|item| if is_guess(&item) { item.marked(&Mark::Guess) } else { item }).collect();
@@ -90,7 +90,7 @@ pub(super) fn lock_name(service: &str) -> String {
     format!("{service}-lock")
 }
 
-/// A time with this shape, of which `cpu` seconds are CPU time. The sources are those of `Work` and `Sleep`.
+/// Splits a time with this shape into `cpu` seconds of `Work` and a `Sleep`. `sources` has the source comment for each.
 pub(super) fn split(shape: &Shape, cpu: f64, sources: [&str; 2]) -> Vec<Item> {
     let (total, waiting) = (shape.mean(), shape.mean() - cpu);
     let is_small = |part: f64| part < NEGLIGIBLE.max(0.002 * total);

@@ -5,7 +5,7 @@ use telemetry::RequestStats;
 use crate::model::Model;
 use crate::units::count;
 
-/// The part of a proxy's requests that the other counters must reach. It answers some by itself.
+/// The fraction of a proxy's requests that its backends must account for. The proxy serves some requests itself.
 const EXPLAINED_MIN: f64 = 0.8;
 
 /// Adds a doubt and returns `true` if there are other counters, and they fall short.

@@ -18,7 +18,7 @@ use crate::samples::merged;
 use crate::shape::Shape;
 use crate::units::count;
 
-/// Requests from a log or a metric, and where they belong.
+/// Request counts from a log or metric, with the service and endpoint that they belong to.
 pub(super) struct Counted {
     pub(super) stats: RequestStats,
     pub(super) service: usize,
@@ -77,7 +77,7 @@ pub(super) fn apply(counted: &[Counted], traced: &Traced<'_>, base: &Base<'_>, m
     }
 }
 
-/// Logs and metrics are not sampled, so they are what a traced endpoint is compared with.
+/// Uses the counts as the reference measurements of a traced endpoint, because logs and metrics are not sampled.
 fn add_to_traced(endpoint: &mut Endpoint, counted: Observed, traced: &Traced<'_>, index: usize) {
     let own = &mut endpoint.observed;
     (own.rate, own.failed) = (counted.rate.or(own.rate), counted.failed.or(own.failed));

@@ -17,7 +17,7 @@ use crate::units::{count, listed};
 const ROUTE_SHARE_MIN: f64 = 0.002;
 const ERRATIC: &str = "fall again and again, as when several processes answer one scrape target";
 
-/// Each service is counted by the logs, or else by the metrics.
+/// Matches request counts to services and endpoints. Each service uses the logs if possible, or else the metrics.
 pub(in crate::structure) fn place(
     telemetry: &Telemetry,
     part: Part,
@@ -84,7 +84,7 @@ fn note_erratic(service: usize, model: &mut Model) {
     model.notes.push(format!("ignored the request counters of {}, which {ERRATIC}", model.services[service].name));
 }
 
-/// Removes the endpoints from `first` on that were added for a source which another has replaced.
+/// Removes the endpoints from index `first` onwards whose counts have been replaced by those of another source.
 fn remove_unused(first: usize, counted: &mut [Counted], model: &mut Model) {
     let used: BTreeSet<usize> = counted.iter().filter_map(|one| one.endpoint).collect();
     let mut moved = BTreeMap::new();
@@ -100,7 +100,7 @@ fn remove_unused(first: usize, counted: &mut [Counted], model: &mut Model) {
 /// How a route compares with the others of its service.
 #[derive(Clone, Copy)]
 struct Siblings {
-    /// Whether any of them has the name of an endpoint.
+    /// Whether any route of the service matches an endpoint by name.
     has_names: bool,
     is_only: bool,
     is_rare: bool,
@@ -210,7 +210,7 @@ impl Placer<'_, '_, '_> {
         (0..self.traced.by_endpoint.len()).filter_map(score).max().map(|best| best.3)
     }
 
-    /// The one of several services that gets an untraced route.
+    /// Chooses which of several services receives an untraced route.
     fn choose(&self, services: &[usize], stats: &RequestStats) -> Option<usize> {
         let fronts: Vec<_> =
             self.proxies.fronts.iter().flatten().filter(|front| services.contains(&front.service)).cloned().collect();
@@ -250,7 +250,7 @@ impl Placer<'_, '_, '_> {
         let route = if is_rare { routes::other() } else { route.clone() };
         let is_same = |one: &Endpoint| one.service == service && one.route == route && one.body == Body::Kept;
         let existing = self.model.endpoints.iter().position(is_same);
-        // The traces of a service show that its placeholder's calls are wrong.
+        // In a traced service, do not derive from the placeholder: the traces have superseded its calls.
         let (name, description, base) = (routes::name(&route), route.label(), default.filter(|_| !is_traced));
         let endpoint = Endpoint { service, name, route, description, base, body: Body::Kept, ..Endpoint::default() };
         Some(Some(existing.unwrap_or_else(|| routes::add(self.model, endpoint))))
