@@ -40,54 +40,54 @@ pub use event::Event;
 pub use fact::{Fact, Gauge};
 pub(crate) use timer::Subsystem;
 
-/// So many calls may be under way at once, and so many attempts on servers; with more the world halts.
-/// That is many times what the systems of the library hold when they collapse, and about a gigabyte.
+/// The maximum number of calls in flight, and of attempts on replicas. The simulation halts above it. The limit
+/// corresponds to about 1 GB of memory, and is many times what the library's scenarios reach when they collapse.
 ///
-/// It halts as well where more than this follows at once from one event: such as retries without a wait,
-/// which may go on for ever while no time passes.
+/// It also limits the agenda items that follow from one event, because retries without backoff can repeat forever while
+/// no time passes.
 pub(crate) const IN_FLIGHT_MAX: usize = 2_000_000;
 
-/// What follows at once from an event.
+/// An item on the agenda: work that is done within the current event.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Due {
-    /// A call goes down its policies from this layer on.
+    /// Passes a call through its policies, starting at this layer.
     Admit(CallId, u8),
-    /// A policy at this layer holds a call no longer, which goes on or ends so.
+    /// The policy at this layer releases a call. The call continues, or ends with the outcome if there is one.
     Free(CallId, u8, Option<Outcome>),
-    /// A breaker is in another state.
+    /// A circuit breaker changed state.
     Turned(PolicyId, Turn),
-    /// A task goes on with its steps.
+    /// Continues a task with its next step.
     Run(TaskId),
-    /// A call that a task made has ended, and how sure its answer is.
+    /// A call made by a task ended, with this outcome and response confidence.
     Joined(TaskId, Position, SiteId, (Outcome, u8)),
-    /// A component has an answer for a task that waits.
+    /// A component responded to a waiting task.
     Resume(TaskId, Admission),
-    /// Components learn what has become of a replica.
+    /// Notifies the components of a change in a replica's process.
     Tell(ReplicaId, ProcessEvent),
-    /// So many models compute by turns on a replica's GPUs, this component among them; 0 if it is no longer there.
+    /// Tells a component how many models, including itself, time-share a replica's GPUs; 0 if it has left the replica.
     TakeTurns(ComponentId, ReplicaId, u32),
-    /// A copy of a request goes to a version on trial.
+    /// Sends a mirrored request to the version under test.
     Mirror(CallId),
-    /// A rollout looks at what has changed.
+    /// Reconciles a rollout after a change.
     Look(DeploymentId),
     /// The controller of a StatefulSet reconciles its pods.
     SyncStatefulSet(ReplicaSetId),
-    /// An attempt that waits for a server that is gone looks for another.
+    /// Picks another replica for a queued attempt whose replica is gone.
     Reassign(CallId, u32),
-    /// A server may have room for those who wait in front of it.
+    /// A replica may have capacity for the attempts that are queued in front of it.
     ServeLine(ReplicaId),
-    /// A command takes effect that was decided then.
+    /// Applies a command that was issued at the given time.
     Apply(Command, Time),
 }
 
 /// How messages on a route travel.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Transit {
-    /// In no time, without an event.
+    /// Messages arrive immediately, without an event.
     Instant,
-    /// All in the same time.
+    /// Every message has the same delay.
     Fixed(SimDuration),
-    /// Each for a time of its own, if it arrives at all.
+    /// Each message has a random delay, and may be lost.
     Drawn,
 }
 
@@ -104,11 +104,11 @@ pub struct World {
     pub(crate) agenda: VecDeque<Due>,
     /// The number of queued tasks whose start is in progress on the call stack.
     pub(crate) nested_starts: u16,
-    /// By route.
+    /// How messages travel, indexed by route.
     pub(crate) transits: Vec<Transit>,
     pub(crate) sample_every: SimDuration,
     pub(crate) effects: Option<Sender<Effect>>,
-    /// Whether requests may take the fast path of `requests/task/plain.rs`.
+    /// Whether requests may take the fast path of `requests/task/fast_path.rs`.
     pub(crate) fast_path: bool,
 }
 
@@ -135,9 +135,9 @@ impl World {
         }
     }
 
-    /// Lets the cluster work as these settings say, with the chance it needs from `seed`.
+    /// Sets the cluster's settings and the seed of its random streams.
     ///
-    /// To be called before replica sets are added.
+    /// Call this before adding replica sets.
     pub fn with_cluster(self, settings: ClusterSettings, seed: Seed) -> World {
         World { cluster: Cluster::new(settings, seed), ..self }
     }
@@ -182,9 +182,10 @@ impl World {
         id
     }
 
-    /// The replicas of `service` keep the data of a component, in so many shards; or one in each of these regions, if there are any.
+    /// Makes the replicas of `service` store the data of `component` in `shards` shards. If `regions` is not empty,
+    /// there is one shard per region.
     ///
-    /// To be called before it has replicas.
+    /// Call this before the service has replicas.
     pub fn keep_data(&mut self, service: ServiceId, of: ComponentId, shards: u16, regions: Vec<RegionId>) {
         let service = &mut self.servers[service];
         service.divide(shards);
@@ -203,7 +204,7 @@ impl World {
         self.fast_path = false;
     }
 
-    /// From now on components tell `listener` where the work of each request takes effect.
+    /// Makes components report to `listener` where each request's operations take effect.
     pub fn tell_effects(&mut self, listener: Sender<Effect>) {
         self.effects = Some(listener);
     }
@@ -218,7 +219,7 @@ impl World {
         self.start_unless(cx, &|| false);
     }
 
-    /// As [`World::start`], but gives up halfway when `stopped` says so: placing a million pods takes minutes.
+    /// Like [`World::start`], but returns early if `stopped` returns true. Placing a million pods takes minutes.
     pub fn start_unless(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
         let transit = |route| match self.network.fixed(route) {
             Some(SimDuration::ZERO) => Transit::Instant,
@@ -247,7 +248,7 @@ impl World {
         self.follow_up(cx);
     }
 
-    /// Does what follows at once from what has happened, and from that, until nothing follows.
+    /// Processes the agenda until it is empty, including items that are added meanwhile.
     fn follow_up(&mut self, cx: &mut Cx<'_, World>) {
         for _ in 0..IN_FLIGHT_MAX {
             let Some(due) = self.agenda.pop_front().filter(|_| !cx.is_halted()) else { return };
@@ -260,7 +261,7 @@ impl World {
         cx.halt();
     }
 
-    /// Does one item of the agenda. The two most frequent kinds are handled without this large function.
+    /// Processes one agenda item. The caller handles the two most frequent kinds itself, to avoid this large function.
     #[inline(never)]
     fn do_due(&mut self, cx: &mut Cx<'_, World>, due: Due) {
         match due {
@@ -293,7 +294,7 @@ impl World {
         self.open_requests().count()
     }
 
-    /// The customers who wait for an answer: of which workload, where, and since when.
+    /// Returns the workload, region and start time of each client request in flight.
     pub fn open_requests(&self) -> impl Iterator<Item = (WorkloadId, RegionId, Time)> {
         self.requests.calls().iter().filter_map(|call| match call.origin {
             Origin::Workload(workload) => Some((workload, call.from.region, call.began)),
@@ -308,13 +309,13 @@ impl World {
         calls.map(|call| (call.site, self.requests.target(call.site).1, call.began))
     }
 
-    /// What each of the [open requests](World::open_requests) has met so far, in their order.
+    /// Returns the degradation cause so far of each of the [open requests](World::open_requests), in the same order.
     pub fn open_setbacks(&self, now: Time) -> impl Iterator<Item = DegradationCause> {
         let asked = self.requests.calls().ids().filter(|id| matches!(self.requests[*id].origin, Origin::Workload(_)));
         asked.map(move |id| self.requests.slow_of(now, id))
     }
 
-    /// The service that most calls and attempts in flight are for, and how many those are.
+    /// Returns the service with the most calls and attempts in flight, and their number.
     pub fn most_crowded(&self) -> Option<(ServiceId, usize)> {
         let mut crowds = vec![0; self.servers.services().len()];
         let called = self.requests.calls().iter().map(|call| self.requests.target(call.site).1);
@@ -324,7 +325,7 @@ impl World {
         crowds.max_by_key(|(_, crowd)| *crowd)
     }
 
-    /// What the gauges of all services read now, service by service.
+    /// Returns the current gauge readings of every service.
     pub fn gauges(&self, now: Time) -> impl Iterator<Item = Fact> {
         self.servers.services().entries().flat_map(move |(id, service)| {
             let levels = &service.levels;
@@ -341,7 +342,7 @@ impl World {
         })
     }
 
-    /// What policies tell of themselves now.
+    /// Returns the current report of each policy that has one.
     pub fn reports(&self) -> impl Iterator<Item = Fact> {
         let policies = self.requests.plan().policies();
         policies.filter_map(|(policy, running)| Some(Fact::Policy { policy, report: running.report()? }))
@@ -352,8 +353,8 @@ impl World {
         self.requests.begun()
     }
 
-    /// For each replica of `service`, in the order of their backend ids, how many attempts it has
-    /// taken up and how many cores (or workers) it has had at work on average.
+    /// Returns, for each replica of `service` in backend id order, the number of attempts that it has started and its
+    /// mean number of busy cores (or workers).
     pub fn replicas_of(&self, service: ServiceId, now: Time) -> impl Iterator<Item = (u64, f64)> {
         let ids = self.servers[service].all_replicas();
         ids.map(move |id| &self.servers[id]).map(move |replica| (replica.taken, replica.working.mean(now)))
@@ -364,7 +365,7 @@ impl sim::World for World {
     type Event = Event;
     type Fact = Fact;
 
-    // Where the events come from, this is called at one place.
+    // The event loop calls this from a single place.
     #[inline(always)]
     fn handle(&mut self, cx: &mut Cx<'_, World>, event: Event) {
         match event {

@@ -8,7 +8,7 @@ use crate::plot::{self, Plot};
 pub struct Curve {
     /// In ascending order of load.
     pub points: Vec<LoadPoint>,
-    /// Today's rate.
+    /// The current load.
     pub today: f64,
     /// The highest rate at which the checks pass.
     pub limit: Option<f64>,

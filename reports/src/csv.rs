@@ -63,7 +63,7 @@ pub fn all_series(results: &Results) -> Vec<(String, String)> {
     results.series.iter().map(|one| (format!("{}.csv", file_stem(results, one)), series(one))).collect()
 }
 
-/// The name of the file of `one` of the series of `results`, without its extension.
+/// The file name of `series`, without its extension.
 pub(crate) fn file_stem(results: &Results, one: &Series) -> String {
     let is_shared = results.series.iter().filter(|other| other.name == one.name).count() > 1;
     if one.kind != "run" && is_shared { format!("{}-by-{}", one.name, one.kind) } else { one.name.clone() }

@@ -42,9 +42,9 @@ use table::{Column, table};
 
 /// A scenario longer than this many characters is cut; the results folder has all of it.
 const SCENARIO_MAX: usize = 60_000;
-/// A table of all figures longer than this is cut; summary.csv has all of it.
+/// The maximum number of rows in the table of all metrics. summary.csv has all of them.
 const FIGURES_MAX: usize = 400;
-/// Sentences between the headline and the first chart, which belongs on the first screen.
+/// The number of sentences between the headline and the first chart, which must fit on the first screen.
 const SENTENCES_ABOVE: usize = 1;
 /// The maximum number of rows in a table of key metrics.
 const SUBJECTS_MAX: usize = 40;
@@ -116,7 +116,7 @@ fn key_figures(page: &mut String, results: &Results) {
     }
     for kind in figures::kinds(results) {
         let mut rows = figures::rows(results, kind);
-        // One workload, or one region, is the whole run.
+        // A single workload or region would repeat the row of the whole run.
         if !run.is_empty() && rows.len() == 1 && ["workload", "region"].contains(&kind) {
             continue;
         }
@@ -186,7 +186,7 @@ fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>], rank
     columns.push(column("degraded", &|row| figure(row.degraded)));
     columns.push(column("accuracy", &|row| figure(row.accuracy)));
     columns.push(column("invalid", &|row| figure_count(row.invalid)));
-    // All of them would make the table wider than the page; they are below, in "All metrics".
+    // Showing every percentile would make the table wider than the page. "All metrics" has the others.
     for (at, (_, heading)) in PERCENTILES.iter().enumerate().step_by(2) {
         columns.push(column(heading, &|row| figure(row.percentiles[at])));
     }
@@ -213,7 +213,7 @@ fn figure_count(figure: Option<&MetricValue>) -> String {
     figure.map_or(words::NOTHING.to_owned(), |figure| words::count(figure.value))
 }
 
-/// "timeout 1,203, queue-full 88".
+/// Formats the errors of a row: "timeout 1,203, queue-full 88".
 fn failures(row: &Row<'_>) -> String {
     let reason = |(reason, count): &(&str, f64)| format!("{reason} {}", words::count(*count));
     match row.failed.is_empty() {
@@ -234,7 +234,7 @@ fn facts(results: &Results) -> [(&'static str, String); 6] {
     ]
 }
 
-/// Every metric with both ends of its interval, folded away.
+/// Writes a collapsed table of every metric with its confidence interval.
 fn all_figures(page: &mut String, results: &Results) {
     page.push_str("<section aria-labelledby=\"all\">\n<h2 id=\"all\">All metrics</h2>\n<details>\n<summary>");
     let _ = write!(page, "{} metrics with 95% confidence intervals", results.figures.len());
@@ -287,7 +287,7 @@ fn value_and_bounds(figure: &MetricValue, replications: u32) -> [String; 3] {
     [value, bound(figure.low), bound(figure.high)]
 }
 
-/// `text` as HTML, in content and in quoted attributes.
+/// Escapes `text` for use in HTML content and quoted attributes.
 fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -312,7 +312,7 @@ mod tests {
     use super::*;
     use crate::sample;
 
-    /// The page as XML: its author closes every element but these.
+    /// Converts the page to XML by removing the doctype and the script, and closing the `meta` elements.
     fn elements(page: &str) -> String {
         let page = page.replace("<!DOCTYPE html>\n", "").replace(frame::SCRIPT, "");
         page.lines()
@@ -331,7 +331,7 @@ mod tests {
         }
     }
 
-    /// Every element is closed, and nothing is loaded, and only the one script is run.
+    /// Asserts that every element is closed, no external resource is loaded, and there is only one executable script.
     pub(super) fn well_formed(page: &str) {
         let text = elements(page);
         let tree = roxmltree::Document::parse(&text).expect("every element is closed");

@@ -269,7 +269,7 @@ mod tests {
         let mut results = sample::quiet();
         results.series.clear();
         let row = |text: &str| text.split(' ').map(str::to_owned).collect();
-        // Of the later ones, the first is superseded, the second comes again.
+        // In `more`, v4 is superseded and v2 is released again.
         let rows = ["0 v2 progressing -", "7 v2 promoted -", "8 v3 progressing -", "40 v3 rolled_back error_rate"];
         let more = ["20 v4 progressing -", "25 v4 stalled superseded", "30 v2 progressing -", "35 v2 promoted -"];
         let rows = [rows, more].concat();

@@ -14,7 +14,7 @@ use sim_core::rng::hash_words;
 
 use crate::trace::trace_id;
 
-/// The calls of one line, unless a single trace has more. Receivers accept 4 MB by default.
+/// A line ends after the trace that brings it to this many calls. Receivers accept 4 MB by default.
 const BATCH: usize = 1_000;
 const SERVER: u8 = 2;
 const CLIENT: u8 = 3;
@@ -22,7 +22,7 @@ const STATUS_ERROR: u8 = 2;
 /// The number and the text of two severities.
 const INFO: (u8, &str) = (9, "INFO");
 const ERROR: (u8, &str) = (17, "ERROR");
-/// The outcomes that are no errors.
+/// The outcomes that are not errors.
 const SERVED: [&str; 5] = ["ok", "degraded", "wrong", "invalid", "cancelled"];
 
 /// The name of a service or workload, and its replica if that is known.
@@ -143,7 +143,7 @@ fn replica(call: &TracedCall) -> Option<u32> {
     call.attempts.last()?.replica
 }
 
-/// From when to when a worker had the last attempt, if one did.
+/// The start and end of the last attempt's server span, if a worker started that attempt.
 fn served(call: &TracedCall) -> Option<(u64, u64)> {
     let attempt = call.attempts.last()?;
     let started = attempt.started_ns?;

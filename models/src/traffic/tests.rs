@@ -73,8 +73,8 @@ fn busy_areas(times: &[f64]) -> Vec<f64> {
     times.iter().map(integral).collect()
 }
 
-/// The Kolmogorov-Smirnov distance of `values` from a distribution, times the root of their number;
-/// above 1.95 in one of 1,000 samples.
+/// The Kolmogorov-Smirnov distance of `values` from a distribution, times the square root of the sample size. It
+/// exceeds 1.95 with a probability of 0.1%.
 fn kolmogorov_smirnov(mut values: Vec<f64>, cumulative: impl Fn(f64) -> f64) -> f64 {
     values.sort_unstable_by(f64::total_cmp);
     let count = values.len() as f64;
@@ -114,7 +114,7 @@ fn evenly_spaced_arrivals_come_where_the_integral_reaches_whole_numbers() {
     }
     let busy_times = times(&Deterministic {}, &at(&busy()), 10_000);
     for (index, area) in busy_areas(&busy_times).into_iter().enumerate() {
-        // The chords of the wave are off by a few parts in 100,000.
+        // The piecewise linear approximation of the wave is off by a few parts in 100,000.
         let expected = (index + 1) as f64;
         assert!((area - expected).abs() < 3e-5 * expected + 0.01, "arrival {index} at an integral of {area}");
     }
@@ -174,8 +174,9 @@ fn bursts_keep_the_mean_and_have_the_dispersion_of_theory() {
     let mean = counts.iter().sum::<f64>() / windows as f64;
     let variance = counts.iter().map(|count| (count - mean) * (count - mean)).sum::<f64>() / windows as f64;
     assert!((mean - 400.0).abs() < 5.0, "{mean} in 10 s");
-    // Heffes and Lucantoni: 1 + 2 (a - b)^2 p q / ((p + q)^2 (a q + b p)) with rates a, b left at p, q;
-    // a window of 10 s is 133 times the memory of 1 / (p + q), which takes 1/133 off.
+    // Index of dispersion (Heffes and Lucantoni): 1 + 2 (a - b)^2 p q / ((p + q)^2 (a q + b p)), for phases with
+    // arrival rates a, b and exit rates p, q. A 10 s window is 133 times the correlation time 1 / (p + q), which lowers
+    // the result by 1/133.
     let (a, b, p, q) = (40.0 * 0.5 / 1.375, 40.0 * 4.0 / 1.375, 1.0 / 0.3, 1.0 / 0.1);
     let dispersion = 1.0 + 2.0 * (a - b) * (a - b) * p * q / ((p + q) * (p + q) * (a * q + b * p));
     let got = variance / mean;
@@ -200,7 +201,7 @@ fn recorded_times_are_replayed_from_the_middle_and_faster() {
     assert_eq!(times(&settings("681ms", 200.0), &surroundings, 9), [0.0, 0.0, 2.157, 4.1595]);
     assert_eq!(settings("9s", 100.0).check(&surroundings), Ok(()));
     assert!(settings("10s", 100.0).check(&surroundings).unwrap_err().starts_with("from: 10s is after"));
-    // Logs count from 1970 or so: a run that ends before its first request needs to be told where to begin.
+    // Logs often use Unix time. If the run would end before the first request, the error suggests an offset.
     surroundings.end = Some(Time::ZERO + SimDuration::from_secs(4));
     assert_eq!(settings("1s", 100.0).check(&surroundings), Ok(()));
     assert!(settings("5s", 90.0).check(&surroundings).unwrap_err().contains("write `from: \"9s\"`"));
@@ -216,7 +217,7 @@ fn a_recording_repeats_as_fast_as_its_rate() {
     let text = r#"(file: "a.csv", column: "t_ms", repeat: true)"#;
     let settings: Times = crate::support::settings::read(text).unwrap();
     assert_eq!(settings.check(&surroundings), Ok(()));
-    // Gaps of 100, 0 and 300 ms, and their mean before the first: four in two seconds.
+    // The gaps are 100, 0 and 300 ms, and the mean gap precedes each loop. A loop of four arrivals takes 2 s.
     let got = times(&settings, &surroundings, 9);
     let expected = [0.5, 0.875, 0.875, 2.0, 2.5, 2.875, 2.875, 4.0, 4.5];
     assert!(got.iter().zip(expected).all(|(got, expected)| (got - expected).abs() < 1e-6), "{got:?}");

@@ -55,7 +55,7 @@ fn speed_default() -> Ratio {
 }
 
 impl Times {
-    /// How many arrivals are left out.
+    /// The index of the first arrival at or after the `from` offset.
     fn first(&self, trace: &TimeTrace) -> usize {
         let from = Time::ZERO + self.from;
         trace.times.partition_point(|&time| time < from)
@@ -80,7 +80,7 @@ impl Arrive for Running {
     }
 }
 
-/// The recording again and again, at a rate that something else says: gaps keep their shape.
+/// Replays the recording in a loop, with its gaps scaled to the workload's rate profile.
 #[derive(Clone)]
 struct Paced {
     trace: Arc<TimeTrace>,
@@ -94,14 +94,14 @@ impl Arrive for Paced {
         let times = &self.trace.times[self.first..];
         let [begin, end] = [times[0], *times.last()?];
         let mean = end.since(begin).as_secs_f64() / (times.len() - 1) as f64;
-        // From the last one to the first the mean passes.
+        // The mean gap separates the last arrival of a loop from the first of the next.
         let gap = if self.next == 0 { mean } else { times[self.next].since(times[self.next - 1]).as_secs_f64() };
         self.next = (self.next + 1) % times.len();
         self.clock.advance(gap / mean)
     }
 }
 
-/// When an arrival comes in the run that was `recorded` then.
+/// Converts a recorded arrival time to simulated time.
 fn replayed(recorded: Time, from: Time, speed: f64) -> Time {
     let offset = recorded.since(from);
     // Division by 1 would round times beyond 2^53 ns, about 104 days.
@@ -151,7 +151,6 @@ impl Settings for Times {
 
     forward_check!(fn check(&self, surroundings: &BuildContext));
 
-    /// Panics if the file has not been read, see [`Arrivals::validate`](super::Arrivals::validate).
     fn have_own_times(&self) -> bool {
         !self.repeat
     }
@@ -164,7 +163,10 @@ impl Settings for Times {
         self.tokens.is_some()
     }
 
-    /// What is recorded of the requests, from the first that comes on; nothing if the scenario does not say where that stands.
+    /// Returns the recorded service times and token counts, starting at the first replayed request. Empty if the
+    /// scenario names no such columns.
+    ///
+    /// Panics if the file has not been read; see [`Arrivals::validate`](super::Arrivals::validate).
     fn works(&self, BuildContext { traces, .. }: &BuildContext) -> Works {
         let mut works = Works::default();
         if let Some(work) = &self.work {

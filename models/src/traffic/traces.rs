@@ -27,51 +27,51 @@ pub struct TimeTrace {
 /// The recorded service times and token counts of requests, in arrival order. Clones share the data.
 #[derive(Clone, Debug, Default)]
 pub struct Works {
-    /// What each costs.
+    /// The service time of each request.
     all: Arc<[SimDuration]>,
-    /// The tokens of each one's prompt and answer.
+    /// The prompt and output token counts of each request.
     tokens: Arc<[(u32, u32)]>,
-    /// How many are left out at the beginning.
+    /// The number of requests skipped at the start of the recording.
     skipped: usize,
-    /// Whether they begin anew when they are over.
+    /// Whether the recording loops.
     repeats: bool,
 }
 
 impl Works {
-    /// How many there are.
+    /// The number of recorded requests, excluding the skipped ones.
     #[inline]
     pub(crate) fn len(&self) -> usize {
         self.all.len().max(self.tokens.len()) - self.skipped
     }
 
-    /// Which of them the request is that comes after so many others, if it is recorded.
+    /// Maps a request's zero-based sequence number to its index. `None` after the end of the recording.
     #[inline]
     pub(crate) fn index(&self, asked: u64) -> Option<u32> {
         let len = self.len() as u64;
         (asked < len || self.repeats && len > 0).then(|| (asked % len) as u32)
     }
 
-    /// The same, again and again.
+    /// Sets whether the recording loops.
     pub(super) fn repeated(self, repeats: bool) -> Works {
         Works { repeats, ..self }
     }
 
-    /// That of the request that comes after `index` others.
+    /// The service time of the request at `index`.
     pub(crate) fn get(&self, index: usize) -> Option<SimDuration> {
         self.all.get(self.skipped + index).copied()
     }
 
-    /// The tokens of that request.
+    /// The prompt and output token counts of the request at `index`.
     pub(crate) fn tokens(&self, index: usize) -> Option<(u32, u32)> {
         self.tokens.get(self.skipped + index).copied()
     }
 
-    /// The same, with these tokens.
+    /// Replaces the token counts with those of `tokens`.
     pub(super) fn with_tokens(self, tokens: &Works) -> Works {
         Works { tokens: Arc::clone(&tokens.tokens), ..self }
     }
 
-    /// All but the first `count`.
+    /// Skips the first `count` requests.
     pub(super) fn skip(self, count: usize) -> Works {
         Works { skipped: self.skipped + count, ..self }
     }

@@ -13,15 +13,15 @@ use crate::kubernetes::cluster::{IssuedId, PodEvent};
 use crate::outcome::Outcome;
 use crate::place::NodeId;
 
-/// What can happen at an instant.
+/// An event that is scheduled for a point in simulated time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "ids, and what their variant speaks of")]
 pub enum Event {
     /// An open workload's next request arrives.
     Arrive(WorkloadId),
-    /// A user of a closed workload has thought.
+    /// The think time of a closed workload's user ends.
     Think { workload: WorkloadId, user: u32 },
-    /// Somebody who has come before has thought, and asks again.
+    /// A returning client's think time ends, and it sends its next request.
     AskAgain { workload: WorkloadId, seed: RequestRng },
     /// An attempt reaches its replica.
     Reach(TaskId),
@@ -29,75 +29,75 @@ pub enum Event {
     Step(TaskId),
     /// On this replica's node, a job may have ended, or a CPU quota is spent or renewed.
     Share(ReplicaId),
-    /// An answer reaches its caller.
+    /// A response reaches its caller.
     Reply { call: CallId, attempt: u32, outcome: Outcome },
-    /// A policy asked to be woken.
+    /// A policy's timer fires.
     Wake { call: CallId, layer: u8 },
-    /// A wait between attempts is over: the call goes down again from this layer.
+    /// A backoff between attempts ends, and the call passes through its policies again from this layer.
     Resume { call: CallId, layer: u8 },
-    /// Time to read the gauges.
+    /// The gauges are sampled.
     Sample,
     /// The next step in the life of a pod.
     Pod { pod: PodId, event: PodEvent },
-    /// Balancers learn whether a replica serves.
+    /// Balancers learn whether a replica is ready for traffic.
     Endpoint(ReplicaId),
-    /// The control plane has taken in a command.
+    /// The control plane commits a command.
     Apply(IssuedId),
-    /// The API servers have worked for another while.
+    /// The API servers process their next time slice.
     ServeApi,
-    /// A command is asked of the API again.
+    /// A rejected command is sent to the API server again.
     AskApi { command: IssuedId, refusals: u8 },
-    /// The API has let a command through.
+    /// The API server has admitted a command.
     HandIn(IssuedId),
-    /// The members of the control plane may have agreed on something.
+    /// The control plane's consensus group advances, and may commit commands.
     Convene,
-    /// It is time for a probe.
+    /// A pod's probe is due.
     Probe { pod: PodId, probe: u8 },
-    /// The node lifecycle controller looks at the nodes.
+    /// The node lifecycle controller checks the nodes.
     MonitorNodes,
-    /// The scheduler looks again.
+    /// The scheduler retries pending pods.
     Schedule,
-    /// The cluster autoscaler looks.
+    /// The cluster autoscaler runs.
     ScaleNodes,
-    /// A node that was asked for may have come.
+    /// A requested node may have finished provisioning.
     Deliver { pool: PoolId, order: u32 },
-    /// A spot node is wanted back.
+    /// The cloud provider reclaims a spot node.
     Reclaim(NodeId),
-    /// Kubelets look how much memory is left.
+    /// Kubelets check for memory pressure.
     CheckMemory,
     /// The metrics pipeline reads the pods.
     Scrape,
-    /// An autoscaler is asked.
+    /// A replica set's autoscaler runs.
     Autoscale(ReplicaSetId),
     /// A release begins.
     Release(ReleaseId),
-    /// A rollout asked to be looked at again.
+    /// A rollout's reconcile timer fires.
     Look(DeploymentId),
-    /// A team pushes.
+    /// A team pushes a change to a CI/CD pipeline.
     Push { pipeline: PipelineId, team: u16 },
-    /// What a job of a run has waited for is over.
+    /// A pipeline job's wait ends.
     Job { pipeline: PipelineId, run: u32, job: JobId },
-    /// Evictions from a node are asked for again.
+    /// A node drain retries its evictions.
     Drain(NodeId),
     /// A node leaves the cluster.
     Remove(NodeId),
-    /// A fault strikes.
+    /// A fault is injected.
     Inject(FaultId),
-    /// What somebody does goes on with its next stage.
+    /// An operator action advances to its next stage.
     Advance(InjectionId),
-    /// An injection is over.
+    /// An injection ends.
     Revert(InjectionId),
-    /// A message that did not arrive is sent again.
+    /// A lost message is retransmitted.
     Resend(ResendId),
-    /// The guard looks whether to end all chaos, as a check has broken.
+    /// The chaos guard decides whether to stop all faults, because this check failed.
     Halt(CheckId),
-    /// A check of the steady state is judged.
+    /// A steady-state check is evaluated.
     Judge(CheckId),
-    /// A component asked to be woken, with this number.
+    /// A component's timer fires, with the token that the component chose.
     Component(ComponentId, u64),
 }
 
-/// Two words an event: each word costs the digest a multiplication that waits for the one before.
+/// Hashes only two words per event, because each word adds a sequentially dependent multiplication to the digest.
 impl Hash for Event {
     #[inline(always)]
     fn hash<H: Hasher>(&self, digest: &mut H) {

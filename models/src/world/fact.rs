@@ -21,131 +21,132 @@ use crate::raft::MemberId;
 use crate::raft::check::Rule;
 use crate::requests::setback::{DegradationCause, Holder, Lines, Repeat};
 
-/// What happened and is worth telling.
+/// Something that happened in the simulation, as reported to observers.
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[expect(missing_docs, reason = "a field that is an id, or what its name says, needs no words")]
 pub enum Fact {
-    /// A call began: its caller asks, however many attempts that will take. If a customer asks: of which workload, and where.
+    /// A call began; it may take several attempts. For a client request, `customer` holds the workload and region.
     Called {
         site: SiteId,
         service: ServiceId,
         customer: Option<(WorkloadId, RegionId)>,
         call: CallId,
-        /// The call, or its fork, on whose behalf it is made, which may have ended; none if there is no such call.
+        /// The call or fork that caused this call, if any. It may have ended already.
         parent: Option<CallId>,
-        /// Its own number, that all its chance derives from.
+        /// The call's unique number, which seeds all its random values.
         number: u64,
     },
     /// An attempt was sent to a backend.
     Sent { service: ServiceId, call: CallId },
-    /// A breaker around calls is in another state; each server that calls has one of its own.
+    /// A circuit breaker changed state. Each calling replica has its own breaker.
     Turned { policy: PolicyId, turn: Turn },
-    /// A call was sent once more as `fork`, beside what is under way of it.
+    /// A call was hedged: `fork` was sent in parallel with the attempts in flight.
     Forked { call: CallId, fork: CallId },
-    /// A replica took up an attempt that had stood in line for as long as it `waited`; its call may have ended meanwhile.
+    /// A replica started an attempt that was queued for `waited`. Its call may have ended meanwhile.
     Started { service: ServiceId, replica: ReplicaId, call: CallId, waited: SimDuration },
-    /// A call ended, as its caller sees it: network, retries and all.
+    /// A call ended. The outcome and latency are as the caller sees them, including the network and retries.
     Returned {
         site: SiteId,
         service: ServiceId,
         endpoint: EndpointId,
         outcome: Outcome,
         latency: SimDuration,
-        /// Its id, which goes to another call from now on.
+        /// The call's id, which may be reused from now on.
         call: CallId,
-        /// The call on whose behalf it was made, which may have ended; none if a customer made it, or nobody
-        /// is left who did.
+        /// The call that caused this call, which may have ended. `None` for a client request, or if the caller no
+        /// longer exists.
         parent: Option<CallId>,
-        /// The customer who asked, if it was one.
+        /// The workload and region, if this was a client request.
         customer: Option<(WorkloadId, RegionId)>,
-        /// Its own number, that all its chance derives from.
+        /// The call's unique number, which seeds all its random values.
         number: u64,
     },
-    /// A customer's request has `failed`, or else was answered late, and what that is put down to.
+    /// A client request `failed` or was too slow. `setback` is the cause that it is attributed to.
     ServedBadly { customer: (WorkloadId, RegionId), failed: bool, latency: SimDuration, setback: DegradationCause },
-    /// An attempt was sent beyond the one that was asked for.
+    /// An additional attempt of a call was sent, such as a retry.
     Repeated { site: SiteId, by: Repeat },
-    /// A reading: so many hold something that others may wait for.
+    /// A sample of the number of requests that hold a resource that others may wait for.
     Holding { holder: Holder, count: u64 },
-    /// A reading of where requests wait in front of a service's servers.
+    /// A sample of the queues in front of a service's replicas.
     Lined { service: ServiceId, lines: Lines },
-    /// A controller has decided.
+    /// A controller issued a command.
     Commanded { command: Command },
     /// The control plane has applied a command.
     Applied {
         command: Command,
         /// Whether it changed anything.
         effective: bool,
-        /// From the decision.
+        /// The time since the command was issued.
         after: SimDuration,
     },
-    /// Something was healed, or could not be.
+    /// A self-healing action succeeded or failed.
     Recovered(Recovery),
-    /// A release is in another phase, or its traffic has another share.
+    /// A release changed its phase or its percentage of traffic.
     Released {
         release: ReleaseId,
         phase: Phase,
-        /// Percent of the traffic that the new version is to get, where a router decides.
+        /// The new version's target percentage of traffic, if a router splits the traffic.
         share: Option<u32>,
-        /// Why it goes back, or no further.
+        /// Why the release is rolled back or stalled.
         reason: Option<RolloutReason>,
-        /// Requests to the new version that a verdict rests on, once there is one.
+        /// The number of requests to the new version that the analysis result is based on, once there is one.
         judged: u64,
-        /// The share of requests that failed since it began, of the old version and of the new one.
+        /// The error rates of the old and the new version since the release began.
         error_rates: [Option<f64>; 2],
     },
-    /// A call fared badly in the end because of a release.
+    /// A call had a bad final outcome because of a release.
     Harmed {
         release: ReleaseId,
-        /// Whether the new version had it, rather than that pods came and went.
+        /// True if the new version served the call; false if pod replacement caused the harm.
         canary: bool,
-        /// The key of who asked.
+        /// The key of the client that sent the request.
         key: u64,
     },
-    /// A reading of a version of a service that has releases: its pods that are ready, and the attempts that it had and
-    /// that have ended since the beginning.
+    /// A sample of one version of a service with releases: its ready pods, and its completed attempts since the start
+    /// of the run.
     Versioned { replica_set: ReplicaSetId, ready: u32, requests: u64, errors: u64, wrong: u64 },
-    /// Something has become of what was pushed; runs are numbered by their push.
+    /// A pipeline run made progress. A run has the number of the push that started it.
     Pipeline { pipeline: PipelineId, run: u32, news: News },
-    /// An autoscaler wants another size.
+    /// An autoscaler changed the desired replica count.
     Scaled { replica_set: ReplicaSetId, from: u32, to: u32, reason: Reason },
     /// An autoscaler has predicted a load.
     Forecast {
         replica_set: ReplicaSetId,
-        /// Requests a second at the end of its horizon.
+        /// The predicted requests per second at the end of the forecast horizon.
         value: f64,
-        /// How wrong the prediction was that fell due, relative to the load.
+        /// The error of the earlier prediction for the current time, relative to the load.
         error: Option<f64>,
     },
-    /// How the API has fared since the last reading.
+    /// The API server's statistics since the previous sample.
     ApiRead(api::Reading),
-    /// Name servers hear from the API again, or no longer.
+    /// DNS regained (true) or lost (false) its updates from the API server.
     NamesRenewed(bool),
-    /// A member leads its council from now on, or none.
+    /// A consensus group has a new leader, or none.
     Led { of: ConsensusGroupId, leader: Option<MemberId> },
-    /// A new member has taken the place of one that was replaced, and votes.
+    /// A replacement member has become a voter.
     Replaced { of: ConsensusGroupId, member: MemberId },
-    /// A replica leads its service, or its shard, from now on.
+    /// A replica became the leader of its service or shard.
     Elected { leader: Affected },
-    /// The leader of a service, or of a shard, could not renew its lease, and leads no more.
+    /// The leader of a service or shard could not renew its lease, and stepped down.
     SteppedDown { leader: Affected },
-    /// A council has broken a promise of Raft's.
+    /// A consensus group violated one of Raft's guarantees.
     Broken { of: ConsensusGroupId, rule: Rule },
-    /// A reading of a member.
+    /// A sample of the status of a consensus group's member.
     Asked { of: ConsensusGroupId, member: MemberId, status: Status },
     /// The control plane has not heard from a node for too long.
     NodeLost { node: NodeId },
-    /// So many nodes were asked for, and the provider has none left.
+    /// The cloud provider has no capacity for `count` requested nodes.
     SoldOut { count: u32 },
-    /// A node was asked for, and the provider begins with it after so long.
+    /// A node was requested. The provider starts to provision it after the delay `after`.
     Launched { after: SimDuration },
-    /// The program of a pod starts, and counts from zero. So much has its replica worked for others, in nanoseconds of one core.
+    /// A pod's process started, so its counters reset. `worked` is the CPU time, in nanoseconds, that earlier processes
+    /// used on the same replica.
     Booted { replica: ReplicaId, worked: u64 },
-    /// The program of a pod could not start without this service.
+    /// A pod's process could not start because `service` was unavailable.
     Lacked { pod: Affected, service: ServiceId },
     /// The scheduler found no node for a pod.
     Unschedulable { replica_set: ReplicaSetId },
-    /// A probe of a pod was answered, well and in time if that is `ok`.
+    /// A pod's probe completed. `ok` is true if it succeeded in time.
     Probed { replica_set: ReplicaSetId, kind: ProbeKind, ok: bool },
     /// A fault began.
     Injected {
@@ -153,67 +154,67 @@ pub enum Fact {
         injection: InjectionId,
         /// How many pods or nodes it hit.
         victims: u32,
-        /// Whether it is over at once, with nothing to heal.
+        /// Whether the fault is instantaneous, with nothing to revert.
         at_once: bool,
     },
-    /// An injection hit somebody.
+    /// An injection affected `victim`.
     Hit { injection: InjectionId, victim: Affected },
-    /// An injection is over.
+    /// An injection ended.
     Reverted { fault: FaultId, injection: InjectionId },
-    /// A check of the steady state has broken, or holds again.
+    /// A steady-state check started to fail, or passes again.
     Steady { check: CheckId, holds: bool },
-    /// The guard has healed all faults and lets no more come, because this check broke.
+    /// This check failed, so the chaos guard reverted all faults and blocks new ones.
     Halted { check: CheckId },
-    /// A component tells something of itself.
+    /// A component reports a metric.
     Component {
         component: ComponentId,
-        /// What: an index in [`Settings::readings`](crate::component::Settings::readings).
+        /// The metric, as an index into [`Settings::readings`](crate::component::Settings::readings).
         reading: u8,
         value: u64,
     },
-    /// A component tells something of one of its shards.
+    /// A component reports a metric of one of its shards.
     Shard {
         component: ComponentId,
         shard: u16,
-        /// What: an index in [`Settings::readings_of_shards`](crate::component::Settings::readings_of_shards).
+        /// The metric, as an index into
+        /// [`Settings::readings_of_shards`](crate::component::Settings::readings_of_shards).
         reading: u8,
         value: u64,
     },
-    /// Something is told of the clients of a workload who stay connected.
+    /// A metric of a workload's clients with long-lived connections.
     Client {
         workload: WorkloadId,
-        /// What: an index in [`Clients::READINGS`](crate::traffic::Clients::READINGS).
+        /// The metric, as an index into [`Clients::READINGS`](crate::traffic::Clients::READINGS).
         reading: u8,
         value: u64,
     },
-    /// A policy tells something of itself.
+    /// A policy reports its state.
     Policy { policy: PolicyId, report: Report },
-    /// A reading of a replica set: the replicas it shall have, its pods that are not ending, and those of them that are
-    /// ready.
+    /// A sample of a replica set's desired, active (not terminating) and ready pod counts.
     Counted { replica_set: ReplicaSetId, desired: u32, active: u32, ready: u32 },
-    /// A reading of a pool: its nodes, and those of them that the control plane takes for ready.
+    /// A sample of a node pool's size, and of the number of its nodes that the control plane considers ready.
     Pooled { pool: PoolId, nodes: u32, ready: u32 },
-    /// A reading of the cluster.
+    /// A sample of a cluster-wide gauge.
     Surveyed { gauge: ClusterGauge, value: u64 },
-    /// A reading of a service's gauge.
+    /// A sample of a service's gauge.
     Sampled {
         service: ServiceId,
         gauge: Gauge,
         value: u64,
-        /// Since the beginning, in value times nanoseconds.
+        /// The gauge's integral since the start of the run, in value times nanoseconds.
         integral: u64,
     },
 }
 
-/// What is sampled of a service.
+/// A gauge that is sampled for each service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Gauge {
     /// Requests in service on all replicas.
     Busy,
-    /// Cores (or workers, where each has its own core) at work.
+    /// Busy cores, or busy workers if each has its own core.
     Working,
     /// Requests waiting for a worker.
     Waiting,
-    /// Replicas whose program runs.
+    /// Replicas whose process is running.
     Running,
 }

@@ -6,7 +6,7 @@ use models::place::{NodeId, Place, RegionId, ZoneId};
 use proptest::prelude::*;
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
-/// One of each, and of each way in which it can be built.
+/// A sample of every balancer in each of its configurations.
 fn samples() -> Vec<Balancer> {
     let texts = [
         "Random()",
@@ -52,7 +52,7 @@ fn samples() -> Vec<Balancer> {
     texts.iter().map(|text| file().from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"))).collect()
 }
 
-/// RON as scenario files write it.
+/// The RON options that scenario files use.
 fn file() -> ron::Options {
     ron::Options::default().with_default_extension(ron::extensions::Extensions::UNWRAP_VARIANT_NEWTYPES)
 }
@@ -71,7 +71,8 @@ fn place(index: usize) -> Place {
     Place { region: RegionId(index as u16 % 3), zone: ZoneId(index as u16 % 6), node: NodeId(index as u32) }
 }
 
-/// A balancer whose every pick is held against what it was shown, and whether callers go where they were told to.
+/// Wraps a balancer and asserts that every pick is a candidate. The flag is set for DNS and anycast routing, which may
+/// pick nothing although candidates exist.
 #[derive(Clone)]
 struct Checked(Box<dyn Balance>, bool);
 
@@ -159,7 +160,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..120)
 }
 
-/// Runs the script, checks the contract at each step, and returns where the calls went.
+/// Runs the steps, checks the contract at each one, and returns the backend picked for each call.
 fn run(balancer: &Balancer, weights: &[u32], steps: &[Step]) -> Vec<Option<BackendId>> {
     let mut pool = pool(balancer, weights);
     let (mut now, mut draws) = (Time::ZERO, RequestRng::new(7));
@@ -210,7 +211,7 @@ fn parse(text: &str) -> Balancer {
     file().from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
-/// A pool under test with its clock and draws; each call is settled at once unless held.
+/// A pool under test, with its clock and random number generator. Calls complete immediately unless they are held.
 struct Bench {
     pool: Pool,
     now: Time,
@@ -234,7 +235,7 @@ impl Bench {
         picked.backend.index()
     }
 
-    /// Where `count` calls went that all succeeded, as letters.
+    /// Makes `count` successful calls and returns the picked backends as letters.
     fn turns(&mut self, count: usize) -> String {
         (0..count).map(|_| char::from(b'A' + self.call(ended(Outcome::Ok)) as u8)).collect()
     }
@@ -256,7 +257,7 @@ fn ok(_: usize) -> Settled {
     ended(Outcome::Ok)
 }
 
-/// Four standard deviations of a count with this chance.
+/// Whether `count` is within four standard deviations of the binomial mean.
 fn near(count: usize, chance: f64, of: usize) -> bool {
     let (mean, of) = (chance * of as f64, of as f64);
     (count as f64 - mean).abs() <= 4.0 * (of * chance * (1.0 - chance)).sqrt()
@@ -264,7 +265,7 @@ fn near(count: usize, chance: f64, of: usize) -> bool {
 
 #[test]
 fn weights_are_turned_into_the_order_of_each_proxy() {
-    // Recorded from the real ones; Envoy starts its cycle anywhere.
+    // Recorded from the real proxies. Envoy starts at an arbitrary point of its cycle.
     for (balancer, weights, order) in [
         ("RoundRobin()", vec![4, 2, 1], "ABCABCA"),
         ("SmoothWeightedRoundRobin()", vec![5, 1, 1], "AABACAAAABACAA"),
@@ -292,7 +293,7 @@ fn passive_health_shuts_out_and_tries_again() {
             .collect();
         story += &format!("{at:>2}s B {}: {calls}\n", if up { "up  " } else { "down" });
     }
-    // One call tries B each time 10 s have passed since its last failure; a success lets it in.
+    // One call tries B whenever 10 s have passed since its last failure. A success readmits it.
     insta::assert_snapshot!(story, @r"
      0s B down: ABCACA
      1s B down: CACACA
@@ -314,7 +315,7 @@ fn backends_that_were_shut_out_within_a_second_come_back_together() {
         let picked = bench.hold(0, &others).unwrap();
         bench.pool.settle(bench.now, picked, ended(Outcome::Timeout));
     }
-    // Ten seconds later by a clock of whole seconds, which shows 13 until 14 s.
+    // The 10 s ejection is measured in whole seconds, and that clock reads 13 until 14 s.
     for (millis, turns) in [(13_999, "CC"), (14_000, "ABC")] {
         bench.now = at(millis);
         assert_eq!(bench.turns(turns.len()), turns);
@@ -329,7 +330,7 @@ fn one_call_at_a_time_tries_a_backend_that_was_shut_out() {
     bench.now = Time::ZERO + SimDuration::from_secs(11);
     let held: Vec<Picked> = (0..6).map(|_| bench.hold(0, &[]).unwrap()).collect();
     assert_eq!(held.iter().filter(|picked| picked.backend == first.backend).count(), 1);
-    // Its success ends the shut-out for everybody.
+    // A successful trial call ends the ejection.
     let trial = *held.iter().find(|picked| picked.backend == first.backend).unwrap();
     bench.pool.settle(bench.now, trial, ended(Outcome::Ok));
     assert!(bench.pool.backends().is_open(first.backend));
@@ -350,7 +351,7 @@ fn random_choice_follows_weights_also_among_what_is_left() {
     for (id, chance) in [(0, 0.125), (1, 0.25), (2, 0.625)] {
         assert!(near(counts[id], chance, 20_000), "{counts:?}");
     }
-    // The heaviest was tried: most draws miss, and the exact way must be as fair.
+    // The heaviest backend was already tried, so most random picks miss. The exact fallback must be fair too.
     for (weights, chance) in [([1, 2, 1_000], 1.0 / 3.0), ([1, 1, 1], 0.5)] {
         let mut bench = Bench::new("Random()", &weights);
         let zeros = (0..20_000).filter(|_| {
@@ -362,7 +363,7 @@ fn random_choice_follows_weights_also_among_what_is_left() {
     }
 }
 
-/// The rule of least connections, in its own words.
+/// Wraps a balancer and asserts that it picks a backend with the fewest connections per unit of weight.
 #[derive(Clone)]
 struct Least(Box<dyn Balance>);
 
@@ -397,7 +398,7 @@ proptest! {
     fn least_connections_has_the_least(weight in 1u32..3, unequal in any::<bool>(), steps in steps()) {
         let weights: Vec<u32> = (0..5).map(|index| if unequal { weight + index } else { weight }).collect();
         for text in ["LeastConnections()", "LeastConnections(ties: Random)", "LeastConnections(ties: HaProxy)"] {
-            // HAProxy rounds, so among unequal weights its least is not quite the least.
+            // HAProxy rounds, so with unequal weights its pick is not always the exact minimum.
             if unequal && text.contains("HaProxy") {
                 continue;
             }
@@ -439,7 +440,7 @@ fn distinct_choices_avoid_the_fullest_backend_for_sure() {
             bench.hold(0, &[0, 2]).unwrap();
         }
         let hits = bench.shares(9_000, ok)[1];
-        // With repetition it gets the call when both draws are of it.
+        // With repetition, the busiest backend gets the call if it is sampled twice.
         assert!(if avoided { hits == 0 } else { near(hits, 1.0 / 9.0, 9_000) }, "{sampling}: {hits}");
     }
 }
@@ -452,7 +453,7 @@ fn unequal_weights_are_heeded_by_power_of_choices() {
 
 #[test]
 fn a_backend_that_turns_slow_is_left_and_tried_again() {
-    // It is in the callers' region, which Adaptive prefers.
+    // The slow backend is in the callers' region, which Adaptive prefers.
     let slow = |id| after(if id == 3 { 500 } else { 5 });
     for balancer in ["PeakEwma(tau: \"1s\")", "Adaptive(tau: \"1s\", cpu: 0)"] {
         let mut bench = Bench::new(balancer, &[1; 4]);
@@ -478,14 +479,15 @@ fn callers_of_each_region_remember_how_long_their_own_calls_took() {
             bench.pool.settle(bench.now, picked, Settled { from: RegionId(region), ..settled });
             near += usize::from(is_near);
         }
-        // The near one of three is among the two that are drawn in two of three cases.
+        // Two of the three backends are sampled, so the local one is a candidate two thirds of the time.
         assert!(near > 1_900, "{balancer}: {near}");
     }
 }
 
 #[test]
 fn peak_ewma_falls_back_as_finagle_computes() {
-    // Both compared each time. A: 100 ms at 0 s, so 100 e^-1 = 36.8 ms after one tau; B: 40 ms at 10 s.
+    // Every pick compares both backends. A took 100 ms at 0 s, which decays to 100 e^-1 = 36.8 ms after one tau. B took
+    // 40 ms at 10 s.
     let mut bench = Bench::new("PeakEwma()", &[1, 1]);
     let answer = |bench: &mut Bench, other: u32, millis| {
         let picked = bench.hold(0, &[other]).unwrap();
@@ -496,7 +498,7 @@ fn peak_ewma_falls_back_as_finagle_computes() {
     bench.now = Time::ZERO + SimDuration::from_secs(10);
     answer(&mut bench, 0, 40);
     assert_eq!(bench.turns(1), "A");
-    // That call's 5 ms at 10 s: 36.8 e^0 + 5 (1 - e^0) = 36.8; with one in flight A costs 73.6.
+    // That call took 5 ms at 10 s, so A stays at 36.8 e^0 + 5 (1 - e^0) = 36.8. With a call in flight, it costs 73.6.
     bench.hold(0, &[1]).unwrap();
     let b = bench.hold(0, &[]).unwrap();
     assert_eq!(b.backend, BackendId(1));
@@ -539,13 +541,13 @@ fn close(bench: &mut Bench, ids: &[u32]) {
 
 #[test]
 fn calls_go_to_the_nearest_region_that_is_open() {
-    // Backends 0, 3 in region 0; 1, 4 in 1; 2, 5 in 2; regions stand in a row.
+    // Backends 0 and 3 are in region 0, 1 and 4 in region 1, and 2 and 5 in region 2. The regions lie on a line.
     let mut bench = Bench::new("Geographic()", &[1; 6]);
     let from = |bench: &mut Bench, region| bench.hold(region, &[]).unwrap().backend.0;
     assert_eq!([from(&mut bench, 0), from(&mut bench, 0), from(&mut bench, 2)], [0, 3, 2]);
     close(&mut bench, &[0, 3]);
     assert_eq!([from(&mut bench, 0), from(&mut bench, 0), from(&mut bench, 2)], [1, 4, 5]);
-    // Both of region 1 tried: on to region 2.
+    // Both backends of region 1 were tried, so the call goes to region 2.
     assert_eq!(bench.hold(0, &[1, 4]).unwrap().backend.0 % 3, 2);
     close(&mut bench, &[1, 4]);
     assert_eq!(from(&mut bench, 0) % 3, 2);
@@ -556,7 +558,7 @@ fn regions_can_share_by_weight() {
     let mut bench = Bench::new("Geographic(regions: Weights({\"b\": 3, \"c\": 1}))", &[1; 6]);
     let counts = bench.shares(8_000, ok);
     assert!(counts[0] + counts[3] == 0 && near(counts[1] + counts[4], 0.75, 8_000), "{counts:?}");
-    // Nobody of weight is open: the nearest.
+    // If no weighted region is available, the nearest region is used.
     close(&mut bench, &[1, 2, 4, 5]);
     assert_eq!(bench.hold(2, &[]).unwrap().backend.0 % 3, 0);
 }
@@ -566,8 +568,8 @@ fn copies_of_a_balancer_know_only_their_own_calls() {
     let tiers = |inner| format!("Tiers([(split: Copies(2), balancer: RoundRobin()), (balancer: {inner})])");
     // Two balancers side by side, each of which begins with A.
     assert_eq!(Bench::new(&tiers("RoundRobin()"), &[1, 1]).turns(8), "AABBAABB");
-    // Ends are credited to the copy through which the call went: the second copy's call to A ends,
-    // so the second copy, whose turn comes after the first's, finds A idle again.
+    // A completion is credited to the instance that sent the call. The second instance's call to A ends, so that
+    // instance finds A idle on its next turn.
     let mut bench = Bench::new(&tiers("LeastConnections(ties: HaProxy)"), &[1, 1]);
     let held: Vec<Picked> = (0..4).map(|_| bench.hold(0, &[]).unwrap()).collect();
     assert_eq!(held.iter().map(|picked| picked.backend.0).collect::<Vec<_>>(), [0, 0, 1, 1]);
@@ -579,7 +581,7 @@ fn copies_of_a_balancer_know_only_their_own_calls() {
 #[test]
 fn a_tier_sees_parts_by_their_open_weight() {
     let tiers = "Tiers([(split: Region, balancer: SmoothWeightedRoundRobin()), (balancer: RoundRobin())])";
-    // Regions weigh 1 + 3, 2 and 2; then the 3 goes down.
+    // The regions have the weights 1 + 3, 2 and 2. Then the backend with weight 3 goes down.
     let mut bench = Bench::new(tiers, &[1, 2, 2, 3]);
     let counts = bench.shares(800, ok);
     assert_eq!(counts, [200, 200, 200, 200]);

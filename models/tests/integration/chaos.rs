@@ -52,7 +52,7 @@ fn template() -> Template {
     }
 }
 
-/// A service of so many pods in two zones, and customers who ask it ten times a second.
+/// A service with `pods` pods in two zones, which receives 10 requests per second.
 struct Small {
     steps: Vec<Step>,
     pods: u32,
@@ -131,12 +131,12 @@ fn on_one(what: Disruption, begin: u64, lasts: u64) -> Fault {
     Fault { target: Target { pod: Some(0), ..Target::default() }, lasts: Some(SECOND * lasts), ..fault }
 }
 
-/// The same everywhere.
+/// Like `on_one`, but targets every pod.
 fn on_all(what: Disruption, begin: u64, lasts: u64) -> Fault {
     Fault { target: Target::default(), ..on_one(what, begin, lasts) }
 }
 
-/// What was told.
+/// The facts observed during a run.
 #[derive(Default)]
 struct Notes {
     answers: Vec<(Time, Outcome, SimDuration)>,
@@ -169,7 +169,7 @@ impl Observer<World> for Notes {
 }
 
 impl Notes {
-    /// The outcomes and mean latencies in milliseconds of requests that ended between two seconds.
+    /// The outcomes and the mean latency, in milliseconds, of requests that ended between `from` and `to` seconds.
     fn between(&self, from: u64, to: u64) -> (Vec<Outcome>, f64) {
         let (from, to) = (Time::ZERO + SECOND * from, Time::ZERO + SECOND * to);
         let ended: Vec<_> = self.answers.iter().filter(|(end, ..)| (from..to).contains(end)).collect();
@@ -177,14 +177,14 @@ impl Notes {
         (ended.iter().map(|(_, outcome, _)| *outcome).collect(), mean)
     }
 
-    /// The share of requests that ended so between two seconds.
+    /// The fraction of requests with `outcome` among those that ended between `from` and `to` seconds.
     fn share(&self, outcome: Outcome, from: u64, to: u64) -> f64 {
         let (ended, _) = self.between(from, to);
         ended.iter().filter(|one| **one == outcome).count() as f64 / ended.len() as f64
     }
 }
 
-/// Runs a world, looking at it all the time; what is healed must be as before.
+/// Runs a world and checks its invariants every 100 ms, including that reverted faults leave no trace.
 fn run(mut world: World, faults: Vec<Fault>, seconds: u64) -> (World, Notes) {
     faults.into_iter().for_each(|fault| _ = world.add_fault(fault));
     let mut sim = Sim::new(world, Notes::default());
@@ -211,7 +211,7 @@ fn slow_pods_are_slow_until_they_are_healed_also_when_strikes_overlap() {
     let (_, notes) = run(Small::default().world(), faults, 40);
     let means = [5, 12, 17, 22, 30].map(|from| mean(&notes, from, from + 2));
     [10.0, 30.0, 60.0, 20.0, 10.0].into_iter().zip(means).for_each(|(wanted, mean)| assert_near(mean, wanted));
-    // One of two, and the same one.
+    // Only one of the two pods is slow.
     let (_, notes) = run(Small::default().world(), vec![on_one(Disruption::Slow(Slow(3.0)), 10, 10)], 40);
     assert_near(mean(&notes, 12, 18), 20.0);
 }
@@ -222,7 +222,7 @@ fn stress_takes_a_share_of_cores_disks_and_answers() {
     let (_, notes) = run(Small::default().world(), vec![on_all(half(), 10, 10)], 30);
     assert_near(mean(&notes, 12, 18), 20.0);
     assert_near(mean(&notes, 22, 28), 10.0);
-    // Two on one shared core take 20 ms each, and with half of it 40.
+    // On a shared core, too, taking half of the CPU doubles the latency.
     let shared = || Small {
         steps: vec![Step::Work(constant(ms(10)))],
         pods: 1,
@@ -253,7 +253,7 @@ fn a_script_fails_the_first_two_of_each_pod_and_no_more() {
     let script = Script { answers: vec![Answer::Fail, Answer::Pass], repeat: true };
     let (_, notes) = run(Small::default().world(), vec![on_all(Disruption::Script(script), 10, 10)], 30);
     assert_near(notes.share(Outcome::Error, 11, 19), 0.5);
-    // With a retry, customers do not know.
+    // Retries hide the failures from clients.
     let affected =
         Small { policies: vec![CallPolicy::Retry(Retry { attempts: 5, ..Retry::default() })], ..Small::default() };
     let script = Script { answers: vec![Answer::Fail, Answer::Fail], repeat: false };
@@ -262,7 +262,7 @@ fn a_script_fails_the_first_two_of_each_pod_and_no_more() {
     assert_eq!(notes.sent, 10 * 30 - 1 + 4 + 1);
 }
 
-/// Work of 300 ms, a request each 100 ms: there are always three under way.
+/// A world in which a 300 ms request arrives every 100 ms, so three are always in flight.
 fn long(discipline: Discipline, pods: u32) -> World {
     Small { steps: vec![Step::Work(constant(ms(300)))], pods, workers: Some(100), discipline, ..Small::default() }
         .world()
@@ -274,20 +274,20 @@ fn a_program_that_stands_still_goes_on_where_it_was() {
         let pause = || on_all(Disruption::Pause(Default::default()), 10, 5);
         let (_, notes) = run(long(discipline, 1), vec![pause()], 30);
         assert!(notes.between(11, 15).0.is_empty());
-        // Those under way were 300, 200 and 100 ms old and take 5 s longer; 50 more have queued.
+        // The requests in flight were 300, 200 and 100 ms old, and take 5 s longer. Another 50 have queued.
         let late = notes.answers.iter().filter(|(.., latency)| *latency > ms(301)).count();
         assert!((50..=56).contains(&late), "{discipline:?}: {late} were late");
         let most = notes.answers.iter().map(|(.., latency)| *latency).max().expect("some were answered");
         assert!(most >= ms(5_299) && most < ms(7_500), "{discipline:?}: {most}");
         assert_near(mean(&notes, 25, 30), 300.0);
         assert_near(notes.share(Outcome::Ok, 0, 30), 1.0);
-        // Overlapping: it goes on when both are over.
+        // With overlapping pauses, the process resumes when both have ended.
         let later = on_all(Disruption::Pause(Default::default()), 12, 8);
         let (_, notes) = run(long(discipline, 1), vec![pause(), later], 40);
         assert!(notes.between(11, 20).0.is_empty(), "{discipline:?}");
         assert_near(notes.share(Outcome::Ok, 0, 40), 1.0);
         assert_near(mean(&notes, 35, 40), 300.0);
-        // One pause after the other: what was under way in the first is still under way in the second.
+        // With consecutive pauses, requests suspended by the first stay suspended during the second.
         let again = on_all(Disruption::Pause(Default::default()), 15, 2);
         let (_, notes) = run(long(discipline, 1), vec![pause(), again], 40);
         assert_near(notes.share(Outcome::Ok, 0, 40), 1.0);
@@ -304,7 +304,7 @@ fn a_killed_program_that_stood_still_runs_when_it_starts_again() {
         assert!(notes.between(11, 15).0.is_empty());
         assert!(notes.share(Outcome::Reset, 15, 16) > 0.7);
         assert_near(notes.share(Outcome::Ok, 20, 40), 1.0);
-        // Deleted, it hears nothing of TERM; KILL ends it after its 30 s of grace.
+        // A paused pod does not react to SIGTERM when deleted. SIGKILL ends it after the 30 s grace period.
         let pause = on_one(Disruption::Pause(Default::default()), 10, 100);
         let delete = Fault { lasts: None, ..on_one(Disruption::DeletePods(Default::default()), 15, 0) };
         let (_, notes) = run(long(discipline, 1), vec![pause, delete], 60);
@@ -342,7 +342,7 @@ fn wrong_clocks_misjudge_deadlines() {
     let (_, notes) = run(small().world(), vec![on_all(skew(300, true), 10, 10)], 30);
     assert_near(notes.share(Outcome::Ok, 0, 30), 1.0);
     let drift = Disruption::ClockSkew(ClockSkew { offset: SimDuration::ZERO, drift: Ratio::new(0.05), behind: false });
-    // Wrong by 5 % of the time: 200 ms after 4 s.
+    // A drift of 5% reaches the 200 ms deadline after 4 s.
     let (_, notes) = run(small().world(), vec![on_all(drift, 10, 10)], 30);
     assert_near(notes.share(Outcome::Ok, 10, 14), 1.0);
     assert_near(notes.share(Outcome::DeadlineExceeded, 15, 20), 1.0);
@@ -371,7 +371,7 @@ fn machines_come_back_when_every_strike_that_took_them_is_over() {
     assert_near(notes.share(Outcome::Ok, 40, 60), 1.0);
     assert_eq!(notes.injections.len(), 2);
     assert_eq!(world.incidents().count(), 0);
-    // A zone, and then the region around it.
+    // Lose a zone, and then the region that contains it.
     let zone = on_all(Disruption::LoseZone(Default::default()), 10, 30);
     let region = on_all(Disruption::LoseRegion(Default::default()), 20, 10);
     let (_, notes) = run(quick().world(), vec![zone, region], 60);
@@ -384,13 +384,13 @@ fn machines_come_back_when_every_strike_that_took_them_is_over() {
 
 #[test]
 fn what_was_lost_can_be_had_again_only_after_capacity_loss() {
-    // The pods are given up after 340 s; without machines nobody comes for them until 1000 s.
+    // The pods are evicted after 340 s. Without nodes, they cannot be replaced until 1,000 s.
     let target = Target { zone: Some(ZoneId(0)), share: Some(0.5), ..Target::default() };
     let pods = Small { pods: 8, ..Small::default() };
     let loss = |what| Fault { target: target.clone(), ..on_all(what, 10, 990) };
     let (_, notes) = run(pods.world(), vec![loss(Disruption::CapacityLoss(Default::default()))], 1_020);
     let ready = |at: f64| notes.ready.iter().rfind(|(time, _)| *time <= at).expect("counted").1;
-    // In the other zone there is room for all.
+    // The other zone has room for all pods.
     assert_eq!([5.0, 60.0, 500.0, 1_019.0].map(ready), [8, 6, 8, 8]);
     let everywhere = Target { share: Some(0.5), ..Target::default() };
     let pods = Small { pods: 8, ..Small::default() };
@@ -409,7 +409,7 @@ fn a_node_that_two_drains_hold_takes_pods_when_both_are_over_unless_it_is_to_go(
     assert_eq!(world.active_injections().count(), 0);
 }
 
-/// A fault of messages from customers to the shop.
+/// A network fault on the messages from clients to the service.
 fn on_messages(what: Disruption, begin: u64, lasts: u64) -> Fault {
     let from = Target { workload: Some(WorkloadId(0)), ..Target::default() };
     Fault { from, target: Target { service: Some(ServiceId(0)), ..Target::default() }, ..on_all(what, begin, lasts) }
@@ -426,18 +426,18 @@ fn messages_are_late_lost_doubled_and_held_back() {
         assert_near(mean(&notes, 11, 20), wanted);
         assert_near(mean(&notes, 21, 30), 10.0);
     }
-    // From others: nothing.
+    // A fault on another workload's messages has no effect.
     let other = Target { workload: Some(WorkloadId(7)), ..Target::default() };
     let fault = Fault { from: other, ..on_messages(late(true), 10, 10) };
     let (_, notes) = run(Small::default().world(), vec![fault], 30);
     assert_near(mean(&notes, 0, 30), 10.0);
-    // To one of the two pods: half.
+    // A fault on one of the two pods delays half of the requests.
     let one = Target { pod: Some(1), ..Target::default() };
     let (_, notes) = run(Small::default().world(), vec![Fault { target: one, ..on_messages(late(false), 10, 10) }], 30);
     assert_near(mean(&notes, 12, 20), 60.0);
     let loss = Disruption::Loss(Loss { share: Ratio::new(0.3), both_ways: false });
     let (_, notes) = run(Small::default().world(), vec![on_messages(loss, 10, 50)], 80);
-    // The first pause is 200 ms; three in ten have it, and some more.
+    // 30% of requests wait for the first retransmission after 200 ms, and some need further ones.
     let delayed = notes.between(12, 60).0.len();
     let mean_late = mean(&notes, 12, 60);
     assert!(delayed > 400 && (90.0..240.0).contains(&mean_late), "{mean_late}");
@@ -462,16 +462,16 @@ fn behind_a_partition_everything_waits_for_the_next_retransmission() {
         let (_, notes) = run(Small::default().world(), vec![on_messages(partition(one_way), 10, 10)], 60);
         assert!(notes.between(11, 20).0.is_empty());
         assert_near(notes.share(Outcome::Ok, 0, 60), 1.0);
-        // Sent again after 0.2, 0.6, 1.4, ..., 12.6 s: whoever asked first waits the longest.
+        // Retransmissions follow after 0.2, 0.6, 1.4, ..., 12.6 s, so the earliest request waits longest.
         let longest = notes.answers.iter().map(|(.., latency)| latency.as_secs_f64()).fold(0.0, f64::max);
         assert!((12.5..12.7).contains(&longest), "{longest}");
     }
-    // Who has given up is not answered, and the server never hears of it.
+    // A request that has timed out gets no response, and never reaches the server.
     let quick = Small { policies: vec![CallPolicy::Timeout(Timeout(ms(500)))], ..Small::default() };
     let (_, notes) = run(quick.world(), vec![on_messages(partition(false), 10, 10)], 40);
     assert_near(notes.share(Outcome::Timeout, 11, 20), 1.0);
     assert!(notes.started < notes.sent - 90);
-    // Answers to the pods' own calls are of no concern to requests: the other way is open.
+    // A one-way partition from the service to the clients blocks responses but not requests.
     let from = Target { service: Some(ServiceId(0)), ..Target::default() };
     let fault = Fault {
         from,
@@ -485,14 +485,14 @@ fn behind_a_partition_everything_waits_for_the_next_retransmission() {
 
 #[test]
 fn a_narrow_link_has_a_queue_and_a_buffer() {
-    // 200 kB/s for 10 messages a second of 10 kB: each takes 50 ms.
+    // Ten 10 kB messages are sent per second. At 200 kB/s, each takes 50 ms.
     let link = |per_second: u64| {
         let (message, buffer) = (Bytes::new(10_000), Bytes::new(100_000));
         Disruption::Bandwidth(Bandwidth { per_second: Bytes::new(per_second), message, buffer, both_ways: false })
     };
     let (_, notes) = run(Small::default().world(), vec![on_messages(link(200_000), 10, 10)], 30);
     assert_near(mean(&notes, 12, 20), 60.0);
-    // Half of what is sent: the queue fills, and then messages are lost and sent again.
+    // With bandwidth for half of the traffic, the buffer fills, and messages are dropped and retransmitted.
     let (_, notes) = run(Small::default().world(), vec![on_messages(link(50_000), 10, 20)], 200);
     let in_time = notes.between(15, 30).0.len();
     assert!((60..=80).contains(&in_time), "{in_time} in 15 s");

@@ -18,7 +18,7 @@ use sim_core::{Observer, Seed, SimDuration, Time};
 
 const SECOND: SimDuration = SimDuration::from_secs(1);
 
-/// Wants a pod more each second.
+/// An autoscaler that adds one pod every second.
 #[derive(Clone)]
 struct Greedy(u32);
 
@@ -33,7 +33,7 @@ impl Scale for Greedy {
     }
 }
 
-/// Writes down what was decided, what took effect and when, and who led.
+/// Records the issued commands, the applied commands and the leader changes.
 #[derive(Clone, Default)]
 struct Notes {
     decided: Vec<Command>,
@@ -52,7 +52,7 @@ impl Observer<World> for Notes {
     }
 }
 
-/// A service in three zones that grows by a pod a second, and so many members in the first zones, one in each.
+/// A service in three zones that grows by one pod per second. The control plane has `members` members, one per zone.
 fn sim(members: usize, faults: Vec<Fault>) -> Sim<World, Notes> {
     let places = (0..members as u16).map(|zone| Place { zone: ZoneId(zone), ..Place::default() }).collect();
     let group = GroupSettings { members, voters: members, ..GroupSettings::default() };
@@ -101,7 +101,7 @@ fn sim(members: usize, faults: Vec<Fault>) -> Sim<World, Notes> {
     sim
 }
 
-/// A fault from the tenth second on, for 20 seconds.
+/// A fault that starts at 10 s and lasts 20 s.
 fn fault(what: Disruption, target: Target) -> Fault {
     let fault = Fault::new("", &*what, &Schedule::At(At(SECOND * 10)), &Default::default(), Seed::new(1));
     Fault { target, lasts: Some(SECOND * 20), ..fault }
@@ -115,7 +115,7 @@ fn seconds(from: u64, to: u64) -> std::ops::Range<Time> {
     Time::ZERO + SECOND * from..Time::ZERO + SECOND * to
 }
 
-/// Runs for 40.5 seconds, so that nothing that was decided is still on its way.
+/// Runs for 40.5 s, so that no command is in flight at the end.
 fn run(mut sim: Sim<World, Notes>) -> Notes {
     for tenth in 0..=405 {
         sim.run_until(Time::ZERO + SimDuration::from_millis(100 * tenth));
@@ -150,7 +150,7 @@ fn without_a_quorum_nothing_takes_effect_and_all_of_it_afterwards() {
     let both = |fault: Fault| vec![fault, lose_members(1)];
     for (members, faults) in [(1, vec![dark.clone()]), (3, vec![lose_members(2)]), (3, both(dark.clone()))] {
         let notes = run(sim(members, faults));
-        // What the leader had heard of just before may still take effect.
+        // Commands that the leader received just before the fault may still be applied.
         let meanwhile = seconds(11, 30);
         assert!(!notes.applied.iter().any(|(at, ..)| meanwhile.contains(at)), "{members} members");
         let wait = longest_wait(&notes);
@@ -175,7 +175,7 @@ fn who_has_been_replaced_can_be_relied_on() {
     };
     let lose = |disk| Disruption::LoseMembers(LoseMembers { disk });
     let replace = at(8, &*OperatorAction::Replace(Replace { boot: SECOND * 5 }));
-    // The second would be one too many if the first were still away.
+    // The second loss would break the quorum if the first member had not been replaced.
     let (first, second) = (at(5, &*lose(Disk::Empty)), at(25, &*lose(Disk::Torn)));
     let notes = run(sim(3, vec![first, replace, second]));
     assert!(longest_wait(&notes) <= SECOND * 4);
@@ -184,7 +184,7 @@ fn who_has_been_replaced_can_be_relied_on() {
 
 #[test]
 fn a_clone_goes_on_alike() {
-    // Before the loss, while nobody leads, and just after a decision.
+    // Clone before the loss, while there is no leader, and just after a command is issued.
     for millis in [5_000, 12_345, 35_002] {
         let mut sim = sim(3, vec![lose_members(2)]);
         sim.run_until(Time::ZERO + SimDuration::from_millis(millis));

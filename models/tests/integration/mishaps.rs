@@ -46,7 +46,7 @@ fn template() -> Template {
     }
 }
 
-/// A world with one service, whose endpoint works for a second, and no pods yet; and its call site.
+/// Returns a world with one service and no pods, and the call site of its endpoint, which takes 1 s of work.
 fn world(discipline: Discipline, control_plane: SimDuration) -> (World, SiteId) {
     let mut plan = Plan::default();
     let endpoint = plan.endpoint(ServiceId(0));
@@ -86,16 +86,16 @@ fn drain() -> Disruption {
     Disruption::Drain(Default::default())
 }
 
-/// Writes down what was healed, and how many pods there are.
+/// Records self-healing results and pod counts.
 #[derive(Default)]
 struct Notes {
     recovered: Vec<Recovery>,
-    /// Desired, active and ready, as last counted.
+    /// The latest desired, active and ready pod counts.
     counted: (u32, u32, u32),
 }
 
 impl Notes {
-    /// How often something of this kind ended, and how.
+    /// The success flag and duration of each recovery with this cause and action.
     fn ended(&self, cause: Cause, action: Action) -> Vec<(bool, SimDuration)> {
         let alike = self.recovered.iter().filter(|one| (one.incident.cause, one.incident.action) == (cause, action));
         alike.map(|one| (one.success, one.took)).collect()
@@ -112,7 +112,7 @@ impl Observer<World> for Notes {
     }
 }
 
-/// Runs a world, and checks it four times a second.
+/// Runs a world and checks its invariants every 250 ms.
 fn run(world: World, seconds: u64) -> (World, Notes) {
     let mut sim = Sim::new(world, Notes::default());
     sim.prime(World::start);
@@ -124,7 +124,7 @@ fn run(world: World, seconds: u64) -> (World, Notes) {
     sim.into_parts()
 }
 
-/// Wants these numbers of replicas, one each second, and the last from then on.
+/// An autoscaler that requests these replica counts, one per second, and then keeps the last.
 #[derive(Clone)]
 struct Script(Vec<u32>);
 
@@ -143,7 +143,7 @@ impl Scale for Script {
 fn pods_that_are_needed_no_longer_are_not_created_and_no_other_dies_for_them() {
     let (mut world, _) = world(Discipline::Fifo, SECOND * 10);
     world.add_replica_set(ServiceId(0), 1, template());
-    // Wanted at 1 s: 4, so three are to be created from 11 s to 21 s; meanwhile 2 are wanted.
+    // The target is 4 at 1 s, so three pod creations are pending from 11 s to 21 s. Meanwhile it drops to 2.
     world.set_autoscaler(ReplicaSetId(0), Box::new(Script(vec![4, 2])), Vec::new());
     let (_, notes) = run(world, 60);
     assert_eq!(notes.counted, (2, 2, 2));
@@ -169,8 +169,7 @@ fn a_node_that_is_taken_back_takes_its_pods_along_even_if_it_was_silent() {
     assert_eq!(sim.world().incidents().count(), 0);
 }
 
-/// A probe that is answered in the same instant as others' requests, and with an error, ends the
-/// server that was about to go on with them.
+/// A probe fails at the same instant as other requests complete, and kills the process that was about to continue them.
 #[test]
 fn a_probe_may_end_the_server_amid_what_else_ends_there() {
     for discipline in [Discipline::Sharing { cores: 4 }, Discipline::Fifo] {
@@ -180,7 +179,7 @@ fn a_probe_may_end_the_server_amid_what_else_ends_there() {
         let termination = Termination { on_term: OnTerm::Exit, ..Termination::default() };
         let wrong = Template { error_rate: 1.0, termination, probes: vec![probe], ..template() };
         world.add_replica_set(ServiceId(0), 1, wrong);
-        // They ask at time zero, and again at once.
+        // The users' requests coincide with the probes.
         let one = "a weight above zero";
         let source = Source::Closed { users: 2, think: constant(SECOND) };
         let regions = Shares::new(&[(1.0, RegionId(0))]).expect(one);
@@ -226,7 +225,7 @@ fn the_groups_of_a_service_share_its_budget() {
     (0..2).for_each(|_| _ = world.add_replica_set(ServiceId(0), 2, group.clone()));
     world.add_fault(fault(drain(), 10, None));
     let (world, notes) = run(world, 120);
-    // One at a time: each has to wait until another is ready.
+    // The nodes drain one at a time, because each eviction waits for a replacement pod to be ready.
     let mut drains = notes.ended(Cause::Drained, Action::Drain);
     drains.dedup_by_key(|(_, took)| *took);
     assert_eq!(drains.len(), 4, "{drains:?}");

@@ -51,7 +51,7 @@ fn pool() -> Pool {
     Pool::new(Balancer::RoundRobin(Default::default()).build(&BuildContext::default()), None)
 }
 
-/// A world of `plan` with one service for each of these, of one replica each.
+/// Builds a world from `plan` and `services`, with one replica per service.
 fn world(plan: Plan, services: &[(ServiceSettings, ReplicaSettings)]) -> World {
     let mut world = World::new(Network::instant(), plan, SimDuration::from_secs(1_000));
     for (index, (settings, replica)) in services.iter().enumerate() {
@@ -76,7 +76,7 @@ fn requests(per_second: f64, site: SiteId) -> Workload {
     )
 }
 
-/// Writes down what is told of requests.
+/// Records the facts about requests as text.
 #[derive(Default)]
 struct Transcript(String);
 
@@ -104,7 +104,7 @@ fn transcript(world: World, end: SimDuration) -> String {
     sim.into_parts().1.0
 }
 
-/// One endpoint of one service, called by customers with these policies.
+/// A world with one service and one endpoint, which clients call with these policies.
 fn single(policies: Vec<CallPolicy>, per_second: f64, of: (ServiceSettings, ReplicaSettings)) -> World {
     let mut plan = Plan::default();
     let endpoint = plan.endpoint(ServiceId(0));
@@ -121,7 +121,7 @@ fn retry(attempts: u32, first: SimDuration) -> CallPolicy {
 
 #[test]
 fn a_full_line_refuses_and_a_worker_takes_up_the_next() {
-    // One worker, one place to wait, a request each 40 ms that needs 100.
+    // One worker and one queue slot. A 100 ms request arrives every 40 ms.
     let world = single(vec![], 25.0, (settings(1, 1), replica(0.0, false)));
     insta::assert_snapshot!(transcript(world, SimDuration::from_millis(170)), @r#"
      40ms arrived
@@ -161,7 +161,7 @@ fn a_full_line_of_unimportant_requests_refuses_no_important_one() {
     let site = plan.site(endpoint, Vec::new());
     let settings = ServiceSettings { discipline: Discipline::Priority, ..settings(1, 3) };
     let mut world = world(plan, &[(settings, replica(0.0, false))]);
-    // Ten a second can be served: all of the important ones, and every other place is for the rest.
+    // The capacity is 10 req/s. High-priority requests use half of it, and the others get the rest.
     world.add_workload(requests(5.0, site).with_priority(7));
     world.add_workload(requests(100.0, site));
     let mut sim = Sim::new(world, Refused::default());
@@ -276,7 +276,7 @@ fn a_refused_connection_costs_no_time() {
     "#);
 }
 
-/// A front service that calls leaves of 100, 200 and 300 ms at once.
+/// A front service that calls three leaf services in parallel, which take 100, 200 and 300 ms.
 fn fan_out(need: u16, broken: usize) -> World {
     let mut plan = Plan::default();
     let front = plan.endpoint(ServiceId(0));
@@ -305,14 +305,14 @@ fn parallel_calls_wait_for_as_many_as_they_need() {
         "1s310ms answered ok after 310ms",
         "1s210ms answered ok after 210ms",
         "1s110ms answered ok after 110ms",
-        // One of three is down: the other two, the slower of which takes 300 ms, must do.
+        // One leaf is down, so both others are needed. The slower takes 300 ms.
         "1s310ms answered ok after 310ms",
         "1s answered dependency after 0s",
     ];
     assert_eq!(got, want.map(|line| Some(line.to_owned())));
 }
 
-/// What a layer has seen: passages that are open, and how many there were.
+/// The numbers of open, admitted and cancelled calls at one layer.
 #[derive(Default)]
 struct Ledger {
     open: i64,
@@ -320,7 +320,7 @@ struct Ledger {
     cancelled: u64,
 }
 
-/// Checks the contract from between two layers.
+/// A policy that sits between two layers and checks that every settle follows an admit.
 #[derive(Clone)]
 struct Auditor(Rc<RefCell<Ledger>>);
 
@@ -386,7 +386,7 @@ fn every_passage_meets_exactly_one_settle() {
     ];
     assert_eq!(
         samples.iter().map(CallPolicy::name).collect::<std::collections::BTreeSet<_>>().len(),
-        // A bundle is several of them, and a script needs its interpreter.
+        // Two policies are left out: a bundle only combines others, and a script needs its interpreter.
         CallPolicy::LIST.len() - 2
     );
     // Every ordered pair of policies around a server that is overloaded and fails half of its calls.
@@ -408,12 +408,12 @@ fn every_passage_meets_exactly_one_settle() {
             let ledgers: Vec<_> = ledgers.iter().map(|ledger| ledger.borrow()).collect();
             let pair = (outer.name(), inner.name());
             assert_eq!(ledgers[0].open, in_flight, "{pair:?}: the outermost layer holds what is in flight");
-            // Further in, a call that waits between attempts is not open, and one that is hedged may be three times.
+            // In the inner layers, a call in backoff is not open, and a hedged call may be open three times.
             let most =
                 [outer, inner].into_iter().fold(in_flight, |most, policy| most * if hedges(policy) { 3 } else { 1 });
             assert!(ledgers.iter().all(|ledger| (0..=most).contains(&ledger.open)), "{pair:?}");
             assert!(ledgers[0].passages >= 12 * 59 && ledgers[0].cancelled == 0, "{pair:?}");
-            // Behind a bulkhead so few are under way that none of them need be late.
+            // A bulkhead admits so few calls that possibly none of them times out.
             let (may, is_calm) = (cancels(outer) || cancels(inner), matches!(outer, CallPolicy::Bulkhead(_)));
             assert!(may || ledgers[2].cancelled == 0, "{pair:?}");
             assert!(!may || is_calm || ledgers[2].cancelled > 0, "{pair:?}");
@@ -421,7 +421,7 @@ fn every_passage_meets_exactly_one_settle() {
     }
 }
 
-/// Whether this layer ends calls below it before their time.
+/// Whether this policy cancels calls in the layers below it.
 fn cancels(policy: &CallPolicy) -> bool {
     matches!(policy, CallPolicy::Timeout(_) | CallPolicy::AdaptiveTimeout(_) | CallPolicy::Deadline(_))
         || hedges(policy)

@@ -15,7 +15,7 @@ use crate::words;
 
 /// The kinds of subjects that a cause can name. If several have the name, the first kind is meant.
 const CAUSE_KINDS: [&str; 5] = ["service", "component", "workload", "pool", "region"];
-/// The same for incidents other than failed or slow requests.
+/// Like [`CAUSE_KINDS`], for the subjects of incidents other than failed or slow requests.
 const INCIDENT_KINDS: [&str; 5] = ["component", "service", "workload", "pool", "region"];
 /// The most callers that extend a causal chain. More would leave a chart no room for other subjects.
 const CALLERS_MAX: usize = 3;

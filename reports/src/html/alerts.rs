@@ -11,9 +11,9 @@ use super::table::{Column, table, titled};
 use crate::story::monitoring::{label, tally};
 use crate::words;
 
-/// The most rows of one table.
+/// The maximum number of rows in a table.
 const RULES_MAX: usize = 400;
-/// Up to this many rules fit in one table. With more, those of each outcome without a firing are folded away.
+/// Up to this many rules share one table. Beyond that, rules that did not fire go in collapsed tables, one per outcome.
 const UNFOLDED_MAX: usize = 15;
 
 pub(super) fn section(page: &mut String, results: &Results) {

@@ -14,7 +14,7 @@ pub(super) fn section(page: &mut String, results: &Results) {
     let cells = |of: &dyn Fn(&Check) -> String| results.checks.iter().map(of).collect::<Vec<_>>();
     let mut columns = vec![
         Column::names("check", cells(&checks::name)),
-        // Second, so that it is on the screen of a phone.
+        // The result is the second column, so that it is visible on a phone.
         Column::verdicts("result", cells(&|check| check.verdict.label().to_owned())),
         Column::text("expected", cells(&|check| checks::target(check).to_owned())),
         Column::text("time window", cells(&|check| check.during.clone())),

@@ -13,15 +13,15 @@ use crate::plot::display;
 use crate::release::{self, Release};
 use crate::words;
 
-/// Entries of a log that the page has; its CSV file has all of them.
+/// The maximum number of entries shown per log. The CSV file has all of them.
 pub(super) const LOG_MAX: usize = 50;
-/// A log with more entries than this is folded away.
+/// A log with more entries than this is collapsed.
 const LOG_OPEN: usize = 12;
 
-/// Writes the section, if the results know of a cluster.
+/// Writes the section, if the results include a cluster.
 pub(super) fn section(page: &mut String, results: &Results) {
     let (facts, mut fleets, healed) = (cluster::facts(results), cluster::fleets(results), cluster::healed(results));
-    // If there is no room for all, those that were scaled come before those that only could be.
+    // If the table is truncated, services that were scaled come first.
     let is_long = fleets.len() > SUBJECTS_MAX;
     let was_scaled = |fleet: &Fleet<'_>| is_long && cluster::changes(fleet.desired);
     Ranking::of(results).sort(&mut fleets, |fleet| (("service", fleet.service), f64::from(was_scaled(fleet))));
@@ -89,13 +89,13 @@ fn healings(page: &mut String, healed: &[Healed]) {
     table(page, "Self-healing, by cause and action", &columns);
 }
 
-/// A log of the results as a table.
+/// Describes how an event log of the results is shown as a table.
 struct Log {
     name: &'static str,
     title: &'static str,
-    /// What one has to know to read it.
+    /// An explanation that is shown above the table.
     note: &'static str,
-    /// Headings for the columns that are shown, and how.
+    /// The name, heading and format of each displayed column.
     columns: &'static [(&'static str, &'static str, Cell)],
 }
 
@@ -104,10 +104,10 @@ struct Log {
 enum Cell {
     /// Seconds since the start.
     Instant,
-    /// Seconds.
+    /// A duration in seconds.
     Length,
     Number,
-    /// The share of requests that were served well, in percent, beside that in another column: before.
+    /// The percentage of good requests, compared with its earlier value in the named column.
     Served(&'static str),
     /// The kind of a journal entry.
     Event,

@@ -14,11 +14,11 @@ use crate::study::{
 };
 use crate::words;
 
-/// Rows of a table; the CSV files have all.
+/// The maximum number of rows in a table. The CSV files have all of them.
 const ROWS_MAX: usize = 300;
 /// The most tied configurations that one table cell names.
 const TIES_MAX: usize = 12;
-/// Sentences on the first screen.
+/// The maximum number of sentences about winners on the first screen.
 const SENTENCES_MAX: usize = 12;
 /// A study file longer than this many characters is cut.
 const FILE_MAX: usize = 60_000;
@@ -65,7 +65,7 @@ pub fn study_with_findings(
     page
 }
 
-/// A caption with columns; none where there is nothing to show.
+/// A table's caption and columns, or `None` if there is nothing to show.
 type Shown = Option<(String, Vec<Column>)>;
 
 fn section(page: &mut String, id: &str, title: &str, tables: &[&Shown]) {
@@ -190,7 +190,7 @@ fn figures(results: &StudyResults, points: &[usize], metrics: &[usize]) -> Vec<C
     columns
 }
 
-/// A caption that says where the rest is, if there is one.
+/// Extends the caption of a truncated table with the name of the file that has all rows.
 fn cut(caption: &str, rows: usize, file: &str) -> String {
     match rows > ROWS_MAX {
         true => {

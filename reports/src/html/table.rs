@@ -5,23 +5,23 @@ use std::fmt::Write as _;
 use super::escape;
 use crate::words;
 
-/// A column of a table, all of its cells.
+/// A table column with its heading and cells.
 pub(super) struct Column {
     heading: String,
     look: Look,
     cells: Vec<String>,
 }
 
-/// What is in a column's cells.
+/// The kind of content in a column, which determines its style.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Look {
     /// The name of the row.
     Name,
-    /// A few words.
+    /// Short text.
     Text,
-    /// Words that may be many.
+    /// Text that may be long and wrap.
     Words,
-    /// How a check ended.
+    /// The result of a check.
     Verdict,
     Number,
 }
@@ -47,7 +47,7 @@ impl Column {
         Column { heading: heading.to_owned(), look: Look::Number, cells }
     }
 
-    /// Whether any cell says something.
+    /// Whether any cell has a value.
     pub(super) fn tells(&self) -> bool {
         self.cells.iter().any(|cell| cell != words::NOTHING)
     }
@@ -66,7 +66,7 @@ pub(super) fn table(page: &mut String, caption: &str, columns: &[Column]) {
     region(page, caption, &format!("<caption>{}</caption>\n", escape(caption)), columns);
 }
 
-/// Writes a table below a text that says the same as `title`.
+/// Writes a table without a caption, for use below a heading. `title` names the scroll region.
 pub(super) fn titled(page: &mut String, title: &str, columns: &[Column]) {
     region(page, title, "", columns);
 }

@@ -9,14 +9,14 @@ use plotters::coord::ranged1d::{DefaultFormatting, KeyPointHint, Ranged};
 
 use crate::words;
 
-/// A value worth a label, with that label.
+/// A labelled position on an axis.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Tick {
     pub(crate) at: f64,
     pub(crate) label: String,
 }
 
-/// An axis from `from` to `to`, drawn at scale or by magnitude.
+/// A linear or logarithmic axis from `from` to `to`.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Axis {
     pub(crate) from: f64,
@@ -25,17 +25,17 @@ pub(crate) struct Axis {
     pub(crate) ticks: Vec<Tick>,
 }
 
-/// Ranges wider than this are drawn by magnitude, where the caller allows it.
+/// [`Axis::fitting`] uses a logarithmic scale if the maximum exceeds the minimum by more than this factor.
 const WIDE_SPAN: f64 = 40.0;
 
 impl Axis {
-    /// From zero to a round number that is not below `max`, with about `count` ticks.
+    /// A linear axis from zero to a round number at or above `max`, with about `count` ticks.
     pub(crate) fn linear(max: f64, count: usize) -> Axis {
         Axis::around(0.0, if max > 0.0 && max.is_finite() { max } else { 1.0 }, count)
     }
 
-    /// Around a reference: from a round number at or below `min` to one at or above `max`, both of which may be
-    /// negative, with about `count` ticks.
+    /// A linear axis from a round number at or below `min` to one at or above `max`, with about `count` ticks. Both
+    /// bounds may be negative.
     pub(crate) fn around(min: f64, max: f64, count: usize) -> Axis {
         let (min, max) = (min.min(max), if max > min { max } else { min + 1.0 });
         let step = round_step((max - min) / count as f64);
@@ -46,22 +46,22 @@ impl Axis {
         Axis { from: first as f64 * step, to: last as f64 * step, logarithmic: false, ticks }
     }
 
-    /// Names at 0, 1, 2 …, with half a step of room at both ends.
+    /// A categorical axis with `names` at 0, 1, 2 and so on, and half a step of padding at both ends.
     pub(crate) fn named(names: &[String]) -> Axis {
         let tick = |(at, name): (usize, &String)| Tick { at: at as f64, label: name.clone() };
         let ticks = names.iter().enumerate().map(tick).collect();
         Axis { from: -0.5, to: names.len() as f64 - 0.5, logarithmic: false, ticks }
     }
 
-    /// By magnitude, from a round number at or below `min` to one at or above `max`, with about twice
-    /// `count` ticks if it spans little: powers of ten only where more would crowd.
+    /// A logarithmic axis from a round number at or below `min` to one at or above `max`. Ticks are at 1, 2 and 5 times
+    /// each power of ten, or only at powers of ten if that would give more than about twice `count`.
     ///
     /// # Panics
     ///
     /// If `min` is not above zero.
     pub(crate) fn logarithmic(min: f64, max: f64, count: usize, label: fn(f64) -> String) -> Axis {
         assert!(min > 0.0, "a logarithmic axis has no zero");
-        // Three ticks a decade.
+        // With three ticks per decade, this many decades give twice `count` ticks.
         let decades_max = 0.66 * count as f64;
         let parts: &[f64] = if libm::log10(max / min) > decades_max { &[1.0] } else { &[1.0, 2.0, 5.0] };
         let (first, last) = (libm::log10(min).floor() as i32 - 1, libm::log10(max).ceil() as i32 + 1);
@@ -73,7 +73,7 @@ impl Axis {
         Axis { from, to, logarithmic: true, ticks: shown.map(|at| Tick { at, label: label(at) }).collect() }
     }
 
-    /// Linear, or by magnitude if the positive ones of `values` span too much for a scale.
+    /// A linear axis, or a logarithmic one if the positive `values` span more than [`WIDE_SPAN`].
     pub(crate) fn fitting(values: impl Iterator<Item = f64>, count: usize, label: fn(f64) -> String) -> Axis {
         let (mut min, mut max) = (f64::INFINITY, 0.0_f64);
         for value in values.filter(|value| value.is_finite() && *value > 0.0) {
@@ -91,8 +91,8 @@ impl Axis {
         Axis { from, to, logarithmic: false, ticks: (first..=last).map(tick).collect() }
     }
 
-    /// Percentiles up to that which one of `n` observations exceeds, by the magnitude of the share
-    /// that is slower, at most 99.9999 %. Positions are 1 / (1 − percentile).
+    /// A logarithmic axis of percentiles, up to the highest that `n` observations can resolve and at most 99.9999%.
+    /// Positions are 1 / (1 − percentile).
     pub(crate) fn percentiles(n: u64) -> Axis {
         const NAMED: [&str; 7] = ["0%", "90%", "99%", "99.9%", "99.99%", "99.999%", "99.9999%"];
         let to = (n.max(20) as f64).min(1e6);
@@ -133,14 +133,14 @@ impl Ranged for Axis {
     }
 }
 
-/// The least of 1, 2, 5 times a power of ten that is not below `least`.
+/// The smallest of 1, 2 or 5 times a power of ten that is at least `least`.
 fn round_step(least: f64) -> f64 {
     let power = libm::log10(least).floor() as i32;
     let steps = [1.0, 2.0, 5.0, 10.0].map(|part| part * power_of_ten(power));
     steps.into_iter().find(|step| *step >= least * (1.0 - 1e-9)).unwrap_or(steps[3])
 }
 
-/// The least round length of time that is not below `least` seconds.
+/// The shortest round duration of at least `least` seconds.
 fn clock_step(least: f64) -> f64 {
     const DAY: f64 = 86_400.0;
     // Seconds, minutes, hours, then one, two and seven days.
@@ -172,7 +172,7 @@ fn clock_label(at: f64, step: f64) -> String {
     }
 }
 
-/// What the labels of a time axis mean.
+/// The title of a time axis, which gives the format of its tick labels.
 pub(crate) fn clock_unit(axis: &Axis) -> &'static str {
     match axis.ticks.last().map(|tick| tick.label.as_str()) {
         Some(label) if label.ends_with('s') => "elapsed time",

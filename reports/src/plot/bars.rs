@@ -7,7 +7,7 @@ use super::paint::{Area, Sheet};
 use super::style::{AXIS, Anchor, BLUE, Canvas, GRID, INK, Type};
 use crate::words;
 
-/// Heights in pixels.
+/// The heights of a row and of its bar, in pixels.
 const ROW: f64 = 27.0;
 const BAR: f64 = 15.0;
 
@@ -54,7 +54,7 @@ fn paint_axis(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &Canvas, unit:
     }
 }
 
-/// Paints a bar with its whisker; answers where the further of the two ends.
+/// Paints a bar with its error bar, and returns the rightmost x coordinate of the two.
 fn paint_bar(sheet: &Sheet<'_>, bar: &Bar, axis: &Axis, area: Area, middle: f64) -> f64 {
     let end = area.x(axis, bar.value);
     sheet.rectangle(Area { left: area.left, right: end, top: middle - BAR / 2.0, bottom: middle + BAR / 2.0 }, BLUE);

@@ -11,9 +11,9 @@ use super::style::{Anchor, Canvas, INK, Type};
 /// The height of a row in pixels, and of the space below it.
 const ROW: f64 = 24.0;
 const GAP: f64 = 5.0;
-/// What is shorter is still seen.
+/// The minimum width of a bar in pixels, so that short periods stay visible.
 const LEAST: f64 = 2.0;
-/// The widest that names of rows may be, as a share of the sheet.
+/// The maximum width of row names, as a fraction of the chart's width.
 const NAMES: f64 = 0.26;
 /// The width of a swatch of the legend.
 const SWATCH: f64 = 14.0;

@@ -10,7 +10,7 @@ use super::style::{AXIS, GREEN, ORANGE, VERMILION};
 use super::windows::{Window, kinds};
 use crate::words;
 
-/// Faults and releases that the words for a chart name.
+/// The maximum number of periods, such as faults and releases, that a chart's alternative text lists.
 const LANES_TOLD: usize = 10;
 
 /// The file name and headings of a chart.
@@ -31,7 +31,7 @@ impl Caption {
     }
 }
 
-/// A chart of one of the shapes.
+/// A chart of any type.
 #[derive(Clone, Debug)]
 pub(crate) enum Chart {
     Lines(LineChart),
@@ -43,55 +43,55 @@ pub(crate) enum Chart {
     Graph(GraphChart),
 }
 
-/// Lines over a common horizontal axis, in one or more panels under each other.
+/// A line chart with one or more stacked panels that share the horizontal axis.
 #[derive(Clone, Debug)]
 pub(crate) struct LineChart {
     pub(crate) caption: Caption,
     pub(crate) across: Across,
     pub(crate) panels: Vec<Panel>,
-    /// Lanes for a time axis.
+    /// The periods, such as faults, that are shaded on a time axis.
     pub(crate) windows: Vec<Window>,
     /// The end of the warm-up in seconds; 0 if there was none.
     pub(crate) warm_up_s: f64,
 }
 
-/// What the horizontal axis of a line chart is.
+/// The horizontal axis of a line chart.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Across {
-    /// Seconds since the start, first to last.
+    /// A time range, in seconds since the start of the run.
     Time(f64, f64),
     /// Percentiles that this many observations can show.
     Percentiles(u64),
-    /// Any other quantity: its axis, and what stands below it.
+    /// Any other quantity, with its axis and the axis title.
     Measured(Axis, String),
-    /// Settings that are no quantities, at 0, 1, 2 …, and what stands below them.
+    /// Non-numeric parameter values, placed at 0, 1, 2 and so on, and the axis title.
     Settings(Vec<String>, String),
 }
 
 /// A vertical axis with its lines.
 #[derive(Clone, Debug)]
 pub(crate) struct Panel {
-    /// What is measured, with its unit.
+    /// The title of the vertical axis, including the unit.
     pub(crate) label: String,
     pub(crate) unit: String,
     pub(crate) axis: Axis,
     pub(crate) lines: Vec<Line>,
 }
 
-/// A named line; points whose second coordinate is not a number are gaps.
+/// A labelled line. A point whose y value is NaN is a gap.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
-    /// Kind and name of what it is about, by which a page switches it.
+    /// The kind and name of the line's subject, which the page's filters use.
     pub(crate) subject: Option<(String, String)>,
     pub(crate) label: String,
     pub(crate) color: RGBColor,
     pub(crate) look: Look,
     pub(crate) points: Vec<(f64, f64)>,
-    /// What surrounds it, the widest first.
+    /// The shaded bands around the line, widest first.
     pub(crate) bands: Vec<Band>,
 }
 
-/// How far around a line others are, or it may be: place, lower end, upper end.
+/// A range or confidence band around a line, as points of x, lower bound and upper bound.
 #[derive(Clone, Debug)]
 pub(crate) struct Band {
     pub(crate) points: Vec<(f64, f64, f64)>,
@@ -101,19 +101,19 @@ pub(crate) struct Band {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Look {
     Plain,
-    /// With a tint down to the axis.
+    /// Shaded down to the axis.
     Filled,
-    /// Broad and pale, for what other lines are compared with.
+    /// Wide and pale, for a reference that other lines are compared with.
     Backdrop,
-    /// Holding each value until the next, for counts that jump.
+    /// Each value is held until the next, for discrete counts.
     Steps,
-    /// The same, with a tint down to the axis.
+    /// Stepped, and shaded down to the axis.
     FilledSteps,
-    /// With a dot at each point: what lies between was not measured.
+    /// With a dot at each point, because the values between them were not measured.
     Dotted,
 }
 
-/// Horizontal bars, one a subject, with confidence intervals where they are known.
+/// Horizontal bars, one per subject, with confidence intervals where they are known.
 #[derive(Clone, Debug)]
 pub(crate) struct BarChart {
     pub(crate) caption: Caption,
@@ -121,7 +121,6 @@ pub(crate) struct BarChart {
     pub(crate) bars: Vec<Bar>,
 }
 
-/// One bar.
 #[derive(Clone, Debug)]
 pub(crate) struct Bar {
     pub(crate) label: String,
@@ -129,12 +128,12 @@ pub(crate) struct Bar {
     pub(crate) interval: Option<(f64, f64)>,
 }
 
-/// Points on a common horizontal axis, one a row, with their intervals: what differs, and by how much.
+/// A forest plot: one dot per row with its confidence interval, on a shared horizontal axis.
 #[derive(Clone, Debug)]
 pub(crate) struct DotChart {
     pub(crate) caption: Caption,
     pub(crate) axis: Axis,
-    /// What stands below the axis.
+    /// The axis title.
     pub(crate) label: String,
     /// The position of the vertical reference line, such as zero difference; NaN for no line.
     pub(crate) reference: f64,
@@ -148,14 +147,14 @@ pub(crate) struct DotGroup {
     pub(crate) rows: Vec<Dot>,
 }
 
-/// A row.
+/// A row of a forest plot.
 #[derive(Clone, Debug)]
 pub(crate) struct Dot {
     pub(crate) label: String,
     pub(crate) value: f64,
     pub(crate) interval: Option<(f64, f64)>,
     pub(crate) color: RGBColor,
-    /// The value in words, and what it amounts to.
+    /// The formatted value and its interpretation.
     pub(crate) note: String,
 }
 
@@ -166,14 +165,14 @@ impl Dot {
     }
 }
 
-/// A field of cells, the darker the larger their values.
+/// A heat map, in which larger values are darker.
 #[derive(Clone, Debug)]
 pub(crate) struct HeatChart {
     pub(crate) caption: Caption,
     pub(crate) unit: String,
     pub(crate) rows: Vec<String>,
     pub(crate) columns: HeatColumns,
-    /// By row, then by column; what is not a number is left blank.
+    /// The values, indexed by row and then by column. NaN leaves a cell blank.
     pub(crate) values: Vec<Vec<f64>>,
     /// The cells that are outlined as the best.
     pub(crate) framed: Vec<Cell>,
@@ -181,23 +180,23 @@ pub(crate) struct HeatChart {
     pub(crate) infeasible: Vec<Cell>,
     /// The cells that show "n/a" because their value would include a placeholder.
     pub(crate) unavailable: Vec<Cell>,
-    /// Whether colours go by magnitude.
+    /// Whether the colour scale is logarithmic.
     pub(crate) logarithmic: bool,
 }
 
 /// The row and column of a heat map cell.
 pub(crate) type Cell = (usize, usize);
 
-/// What the columns of a heat chart are.
+/// The columns of a heat map.
 #[derive(Clone, Debug)]
 pub(crate) enum HeatColumns {
-    /// Settings, and what they are settings of; cells show their values.
+    /// The values of a parameter, and its name. Cells show their values.
     Settings(Vec<String>, String),
     /// The ends of equal intervals in seconds, and the kind and name of each row's subject. Cells show no values.
     Time(Vec<f64>, Vec<(String, String)>),
 }
 
-/// When each part of a system was how well, a row each.
+/// A health timeline with one row per subject.
 #[derive(Clone, Debug)]
 pub(crate) struct BoardChart {
     pub(crate) caption: Caption,
@@ -206,16 +205,16 @@ pub(crate) struct BoardChart {
     pub(crate) to_s: f64,
 }
 
-/// A part over time.
+/// The health of one subject over time.
 #[derive(Clone, Debug)]
 pub(crate) struct BoardRow {
-    /// What it is one of, and its name among those.
+    /// The subject's kind and name.
     pub(crate) key: (String, String),
     pub(crate) name: String,
     pub(crate) stretches: Vec<Stretch>,
 }
 
-/// A time in which a part was the same, and what showed that.
+/// A period in which a subject's health did not change, and the evidence for that state.
 #[derive(Clone, Debug)]
 pub(crate) struct Stretch {
     pub(crate) health: Health,
@@ -224,7 +223,7 @@ pub(crate) struct Stretch {
     pub(crate) evidence: String,
 }
 
-/// How well a part is.
+/// The health state of a subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Health {
     Up,
@@ -235,7 +234,7 @@ pub(crate) enum Health {
 impl Health {
     pub(crate) const ALL: [Health; 3] = [Health::Up, Health::Degraded, Health::Down];
 
-    /// As results call it.
+    /// The name of the state in the results.
     pub(crate) const fn label(self) -> &'static str {
         match self {
             Health::Up => "up",
@@ -252,7 +251,7 @@ impl Health {
         }
     }
 
-    /// Of a bar, as a share of its row.
+    /// The height of this state's bar, as a fraction of the row height.
     pub(crate) const fn height(self) -> f64 {
         match self {
             Health::Up => 0.3,
@@ -262,14 +261,14 @@ impl Health {
     }
 }
 
-/// Points by two quantities.
+/// A scatter plot of two metrics.
 #[derive(Clone, Debug)]
 pub(crate) struct ScatterChart {
     pub(crate) caption: Caption,
     pub(crate) x: Measure,
     pub(crate) y: Measure,
     pub(crate) marks: Vec<Mark>,
-    /// Whether those that stand out are joined, as nothing lies beyond them.
+    /// Whether a line joins the highlighted points, which then form a Pareto frontier.
     pub(crate) joined: bool,
 }
 
@@ -285,14 +284,13 @@ pub(crate) struct Measure {
 #[derive(Clone, Debug)]
 pub(crate) struct Mark {
     pub(crate) label: String,
-    /// Value and half of its interval, across and up.
+    /// The value and the half-width of its confidence interval, on each axis.
     pub(crate) x: (f64, f64),
     pub(crate) y: (f64, f64),
-    /// Whether it is one of those that the chart is about.
     pub(crate) stands_out: bool,
 }
 
-/// Boxes, and lines between them.
+/// A call graph, drawn as boxes and arrows.
 #[derive(Clone, Debug)]
 pub(crate) struct GraphChart {
     pub(crate) caption: Caption,
@@ -301,7 +299,7 @@ pub(crate) struct GraphChart {
     pub(crate) edges: Vec<GraphEdge>,
 }
 
-/// A box.
+/// A box in the call graph.
 #[derive(Clone, Debug)]
 pub(crate) struct GraphNode {
     pub(crate) name: String,
@@ -324,14 +322,14 @@ pub(crate) enum NodeLook {
     Group,
 }
 
-/// A line from a caller to a callee, as numbers of [`GraphChart::nodes`].
+/// An edge from a caller to a callee, given as indices into [`GraphChart::nodes`].
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct GraphEdge {
     pub(crate) from: usize,
     pub(crate) to: usize,
-    /// Calls a second, where that is known.
+    /// Calls per second, if known.
     pub(crate) rate: Option<f64>,
-    /// The share of them that failed, in percent, where that is known.
+    /// The percentage of calls that failed, if known.
     pub(crate) failed: Option<f64>,
     /// Whether it is on the path from an entry point to a root cause.
     pub(crate) is_marked: bool,
@@ -403,7 +401,7 @@ impl LineChart {
                 let shown = line.points.iter().filter(|point| point.1.is_finite());
                 let Some(peak) = shown.clone().max_by(|a, b| a.1.total_cmp(&b.1)) else { continue };
                 let value = words::quantity(peak.1, &panel.unit);
-                // Lines of one name are told apart by their panels.
+                // The panel's label distinguishes lines that have the same name.
                 let panels = self.panels.len() > 1;
                 let told = match &self.across {
                     Across::Time(..) => format!("{}: peak {value} at {}.", line.label, words::clock(peak.0)),
@@ -444,7 +442,7 @@ impl DotChart {
 }
 
 impl HeatChart {
-    /// Where it is least and most; of few cells, all.
+    /// Describes the cells with the minimum and maximum values.
     fn described(&self) -> String {
         let column = |at: usize| match &self.columns {
             HeatColumns::Settings(labels, name) => format!("{name}={}", labels[at]),
@@ -466,7 +464,7 @@ impl HeatChart {
 }
 
 impl BoardChart {
-    /// What was not up, and when.
+    /// Describes the periods in which a subject was degraded or down.
     fn described(&self) -> String {
         let told = |row: &BoardRow, stretch: &Stretch| {
             let Stretch { health, from_s, to_s, evidence } = stretch;

@@ -32,17 +32,17 @@ use crate::figures::ranking::Ranking;
 use crate::story::total_traffic;
 use crate::words;
 
-/// How many ticks a vertical axis has, about.
+/// The approximate number of ticks on a vertical axis.
 const TICKS: usize = 5;
-/// How many subjects have charts of their own: a comparison of a handful must not lose a side.
+/// The maximum number of subjects with their own chart. It is enough to compare a handful of variants in full.
 const OWN_CHARTS: usize = 6;
-/// How many panels a chart may have.
+/// The maximum number of panels in a chart.
 const PANELS: usize = 8;
-/// How many charts a reader can be asked to look at, and a page may weigh.
+/// The maximum number of charts in a report, which limits its length and file size.
 const CHARTS: usize = 24;
-/// How many bars a chart may have.
+/// The maximum number of bars in a chart.
 const BARS: usize = 20;
-/// How many points show a distribution.
+/// The number of points on a percentile curve.
 const PERCENTILE_POINTS: u32 = 160;
 
 /// The note on a chart that shows only the first of several replications.
@@ -54,7 +54,7 @@ struct Recipe {
     kind: &'static str,
     column: &'static str,
     title: &'static str,
-    /// With fewer subjects another chart shows the same.
+    /// The minimum number of subjects. With fewer, another chart shows the same data.
     subjects_min: usize,
 }
 
@@ -96,11 +96,11 @@ const RECIPES: [Recipe; 21] = [
 
 /// The charts of a run.
 pub(super) struct Chosen {
-    /// Those of the HTML report, the most important first, followed by those that are only written as files.
+    /// The charts of the HTML report, most important first, followed by the charts that are only written as files.
     pub(super) charts: Vec<Chart>,
-    /// The number that the report shows.
+    /// The number of charts that the report shows.
     pub(super) shown: usize,
-    /// The number of others for which the report has no room.
+    /// The number of charts omitted from the report for lack of room.
     pub(super) cut: usize,
 }
 
@@ -115,9 +115,9 @@ pub(super) fn charts(results: &Results) -> Chosen {
 /// The charts of a run, by whether the report shows them.
 struct Selection {
     shown: Vec<Chart>,
-    /// Those that repeat the curves of others.
+    /// Charts that only repeat the curves of other charts.
     redundant: Vec<Chart>,
-    /// Those for which there is no room.
+    /// Charts for which the report has no room.
     cut: Vec<Chart>,
 }
 
@@ -142,11 +142,11 @@ fn candidates(chooser: &Chooser<'_>) -> Vec<Chart> {
     charts
 }
 
-/// Whether a chart has a curve that none before it has; of two that are the same, the first is kept.
+/// Whether `chart` has a curve that is not yet in `seen`. Adds its curves to `seen`.
 fn tells_more(chart: &Chart, seen: &mut Vec<Vec<(f64, f64)>>) -> bool {
     let Chart::Lines(chart) = chart else { return true };
     let curves = chart.panels.iter().flat_map(|panel| &panel.lines).map(|line| &line.points);
-    // Nothing observed is no number, and unlike itself.
+    // Drop the gaps, because NaN does not compare equal to itself.
     let key = |points: &Vec<(f64, f64)>| -> Vec<(f64, f64)> {
         points.iter().copied().filter(|(_, y)| y.is_finite()).collect()
     };
@@ -236,7 +236,7 @@ impl<'a> Chooser<'a> {
         self.panel(series, "p99", looks.into_iter().filter_map(line).collect(), Scale::Fitting)
     }
 
-    /// Median and tail of each workload, one below the other.
+    /// A chart of latency percentiles, with one panel per workload.
     fn latency(&self) -> Option<Chart> {
         let series = self.series("latency", "workload")?;
         let groups = self.ranked(series);
@@ -283,7 +283,7 @@ impl<'a> Chooser<'a> {
         self.over_time(&name, title, vec![panel], &notes)
     }
 
-    /// Series that no recipe knows, a chart a column.
+    /// One chart per column of every series that has no recipe.
     fn unforeseen(&self) -> Vec<Chart> {
         let foreseen = |name: &str| {
             cluster::SERIES.contains(&name)
@@ -385,7 +385,7 @@ impl<'a> Chooser<'a> {
         self.results.series.iter().find(|series| series.name == name && series.kind == kind)
     }
 
-    /// A panel for `lines`, unless nothing ever happens on them.
+    /// A panel for `lines`, or `None` if they have no positive value.
     fn panel(&self, series: &Series, column: &str, lines: Vec<Line>, scale: Scale) -> Option<Panel> {
         let unit = series.columns.iter().find(|known| known.name == column).map_or("", |known| &known.unit);
         let axis = scale.axis(&lines, TICKS)?;
@@ -399,18 +399,18 @@ impl<'a> Chooser<'a> {
         Some(Panel { label: axis_label(unit, noun, &axis), unit: unit.to_owned(), axis, lines })
     }
 
-    /// Panels over time, of the first replication.
+    /// A time series chart of the first replication.
     fn over_time(&self, name: &str, title: &str, panels: Vec<Panel>, notes: &str) -> Option<Chart> {
         self.over_time_of(self.all_asked(), name, title, panels, notes)
     }
 
-    /// The same, of so many requests only.
+    /// Like `over_time`, but the subtitle gives `n` as the sample size.
     fn over_time_of(&self, n: String, name: &str, title: &str, panels: Vec<Panel>, notes: &str) -> Option<Chart> {
         let first = if self.results.replications > 1 { FIRST_REPLICATION } else { "" };
         self.timed(n, name, title, panels, [first, notes])
     }
 
-    /// Panels over time, of all replications.
+    /// A time series chart of all replications.
     fn over_all(&self, name: &str, title: &str, panels: Vec<Panel>) -> Option<Chart> {
         self.timed(self.all_asked(), name, title, panels, ["", ""])
     }
@@ -430,7 +430,7 @@ impl<'a> Chooser<'a> {
             [first, second, ..] => Some(second.0 - first.0),
             _ => None,
         });
-        // The first value stands at the end of its interval; the axis begins where that began.
+        // Each value is plotted at the end of its interval, so the axis starts one interval before the first.
         let from = (from - step.unwrap_or(from)).max(0.0);
         let intervals = step.map_or(String::new(), |step| format!("{} intervals", words::length(step)));
         let (ticks, lanes) = split(&self.windows);
@@ -452,21 +452,21 @@ impl<'a> Chooser<'a> {
         }))
     }
 
-    /// "10,267,055 requests".
+    /// The sample size of the whole run, as text: "10,267,055 requests".
     fn all_asked(&self) -> String {
         words::plural(self.results.requests as f64, "request")
     }
 
-    /// What one subject had of them, in all replications; `noun` is what it counts.
+    /// The sample size of one subject across all replications, as text. `noun` is "request" or "call".
     fn asked(&self, kind: &str, subject: &str, noun: &str) -> String {
         match self.ranking.metrics.traffic((kind, subject)) {
-            // Not counted by itself.
+            // The subject has no count of its own.
             0.0 => self.all_asked(),
             each => words::plural((each * f64::from(self.results.replications.max(1))).round(), noun),
         }
     }
 
-    /// How many requests and which seed, then `notes`.
+    /// A subtitle with the sample size, the seed and `notes`.
     fn subtitle(&self, notes: &[String]) -> String {
         self.subtitled(self.all_asked(), notes)
     }
@@ -482,17 +482,17 @@ impl<'a> Chooser<'a> {
     }
 }
 
-/// How a vertical axis counts.
+/// The scale of a vertical axis.
 #[derive(Clone, Copy)]
 enum Scale {
     Linear,
-    /// By magnitude if the values span too much for a scale.
+    /// Logarithmic if the values span a wide range; otherwise linear.
     Fitting,
     Logarithmic,
 }
 
 impl Scale {
-    /// An axis for all of `lines`; `None` if nothing ever happens on them.
+    /// An axis that covers `lines`, or `None` if they have no positive value.
     fn axis(self, lines: &[Line], ticks: usize) -> Option<Axis> {
         let values = || lines.iter().flat_map(|line| line.points.iter().map(|point| point.1));
         let known = || values().filter(|value| value.is_finite() && *value > 0.0);
@@ -514,7 +514,7 @@ fn line(series: &Series, group: &Group, column: &str, label: &str, color: RGBCol
     Some(Line { subject, label: label.to_owned(), color, look, points, bands: Vec::new() })
 }
 
-/// The percentiles of a distribution in milliseconds, evenly spaced by the magnitude of the tail.
+/// The percentiles of a distribution in milliseconds, evenly spaced on the logarithmic percentile axis.
 fn percentiles(one: &Distribution, label: String, color: RGBColor) -> Line {
     let n = one.histogram.count();
     let furthest = libm::log10((n as f64).clamp(1.0, 1e6));
@@ -526,7 +526,7 @@ fn percentiles(one: &Distribution, label: String, color: RGBColor) -> Line {
     Line { subject: None, label, color, look: Look::Plain, points, bands: Vec::new() }
 }
 
-/// What stands above a vertical axis.
+/// The title of a vertical axis.
 fn axis_label(unit: &str, noun: &str, axis: &Axis) -> String {
     let label = match unit {
         "1/s" => format!("{noun} per second"),

@@ -10,12 +10,12 @@ use super::lanes::split;
 use super::style::{HEAT, hex};
 use super::windows::Window;
 
-/// Points of a chart, over all its lines.
+/// The maximum number of points in a chart, summed over its lines.
 const POINTS_MAX: usize = 24_000;
-/// Of more ticks than this, those that are closer than such a part of the run are one.
+/// If a chart has more event ticks than this, ticks closer together than 1/`TICKS_MAX` of the run are merged.
 const TICKS_MAX: usize = 500;
 
-/// `chart` for the script; `None` unless it is over time.
+/// Serialises `chart` for the script. `None` if it has no time axis.
 pub(super) fn of(chart: &Chart) -> Option<Value> {
     let mut data = match chart {
         Chart::Lines(chart) => lines(chart)?,
@@ -89,19 +89,19 @@ fn board(chart: &BoardChart) -> Value {
     json!({ "from": chart.from_s, "to": chart.to_s, "panels": [{ "shape": "board", "series": rows }] })
 }
 
-/// Writes the series of a chart; those that were sampled at the same instants share them.
+/// Serialises the series of a chart. Series with the same timestamps share one array of them.
 struct Samples {
     times: Vec<Value>,
     points_max: usize,
 }
 
 impl Samples {
-    /// For a chart with so many columns of values.
+    /// Divides the point budget among `columns` columns of values.
     fn of(columns: usize) -> Samples {
         Samples { times: Vec::new(), points_max: POINTS_MAX / columns.max(1) }
     }
 
-    /// A series, and which of its `points` it has kept.
+    /// Returns the series as JSON, and the indices of the `points` that it kept.
     fn series(&mut self, label: &str, points: &[(f64, f64)]) -> (Value, Vec<usize>) {
         let kept = kept(points, self.points_max);
         let times: Value = kept.iter().map(|&at| short(points[at].0)).collect();
@@ -127,8 +127,8 @@ impl Samples {
     }
 }
 
-/// Which of `points` stay: all, unless they are more than `most`; then of each stretch the least, the greatest, the
-/// last and a gap. They need times of their own, so they are half as many.
+/// The indices of the points to keep. If there are more than `most`, only the minimum, maximum, last point and first
+/// gap of each chunk are kept. Such a series needs its own timestamps, so it gets half of `most` points.
 fn kept(points: &[(f64, f64)], most: usize) -> Vec<usize> {
     let all: Vec<usize> = (0..points.len()).collect();
     if all.len() <= most {
@@ -146,12 +146,12 @@ fn kept(points: &[(f64, f64)], most: usize) -> Vec<usize> {
     kept
 }
 
-/// Five digits, never fewer than the whole ones; `null` for what is no number.
+/// Rounds to five significant digits, but keeps all integer digits. NaN becomes `null`.
 fn rounded(value: f64) -> Value {
     short(if value.abs() >= 1e4 { value.round() } else { format!("{value:.4e}").parse().unwrap_or(f64::NAN) })
 }
 
-/// Whole numbers without their `.0`.
+/// Serialises a whole number without its `.0`.
 fn short(value: f64) -> Value {
     if value as i64 as f64 == value { json!(value as i64) } else { json!(value) }
 }

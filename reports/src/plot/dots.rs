@@ -12,9 +12,9 @@ use super::style::{AXIS, Anchor, Canvas, GRID, INK, Type};
 const ROW: f64 = 25.0;
 /// The radius of a dot in pixels.
 const DOT: f64 = 4.5;
-/// Below this width words stand above their dots.
+/// Below this chart width in pixels, labels are placed above their dots.
 const STACKED: f64 = 600.0;
-/// The widest that the names of rows and their notes may be, as a share of the sheet.
+/// The maximum widths of row names and notes, as fractions of the chart's width.
 const NAMES: f64 = 0.26;
 const NOTES: f64 = 0.3;
 
@@ -40,7 +40,7 @@ pub(crate) fn svg(chart: &DotChart, canvas: &Canvas) -> String {
     })
 }
 
-/// A chart, measured.
+/// The computed positions and sizes of a chart's parts.
 struct Layout<'a> {
     canvas: &'a Canvas,
     header: Header,
@@ -69,7 +69,7 @@ impl<'a> Layout<'a> {
         let height = |group: &DotGroup| row * group.rows.len() as f64 + if group.name.is_empty() { 0.0 } else { ROW };
         let top = header.height() + 0.9 * face.size;
         let bottom = top + chart.groups.iter().map(height).sum::<f64>();
-        // At both ends of the axis is half a label.
+        // Leave room for half a tick label at each end of the axis.
         let (left, right) = match stacked {
             true => (canvas.margin + 2.0 * face.size, canvas.width - canvas.margin - 2.0 * face.size),
             false => (canvas.margin + names + 26.0, canvas.width - canvas.margin - notes - 26.0),
@@ -77,7 +77,7 @@ impl<'a> Layout<'a> {
         Layout { canvas, header, face, area: Area { left, right, top, bottom }, row, names, notes }
     }
 
-    /// Behind the dot of the row at `top` only: no line runs through words.
+    /// Paints the grid behind the dot of the row at `top` only, so that no line crosses text.
     fn paint_grid(&self, sheet: &Sheet<'_>, chart: &DotChart, top: f64) {
         let bottom = top + self.row;
         let top = if self.row > ROW { top + 0.85 * ROW } else { top };
@@ -106,7 +106,7 @@ impl<'a> Layout<'a> {
             return;
         }
         let label = face.fitted(&chart.label, self.canvas.width - 2.0 * self.canvas.margin);
-        // In the middle below the axis, unless it would leave the sheet.
+        // Centre the title below the axis, but keep it within the margins.
         let half = face.width(&label) / 2.0;
         let middle = (area.left + area.right) / 2.0;
         let middle = middle.min(self.canvas.width - self.canvas.margin - half).max(self.canvas.margin + half);
@@ -118,7 +118,7 @@ impl<'a> Layout<'a> {
         let stacked = self.row > ROW;
         let middle = if stacked { top + 1.15 * ROW } else { top + 0.5 * ROW };
         let baseline = if stacked { top + 0.6 * ROW } else { middle + 0.36 * face.size };
-        // Where words share a line with each other, the note comes first.
+        // When the label and the note share a line, the note has priority.
         let note = face.fitted(&dot.note, if stacked { self.notes * 1.3 } else { self.notes });
         let room = if stacked { self.names + self.notes - face.width(&note) } else { self.names };
         let label = face.fitted_label(&dot.label, room);

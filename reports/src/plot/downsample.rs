@@ -4,21 +4,20 @@
 //! maximum and last point of each pixel column are visible (the M4 aggregation of Jugel et al., VLDB 2014). Keeping
 //! those four preserves every peak, which averaging would not.
 
-/// No line is thinned to fewer columns of pixels than this.
+/// The minimum number of pixel columns that a line is downsampled to.
 const COLUMNS_MIN: usize = 32;
 
-/// The points of a line cut at its gaps (values that are not numbers), thinned to about `budget`: four a
-/// column of pixels.
+/// Splits a line at its gaps (NaN values) and downsamples it to about `budget` points, four per pixel column.
 pub(crate) fn strokes(points: &[(f64, f64)], budget: usize) -> Vec<Vec<(f64, f64)>> {
     let thinner = Thinner::of(points, points.len(), budget);
     let strokes = points.split(|point| !point.1.is_finite()).filter(|stroke| !stroke.is_empty());
     strokes.map(|stroke| thinner.thinned(stroke)).collect()
 }
 
-/// The same of a line that holds each value until the next: what is counted at an instant says nothing of the
-/// time before, and no drop may seem to come before the fault that caused it.
+/// Like [`strokes`], for a step line that holds each value until the next. Interpolating would make a drop appear
+/// before the fault that caused it.
 ///
-/// Values that stay cost nothing, and corners are put in after thinning, so that steps stay upright.
+/// Repeated values use none of the budget. Corners are added after downsampling, so that steps stay vertical.
 pub(crate) fn steps(points: &[(f64, f64)], budget: usize) -> Vec<Vec<(f64, f64)>> {
     // A step is two points: where it begins and where it ends.
     let thinner = Thinner::of(points, changes(points), budget / 2);
@@ -33,12 +32,13 @@ pub(crate) fn steps(points: &[(f64, f64)], budget: usize) -> Vec<Vec<(f64, f64)>
     strokes
 }
 
-/// How many points a line needs that is not thinned.
+/// The number of points that a line needs without downsampling.
 pub(crate) fn need(points: &[(f64, f64)], stepped: bool) -> usize {
     if stepped { 2 * changes(points) } else { points.len() }
 }
 
-/// How many points each line gets of `budget`: none more than it needs, and what one leaves goes to the others.
+/// Divides `budget` points among lines by max-min fairness: no line gets more than it needs, and the others share the
+/// rest.
 pub(crate) fn allotted(needs: &[usize], budget: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..needs.len()).collect();
     order.sort_by_key(|line| needs[*line]);
@@ -50,7 +50,7 @@ pub(crate) fn allotted(needs: &[usize], budget: usize) -> Vec<usize> {
     allotted
 }
 
-/// Where `points` begin and end between gaps.
+/// The index ranges of `points` between gaps.
 fn runs(points: &[(f64, f64)]) -> Vec<(usize, usize)> {
     let mut runs = Vec::new();
     let mut at = 0;
@@ -68,7 +68,7 @@ fn changes(points: &[(f64, f64)]) -> usize {
     points.chunk_by(|a, b| a.1 == b.1).count()
 }
 
-/// Each value held until the next, the last `until` then.
+/// Adds corner points so that each value is held until the next, and the last one until `until`.
 fn upright(levels: &[(f64, f64)], until: f64) -> Vec<(f64, f64)> {
     let mut held: Vec<(f64, f64)> = Vec::with_capacity(2 * levels.len());
     for level in levels {
@@ -79,7 +79,7 @@ fn upright(levels: &[(f64, f64)], until: f64) -> Vec<(f64, f64)> {
     held
 }
 
-/// Thins the strokes of a line alike.
+/// Downsamples all segments of a line with the same pixel columns.
 struct Thinner {
     from: f64,
     width: f64,
@@ -88,7 +88,7 @@ struct Thinner {
 }
 
 impl Thinner {
-    /// For a line that has so many points worth drawing.
+    /// Creates a downsampler for a line that would take `needed` points to draw in full.
     fn of(points: &[(f64, f64)], worth: usize, budget: usize) -> Thinner {
         let columns = (budget / 4).max(COLUMNS_MIN);
         let ends = points.first().zip(points.last()).map_or((0.0, 0.0), |(first, last)| (first.0, last.0));
@@ -107,7 +107,7 @@ impl Thinner {
     }
 }
 
-/// First, least, greatest and last of a column, in order of time, each once.
+/// The first, minimum, maximum and last points of a column, in time order and without duplicates.
 fn extremes(column: &[(f64, f64)]) -> Vec<(f64, f64)> {
     let indices = 0..column.len();
     let least = indices.clone().min_by(|a, b| column[*a].1.total_cmp(&column[*b].1));
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn what_rarely_changes_keeps_its_steps_however_long_it_is() {
-        // All or nothing, for a day in seconds.
+        // One sample per second for a day, all 0% except for two seconds at 100%.
         let share = |second: u32| if (30_000..30_002).contains(&second) { 100.0 } else { 0.0 };
         let points: Vec<(f64, f64)> = (0..86_400).map(|second| (f64::from(second), share(second))).collect();
         let up = [(0.0, 0.0), (30_000.0, 0.0), (30_000.0, 100.0), (30_002.0, 100.0), (30_002.0, 0.0), (86_399.0, 0.0)];

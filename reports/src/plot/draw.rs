@@ -21,20 +21,20 @@ const BACKDROP: f64 = 5.0;
 const HAIRLINE: f64 = 1.0;
 /// The radius of a dot in pixels.
 const DOT: f64 = 4.0;
-/// How much of what is behind a band it hides.
+/// The opacity of a band.
 const BAND: f64 = 0.16;
-/// From the end of the plot to the swatch of a name, the swatch itself, and the space after it.
+/// Widths in pixels of the gap between the plot and a legend swatch, of the swatch, and of the gap after it.
 const LEADER: f64 = 10.0;
 const SWATCH: f64 = 12.0;
 const SPACE: f64 = 5.0;
-/// The height of a tick, for one of many faults.
+/// The height in pixels of the tick that marks a fault when there are too many to shade.
 const TICK: f64 = 6.0;
-/// Said where there is nothing to time; blank, it would look like missing data.
+/// Labels a gap in a latency chart, which would otherwise look like missing data.
 const SILENCE: &str = "no successes";
-/// How far from the end of the plot a line may end to be joined to its name.
+/// A line is connected to its label if it ends within this many pixels of the plot's right edge.
 const REACH: f64 = 6.0;
 
-/// `chart` as an SVG of the size that `canvas` says.
+/// Renders `chart` as an SVG with the size of `canvas`.
 pub(crate) fn svg(chart: &Chart, canvas: &Canvas) -> String {
     match chart {
         Chart::Lines(chart) => lines(chart, canvas),
@@ -53,7 +53,7 @@ fn lines(chart: &LineChart, canvas: &Canvas) -> String {
         for (lane, row) in &layout.lanes {
             layout.paint_lane(sheet, lane, *row);
         }
-        // Names after all lanes: a name may reach into the next lane.
+        // Paint the names after all lanes, because a name may extend into the next lane.
         for (lane, row) in &layout.lanes {
             layout.paint_lane_name(sheet, lane, *row);
         }
@@ -70,19 +70,19 @@ fn lines(chart: &LineChart, canvas: &Canvas) -> String {
     })
 }
 
-/// A chart, measured.
+/// The computed positions and sizes of a chart's parts.
 struct Layout<'a> {
     canvas: &'a Canvas,
     header: Header,
     across: Axis,
-    /// Whether that axis has names rather than numbers.
+    /// Whether the horizontal axis is categorical.
     named: bool,
     across_label: String,
     /// Where each panel's lines are drawn.
     panels: Vec<Area>,
     /// Lanes with the row that their name is in, if there is room for it.
     lanes: Vec<(Lane, Option<usize>)>,
-    /// Where the names of the lanes begin.
+    /// The y coordinate of the first row of lane names.
     lanes_top: f64,
     bottom: f64,
 }
@@ -96,7 +96,7 @@ impl<'a> Layout<'a> {
         let tick_width = ticks.map(|tick| face.width(&tick.label)).fold(0.0, f64::max);
         let names = chart.panels.iter().flat_map(|panel| &panel.lines);
         let name_width = names.map(|line| face.width(&line.label).min(canvas.label_width)).fold(0.0, f64::max);
-        // As wide as most labels are, so that the time axes of a page begin at one place.
+        // Reserve a minimum label width, so that most time axes on a page are aligned.
         let left = canvas.margin + tick_width.max(face.width("100,000")) + 8.0;
         let right = canvas.width - canvas.margin - LEADER - SWATCH - SPACE - name_width;
 
@@ -115,8 +115,8 @@ impl<'a> Layout<'a> {
         Layout { canvas, header, across, named, across_label, panels, lanes, lanes_top, bottom }
     }
 
-    /// A lane is seen in every panel, for they share their time, and up to its name; between the panels
-    /// stand their titles.
+    /// Paints a lane in every panel, and up to its name above the first. The space between panels stays clear for their
+    /// titles.
     fn paint_lane(&self, sheet: &Sheet<'_>, lane: &Lane, row: Option<usize>) {
         let named_from = |row: usize| self.lanes_top + row as f64 * 1.35 * small(self.canvas).size;
         for (index, panel) in self.panels.iter().enumerate() {
@@ -140,7 +140,7 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// A name, on paper of its own where the edge of a lane would run through it.
+    /// Paints a lane's name, on an opaque background if the edge of a lane would cross it.
     fn paint_lane_name(&self, sheet: &Sheet<'_>, lane: &Lane, row: Option<usize>) {
         if let (Some(row), Some(area)) = (row, self.panels.first()) {
             let face = Type { color: INK, ..small(self.canvas) };
@@ -178,7 +178,7 @@ impl<'a> Layout<'a> {
 
     fn paint_lines(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
         let plane = sheet.plane(area, &self.across, &panel.axis);
-        // A stack of many panels may weigh a little more than others, or its lines would be coarse.
+        // A chart with more than three panels may exceed the point budget, or its lines would be too coarse.
         let points = self.canvas.points / self.panels.len().min(3);
         let stepped = |line: &Line| matches!(line.look, Look::Steps | Look::FilledSteps);
         let needs: Vec<usize> = panel.lines.iter().map(|line| need(&line.points, stepped(line))).collect();
@@ -204,8 +204,8 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// Names at the height at which their lines end, apart from each other, joined by a thin line to those
-    /// that end where the chart does.
+    /// Paints each line's label at the height of its last point, without overlaps. Lines that reach the right edge are
+    /// connected to their labels.
     fn paint_names(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
         let face = Type { color: INK, ..small(self.canvas) };
         let mut ends: Vec<(f64, f64, &Line)> = Vec::new();
@@ -218,7 +218,7 @@ impl<'a> Layout<'a> {
         let places = spread(&wishes, 1.45 * face.size, area.top + 0.5 * face.size, area.bottom - 0.3 * face.size);
         let swatch = area.right + LEADER;
         for ((y, x, line), place) in ends.into_iter().zip(places) {
-            // Where a line that ended early has no data, nothing may look like a value that it holds.
+            // A line that ends early gets no connector, which would look like data.
             if area.right - x <= REACH {
                 sheet.line(&[(x, y), (area.right, y), (swatch, place)], line.color, HAIRLINE);
             }
@@ -228,12 +228,12 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// The horizontal axis under the last panel. Labels that would touch give way to later ones.
+    /// Paints the horizontal axis below the last panel. Of two labels that would overlap, the later is kept.
     fn paint_across(&self, sheet: &Sheet<'_>) {
         let Some(area) = self.panels.last() else { return };
         let face = small(self.canvas);
         let mut free_until = self.canvas.width - self.canvas.margin;
-        // Names of settings are all wanted: they are cut to the room that each has.
+        // Every category needs its label, so these are truncated rather than omitted.
         let slot = self.named.then(|| (area.right - area.left) / self.across.ticks.len().max(1) as f64 - 6.0);
         for Tick { at, label } in self.across.ticks.iter().rev() {
             let label = slot.map_or_else(|| label.clone(), |slot| face.fitted(label, slot));
@@ -252,17 +252,17 @@ impl<'a> Layout<'a> {
     }
 }
 
-/// Stretches of time in which no line of a panel of latencies has a value.
+/// The periods in which no line of a latency panel has a value.
 fn silences(panel: &Panel) -> Vec<(f64, f64)> {
     let Some(first) = panel.lines.first().filter(|_| panel.unit == "ms") else { return Vec::new() };
-    // Lines of a panel are looked at at the same instants.
+    // All lines of a panel are sampled at the same times.
     let known = |at: usize| panel.lines.iter().any(|line| line.points.get(at).is_some_and(|point| point.1.is_finite()));
     let instants: Vec<(f64, bool)> = first.points.iter().enumerate().map(|(at, point)| (point.0, known(at))).collect();
     let stretches = instants.chunk_by(|a, b| a.1 == b.1).filter(|stretch| !stretch[0].1);
     stretches.map(|stretch| (stretch[0].0, stretch[stretch.len() - 1].0)).collect()
 }
 
-/// The height of each of so many panels, as a share of what a panel alone has.
+/// The height of each of `panels` stacked panels, as a fraction of the height of a single panel.
 fn share(panels: usize) -> f64 {
     match panels {
         0 | 1 => 1.0,

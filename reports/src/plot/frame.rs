@@ -14,7 +14,7 @@ pub(crate) struct Header {
     margin: f64,
 }
 
-/// From one baseline to the next, in font sizes.
+/// The line spacing, as a multiple of the font size.
 const LEADING: f64 = 1.35;
 
 impl Header {
@@ -29,13 +29,13 @@ impl Header {
         }
     }
 
-    /// From the top of the sheet to the lowest descender.
+    /// The distance in pixels from the top of the chart to the header's lowest descender.
     pub(crate) fn height(&self) -> f64 {
         let lines = |(face, lines): &(Type, Vec<String>)| face.size * LEADING * lines.len() as f64;
         self.margin + lines(&self.title) + lines(&self.subtitle)
     }
 
-    /// A chart under this header, as an SVG that ends a margin below `bottom`.
+    /// Renders this header and the chart drawn by `paint` as an SVG, which ends with a margin below `bottom`.
     pub(crate) fn over(&self, canvas: &Canvas, bottom: f64, paint: impl FnOnce(&Sheet<'_>)) -> String {
         svg(canvas.width, (bottom + canvas.margin * 0.7).ceil(), |sheet| {
             self.paint(sheet);
@@ -54,12 +54,12 @@ impl Header {
     }
 }
 
-/// The type of axis labels and names.
+/// The font of axis labels and names.
 pub(crate) fn small(canvas: &Canvas) -> Type {
     Type { size: canvas.text - 1.0, bold: false, color: MUTED }
 }
 
-/// The lines of a vertical axis across `area`, the first in a colour of its own, with their labels.
+/// Paints the grid lines and labels of a vertical axis. The line at the start of the axis has the colour `first`.
 pub(crate) fn levels(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &Canvas, first: RGBColor) {
     let face = small(canvas);
     for tick in &axis.ticks {

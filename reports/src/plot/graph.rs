@@ -20,13 +20,13 @@ pub(super) const FAILING: f64 = 1.0;
 /// The widest box in pixels, and the space between two.
 const BOX_MAX: f64 = 210.0;
 const GAP: f64 = 14.0;
-/// The room of a line that passes a layer, as a share of a box's.
+/// The width reserved for an edge that passes through a layer, as a fraction of a box's width.
 const PASSING: f64 = 0.3;
 /// Half the width of the band behind the path to a root cause, in pixels.
 const HIGHLIGHT: f64 = 7.0;
 /// How often the order within layers is improved.
 const SWEEPS: usize = 4;
-/// Boxes in a row, on wide and on narrow sheets; a fuller layer goes on in the next row.
+/// The maximum number of boxes per row, on wide and narrow charts. A larger layer wraps to the next row.
 const ABREAST: (usize, usize) = (6, 3);
 
 /// `chart` as an SVG.
@@ -66,7 +66,7 @@ pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
         let mut ways: Vec<Vec<(f64, f64)>> = plan.paths.iter().map(|path| way(path, &places)).collect();
         for ((edge, way), path) in chart.edges.iter().zip(&mut ways).zip(&plan.paths) {
             if path[0] != edge.from {
-                // An upward edge is offset, because it may run beside the edge that it answers.
+                // An upward edge is offset, because it may run beside an edge in the opposite direction.
                 *way = way.iter().rev().map(|(x, y)| (x + GAP, *y)).collect();
             }
             if edge.is_marked {
@@ -83,16 +83,16 @@ pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
     })
 }
 
-/// Layers, and the way of each line through them.
+/// The assignment of boxes to layers, and the path of each edge through them.
 struct Plan {
-    /// The layer of each box, and behind them of each place where a line passes a layer.
+    /// The layer of each box, followed by that of each dummy node where an edge passes through a layer.
     depth: Vec<usize>,
     /// For each edge: its upper box, the places where it passes a layer, and its lower box.
     paths: Vec<Vec<usize>>,
 }
 
 impl Plan {
-    /// Each box one layer below the lowest of its callers.
+    /// Places each box one layer below its lowest caller.
     fn of(chart: &GraphChart) -> Plan {
         let mut depth = vec![0_usize; chart.nodes.len()];
         let ends = downward(chart);
@@ -115,7 +115,7 @@ impl Plan {
         Plan { depth, paths }
     }
 
-    /// What stands in each row, from left to right.
+    /// The nodes of each row, from left to right.
     fn rows(&self, chart: &GraphChart, abreast: usize) -> Vec<Vec<usize>> {
         let mut layers = vec![Vec::new(); self.depth.iter().copied().max().unwrap_or(0) + 1];
         self.depth.iter().enumerate().for_each(|(node, depth)| layers[*depth].push(node));
@@ -159,7 +159,7 @@ impl Plan {
         rows
     }
 
-    /// What is joined to `node` from above, or else from below.
+    /// The neighbours of `node` in the layer above it, or in the layer below if `above` is false.
     fn neighbours(&self, node: usize, above: bool) -> Vec<usize> {
         let steps = self.paths.iter().flat_map(|path| path.windows(2));
         let joined = steps.filter_map(|step| match above {
@@ -201,10 +201,10 @@ fn reaches(edges: &[Option<(usize, usize)>], from: usize, to: usize) -> bool {
     reached.contains(&to)
 }
 
-/// The points of a line: from the bottom of its caller past the boxes between to the top of its callee.
+/// The points of an edge, from the bottom of its caller through the intermediate layers to the top of its callee.
 fn way(path: &[usize], places: &[Area]) -> Vec<(f64, f64)> {
     let middle = |area: &Area| (area.left + area.right) / 2.0;
-    // Lines that meet the same box part a little, towards where they come from.
+    // Spread the edges that meet a box by shifting each towards its other end.
     let lean = |area: &Area, towards: &Area| {
         let half = (area.right - area.left) / 2.0;
         middle(area) + (middle(towards) - middle(area)).clamp(-half, half) * 0.35
@@ -223,7 +223,7 @@ fn way(path: &[usize], places: &[Area]) -> Vec<(f64, f64)> {
 fn paint_edge(sheet: &Sheet<'_>, edge: &GraphEdge, way: &[(f64, f64)], most: f64) {
     let [.., from, to] = way else { return };
     let color = if edge.failed.is_some_and(|failed| failed >= FAILING) { VERMILION } else { AXIS };
-    // The busiest is four pixels wide, and others by the root of their share.
+    // The width ranges from 1 to 4 pixels, with the square root of the rate relative to the busiest edge.
     let width = edge.rate.map_or(1.5, |rate| if most > 0.0 { 1.0 + 3.0 * (rate / most).sqrt() } else { 1.0 });
     let (dx, dy) = (to.0 - from.0, to.1 - from.1);
     let length = (dx * dx + dy * dy).sqrt().max(1.0);

@@ -10,16 +10,16 @@ use super::paint::{Area, Sheet};
 use super::style::{Anchor, Canvas, FRAME, HEAT, INK, ON_DARK, ON_PALE, Type};
 use crate::words;
 
-/// Heights in pixels: of a row with numbers, and without.
+/// The height in pixels of a row with and without printed values.
 const ROW: f64 = 34.0;
 const LOW_ROW: f64 = 20.0;
-/// From here on a step of the colours is dark.
+/// The first colour step that is dark enough to need light text.
 const DARK_FROM: usize = 6;
-/// Columns of time that are told apart, on wide and on narrow sheets.
+/// The maximum number of time columns, on wide and narrow charts.
 const MOMENTS: (usize, usize) = (180, 60);
-/// The smallest size of type that can be read, in pixels.
+/// The smallest legible font size, in pixels.
 const LEAST_SIZE: f64 = 9.0;
-/// The widest that names of rows may be, as a share of the sheet.
+/// The maximum width of row names, as a fraction of the chart's width.
 const NAMES: f64 = 0.26;
 
 /// `chart` as an SVG.
@@ -63,7 +63,7 @@ pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
     })
 }
 
-/// From the least value to the largest, as far as the colours go. Values that all display the same get one colour.
+/// The colour scale, from the minimum value to the maximum. Values that all display the same get one colour.
 pub(super) fn scale(chart: &HeatChart) -> Axis {
     let values = chart.values.iter().flatten().copied().filter(|value| value.is_finite());
     let (from, to) = values.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), value| (a.min(value), b.max(value)));
@@ -117,20 +117,20 @@ fn paint_cells(sheet: &Sheet<'_>, chart: &HeatChart, scale: &Axis, area: Area, f
     }
 }
 
-/// A smaller face in which the widest of `texts` fits into `room`, if there is one that can be read.
+/// Shrinks the font until the widest of `texts` fits into `room`, but not below the smallest legible size.
 fn shrunk<'t>(face: Type, texts: impl Iterator<Item = &'t str>, room: f64) -> Type {
     let widest = texts.map(|text| face.width(text)).fold(1.0, f64::max);
     Type { size: (face.size * room / widest).clamp(LEAST_SIZE.min(face.size), face.size), ..face }
 }
 
-/// Cells over time: those of one colour that follow each other are one.
+/// Paints the cells along a time axis, merging adjacent cells of the same colour.
 fn paint_moments(sheet: &Sheet<'_>, chart: &HeatChart, ends: &[f64], scale: &Axis, area: Area, canvas: &Canvas) {
     let most = if canvas.width > 600.0 { MOMENTS.0 } else { MOMENTS.1 };
     let together = ends.len().div_ceil(most).max(1);
     let width = (area.right - area.left) / ends.len().max(1) as f64;
     for (row, values) in chart.values.iter().enumerate() {
         let top = area.top + LOW_ROW * row as f64;
-        // The worst of what is shown together: a peak must not drown.
+        // A column that covers several intervals shows their maximum, so that peaks stay visible.
         let steps: Vec<Option<usize>> = values
             .chunks(together)
             .map(|few| few.iter().copied().filter(|value| value.is_finite()).reduce(f64::max))

@@ -5,7 +5,7 @@ use crate::figures::ranking::{HealthPeriod, Subject, counted};
 use crate::plot::chart::{BoardChart, BoardRow, Caption, Chart, Health, Stretch};
 use crate::plot::display;
 
-/// The most rows of the timeline.
+/// The maximum number of rows in the timeline.
 const ROWS_MAX: usize = 24;
 
 impl Chooser<'_> {

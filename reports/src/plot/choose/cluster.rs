@@ -18,10 +18,10 @@ use crate::words;
 /// The series that these charts show.
 pub(super) const SERIES: [&str; 3] = ["replicas", "cluster", "api"];
 
-/// How many ticks the vertical axis of a low panel has, about.
+/// The approximate number of ticks on a panel's vertical axis.
 const TICKS: usize = 3;
 
-/// A column to show: of which series, as what.
+/// A column to plot: its name, label, colour and line style.
 type Shown<'a> = (&'a str, &'a str, plotters::style::RGBColor, Look);
 
 impl Chooser<'_> {
@@ -64,17 +64,17 @@ impl Chooser<'_> {
         Some((panel("ready replicas", "replicas", lines.collect(), Scale::Linear)?, super::subjects::joined(&notes)))
     }
 
-    /// The services that were released. One that kept its size is compared with those that did not.
+    /// The services that had a release. They are charted for comparison even if their replica count did not change.
     fn released(&self) -> BTreeSet<&String> {
         self.windows.iter().filter_map(|window| window.service.as_ref()).collect()
     }
 
-    /// The load of a service and all that follows from it.
+    /// A chart of one service's load, replicas, utilisation, latency and failures.
     fn followed(&self, service: &str, notes: &str) -> Option<Chart> {
         let of = |series: &str, columns: &[Shown<'_>]| {
             let series = self.series(series, "service");
             let mut lines = series.map_or(Vec::new(), |series| lines(series, service, columns));
-            // The count at the very beginning is known whatever the warm-up; nothing else is.
+            // Only the replica count has a sample in the warm-up. Drop it so that all panels start together.
             let known = |point: &(f64, f64)| point.0 >= self.results.warm_up_seconds;
             lines.iter_mut().for_each(|line| line.points.retain(known));
             lines
@@ -116,7 +116,7 @@ impl Chooser<'_> {
         Some(self.over_time_of(asked, &name, &title, panels, &notes)?.keyed(key))
     }
 
-    /// Nodes, pods and how full the nodes are, where nodes come and go or pods wait for one.
+    /// A chart of nodes, pods and node utilisation, if the node count changed or pods were pending.
     pub(super) fn cluster(&self) -> Option<Chart> {
         let series = self.series("cluster", "run")?;
         let values = |name: &str| {
@@ -148,7 +148,7 @@ impl Chooser<'_> {
         self.over_time("cluster", "Cluster nodes, pods and utilisation", panels, "")
     }
 
-    /// How busy the API in front of the control plane is, and what that costs those who ask it.
+    /// A chart of the API server's utilisation, wait time and rejections.
     pub(super) fn api(&self) -> Option<Chart> {
         let series = self.series("api", "run")?;
         let of = |column, label, color| lines(series, "", &[(column, label, color, Look::Filled)]);
@@ -162,7 +162,7 @@ impl Chooser<'_> {
     }
 }
 
-/// The columns of a subject that a series has and that were ever observed.
+/// One line for each of `columns` that has data for `subject`.
 fn lines(series: &Series, subject: &str, columns: &[Shown<'_>]) -> Vec<Line> {
     let Some(group) = series.groups.iter().find(|group: &&Group| group.subject == subject) else { return Vec::new() };
     let shown =
@@ -179,7 +179,7 @@ fn happens(line: &Line) -> bool {
     line.points.iter().any(|point| point.1 > 0.0)
 }
 
-/// "load, replicas and latency".
+/// Joins names into a phrase: "load, replicas and latency".
 fn listed(names: &[&str]) -> String {
     match names {
         [] => String::new(),

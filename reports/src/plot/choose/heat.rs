@@ -10,9 +10,9 @@ use crate::figures::ranking::peak;
 use crate::plot::chart::{Caption, Chart, HeatChart, HeatColumns};
 use crate::words;
 
-/// The most rows of a heat map.
+/// The maximum number of rows in a heat map.
 const ROWS_MAX: usize = 24;
-/// Values that span more than this are coloured by magnitude.
+/// The colour scale is logarithmic if the values span more than this factor.
 const WIDE_SPAN: f64 = 10.0;
 
 /// A heat map of one column of a series.
@@ -24,7 +24,7 @@ struct Field {
     /// If set, `column` is shown as a percentage of its sum with this column.
     complement: Option<&'static str>,
     title: &'static str,
-    /// With fewer subjects lines show the same better.
+    /// The minimum number of subjects. With fewer, a line chart is clearer.
     least: usize,
 }
 
@@ -77,7 +77,7 @@ const FIELDS: [Field; 5] = [
 ];
 
 impl Chooser<'_> {
-    /// Every field in which something changes.
+    /// The heat maps whose values vary.
     pub(super) fn fields(&self) -> Vec<Chart> {
         FIELDS.iter().filter_map(|field| self.field(field)).collect()
     }
@@ -141,7 +141,7 @@ fn values(series: &Series, group: &Group, field: &Field) -> Option<Vec<f64>> {
     };
     let values = column(field.column)?;
     Some(match field.complement {
-        // Not of the requests that started: those that fail in an interval often started in an earlier one.
+        // Divide by completed requests, not started ones: a request often fails in a later interval than it started in.
         Some(rest) => values.iter().zip(column(rest)?).map(|(part, rest)| 100.0 * part / (part + rest)).collect(),
         None => values.clone(),
     })

@@ -5,21 +5,21 @@ use sim_core::results::{Group, Series};
 use super::{Chooser, LINES, Line, Look, Panel, Scale, line};
 use crate::plot::chart::Chart;
 
-/// The series that a run has of its replications.
+/// The name of the series that has one group per replication.
 pub(super) const SERIES: &str = "replications";
 
-/// What is shown of each: the column, its heading, its unit.
+/// The column, title, unit and scale of each panel.
 const PANELS: [(&str, &str, &str, Scale); 3] = [
     ("ok", "successful requests per second", "1/s", Scale::Linear),
     ("failed", "failed requests per second", "1/s", Scale::Linear),
     ("p99", "p99 latency (ms)", "ms", Scale::Fitting),
 ];
 
-/// How many ticks the vertical axis of a panel has, about.
+/// The approximate number of ticks on a panel's vertical axis.
 const TICKS: usize = 4;
 
 impl Chooser<'_> {
-    /// A line a replication.
+    /// A chart with one line per replication.
     pub(super) fn replications(&self) -> Option<Chart> {
         let series = self.series(SERIES, "replication")?;
         let shown = series.groups.len();
@@ -34,7 +34,7 @@ impl Chooser<'_> {
     }
 }
 
-/// A panel a figure in which anything happens, with a line a group.
+/// One panel per metric that has a positive value, with one line per group.
 pub(crate) fn panels(series: &Series, name: fn(&Group) -> String) -> Vec<Panel> {
     let panel = |(column, label, unit, scale): (&str, &str, &str, Scale)| {
         let groups = series.groups.iter().zip(LINES);

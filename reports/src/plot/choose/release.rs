@@ -9,23 +9,23 @@ use crate::words;
 /// The series that this chart shows.
 pub(super) const SERIES: &str = "versions";
 
-/// What is shown of each version: the column, its heading, its unit.
+/// The column, title, unit and line style of each panel.
 const PANELS: [(&str, &str, &str, Look); 3] = [
     ("share", "traffic (%)", "%", Look::Steps),
     ("error_rate", "error rate (%)", "%", Look::Plain),
     ("ready", "ready replicas", "replicas", Look::Steps),
 ];
 
-/// How many ticks the vertical axis of a low panel has, about.
+/// The approximate number of ticks on a panel's vertical axis.
 const TICKS: usize = 3;
 
 impl Chooser<'_> {
-    /// All versions over time: in one chart, or in several where there are more than colours.
+    /// Charts all versions over time. There are several charts if there are more versions than colours.
     pub(super) fn versions(&self) -> Vec<Chart> {
         let Some(series) = self.series(SERIES, "version") else { return Vec::new() };
         let all = series.groups.len();
         let pages = all.div_ceil(LINES.len());
-        // As many on each, so that none is nearly empty.
+        // Distribute the versions evenly, so that no chart is nearly empty.
         let each = all.div_ceil(pages.max(1)).max(1);
         let shown = (each * OWN_CHARTS).min(all);
         let page = |(at, groups): (usize, &[Group])| {
@@ -42,14 +42,14 @@ impl Chooser<'_> {
         series.groups.chunks(each).take(OWN_CHARTS).enumerate().filter_map(page).collect()
     }
 
-    /// The service that a version ("shop v2") is of: a page switches them together.
+    /// The service of a version such as "shop v2". The page's filters toggle all versions of a service together.
     fn service_of(&self, version: &Group) -> Option<(String, String)> {
         let released = self.windows.iter().filter_map(|window| window.service.as_ref());
         let service = released.filter(|service| version.subject.starts_with(&format!("{service} "))).max()?;
         Some(("service".to_owned(), service.clone()))
     }
 
-    /// Some of the versions.
+    /// One chart, for the versions in `groups`.
     fn page(&self, series: &Series, groups: &[Group], name: &str, note: &str) -> Option<Chart> {
         let panels = PANELS.iter().filter_map(|(column, label, unit, look)| {
             let lines = groups.iter().zip(LINES);

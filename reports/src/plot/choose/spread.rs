@@ -9,11 +9,11 @@ use crate::plot::style::{BLUE, VERMILION};
 /// The series that this chart shows.
 pub(super) const SERIES: &str = "spread";
 
-/// How many ticks the vertical axis of a panel has, about.
+/// The approximate number of ticks on a panel's vertical axis.
 const TICKS: usize = 4;
 
 impl Chooser<'_> {
-    /// The median of all replications, with the middle half and 95 % of them around it.
+    /// A chart of the median across replications, with bands for the central 50% and 95%.
     pub(super) fn spread(&self) -> Option<Chart> {
         let series = self.series(SERIES, "run")?;
         let group = series.groups.first()?;

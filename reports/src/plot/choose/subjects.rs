@@ -26,7 +26,7 @@ impl<'a> Chooser<'a> {
         let values = |group: &'a Group| at.and_then(|at| group.values.get(at)).map_or(&[][..], Vec::as_slice);
         let mut groups: Vec<(usize, &Group)> = self.ranked(series).into_iter().enumerate().collect();
         let all = groups.len();
-        // The worst error budget is the lowest, and an exhausted one is no empty line.
+        // For error budgets, the lowest value is the worst, and a line at zero must still be shown.
         let is_budget = series.name == "error_budget";
         if all > LINES.len() && !is_budget {
             groups.retain(|&(_, group)| values(group).iter().any(|value| value.abs() > 0.0));

@@ -11,11 +11,11 @@ use crate::plot::chart::{Across, Caption, Chart, Line, LineChart, Look, Panel};
 use crate::plot::style::LINES;
 use crate::words;
 
-/// Points that show a distribution.
+/// The number of points on each curve.
 const POINTS: u32 = 200;
-/// The rarest that is shown, as a share.
+/// The smallest tail probability that is shown.
 const RAREST: f64 = 1e-6;
-/// How many ticks the horizontal axis has, about.
+/// The approximate number of ticks on the horizontal axis.
 const TICKS: usize = 6;
 
 impl Chooser<'_> {
@@ -60,16 +60,16 @@ impl Chooser<'_> {
     }
 }
 
-/// The share answered within each latency.
+/// The cumulative distribution: the percentage of requests at or below each latency.
 fn within(one: &Distribution, _rarest: f64) -> Vec<(f64, f64)> {
     let share = |at: u32| f64::from(at) / f64::from(POINTS);
     (1..=POINTS).map(|at| (milliseconds(one, share(at)), 100.0 * share(at))).collect()
 }
 
-/// The share slower than each latency, down to the rarest.
+/// The percentage of requests above each latency, down to the probability `rarest`.
 fn slower(one: &Distribution, rarest: f64) -> Vec<(f64, f64)> {
     let share = |at: u32| libm::exp10(libm::log10(rarest) * f64::from(at) / f64::from(POINTS));
-    // The very fastest may be fast beyond measure; it is no reason for another decade.
+    // Skip the fastest request, which can be arbitrarily fast and would add a decade to the axis.
     (1..=POINTS).map(|at| (milliseconds(one, 1.0 - share(at)), 100.0 * share(at))).collect()
 }
 
@@ -77,7 +77,7 @@ fn milliseconds(one: &Distribution, quantile: f64) -> f64 {
     one.histogram.quantile(quantile.clamp(0.001, 1.0)) as f64 / 1e6
 }
 
-/// 100, 10, 1, 0.1 … percent.
+/// Ticks at 100%, 10%, 1% and so on, down to the probability `rarest`.
 fn ticks(rarest: f64) -> Vec<Tick> {
     let all = (0..=6).map(|power| 100.0 * libm::exp10(-f64::from(power)));
     let shown = all.filter(|at| *at >= 99.0 * rarest);
