@@ -7,55 +7,55 @@ use crate::place::NodeId;
 use crate::support::labelled::labelled;
 
 labelled! {
-    /// What was wrong.
+    /// The cause of a pod or node failure.
     pub enum Cause {
-        /// The program ended by itself.
+        /// The process exited unexpectedly.
         Crash = "crash",
-        /// It used more memory than its limit.
+        /// The container exceeded its memory limit.
         OutOfMemory = "out_of_memory",
-        /// Its startup probe gave up.
+        /// The container failed its startup probe.
         StartupProbe = "startup_probe",
-        /// Its liveness probe gave up.
+        /// The container failed its liveness probe.
         LivenessProbe = "liveness_probe",
-        /// Its node was not heard of any more.
+        /// The node became unreachable.
         NodeLost = "node_lost",
-        /// Its node ran short of memory.
+        /// The pod's node ran short of memory.
         NodePressure = "node_pressure",
         /// A pod of higher priority needed the room.
         Preempted = "preempted",
-        /// Its node was drained.
+        /// The pod's node was drained.
         Drained = "drained",
-        /// Its node was taken back by the provider.
+        /// The cloud provider reclaimed the node.
         Reclaimed = "reclaimed",
-        /// Somebody killed it.
+        /// The pod was killed externally.
         Killed = "killed",
-        /// A service that it needs to start was not there.
+        /// A startup dependency was unavailable.
         MissingDependency = "missing_dependency",
     }
 }
 
 impl Cause {
-    /// Whether the program itself is to blame, rather than somebody else or its node.
+    /// Whether the cause lies in the process itself, rather than in its node or an external action.
     pub(crate) fn is_own(self) -> bool {
         matches!(self, Cause::Crash | Cause::OutOfMemory | Cause::StartupProbe | Cause::LivenessProbe)
     }
 }
 
 labelled! {
-    /// What was done.
+    /// The action taken to recover from a failure.
     pub enum Action {
-        /// The container was started again where it was.
+        /// The container was restarted in place.
         Restart = "restart",
-        /// Another pod took its place.
+        /// The pod was replaced.
         Replace = "replace",
-        /// The node was emptied, its pods moved.
+        /// The node was drained and its pods were rescheduled.
         Drain = "drain",
-        /// The node was found to be back.
+        /// The node rejoined the cluster.
         Rejoin = "rejoin",
     }
 }
 
-/// What was healed.
+/// The pod or node that failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Affected {
     /// A pod, by its number among those of its replica set.
@@ -64,26 +64,26 @@ pub enum Affected {
     Node(NodeId),
 }
 
-/// Something that is wrong and not yet healed.
+/// A failure that has not been recovered from yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Incident {
-    /// Of whom.
+    /// The pod or node that failed.
     pub affected: Affected,
-    /// Why.
+    /// The cause of the failure.
     pub cause: Cause,
-    /// What is being done.
+    /// The recovery action in progress.
     pub action: Action,
-    /// Since when.
+    /// The time at which the incident began.
     pub since: Time,
 }
 
-/// How a healing ended.
+/// The result of a recovery attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// What was wrong, and what was done.
+    /// The failure and the action taken.
     pub incident: Incident,
-    /// Whether that helped.
+    /// Whether the recovery succeeded.
     pub success: bool,
-    /// From the trouble to this end.
+    /// The time from the start of the incident to the end of the attempt.
     pub took: SimDuration,
 }

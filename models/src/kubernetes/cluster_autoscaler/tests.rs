@@ -18,7 +18,7 @@ fn at(seconds: u64) -> Time {
     Time::ZERO + SimDuration::from_secs(seconds)
 }
 
-/// A cluster of pools, looked at every ten seconds.
+/// A cluster of node pools that the autoscaler scans every ten seconds.
 struct Story {
     cluster: Cluster,
     autoscaler: ClusterAutoscaler,
@@ -29,7 +29,7 @@ struct Story {
 }
 
 impl Story {
-    /// Pools with nodes of the given processors, from one to ten nodes each; `nodes` of the first.
+    /// Creates pools of 1 to 10 nodes with the given millicores per node. The first pool starts with `nodes` nodes.
     fn new(pools: &[u64], nodes: u32) -> Story {
         let pool = |&cpu: &u64| Pool {
             template: NodeSpec::new("", "r", "a", resources(cpu)),
@@ -70,7 +70,7 @@ impl Story {
         self.autoscaler.step(at(self.seconds), &view)
     }
 
-    /// Looks until something is to be done, and tells when that was.
+    /// Scans until the autoscaler acts, and returns the time in seconds and the actions.
     fn look_until(&mut self, end: u64) -> Option<(u64, Vec<Action>)> {
         while self.seconds < end {
             self.seconds += 10;
@@ -131,7 +131,7 @@ fn an_idle_node_goes_after_ten_minutes_without_a_break() {
     let class = story.class(600);
     story.cluster.bind(PodKey(0), class, NodeId(0), at(0));
     assert_eq!(story.look_until(300), None);
-    // For a moment it is needed.
+    // Node 1 is needed briefly, which resets its timer.
     story.cluster.bind(PodKey(1), class, NodeId(1), at(300));
     assert_eq!(story.look_until(310), None);
     story.cluster.unbind(PodKey(1), NodeId(1));
@@ -147,7 +147,7 @@ fn a_node_is_emptied_only_if_its_pods_fit_elsewhere_and_budgets_allow() {
     assert_eq!(story.look_until(1_000), None, "the budget allows nothing");
     story.cluster.set_allowed(budget, 1);
     let (when, actions) = story.look_until(3_000).expect("a node goes");
-    // The last failed look was at 910, the next after five minutes.
+    // The last failed removal check was at 910 s, and the next comes five minutes later.
     assert_eq!((when, actions), (1_820, vec![Action::Remove { node: NodeId(0) }]));
 
     let mut full = Story::new(&[1_000], 2);

@@ -13,50 +13,50 @@ use crate::place::NodeId;
 /// How far a pool may shrink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PoolSize {
-    /// Its nodes, those on their way and those being removed included.
+    /// The number of nodes, including those that are starting or being removed.
     pub size: u32,
-    /// Those being removed.
+    /// The number of nodes being removed.
     pub deletions: u32,
-    /// The fewest it may have.
+    /// The minimum number of nodes.
     pub min: u32,
 }
 
 /// Nodes that may be removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Removable {
-    /// Those without pods that would have to move.
+    /// The nodes that have no pods to reschedule.
     pub empty: Vec<NodeId>,
-    /// Those with such pods.
+    /// The nodes that must be drained first.
     pub drain: Vec<NodeId>,
 }
 
-/// The nodes that nobody needs, and since when.
+/// The unneeded nodes, and the time at which each became unneeded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Unneeded {
     nodes: BTreeMap<NodeId, (Time, bool)>,
 }
 
 impl Unneeded {
-    /// These nodes are unneeded, and no others; each with whether pods would have to move. Those that
-    /// were before stay so since then.
+    /// Replaces the set of unneeded nodes, each given with whether it needs draining. Nodes that were already unneeded
+    /// keep their start time.
     pub fn update(&mut self, now: Time, nodes: impl IntoIterator<Item = (NodeId, bool)>) {
         let before = std::mem::take(&mut self.nodes);
         let since = |node| before.get(&node).map_or(now, |&(since, _)| since);
         self.nodes = nodes.into_iter().map(|(node, drains)| (node, (since(node), drains))).collect();
     }
 
-    /// Since when a node has been unneeded, if it is.
+    /// Returns the time at which the node became unneeded, or `None` if it is needed.
     pub fn since(&self, node: NodeId) -> Option<Time> {
         self.nodes.get(&node).map(|&(since, _)| since)
     }
 
-    /// All of them.
+    /// Returns all unneeded nodes.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.nodes.keys().copied()
     }
 
-    /// The nodes that have been unneeded for long enough and whose pools may shrink, those without
-    /// pods first. `nodes` are in the order of their ids; `pools` are counted down.
+    /// Returns the nodes that have been unneeded for long enough and whose pools may shrink, empty nodes first. `nodes`
+    /// must be sorted by ID. Each returned node is subtracted from its size in `pools`.
     pub fn removable_at(
         &self,
         now: Time,

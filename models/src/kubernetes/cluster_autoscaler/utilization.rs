@@ -10,32 +10,32 @@ use crate::kubernetes::pod::Resources;
 use crate::kubernetes::schedule::{Cluster, Owner, Placed};
 use crate::place::NodeId;
 
-/// A pod that ends for longer than its grace time and this no longer counts.
+/// A pod is ignored once it has been terminating for this much longer than its grace period.
 pub(crate) const LONG_TERMINATING_EXTRA: SimDuration = SimDuration::from_secs(30);
 
-/// The shares of a node that its pods ask for.
+/// The fractions of a node's resources that its pods request.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Utilization {
-    /// Of its processor.
+    /// The requested fraction of CPU.
     pub cpu: f64,
-    /// Of its memory.
+    /// The requested fraction of memory.
     pub memory: f64,
 }
 
 impl Utilization {
-    /// The larger share.
+    /// Returns the larger of the two fractions.
     pub fn most(self) -> f64 {
         if self.cpu > self.memory { self.cpu } else { self.memory }
     }
 }
 
-/// Whether a pod has been ending for so long that it no longer counts.
+/// Whether a pod has been terminating for so long that it is ignored.
 pub(super) fn is_long_terminating(cluster: &Cluster, placed: &Placed, now: Time) -> bool {
     let allowed = |since: Time| since + cluster.class(placed.class).grace + LONG_TERMINATING_EXTRA;
     placed.ending.is_some_and(|since| allowed(since) < now)
 }
 
-/// The utilization of a node; `None` if it offers no processor or no memory.
+/// Returns the utilisation of a node, or `None` if it has no allocatable CPU or memory.
 pub fn utilization(
     settings: &ClusterAutoscalerSettings,
     cluster: &Cluster,

@@ -16,16 +16,16 @@ impl PoolId {
     }
 }
 
-/// Nodes of one kind that can be had and given back.
+/// A node pool: identical nodes that the autoscaler can add and remove.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Pool {
-    /// What a new one looks like; its hostname label is replaced.
+    /// The template for new nodes. Its hostname label is replaced.
     pub template: NodeSpec,
-    /// The fewest nodes.
+    /// The minimum number of nodes.
     pub min: u32,
-    /// The most nodes.
+    /// The maximum number of nodes.
     pub max: u32,
-    /// What a node costs an hour, in any money.
+    /// The price per node-hour, in any currency.
     pub price: f64,
 }
 
@@ -36,20 +36,20 @@ pub struct NodeView {
     pub node: NodeId,
     /// Its pool.
     pub pool: PoolId,
-    /// Whether it says that it is well.
+    /// Whether the node reports that it is ready.
     pub ready: bool,
     /// Whether it is marked as not to be removed.
     pub scale_down_disabled: bool,
-    /// Since when it is being removed, if it is.
+    /// The time at which the node's removal began, if it is being removed.
     pub deleting: Option<Time>,
 }
 
-/// A node that was asked for and has not joined yet.
+/// A node that has been requested but has not joined the cluster yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Starting {
     /// Its pool.
     pub pool: PoolId,
-    /// When it was asked for.
+    /// The time at which the node was requested.
     pub since: Time,
 }
 
@@ -60,14 +60,14 @@ pub struct View<'a> {
     pub cluster: &'a Cluster,
     /// The nodes of all pools that have joined.
     pub nodes: &'a [NodeView],
-    /// Those that have not.
+    /// The nodes that have been requested but have not joined yet.
     pub starting: &'a [Starting],
     /// Pods for which the scheduler found no node.
     pub pending: &'a [Unplaced],
 }
 
 impl View<'_> {
-    /// The nodes of a pool, those on their way included.
+    /// The number of nodes in a pool, including starting nodes.
     pub(super) fn size(&self, pool: PoolId) -> u32 {
         let here = self.nodes.iter().filter(|node| node.pool == pool).count();
         let starting = self.starting.iter().filter(|starting| starting.pool == pool).count();
@@ -100,10 +100,10 @@ impl Pool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "so many nodes of a pool, or a node")]
 pub enum Action {
-    /// Ask for more nodes.
+    /// Provision more nodes.
     Add { pool: PoolId, count: u32 },
-    /// Evict what is left on a node, then give it back.
+    /// Drain a node, then delete it.
     Remove { node: NodeId },
-    /// Stop waiting for the oldest nodes on their way: they have not come in time.
+    /// Stop waiting for the oldest starting nodes, whose provisioning has timed out.
     GiveUp { pool: PoolId, count: u32 },
 }

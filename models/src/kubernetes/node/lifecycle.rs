@@ -23,7 +23,7 @@ use crate::support::refuse::refuse;
 
 pub use super::zone::{UNHEALTHY_NODES_TOLERATED, ZoneState};
 
-/// From one renewal of a kubelet's lease to the next (`nodeLeaseDurationSeconds` times `nodeLeaseRenewIntervalFraction`).
+/// The time between renewals of a kubelet's lease (`nodeLeaseDurationSeconds` times `nodeLeaseRenewIntervalFraction`).
 pub const LEASE_RENEW_INTERVAL: SimDuration = SimDuration::from_secs(10);
 
 /// The Kubernetes node lifecycle controller: how quickly failed nodes are detected and their pods evicted.
@@ -83,7 +83,7 @@ impl Default for LifecycleSettings {
 }
 
 impl LifecycleSettings {
-    /// Tells what is wrong with the settings, if anything is.
+    /// Returns an error if the settings are invalid.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.monitor_period == SimDuration::ZERO, "monitor_period", "must be greater than 0s");
         refuse!(
@@ -108,48 +108,48 @@ impl LifecycleSettings {
 /// A node as the API server knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeView {
-    /// Which one.
+    /// The node's ID.
     pub node: NodeId,
-    /// Where it is.
+    /// The node's zone.
     pub zone: ZoneId,
     /// When it was registered.
     pub created: Time,
-    /// When its kubelet last renewed its lease, and whether it then called the node ready; `None`
-    /// if it never did.
+    /// The time of the kubelet's last lease renewal, and whether it reported the node ready. `None` before the first
+    /// renewal.
     pub heartbeat: Option<(Time, bool)>,
 }
 
-/// What the controller does.
+/// An action of the node lifecycle controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "whom it does it to")]
 pub enum Effect {
-    /// The node is not heard of: its pods count as not ready, nothing is placed there.
+    /// The node has stopped sending heartbeats. Its pods count as unready, and no pods are scheduled on it.
     Unreachable { node: NodeId },
-    /// The node says that it is not ready: the same.
+    /// The node reports that it is not ready, which has the same effect as `Unreachable`.
     NotReady { node: NodeId },
-    /// The node is ready (again): its pods count as they say themselves.
+    /// The node is ready, so the readiness of its pods depends only on the pods themselves.
     Ready { node: NodeId },
-    /// Pods will leave the node unless it comes back.
+    /// The node is tainted: its pods will be evicted unless it recovers.
     Taint { node: NodeId },
-    /// They will not.
+    /// The taint is removed, which cancels the eviction.
     Untaint { node: NodeId },
-    /// They have waited long enough: they are deleted and replaced elsewhere. On a node that is not
-    /// heard of they stay, terminating, until it is.
+    /// The toleration has expired, so the pods are deleted and replaced elsewhere. On an unreachable node they stay
+    /// terminating until it is reachable again.
     Evict { node: NodeId },
-    /// A zone is in another state than before.
+    /// A zone has changed state.
     Zone { zone: ZoneId, state: ZoneState },
 }
 
-/// What the controller believes of a node.
+/// A node's condition, as the controller sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Condition {
-    /// Never heard of, but young.
+    /// The node has sent no heartbeat yet, but is within its startup grace period.
     New,
-    /// Ready.
+    /// The node reports that it is ready.
     Ready,
-    /// Not ready, as it says itself.
+    /// The node reports that it is not ready.
     NotReady,
-    /// Not heard of.
+    /// The node's heartbeat is overdue.
     Unknown,
 }
 
@@ -157,11 +157,11 @@ pub enum Condition {
 struct Node {
     zone: ZoneId,
     condition: Condition,
-    /// When something new was last heard.
+    /// When the controller last observed a new heartbeat.
     heard: Time,
     heartbeat: Option<Time>,
     taint: Taint,
-    /// Seen in this look.
+    /// Whether the node was listed in the current check.
     present: bool,
 }
 
@@ -173,7 +173,7 @@ enum Taint {
     Evicted,
 }
 
-/// The controller.
+/// The node lifecycle controller.
 #[derive(Clone, Debug)]
 pub struct Lifecycle {
     settings: LifecycleSettings,
@@ -187,17 +187,17 @@ impl Lifecycle {
         Lifecycle { settings, nodes: BTreeMap::new(), zones: BTreeMap::new() }
     }
 
-    /// What is believed of a node; `None` if it has not been seen.
+    /// Returns the condition of a node, or `None` if the controller has not seen it.
     pub fn condition(&self, node: NodeId) -> Option<Condition> {
         self.nodes.get(&node).map(|node| node.condition)
     }
 
-    /// The controller has been cut off, so that silence until now proves nothing.
+    /// Restarts the grace period of every node. Heartbeats missed while the controller was partitioned do not count.
     pub fn begin_anew(&mut self, now: Time) {
         self.nodes.values_mut().for_each(|node| node.heard = now);
     }
 
-    /// A look at all nodes there are; what follows from it is added to `effects`.
+    /// Checks all nodes, and appends the resulting actions to `effects`.
     pub fn monitor(&mut self, now: Time, nodes: &[NodeView], effects: &mut Vec<Effect>) {
         for zone in self.zones.values_mut() {
             zone.census = Census::default();
@@ -267,7 +267,7 @@ impl Lifecycle {
                 node.keep(id, zone, effects);
             }
         } else if all_were {
-            // Nobody could be heard, so silence until now proves nothing.
+            // No node was reachable, so the heartbeats missed until now do not count.
             self.begin_anew(now);
         }
         for (&id, zone) in &mut self.zones {
@@ -303,7 +303,7 @@ impl Lifecycle {
 }
 
 impl Node {
-    /// Takes in what is new, and returns the condition before silence is judged.
+    /// Records a new heartbeat, if any, and returns the condition before the grace period is checked.
     fn hear(&mut self, now: Time, view: &NodeView, effects: &mut Vec<Effect>) -> Condition {
         let Some((at, ready)) = view.heartbeat else { return self.condition };
         if self.heartbeat.is_none_or(|last| last < at) {
@@ -322,7 +322,7 @@ impl Node {
         self.condition
     }
 
-    /// No pods leave the node after all.
+    /// Removes the node's taint, or takes it out of the taint queue.
     fn keep(&mut self, id: NodeId, zone: &mut Zone, effects: &mut Vec<Effect>) {
         match std::mem::replace(&mut self.taint, Taint::None) {
             Taint::None => {}

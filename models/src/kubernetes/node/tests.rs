@@ -8,8 +8,9 @@ fn at(secs: u64) -> Time {
     Time::ZERO + SimDuration::from_secs(secs)
 }
 
-/// Zones of so many nodes each, numbered through; `down` tells from when to when, in seconds, a
-/// node's lease is not renewed. Looks every 5 s, and tells what happened, equal effects together.
+/// Runs the controller every 5 s and returns a transcript, with equal effects grouped. `zones` gives the node count of
+/// each zone, and nodes are numbered across zones. `down` returns the interval, in seconds, in which a node does not
+/// renew its lease.
 fn script(zones: &[u32], until: u64, down: impl Fn(u16, u32) -> Option<(u64, u64)>) -> String {
     let mut lifecycle = Lifecycle::new(LifecycleSettings::default());
     let mut views = Vec::new();
@@ -132,7 +133,7 @@ fn a_large_one_loses_them_slowly() {
 #[test]
 fn nobody_leaves_when_all_zones_are_gone() {
     assert_snapshot!(script(&[2, 2], 300, |zone, node| {
-        // One zone later than the other: what has been tainted by then is untainted.
+        // One zone fails after the other, at which point existing taints are removed.
         Some((if zone == 0 { 60 } else { 100 }, if node == 3 { 1_000 } else { 200 }))
     }), @r"
          0s  ready [0, 1, 2, 3]
@@ -159,7 +160,7 @@ fn a_node_that_never_says_anything_has_a_minute() {
     let mut told = String::new();
     for second in (0..=80).step_by(5) {
         let mut effects = Vec::new();
-        // The other one says that it is not ready from 30 s on.
+        // Node 1 reports that it is not ready from 30 s on.
         let nodes = [view(0, None), view(1, Some((at(second), second < 30))), view(2, Some((at(second), true)))];
         lifecycle.monitor(at(second), &nodes, &mut effects);
         for line in lines(&effects) {

@@ -13,19 +13,19 @@ use sim_core::{Rate, SimDuration, Time};
 use super::lifecycle::LifecycleSettings;
 use crate::place::NodeId;
 
-/// As long as no more nodes than so many are not ready, a zone is normal (`ComputeZoneState`).
+/// A zone with at most this many unready nodes is never in partial disruption (`ComputeZoneState`).
 pub const UNHEALTHY_NODES_TOLERATED: u32 = 2;
 
-/// How a zone is.
+/// The health of a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ZoneState {
-    /// Just seen for the first time.
+    /// The zone has not been evaluated yet.
     Initial,
     /// Most nodes are ready.
     Normal,
-    /// Too many are not.
+    /// Too many nodes are unready.
     PartialDisruption,
-    /// None is.
+    /// No node is ready.
     FullDisruption,
 }
 
@@ -60,8 +60,8 @@ impl Census {
         }
     }
 
-    /// Nodes a second that may lose their pods. Although called a cluster's, the threshold is
-    /// compared with the size of the zone, as in the original.
+    /// The rate at which nodes may be tainted for eviction. Despite its name, `large_cluster_threshold` is compared
+    /// with the size of the zone, as in Kubernetes.
     pub(super) fn eviction_rate(self, state: ZoneState, settings: &LifecycleSettings) -> Rate {
         match state {
             ZoneState::PartialDisruption if self.size() > settings.large_cluster_threshold => {
@@ -79,7 +79,7 @@ pub(super) struct Zone {
     pub(super) state: ZoneState,
     pub(super) census: Census,
     rate: Rate,
-    /// The token bucket, which holds one token: when it has it.
+    /// The time at which the token bucket, whose capacity is one, has its next token.
     token_at: Time,
     waiting: VecDeque<NodeId>,
 }
@@ -94,7 +94,7 @@ impl Zone {
         if rate == self.rate {
             return;
         }
-        // What waits for a token goes on waiting, from now and at the new pace.
+        // If the bucket is empty, the wait for a token restarts now at the new rate.
         let has_token = now >= self.token_at;
         self.rate = rate;
         self.token_at = match (rate > Rate::default(), has_token) {
@@ -116,7 +116,7 @@ impl Zone {
         self.waiting.retain(|&other| other != node);
     }
 
-    /// The next node whose pods shall leave, if one waits and the rate allows it.
+    /// Returns the next node to taint, if one is queued and the rate limit allows it.
     pub(super) fn next(&mut self, now: Time) -> Option<NodeId> {
         if self.waiting.is_empty() || now < self.token_at {
             return None;

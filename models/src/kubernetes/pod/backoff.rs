@@ -12,12 +12,12 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use crate::support::refuse::refuse;
 
-/// The longest wait that a node may set, and Kubernetes' own (`MaxContainerBackOff`).
+/// The default maximum restart delay, and the highest that a node may set (`MaxContainerBackOff`).
 const CRASH_LOOP_MAX: SimDuration = SimDuration::from_secs(300);
 /// The shortest maximum that a node may set (`crashLoopBackOff.maxContainerRestartPeriod`).
 const CRASH_LOOP_MAX_LOWEST: SimDuration = SimDuration::from_secs(1);
 
-/// Waits that double up to a limit, and are forgotten when nothing has happened for long.
+/// An exponential backoff: the delay doubles up to a limit, and resets after a period without events.
 #[derive(Clone, Debug)]
 pub struct Backoff {
     initial: SimDuration,
@@ -33,43 +33,43 @@ struct Entry {
 }
 
 impl Backoff {
-    /// Waits from `initial` to `max`, forgotten after twice `max`.
+    /// Creates a backoff from `initial` to `max` that expires after twice `max`.
     pub fn new(initial: SimDuration, max: SimDuration) -> Backoff {
         Backoff { initial, max, expiry: max * 2, entry: None }
     }
 
-    /// The same, forgotten after `expiry`.
+    /// Sets the time after which the backoff expires.
     pub fn expiring(self, expiry: SimDuration) -> Backoff {
         Backoff { expiry, ..self }
     }
 
-    /// The present wait; none at first.
+    /// Returns the current delay, which is initially zero.
     pub fn get(&self) -> SimDuration {
         self.entry.map_or(SimDuration::ZERO, |entry| entry.wait)
     }
 
-    /// Goes on to the next wait, or begins anew if `event` is long after the last step.
+    /// Doubles the delay, or restarts from the initial delay if the backoff had expired at `event`.
     pub fn next(&mut self, now: Time, event: Time) {
         let wait = self.valid(event).map_or(self.initial, |entry| (entry.wait * 2).min(self.max));
         self.entry = Some(Entry { wait, updated: now });
     }
 
-    /// Forgets all.
+    /// Resets the backoff.
     pub fn reset(&mut self) {
         self.entry = None;
     }
 
-    /// Whether less than the present wait has passed since `event`.
+    /// Whether less than the current delay has passed since `event`.
     pub fn is_waiting_since(&self, now: Time, event: Time) -> bool {
         self.valid(event).is_some_and(|entry| now.since(event) < entry.wait)
     }
 
-    /// Whether less than the present wait had passed from the last step to `event`.
+    /// Whether less than the current delay passed between the last update and `event`.
     pub fn is_waiting_since_update(&self, event: Time) -> bool {
         self.valid(event).is_some_and(|entry| event.since(entry.updated) < entry.wait)
     }
 
-    /// Forgets all if nothing has happened for long, and tells whether something is left.
+    /// Resets the backoff if it has expired, and returns whether it is still active.
     pub fn collect(&mut self, now: Time) -> bool {
         self.entry = self.valid(now);
         self.entry.is_some()
@@ -106,7 +106,7 @@ impl Default for CrashLoopSettings {
 }
 
 impl CrashLoopSettings {
-    /// Tells what is wrong with the settings, if anything is.
+    /// Returns an error if the settings are invalid.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(
             self.max < CRASH_LOOP_MAX_LOWEST || self.max > CRASH_LOOP_MAX,
@@ -115,7 +115,7 @@ impl CrashLoopSettings {
             self.max
         );
         refuse!(self.initial == SimDuration::ZERO, "initial", "must be greater than 0s");
-        // Above `max` it is cut to that, as Kubernetes does.
+        // An `initial` above `max` is accepted and capped, as in Kubernetes.
         refuse!(self.initial > CRASH_LOOP_MAX, "initial", "must be at most {CRASH_LOOP_MAX}, found {}", self.initial);
         Ok(())
     }
@@ -131,13 +131,13 @@ pub struct CrashLoop {
 }
 
 impl CrashLoop {
-    /// A container that has not ended yet. An `initial` above `max` is lowered to it, as the kubelet does.
+    /// Creates the state of a container that has not exited yet. `initial` is capped at `max`, as in the kubelet.
     pub fn new(settings: &CrashLoopSettings) -> CrashLoop {
         let initial = settings.initial.min(settings.max);
         CrashLoop { backoff: Backoff::new(initial, settings.max).expiring(settings.stable), restarts: 0 }
     }
 
-    /// The container has ended: when it starts again.
+    /// Records that the container has exited, and returns the time of its restart.
     pub fn ended(&mut self, now: Time) -> Time {
         let wait = if self.backoff.is_waiting_since(now, now) { self.backoff.get() } else { SimDuration::ZERO };
         let restart = now + wait;
@@ -146,7 +146,7 @@ impl CrashLoop {
         restart
     }
 
-    /// How often it was started again.
+    /// Returns the number of restarts.
     pub fn restarts(&self) -> u32 {
         self.restarts
     }
@@ -156,7 +156,7 @@ impl CrashLoop {
 mod tests {
     use super::*;
 
-    /// The waits after runs of so many seconds.
+    /// Returns the restart delay after each of `runs`. Both are in seconds.
     fn waits(settings: &CrashLoopSettings, runs: &[u64]) -> Vec<u64> {
         let (mut crash_loop, mut started) = (CrashLoop::new(settings), Time::ZERO);
         let wait = |&run: &u64| {

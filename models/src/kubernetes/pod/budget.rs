@@ -22,21 +22,21 @@ pub enum DisruptionBudget {
     MaxUnavailable(Amount),
 }
 
-/// The pods that a budget is for.
+/// The pods that a disruption budget covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Guarded<'a> {
-    /// How many there are.
+    /// The number of pods.
     pub pods: u32,
-    /// How many of them are ready and not about to end.
+    /// The number of pods that are ready and not terminating.
     pub healthy: u32,
-    /// The replicas that each of the controllers owning some of them should have.
+    /// The desired replica count of each controller that owns some of the pods.
     pub scales: &'a [u32],
 }
 
-/// Where a budget stands.
+/// The status of a disruption budget.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BudgetStatus {
-    /// Pods there should be.
+    /// The expected number of pods.
     pub expected: u32,
     /// Pods that must be healthy.
     pub desired: u32,
@@ -47,9 +47,9 @@ pub struct BudgetStatus {
 }
 
 impl DisruptionBudget {
-    /// Where the budget stands.
+    /// Computes the budget's status for the given pods.
     pub fn status(self, guarded: &Guarded<'_>) -> BudgetStatus {
-        // Pods without a controller do not say how many there should be.
+        // Pods without a controller do not contribute to the expected count.
         let scale = guarded.scales.iter().fold(0, |sum: u32, &scale| sum.saturating_add(scale));
         let (expected, desired) = match self {
             DisruptionBudget::MinAvailable(Amount::Count(count)) => (guarded.pods, count),
@@ -63,7 +63,7 @@ impl DisruptionBudget {
 }
 
 impl BudgetStatus {
-    /// Asks to evict a pod; if it may, the budget has room for one less until it is computed anew.
+    /// Returns whether a pod may be evicted. An eviction that counts against the budget reduces `allowed` by one.
     pub fn evict(&mut self, phase: Phase, ready: bool) -> bool {
         if matches!(phase, Phase::Pending | Phase::Succeeded | Phase::Failed) {
             return true;

@@ -47,13 +47,13 @@ pub struct ContainerUsage {
     pub leak_per_hour: Bytes,
 }
 
-/// A container of all pods of a service.
+/// The specification of a container that every pod of a service runs.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct ContainerTemplate {
     /// The name, which is unique within the pod.
     pub name: String,
-    /// When it starts and stops.
+    /// The container's role, which determines when it starts and stops.
     pub kind: ContainerKind,
     /// The CPU request.
     pub cpu: Option<Cores>,
@@ -63,7 +63,7 @@ pub struct ContainerTemplate {
     pub memory: Option<Bytes>,
     /// The memory limit.
     pub memory_limit: Option<Bytes>,
-    /// What it uses apart from `work`.
+    /// The resources that the container uses in addition to `work`.
     pub usage: ContainerUsage,
     /// The time until its process listens or, for an init container, exits.
     pub startup: Option<Sampler>,

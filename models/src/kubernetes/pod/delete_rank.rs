@@ -36,30 +36,30 @@ impl Default for DeleteRank {
 /// A pod that may be deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deletable {
-    /// Whether it has a node.
+    /// Whether the pod is bound to a node.
     pub assigned: bool,
-    /// Where it is in its life.
+    /// The pod's phase.
     pub phase: Phase,
     /// Whether it is ready.
     pub ready: bool,
-    /// What its deletion costs, in nobody's currency (`controller.kubernetes.io/pod-deletion-cost`).
+    /// The pod's deletion cost, which has no unit (`controller.kubernetes.io/pod-deletion-cost`).
     pub cost: i32,
     /// How many active pods of its owner are on its node, itself included.
     pub colocated: u32,
-    /// Since when it is ready, if that is known.
+    /// The time at which the pod became ready, if known.
     pub ready_since: Option<Time>,
     /// The most restarts of any of its containers.
     pub restarts: u32,
     /// When it was created, if that is known.
     pub created: Option<Time>,
-    /// Decides where ages are about the same.
+    /// The tie-breaker between pods of similar age.
     pub id: u64,
 }
 
 impl DeleteRank {
     /// `Less` if the first pod is deleted before the second, `Equal` if neither comes first.
     ///
-    /// Not a total order, as Kubernetes' is not: what is equal to two pods may stand between them.
+    /// As in Kubernetes, this is not a total order, because it is not transitive.
     pub fn compare(&self, now: Time, one: &Deletable, other: &Deletable) -> Ordering {
         let cost = |pod: &Deletable| if self.deletion_cost { pod.cost } else { 0 };
         (one.assigned.cmp(&other.assigned))
@@ -68,7 +68,7 @@ impl DeleteRank {
             .then_with(|| cost(one).cmp(&cost(other)))
             .then_with(|| other.colocated.cmp(&one.colocated))
             .then_with(|| {
-                // Ages that differ decide, be it by id: what follows is not looked at then.
+                // If the ages differ, this comparison is final, even when it falls back to the IDs.
                 let ids = || one.id.cmp(&other.id);
                 let ready = |pod: &Deletable| pod.ready_since.filter(|_| pod.ready).map(stored);
                 self.compare_ages(now, ready(one), ready(other), ids)
@@ -78,7 +78,8 @@ impl DeleteRank {
             })
     }
 
-    /// Unknown first, then the younger; inside a power of two as `ids` say. `None` if they are equal.
+    /// Orders unknown ages first, then younger pods. `ids` breaks ties within a power of two. Returns `None` if the
+    /// ages are equal.
     fn compare_ages(
         &self,
         now: Time,
@@ -107,7 +108,7 @@ impl DeleteRank {
     }
 }
 
-/// Pending, unknown, running; a pod that has ended is not active and comes with the first.
+/// Ranks phases as pending, unknown, running. Terminated pods are not active, and rank with pending ones.
 fn ordinal(phase: Phase) -> u8 {
     match phase {
         Phase::Pending | Phase::Succeeded | Phase::Failed => 0,
@@ -122,7 +123,7 @@ fn stored(instant: Time) -> Time {
     Time::from_nanos(instant.as_nanos() / SECOND * SECOND)
 }
 
-/// The power of two of an age in nanoseconds; `None` is younger than any.
+/// The log2 of an age in nanoseconds. An age of zero gives `None`, which sorts first.
 fn magnitude(age: SimDuration) -> Option<u32> {
     age.as_nanos().checked_ilog2()
 }
@@ -163,7 +164,7 @@ mod tests {
 
     #[test]
     fn a_circle_of_preferences_does_no_harm() {
-        // One before two by id, two before three by restarts, three before one by id.
+        // Pod 1 precedes pod 2 by ID, 2 precedes 3 by restarts, and 3 precedes 1 by ID.
         let three = Deletable { id: 0, ..ready(0, 28_800) };
         let pods = [ready(1, 18_000), Deletable { restarts: 1, ..ready(2, 28_800) }, three];
         assert_eq!(DeleteRank::default().order(NOW, &pods.repeat(50)).len(), 150);

@@ -8,38 +8,38 @@
 
 use super::Phase;
 
-/// What matters of a pod.
+/// The pod state that determines whether it is an endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndpointPod {
-    /// Where it is in its life.
+    /// The pod's phase.
     pub phase: Phase,
     /// Whether it has an address.
     pub has_address: bool,
     /// Whether its readiness and that of its node let it serve.
     pub ready: bool,
-    /// Whether its end has been asked for.
+    /// Whether the pod is being deleted.
     pub terminating: bool,
 }
 
-/// How an endpoint is announced.
+/// The conditions of an endpoint in an EndpointSlice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Conditions {
-    /// It should get traffic.
+    /// Whether the endpoint should receive traffic.
     pub ready: bool,
-    /// It could take traffic.
+    /// Whether the endpoint can serve traffic, even if it is terminating.
     pub serving: bool,
-    /// Its end has been asked for.
+    /// Whether the pod is being deleted.
     pub terminating: bool,
 }
 
 impl EndpointPod {
-    /// Whether it is an endpoint at all; slices include those about to end, the older lists did not.
+    /// Whether the pod is an endpoint. EndpointSlices include terminating pods, but the older Endpoints API does not.
     pub fn is_endpoint(&self, include_terminating: bool) -> bool {
         let ended = matches!(self.phase, Phase::Failed | Phase::Succeeded);
         !ended && self.has_address && (include_terminating || !self.terminating)
     }
 
-    /// Its conditions, in a service that publishes pods ready or not, or only ready ones.
+    /// Returns the endpoint's conditions. With `publish_not_ready`, it always counts as ready.
     pub fn conditions(&self, publish_not_ready: bool) -> Conditions {
         let EndpointPod { ready: serving, terminating, .. } = *self;
         Conditions { ready: publish_not_ready || (serving && !terminating), serving, terminating }
@@ -47,8 +47,8 @@ impl EndpointPod {
 }
 
 impl Conditions {
-    /// Whether a proxy sends traffic there: to ready endpoints, and only if the service has none of
-    /// them, to those that still serve while they end.
+    /// Whether a proxy sends traffic to the endpoint. It uses ready endpoints, and falls back to terminating ones that
+    /// still serve only if none is ready.
     pub fn gets_traffic(&self, any_ready: bool) -> bool {
         self.ready || (!any_ready && self.serving && self.terminating)
     }

@@ -37,7 +37,7 @@ pub struct Resources {
     pub memory: Bytes,
 }
 
-/// A container's number; each restart of a container makes another.
+/// The ID of a container instance, which changes on every restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ContainerId(pub u32);
 

@@ -59,7 +59,7 @@ impl Default for ProbeSettings {
 }
 
 impl ProbeSettings {
-    /// Tells what is wrong with the settings for such a probe, if anything is.
+    /// Returns an error if the settings are invalid for this kind of probe.
     pub fn validate(&self, kind: ProbeKind) -> Result<(), SettingsError> {
         refuse!(self.period == SimDuration::ZERO, "period", "must be greater than 0s");
         refuse!(self.timeout == SimDuration::ZERO, "timeout", "must be greater than 0s");
@@ -84,18 +84,18 @@ impl ProbeSettings {
 /// What a probe is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ProbeKind {
-    /// Has it come up? The others wait for it; a failure restarts the container.
+    /// Checks that the container has started. Other probes wait for it, and a failure restarts the container.
     Startup,
-    /// Does it still work? A failure restarts the container.
+    /// Checks that the container still works. A failure restarts it.
     Liveness,
-    /// May it have traffic? A failure takes it out of the endpoints.
+    /// Checks that the container can serve traffic. A failure removes the pod from the endpoints.
     Readiness,
-    /// Like readiness, but by a sample call down the dependencies: when they fail, so does this.
+    /// A readiness probe that also calls the service's dependencies, and fails when they do.
     Deep,
 }
 
 impl ProbeKind {
-    /// The result before there is one.
+    /// Returns the result that is assumed until probing has produced one.
     pub const fn initial(self) -> Verdict {
         match self {
             ProbeKind::Startup => Verdict::Unknown,
@@ -124,31 +124,31 @@ pub enum Verdict {
 /// How one probe ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeOutcome {
-    /// The container answered well and in time.
+    /// The container responded successfully within the timeout.
     Success,
-    /// It did not.
+    /// The container returned an error or did not respond in time.
     Failure,
     /// The prober itself failed, which says nothing of the container.
     Error,
 }
 
-/// What a container does.
+/// The state of a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContainerState {
-    /// Waits for its start, perhaps in back-off.
+    /// The container is waiting to start, possibly in backoff.
     Waiting,
-    /// Runs since then.
+    /// The container has been running since the given time.
     Running(Time),
-    /// Has ended.
+    /// The container has exited.
     Terminated,
 }
 
-/// A container as its status tells.
+/// The status of a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ContainerView {
-    /// Which one; a restart makes another.
+    /// The container's ID, which changes on every restart.
     pub id: ContainerId,
-    /// What it does.
+    /// The container's state.
     pub state: ContainerState,
     /// Whether it has passed its startup probe, or has none and runs.
     pub started: bool,
@@ -157,28 +157,28 @@ pub struct ContainerView {
 /// What a prober sees of its pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProbedPod {
-    /// Where the pod is in its life; `None` before it has a status.
+    /// The pod's phase, or `None` before it has a status.
     pub phase: Option<Phase>,
-    /// Whether its end has been asked for.
+    /// Whether the pod is being deleted.
     pub terminating: bool,
-    /// Whether containers that end are started again.
+    /// The restart policy of the pod's containers.
     pub restart_policy: RestartPolicy,
     /// Its container, once it has been created.
     pub container: Option<ContainerView>,
 }
 
-/// What a tick asks for.
+/// The action that a prober requests on a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tick {
     /// No further ticks: this prober is done.
     Stop,
-    /// Nothing this time.
+    /// Do not probe on this tick.
     Skip(Skip),
-    /// A probe; its outcome must be told.
+    /// Run a probe, and pass its result to [`Prober::outcome`].
     Probe,
 }
 
-/// Why a tick asks for nothing.
+/// The reason why a tick runs no probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Skip {
     /// The last probe has no outcome yet.
@@ -187,26 +187,26 @@ pub enum Skip {
     NoStatus,
     /// The container has not been created yet.
     NoContainer,
-    /// Its verdict stands until another container takes its place.
+    /// Probing is paused until the container is replaced.
     OnHold,
     /// The container waits for its start.
     NotRunning,
     /// The initial delay has not passed.
     TooEarly,
-    /// Startup has been decided.
+    /// The container has started, so the startup probe is no longer needed.
     Started,
-    /// Startup has not been decided.
+    /// The container has not passed its startup probe yet.
     NotStarted,
 }
 
-/// A result that is not what it was.
+/// A change in a probe's result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ResultChange {
-    /// Of which probe.
+    /// The probe whose result changed.
     pub kind: ProbeKind,
-    /// Before.
+    /// The previous result.
     pub from: Verdict,
-    /// Now.
+    /// The new result.
     pub to: Verdict,
 }
 
@@ -241,7 +241,7 @@ impl Prober {
         }
     }
 
-    /// Makes it the worker of a container that has run, and passed or failed this probe, for long.
+    /// Sets the state as if the container had been running, and passing or failing this probe, for a long time.
     pub fn has_long_seen(&mut self, container: ContainerId, passes: bool) {
         let (last, verdict, threshold) = match passes {
             true => (ProbeOutcome::Success, Verdict::Success, self.settings.success_threshold),
@@ -252,42 +252,42 @@ impl Prober {
         self.on_hold = self.kind == ProbeKind::Startup;
     }
 
-    /// What it probes for.
+    /// Returns the kind of probe.
     pub fn kind(&self) -> ProbeKind {
         self.kind
     }
 
-    /// Its settings.
+    /// Returns the probe's settings.
     pub fn settings(&self) -> &ProbeSettings {
         &self.settings
     }
 
-    /// The result as it stands.
+    /// Returns the current result.
     pub fn verdict(&self) -> Verdict {
         self.stored.unwrap_or(self.kind.initial())
     }
 
-    /// The result for this container: what is known of another says nothing of it.
+    /// Returns the result for `container`, or the initial result if the prober last saw a different container.
     pub fn verdict_of(&self, container: ContainerId) -> Verdict {
         if self.container == Some(container) { self.verdict() } else { self.kind.initial() }
     }
 
-    /// Whether the result is one that was found, not the one to begin with.
+    /// Whether a result has been recorded, as opposed to the assumed initial one.
     pub fn has_result(&self) -> bool {
         self.stored.is_some()
     }
 
-    /// Whether it waits for another container.
+    /// Whether probing is paused until the container is replaced.
     pub fn is_on_hold(&self) -> bool {
         self.on_hold
     }
 
-    /// How many equal outcomes there were in a row; a verdict that means a restart clears it.
+    /// Returns the number of consecutive identical outcomes. A result that causes a restart resets it.
     pub fn streak(&self) -> u32 {
         self.streak
     }
 
-    /// A period has passed, or the pod has just begun.
+    /// Decides whether to probe now. Call it when the pod starts, and then once per period.
     pub fn tick(&mut self, now: Time, pod: &ProbedPod) -> Tick {
         if self.under_way {
             return Tick::Skip(Skip::UnderWay);
@@ -298,7 +298,7 @@ impl Prober {
         }
         let Some(container) = &pod.container else { return Tick::Skip(Skip::NoContainer) };
         if self.container != Some(container.id) {
-            // Another container: nothing is known of it. The streak stays, as the kubelet's does.
+            // Discard the result of the previous container. The streak is kept, as in the kubelet.
             self.container = Some(container.id);
             self.stored = None;
             self.on_hold = false;
@@ -314,7 +314,7 @@ impl Prober {
             return if comes { Tick::Skip(Skip::NotRunning) } else { Tick::Stop };
         };
         if pod.terminating && self.kind.restarts() {
-            // Nothing shall be restarted that is about to end.
+            // The containers of a terminating pod must not be restarted.
             self.stored = Some(Verdict::Success);
             return Tick::Stop;
         }
@@ -340,7 +340,7 @@ impl Prober {
         Tick::Probe
     }
 
-    /// The probe that the last tick asked for has ended. Tells if that changes the result.
+    /// Records the outcome of the probe that the last tick requested, and returns the change in result, if any.
     ///
     /// Panics if no probe is under way.
     pub fn outcome(&mut self, outcome: ProbeOutcome) -> Option<ResultChange> {

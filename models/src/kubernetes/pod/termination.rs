@@ -11,8 +11,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SimDuration, Time};
 
-/// What a process has after its TERM at the least, however long the hook before it took
-/// (`minimumGracePeriodInSeconds`).
+/// The minimum time between SIGTERM and SIGKILL, however long the preStop hook took (`minimumGracePeriodInSeconds`).
 pub const GRACE_PERIOD_MIN: SimDuration = SimDuration::from_secs(2);
 
 /// Graceful termination of a pod: the preStop hook, SIGTERM, then SIGKILL.
@@ -51,31 +50,31 @@ impl Default for Termination {
     }
 }
 
-/// When a pod is told to end, and when it must.
+/// The times at which a terminating pod receives SIGTERM and SIGKILL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ending {
-    /// TERM: no new work from here on, if the process listens.
+    /// The time of SIGTERM, after which the process accepts no new requests unless it ignores the signal.
     pub term: Time,
-    /// KILL: what is left is lost.
+    /// The time of SIGKILL, at which any requests in flight are lost.
     pub kill: Time,
     on_term: OnTerm,
 }
 
-/// The end of a process.
+/// The exit of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exit {
-    /// When.
+    /// The time of the exit.
     pub at: Time,
     /// Whether it was killed.
     pub killed: bool,
 }
 
 impl Termination {
-    /// The instants, for an end asked for at `requested`.
+    /// Returns the signal times for a pod that is deleted at `requested`.
     pub fn begin(&self, requested: Time) -> Ending {
         const SECOND: u64 = 1_000_000_000;
         let hook = self.pre_stop.min(self.grace_period);
-        // The kubelet takes off whole seconds.
+        // The kubelet subtracts only whole seconds from the grace period.
         let spent = SimDuration::from_secs(hook.as_nanos() / SECOND);
         let left = self.grace_period.saturating_sub(spent).max(GRACE_PERIOD_MIN);
         let term = requested + hook;
@@ -84,7 +83,7 @@ impl Termination {
 }
 
 impl Ending {
-    /// When the process exits, if what it has begun is done at `drained`.
+    /// Returns how the process exits, given that its requests in flight finish at `drained`.
     pub fn exit(&self, drained: Time) -> Exit {
         let willing = match self.on_term {
             OnTerm::Drain => drained.max(self.term),

@@ -4,22 +4,22 @@ use sim_core::SettingsError;
 
 use crate::support::refuse::refuse;
 
-/// The least and the most replicas.
+/// The minimum and maximum replica counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// The least.
+    /// The minimum replica count.
     pub min: u32,
-    /// The most.
+    /// The maximum replica count.
     pub max: u32,
 }
 
 impl Bounds {
-    /// The number within the bounds that is nearest to `replicas`.
+    /// Clamps `replicas` to the bounds.
     pub fn hold(self, replicas: u32) -> u32 {
         replicas.max(self.min).min(self.max)
     }
 
-    /// Whether there can be such a number, and one that is not always zero.
+    /// Checks that `max` is at least 1 and at least `min`.
     pub(crate) fn validate(self) -> Result<(), SettingsError> {
         let Bounds { min, max } = self;
         refuse!(max == 0, "max", "must be at least 1");
@@ -28,7 +28,7 @@ impl Bounds {
     }
 }
 
-/// One replica at least, unless the file says otherwise.
+/// The default minimum replica count.
 pub(super) fn min_default() -> u32 {
     1
 }

@@ -145,7 +145,7 @@ struct PodAutoscaler {
     next_tick: Time,
     /// When the service last left zero replicas, or the autoscaler started.
     active_since: Option<Time>,
-    /// Since when the recommendation has been zero.
+    /// When the recommendation last dropped to zero.
     idle_since: Option<Time>,
     /// In panic mode: when the threshold was last exceeded, and the highest count so far.
     panic: Option<(Time, u32)>,

@@ -140,7 +140,7 @@ impl Settings for QueueLength {
 struct Queue {
     settings: QueueLength,
     hpa: Controller,
-    /// The most that came since the last poll while there were no replicas: a queue keeps it.
+    /// The largest backlog seen at zero replicas since the last poll. A real queue would still hold that work.
     unserved: Option<i64>,
     /// When work was last seen.
     last_work: Option<Time>,
@@ -148,7 +148,7 @@ struct Queue {
     sync_due: Time,
 }
 
-/// Whether something that happens every `period` is due, and if so, when next.
+/// Returns whether a periodic action is due, and if so advances `due` past `now`.
 fn take_turn(due: &mut Time, now: Time, period: SimDuration) -> bool {
     let is_due = *due <= now;
     while *due <= now {
@@ -158,7 +158,7 @@ fn take_turn(due: &mut Time, now: Time, period: SimDuration) -> bool {
 }
 
 impl Queue {
-    /// KEDA's own part: whether it opens or closes.
+    /// KEDA's poll, which decides whether to activate or deactivate the deployment.
     fn poll(&mut self, now: Time, desired: u32, waiting: i64) -> Option<Decision> {
         let QueueLength { min, idle, cooldown, initial_cooldown, .. } = self.settings;
         let closable = idle || min == 0;
@@ -197,7 +197,7 @@ impl Scale for Queue {
         }
     }
 
-    /// Often enough for both programs.
+    /// The greatest common divisor of the HPA's sync period and KEDA's polling interval.
     fn period(&self) -> SimDuration {
         let (mut one, mut other) = (self.hpa.period().as_nanos(), self.settings.polling.as_nanos());
         while other > 0 {

@@ -107,7 +107,7 @@ pub enum Signal {
 }
 
 impl Signal {
-    /// What is wrong with it, if anything is.
+    /// Returns an error if a workload signal has no name.
     pub(crate) fn validate(&self) -> Result<(), SettingsError> {
         match self {
             Signal::Workload(name) if name.is_empty() => {

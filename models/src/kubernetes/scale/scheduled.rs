@@ -51,7 +51,7 @@ pub struct Window {
 }
 
 impl Scheduled {
-    /// How many the schedule asks for.
+    /// The scheduled replica count at `now`.
     fn replicas(&self, now: Time) -> u32 {
         let now = now.since(Time::ZERO);
         let (round, in_round) = match self.every {

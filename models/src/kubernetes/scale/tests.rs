@@ -8,7 +8,7 @@ use super::*;
 use crate::kubernetes::pod::{Phase, Resources};
 use crate::traffic::CountTrace;
 
-/// Reads as scenario files are read.
+/// Parses RON with the options used for scenario files.
 fn ron<T: DeserializeOwned>(text: &str) -> T {
     crate::support::settings::read(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
@@ -32,8 +32,8 @@ fn pod(used: u64) -> PodReading {
     }
 }
 
-/// Asks a scaler every period and carries out what it says. Each step is a time in seconds from
-/// which on `signal` (in ones) and the pods' CPU (in thousandths) are so; tells each change.
+/// Evaluates an autoscaler every period, applies its decisions, and returns a transcript of the changes. Each step
+/// gives a start time in seconds, the signal's value, and each pod's CPU usage in millicores.
 fn script(settings: &str, replicas: u32, until: u64, steps: &[(u64, f64, u64)]) -> String {
     let settings: Autoscaler = ron(settings);
     settings.check().unwrap();
@@ -136,7 +136,7 @@ fn a_queue_opens_and_closes() {
 fn work_between_two_polls_is_not_overlooked() {
     let settings: Autoscaler = ron("QueueLength(average: 5)");
     let mut scaler = settings.build(&ScaleSurroundings::default());
-    // The one request came and was refused before 15 s; the second look at the queue is at 30 s.
+    // A single request arrives and is rejected before 15 s. The next poll is at 30 s.
     let replicas = [0, 1_000, 0].into_iter().zip([0, 15, 30]).map(|(waiting, at)| {
         let reading = Reading { desired: 0, current: 0, pods: &[], signals: &[Some(waiting)] };
         scaler.decide(Time::ZERO + SimDuration::from_secs(at), &reading).replicas
@@ -144,7 +144,7 @@ fn work_between_two_polls_is_not_overlooked() {
     assert_eq!(replicas.collect::<Vec<_>>(), [0, 0, 1]);
 }
 
-/// A day of 24 steps of an hour, three times as much at noon as at midnight.
+/// The hourly load of a daily cycle, three times as high at noon as at midnight.
 fn day(hour: u64) -> u64 {
     let from_noon = 12u64.abs_diff(hour % 24);
     100 * (36 - 2 * from_noon)
@@ -162,14 +162,14 @@ fn a_known_season_is_followed_ahead_of_time() {
     let mut scaler = Autoscaler::Predictive(settings).build(&ScaleSurroundings { traces });
     let mut replicas = 1;
     for now in 1..48 {
-        // The hour that is over, and half as much again as in the days before.
+        // The load of the past hour, 50% higher than in the recorded days.
         let load = day(now - 1) * 3 / 2;
         let signals = [Some(load as i64 * 1_000)];
         let reading = Reading { desired: replicas, current: replicas, pods: &[], signals: &signals };
         let decision = scaler.decide(Time::ZERO + hour * now, &reading);
         let forecast = decision.forecast.expect("there is a history");
         let coming = day(now + 2) as f64 * 1.5;
-        // The jump at the beginning has touched the indices of the first hours.
+        // Skip the first day: the initial jump in load distorts the seasonal indices of its first hours.
         if now > 24 {
             assert!((forecast.value - coming).abs() / coming < 0.08, "{now}: {} for {coming}", forecast.value);
             assert!(forecast.error.unwrap() < 0.08, "{now}: {forecast:?}");
@@ -245,7 +245,7 @@ fn settings_that_mean_nothing_are_refused() {
     }
 }
 
-/// One of each, between 2 and 7 replicas, and none of which may ever close.
+/// Sample autoscalers with 2 to 7 replicas, none of which scales to zero.
 const SAMPLES: [&str; 6] = [
     r#"Hpa(min: 2, max: 7, metrics: [Cpu(utilization: "50%"), External(signal: Waiting(""), average: 3)])"#,
     r#"Hpa(min: 2, max: 7, behavior: (scale_down: (window: "0s"), scale_up: (policies: [Pods(value: 1, period: "1s")])))"#,

@@ -126,7 +126,7 @@ impl Settings for Threshold {
         Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })
     }
 
-    /// There are no pods to read where there are none.
+    /// At zero replicas there is no utilisation to measure, so only the minimum can cause a scale-up.
     fn wakes(&self) -> bool {
         self.min > 0
     }
@@ -153,7 +153,7 @@ fn lower(above: Ratio, below: Option<Ratio>) -> Ratio {
     below.unwrap_or(Ratio::new(above.fraction() / 2.0))
 }
 
-/// A share in use, if it is known, and its thresholds.
+/// The utilisation of one resource, if known, and its thresholds.
 struct Watched {
     used: Option<f64>,
     above: f64,

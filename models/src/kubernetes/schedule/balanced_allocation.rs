@@ -35,7 +35,7 @@ impl Score for NodeResourcesBalancedAllocation {
         let asked = |name: &String| {
             let resource = cluster.resource_names.iter().position(|known| known == name)?;
             let amount = requests.iter().find(|(known, _)| *known == resource).map_or(0, |(_, amount)| *amount);
-            // An extended resource that is not asked for does not count.
+            // An extended resource that the pod does not request is ignored.
             (amount > 0 || resource < 2).then(|| (&cluster.resources[resource], amount))
         };
         let compared: Vec<(&Amounts, i64)> =
@@ -62,7 +62,7 @@ impl Score for NodeResourcesBalancedAllocation {
     }
 }
 
-/// The share of a resource in use with the pod, if the node has any of it.
+/// The allocated fraction of a resource after adding the pod, or `None` if the node lacks the resource.
 fn share((amounts, asked): (&Amounts, i64), node: usize) -> Option<f64> {
     let allocatable = amounts.allocatable[node];
     let requested = amounts.requested[node] + asked;

@@ -5,7 +5,7 @@ use super::class::ClassId;
 use super::cluster::Cluster;
 use super::selector::Selector;
 
-/// A budget; counts up from 0 as budgets are added.
+/// The ID of a disruption budget. IDs count up from 0 in order of registration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BudgetId(pub u32);
 
@@ -16,23 +16,23 @@ pub(super) struct Budget {
     allowed: u32,
 }
 
-/// What is left of all budgets while several pods are being taken away.
+/// The evictions that each budget still allows while several evictions are simulated.
 #[derive(Clone, Debug)]
 pub(crate) struct BudgetsLeft(Vec<u32>);
 
 impl Cluster {
-    /// Adds a budget for the pods of a namespace that a selector means; none of them may be taken yet.
+    /// Adds a budget for the pods in `namespace` that match `selector`. It initially allows no evictions.
     pub fn add_budget(&mut self, namespace: &str, selector: Selector) -> BudgetId {
         self.budgets.push(Budget { namespace: namespace.to_owned(), selector, allowed: 0 });
         BudgetId(u32::try_from(self.budgets.len() - 1).expect("fewer than 2^32 budgets"))
     }
 
-    /// Says how many pods a budget allows to be taken away now.
+    /// Sets the number of evictions that a budget currently allows.
     pub fn set_allowed(&mut self, budget: BudgetId, allowed: u32) {
         self.budgets[budget.0 as usize].allowed = allowed;
     }
 
-    /// What all budgets allow now.
+    /// Returns the number of evictions that each budget currently allows.
     pub(crate) fn budgets_left(&self) -> BudgetsLeft {
         BudgetsLeft(self.budgets.iter().map(|budget| budget.allowed).collect())
     }
@@ -45,7 +45,7 @@ impl Cluster {
 }
 
 impl BudgetsLeft {
-    /// Takes a pod of a class; `false` if one of its budgets was used up.
+    /// Counts the eviction of a pod of `class`. Returns `false` if that violates one of its budgets.
     pub(crate) fn take(&mut self, cluster: &Cluster, class: ClassId) -> bool {
         let mut kept = true;
         for budget in cluster.covers(class) {

@@ -13,18 +13,18 @@ pub(super) const VOLUME_FILTER: usize = 32;
 #[derive(Clone)]
 pub struct FilterChain {
     filters: Vec<Box<dyn Filter>>,
-    /// Those that may refuse a node for the class at hand.
+    /// The indices of the filters that can reject a node for the prepared class.
     active: Vec<usize>,
 }
 
 impl FilterChain {
-    /// The filters that the settings name.
+    /// Builds the chain from the configured plugins.
     pub fn new(plugins: &[FilterPlugin]) -> FilterChain {
         let filters = plugins.iter().map(|plugin| plugin.build()).collect();
         FilterChain { filters, active: Vec::new() }
     }
 
-    /// Looks at a class and the cluster as a whole; must come again after a change of the cluster.
+    /// Prepares the filters for a class. Must be called again after any change to the cluster.
     pub fn prepare(&mut self, cluster: &Cluster, class: ClassId) {
         self.active.clear();
         for (index, filter) in self.filters.iter_mut().enumerate() {
@@ -34,7 +34,7 @@ impl FilterChain {
         }
     }
 
-    /// Whether a pod of the class that was prepared may run on a node, or which filter says no.
+    /// Checks whether a pod of the prepared class can run on a node. The error holds the index of the rejecting filter.
     pub fn check(&self, cluster: &Cluster, class: ClassId, node: NodeId) -> Result<(), (usize, Rejection)> {
         if !cluster.reaches_volume(class, node) {
             return Err((VOLUME_FILTER, Rejection::unresolvable(Reason::NodeAffinity)));
@@ -45,7 +45,7 @@ impl FilterChain {
         Ok(())
     }
 
-    /// Both at once, where the cluster has changed.
+    /// Prepares the filters and checks one node, for use after the cluster has changed.
     pub fn fits(&mut self, cluster: &Cluster, class: ClassId, node: NodeId) -> Result<(), (usize, Rejection)> {
         self.prepare(cluster, class);
         self.check(cluster, class, node)
@@ -61,7 +61,7 @@ impl FilterChain {
         }
     }
 
-    /// Whether any of the filters whose bits are set looks beyond the node itself.
+    /// Whether any filter in the bit set depends on more than the node being checked.
     pub(super) fn any_looks_beyond(&self, filters: u32) -> bool {
         self.filters.iter().enumerate().any(|(index, filter)| filters & bit(index) != 0 && !filter.is_local())
     }

@@ -39,7 +39,7 @@ pub struct Requests {
 }
 
 impl From<Resources> for Requests {
-    /// Takes an amount of zero for one that is not stated.
+    /// Treats an amount of zero as an unset request.
     fn from(resources: Resources) -> Requests {
         Requests {
             cpu: (resources.cpu.as_milli() > 0).then_some(resources.cpu),
@@ -49,42 +49,42 @@ impl From<Resources> for Requests {
     }
 }
 
-/// What starts before a pod's containers, one after the other.
+/// An init container. Init containers start in sequence before the pod's regular containers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InitContainer {
-    /// What it asks for.
+    /// The container's resource requests.
     pub requests: Requests,
-    /// Whether it stays beside the containers (`restartPolicy: Always`) rather than run to its end before them.
+    /// Whether it is a native sidecar (`restartPolicy: Always`), which keeps running beside the regular containers.
     pub is_sidecar: bool,
 }
 
-/// In which namespaces a term looks for pods.
+/// The namespaces in which an affinity term matches pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Namespaces {
-    /// That of the pod whose term it is.
+    /// The namespace of the pod that has the term.
     #[default]
     Own,
-    /// These.
+    /// The listed namespaces.
     Named(Vec<String>),
-    /// All of them.
+    /// All namespaces.
     All,
 }
 
-/// Pods that a pod wants near or far.
+/// A pod affinity or anti-affinity term.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PodTerm {
-    /// Which pods.
+    /// Selects the pods that the term refers to.
     pub selector: Selector,
-    /// In which namespaces.
+    /// The namespaces in which the selector applies.
     pub namespaces: Namespaces,
-    /// The label that nodes share which are near each other.
+    /// The node label that defines co-location: nodes with the same value form one domain.
     pub topology_key: String,
 }
 
-/// What a pod wants of the pods around it.
+/// A pod's affinity or anti-affinity to other pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PodAffinity {
-    /// Must hold, all of it.
+    /// The terms that must all be satisfied.
     pub required: Vec<PodTerm>,
     /// Raises (or, as anti-affinity, lowers) a node's score by the weights.
     pub preferred: Vec<(i64, PodTerm)>,
@@ -110,18 +110,18 @@ pub enum NodePolicy {
     Ignore,
 }
 
-/// How evenly pods lie over the values of a label.
+/// A topology spread constraint, which spreads pods evenly over the domains (values) of a node label.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SpreadConstraint {
-    /// The label.
+    /// The node label whose values define the domains.
     pub topology_key: String,
-    /// By how many pods the fullest value may exceed the emptiest; at least 1.
+    /// The maximum difference in pod count between the fullest and the emptiest domain. At least 1.
     pub max_skew: u32,
-    /// What if not.
+    /// The action to take if the constraint cannot be satisfied.
     pub when_unsatisfiable: WhenUnsatisfiable,
     /// Which pods are counted.
     pub selector: Selector,
-    /// With fewer eligible values than this, the emptiest counts as empty.
+    /// With fewer eligible domains than this, the lowest pod count is taken to be zero.
     pub min_domains: u32,
     /// Whether nodes that the pod's node affinity excludes count.
     pub node_affinity_policy: NodePolicy,
@@ -144,7 +144,7 @@ impl SpreadConstraint {
     }
 }
 
-/// Who put a pod on its node, as far as emptying the node is concerned.
+/// The kind of a pod's owner, which determines what happens when its node is drained.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Owner {
     /// A controller that replaces it elsewhere when it is evicted.
@@ -154,7 +154,7 @@ pub enum Owner {
     DaemonSet,
     /// The node itself: the mirror of a static pod.
     Node,
-    /// Nobody: evicted, it is lost, so it holds its node.
+    /// No owner (a bare pod). It would not be replaced, so it blocks the removal of its node.
     Nobody,
 }
 

@@ -20,12 +20,12 @@ use super::tally::{Domains, Eligibility, Tally, TallyId};
 use crate::kubernetes::pod::Resources;
 use crate::place::NodeId;
 
-/// The index of processor among the resources.
+/// The index of CPU among the resources.
 pub(super) const CPU: usize = 0;
 /// The index of memory among the resources.
 pub(super) const MEMORY: usize = 1;
 
-/// What all nodes have and have given of one resource.
+/// The allocatable and requested amounts of one resource, per node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Amounts {
     pub(super) allocatable: Vec<i64>,
@@ -41,7 +41,7 @@ pub struct Cluster {
     pub(super) columns: Columns,
     pub(super) resource_names: Arc<Vec<String>>,
     pub(super) resources: Vec<Amounts>,
-    /// What is requested of processor and memory if what is not stated counts 100m and 200 MiB.
+    /// The CPU and memory requested on each node for scoring, where unset requests count as 100m and 200 MiB.
     pub(super) scored: [Vec<i64>; 2],
     pub(super) taints: TaintLists,
     pub(super) tallies: Vec<Tally>,
@@ -72,7 +72,7 @@ impl Cluster {
         }
     }
 
-    /// Adds a node; ids count up from 0 and are never given twice.
+    /// Adds a node. IDs count up from 0 and are never reused.
     pub fn add_node(&mut self, spec: &NodeSpec) -> NodeId {
         let id = self.nodes.push(spec);
         let node = id.0 as usize;
@@ -100,7 +100,7 @@ impl Cluster {
         id
     }
 
-    /// Takes a node away and answers with the pods that were on it, which are gone with it.
+    /// Removes a node and its pods, and returns those pods.
     pub fn remove_node(&mut self, id: NodeId) -> Vec<Placed> {
         let node = self.index(id);
         let pods = self.nodes.pods[node].clone();
@@ -114,7 +114,7 @@ impl Cluster {
         pods
     }
 
-    /// Acts as if a node had left, until it is put back; its pods must have been taken off.
+    /// Removes a node temporarily. Its pods must already have been unbound.
     pub(crate) fn set_aside(&mut self, id: NodeId) {
         let node = self.index(id);
         assert!(self.nodes.pods[node].is_empty(), "a node that is set aside is empty");
@@ -128,7 +128,7 @@ impl Cluster {
         self.settle(id.0 as usize, |_| true);
     }
 
-    /// Closes a node to new pods, or opens it again.
+    /// Cordons or uncordons a node.
     pub fn set_cordoned(&mut self, id: NodeId, cordoned: bool) {
         let node = self.index(id);
         self.cordoned -= usize::from(self.nodes.cordoned[node]);
@@ -136,14 +136,14 @@ impl Cluster {
         self.nodes.cordoned[node] = cordoned;
     }
 
-    /// Says whether a node is well; one that is not has the taint node.kubernetes.io/not-ready.
+    /// Sets whether a node is ready. An unready node has the taint `node.kubernetes.io/not-ready`.
     pub fn set_ready(&mut self, id: NodeId, ready: bool) {
         let node = self.index(id);
         self.nodes.ready[node] = ready;
         self.retaint(node);
     }
 
-    /// Gives a node other taints.
+    /// Replaces the taints of a node.
     pub fn set_taints(&mut self, id: NodeId, taints: Vec<Taint>) {
         let node = self.index(id);
         self.nodes.marks[node] = taints;
@@ -155,7 +155,7 @@ impl Cluster {
         self.place(Placed { pod, class, start: now, ending: None }, node);
     }
 
-    /// Puts a pod that was taken off a node before (back) on one, as it was.
+    /// Places a pod on a node, keeping its start and termination times.
     pub(crate) fn place(&mut self, placed: Placed, id: NodeId) {
         let node = self.index(id);
         let class = &mut self.classes[placed.class.index()];
@@ -209,8 +209,8 @@ impl Cluster {
         Some(placed)
     }
 
-    /// A pod has begun to end: it keeps what it holds, but no longer counts for spreading. Answers
-    /// whether it is there.
+    /// Marks a pod as terminating: it keeps its resources, but no longer counts for topology spread. Returns whether
+    /// the pod is on the node.
     pub fn set_terminating(&mut self, pod: PodKey, id: NodeId, now: Time) -> bool {
         let node = self.index(id);
         let Some(placed) = self.nodes.pods[node].iter_mut().find(|placed| placed.pod == pod) else { return false };
@@ -285,7 +285,7 @@ impl Cluster {
         self.columns.values(key)
     }
 
-    /// What the taints of a node are to a class.
+    /// How well a class tolerates the taints of a node.
     pub(super) fn tolerance(&self, class: ClassId, node: NodeId) -> Tolerance {
         self.classes[class.index()].tolerances[self.nodes.taints[node.0 as usize].index()]
     }
@@ -319,7 +319,7 @@ impl Cluster {
             && !(*by_taints && refused())
     }
 
-    /// Whether pods of class `other` coming or going may decide where pods of `class` fit.
+    /// Whether adding or removing pods of class `other` can change where pods of `class` fit.
     pub(super) fn concerns(&self, class: ClassId, other: ClassId) -> bool {
         let class = &self.classes[class.index()];
         let spread = class.hard_spread.iter().map(|spread| spread.tally);
@@ -344,7 +344,7 @@ impl Cluster {
         self.settle(node, |domains| matches!(domains, Domains::Values(_, Some(rule)) if rule.by_taints));
     }
 
-    /// Finds the list of a node's taints; a new one is judged for each class.
+    /// Interns a node's taint list. A new list is checked against the tolerations of every class.
     fn mark(&mut self, node: usize) {
         let (id, is_new) = self.taints.intern(self.nodes.effective_taints(node));
         self.nodes.taints[node] = id;
@@ -355,7 +355,7 @@ impl Cluster {
         }
     }
 
-    /// Puts a node into its domains again.
+    /// Recomputes a node's domain in each affected tally.
     fn settle(&mut self, node: usize, affected: impl Fn(&Domains) -> bool) {
         for index in 0..self.tallies.len() {
             if affected(&self.tallies[index].domains) {

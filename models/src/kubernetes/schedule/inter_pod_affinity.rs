@@ -103,7 +103,7 @@ impl Score for InterPodAffinity {
     }
 }
 
-/// The highest is 100, the lowest 0.
+/// Rescales the scores so that the highest is 100 and the lowest is 0.
 fn normalize(scores: &mut [i64]) {
     let least = scores.iter().copied().min().unwrap_or(0);
     let most = scores.iter().copied().max().unwrap_or(0);

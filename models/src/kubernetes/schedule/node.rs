@@ -9,14 +9,14 @@ use super::taints::{Effect, Taint, TaintsId};
 use crate::kubernetes::pod::Resources;
 use crate::place::NodeId;
 
-/// A node as it joins.
+/// The specification of a node that joins the cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeSpec {
-    /// What pods may ask for in all.
+    /// The CPU and memory available to pods.
     pub allocatable: Resources,
-    /// The same of any other resource, by its name.
+    /// The allocatable extended resources, as pairs of name and amount.
     pub extended: Vec<(String, u64)>,
-    /// How many pods it may hold.
+    /// The maximum number of pods.
     pub pods: u32,
     /// Its labels: kubernetes.io/hostname, topology.kubernetes.io/zone and .../region among them.
     pub labels: Labels,
@@ -26,7 +26,7 @@ pub struct NodeSpec {
     pub images: Vec<(String, Bytes)>,
     /// Whether it is cordoned.
     pub cordoned: bool,
-    /// Whether it says that it is well.
+    /// Whether the node is ready.
     pub ready: bool,
 }
 
@@ -74,7 +74,7 @@ pub struct Placed {
     pub ending: Option<Time>,
 }
 
-/// All nodes by number, those that have left included: a number is never given twice.
+/// All nodes, indexed by ID. Removed nodes keep their entries, because IDs are never reused.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Nodes {
     pub(super) here: Vec<bool>,
@@ -85,7 +85,7 @@ pub(super) struct Nodes {
     pub(super) taints: Vec<TaintsId>,
     pub(super) slots: Vec<u32>,
     pub(super) pods: Vec<Vec<Placed>>,
-    /// How often pods have come or gone.
+    /// The number of times that a pod has been added to or removed from each node.
     pub(super) changes: Vec<u32>,
     pub(super) ports: Vec<Vec<u16>>,
     pub(super) zone: Vec<usize>,
@@ -109,7 +109,7 @@ impl Nodes {
         self.ports.push(Vec::new());
         let zone = self.zone_named(&spec.labels);
         self.zone.push(zone);
-        // Its place in `order` without listing all nodes again: most clusters are built node by node.
+        // Insert the node into `order` without rebuilding it, because most clusters are built node by node.
         let turn = self.zones[zone].1.len();
         let before = |(at, (_, nodes)): (usize, &(String, Vec<NodeId>))| nodes.len().min(turn + usize::from(at < zone));
         let place = self.zones.iter().enumerate().map(before).sum();
@@ -135,12 +135,12 @@ impl Nodes {
         self.interleave();
     }
 
-    /// All nodes that are here, zone after zone in turn, as kube-scheduler lists them.
+    /// The current nodes, interleaved by zone as kube-scheduler lists them.
     pub(super) fn order(&self) -> &[NodeId] {
         &self.order
     }
 
-    /// The taints of a node, with that of one that is not ready.
+    /// The taints of a node, including the not-ready taint if it applies.
     pub(super) fn effective_taints(&self, node: usize) -> Vec<Taint> {
         let not_ready = (!self.ready[node]).then(|| Taint::new(NOT_READY_TAINT, Effect::NoSchedule));
         self.marks[node].iter().cloned().chain(not_ready).collect()
@@ -155,7 +155,7 @@ impl Nodes {
         })
     }
 
-    /// One of each zone, and again: whoever looks at the first few sees all zones.
+    /// Orders the nodes round-robin by zone, so that a search of only the first few covers all zones.
     fn interleave(&mut self) {
         self.order.clear();
         let longest = self.zones.iter().map(|(_, nodes)| nodes.len()).max().unwrap_or(0);

@@ -126,7 +126,7 @@ crate::plugin::open_strategies! {
     }
 }
 
-/// Turns raw figures into scores: the highest is 100 (or, if `reverse`, 0).
+/// Rescales raw values to scores, so that the highest becomes 100 (or 0 if `reverse` is set).
 pub(super) fn normalize(scores: &mut [i64], reverse: bool) {
     const MAX: i64 = super::defaults::MAX_NODE_SCORE;
     let most = scores.iter().copied().max().unwrap_or(0);

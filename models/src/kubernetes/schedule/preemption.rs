@@ -16,7 +16,7 @@ use super::node::Placed;
 use super::scheduler::Scheduler;
 use crate::place::NodeId;
 
-/// A pod that would have to go.
+/// A pod that preemption would evict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Victim {
     /// The pod.
@@ -27,20 +27,20 @@ pub struct Victim {
     pub start: Time,
 }
 
-/// A node that would do if its victims went.
+/// A node on which the pod would fit after its victims are evicted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
     /// The node.
     pub node: NodeId,
-    /// The pods that would have to go.
+    /// The pods to evict.
     pub victims: Vec<Victim>,
-    /// How many of them a disruption budget would keep.
+    /// The number of victims whose eviction violates a disruption budget.
     pub violations: u32,
 }
 
-/// The candidate to preempt on, by its index: one without victims; else fewest budgets violated,
-/// lowest highest priority, lowest sum of priorities, fewest victims, most important victims that
-/// started latest; of equals the first.
+/// Returns the index of the best candidate. The criteria, in order, are: no victims, the fewest budget violations, the
+/// lowest maximum victim priority, the lowest sum of priorities, the fewest victims, and the latest start of the
+/// highest-priority victims. The first candidate wins a tie.
 pub fn pick_node(candidates: &[Candidate]) -> Option<usize> {
     let rank = |candidate: &Candidate| {
         let victims = &candidate.victims;
@@ -55,8 +55,7 @@ pub fn pick_node(candidates: &[Candidate]) -> Option<usize> {
 }
 
 impl Scheduler {
-    /// The node on which, and the pods whose place, a pod takes that fits nowhere; `potential` are
-    /// the nodes where leaving pods could help.
+    /// Chooses a node and victims for a pod that fits nowhere. `potential` lists the nodes where evictions could help.
     pub(super) fn preempt(&mut self, pod: PodKey, class: ClassId, potential: &[NodeId]) -> Option<Candidate> {
         if potential.is_empty() || !self.may_preempt(pod, class) {
             return None;
@@ -77,7 +76,7 @@ impl Scheduler {
         pick_node(&clean).map(|index| clean.swap_remove(index))
     }
 
-    /// Not if it shall not, if nobody is weaker, or if victims of an earlier attempt are still leaving.
+    /// False if preemption is disabled, no pod has a lower priority, or earlier victims are still terminating.
     fn may_preempt(&self, pod: PodKey, class: ClassId) -> bool {
         let spec = self.cluster.class(class);
         let leaves = |placed: &Placed| placed.ending.is_some() && self.is_weaker(placed.class, spec.priority);
@@ -92,7 +91,7 @@ impl Scheduler {
         self.cluster.class(class).priority < priority
     }
 
-    /// The fewest and least important pods of a node that would have to go.
+    /// Finds the fewest and least important pods to evict from a node so that `pod` fits.
     fn victims_on(&mut self, pod: PodKey, class: ClassId, node: NodeId) -> Option<Candidate> {
         let priority = self.cluster.class(class).priority;
         let before = self.cluster.pods(node).to_vec();
@@ -112,7 +111,7 @@ impl Scheduler {
         for placed in victims {
             self.cluster.place(*placed, node);
         }
-        // As it was, down to the order in which the pods came.
+        // Restore the original order of the node's pods.
         self.cluster.nodes.pods[node.0 as usize] = before;
         let (victims, violations) = candidate?;
         let victim = |placed: &Placed| Victim {
@@ -123,13 +122,12 @@ impl Scheduler {
         Some(Candidate { node, victims: victims.iter().map(victim).collect(), violations })
     }
 
-    /// The most important first.
+    /// A sort key that puts the most important pod first.
     fn importance(&self, placed: &Placed) -> (Reverse<i32>, Time, PodKey) {
         (Reverse(self.cluster.class(placed.class).priority), placed.start, placed.pod)
     }
 
-    /// Puts back as many pods as possible; answers with those that have to go, and how many of them a
-    /// budget would keep.
+    /// Adds back as many pods as still fit. Returns the remaining victims, and how many of them violate a budget.
     fn reprieve(&mut self, pod: PodKey, class: ClassId, node: NodeId, weaker: &[Placed]) -> (Vec<Placed>, u32) {
         let mut budgets = self.cluster.budgets_left();
         let (free, kept): (Vec<Placed>, Vec<Placed>) =

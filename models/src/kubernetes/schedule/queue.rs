@@ -17,7 +17,7 @@ use sim_core::{SimDuration, Time};
 
 use super::class::{ClassId, PodKey};
 
-/// The same hash on every machine; nothing ever depends on its order.
+/// A hasher that gives the same hash on every machine. No result depends on the hash order.
 #[derive(Clone, Debug, Default)]
 struct KeyHasher(u64);
 
@@ -46,7 +46,7 @@ pub struct Unplaced {
     pub pod: PodKey,
     /// Its class.
     pub class: ClassId,
-    /// Since when it has waited.
+    /// The time at which the pod became pending.
     pub since: Time,
 }
 

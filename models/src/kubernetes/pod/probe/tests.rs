@@ -1,7 +1,7 @@
 use super::*;
 
-/// Ticks once a second, the container running since 0 s; a letter an outcome that is due
-/// ('+', '-', '!'), and a letter the verdict after each ('S', 'F', '?').
+/// Ticks once per second. `outcomes` has one character per probe: '+' (success), '-' (failure) or '!' (error). Returns
+/// the result after each tick: 'S' (success), 'F' (failure) or '?' (unknown).
 fn verdicts(prober: &mut Prober, pod: &ProbedPod, outcomes: &str) -> String {
     let mut outcomes = outcomes.chars();
     let mut verdicts = String::new();

@@ -80,28 +80,28 @@ pub enum Select {
     Disabled,
 }
 
-/// Rules for one direction with nothing left open.
+/// The scaling rules for one direction, with defaults applied.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rules {
-    /// How far back recommendations against this direction count.
+    /// The stabilisation window.
     pub window: SimDuration,
-    /// What may change how fast.
+    /// The limits on the rate of change.
     pub policies: Vec<Policy>,
-    /// Which of the policies holds.
+    /// Selects the policy that applies.
     pub select: Select,
 }
 
-/// Rules for both directions with nothing left open.
+/// The scaling rules for both directions, with defaults applied.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Directions {
-    /// Upwards.
+    /// The rules for scaling up.
     pub up: Rules,
-    /// Downwards.
+    /// The rules for scaling down.
     pub down: Rules,
 }
 
 impl Policy {
-    /// The period it limits.
+    /// Returns the period over which the policy limits changes.
     pub const fn period(&self) -> SimDuration {
         match *self {
             Policy::Pods { period, .. } | Policy::Percent { period, .. } => period,
@@ -162,7 +162,7 @@ impl Behavior {
         Ok(())
     }
 
-    /// With the defaults in place; `downscale_stabilization` is the controller's own.
+    /// Returns the rules with defaults applied. `downscale_stabilization` is the default scale-down window.
     pub fn filled(&self, downscale_stabilization: SimDuration) -> Directions {
         Directions {
             up: ScalingRules::filled(self.scale_up.as_ref(), Rules::up_default()),
@@ -172,14 +172,14 @@ impl Behavior {
 }
 
 impl Rules {
-    /// Four pods a period, or as many again as there are, whichever is more.
+    /// Allows adding 4 pods or 100% per period, whichever is more.
     fn up_default() -> Rules {
         let pods = Policy::Pods { value: 4, period: POLICY_PERIOD };
         let percent = Policy::Percent { value: Ratio::ONE, period: POLICY_PERIOD };
         Rules { window: SimDuration::ZERO, policies: vec![pods, percent], select: Select::Max }
     }
 
-    /// All at once, when the window is over.
+    /// Allows removing all pods at once after the stabilisation window.
     fn down_default(window: SimDuration) -> Rules {
         let percent = Policy::Percent { value: Ratio::ONE, period: POLICY_PERIOD };
         Rules { window, policies: vec![percent], select: Select::Max }

@@ -10,12 +10,12 @@ use super::measure::{Failure, Measure, PodMetric, Resource, Shared};
 use super::usage::{self, Usage};
 use crate::kubernetes::scale::reading::{PodReading, PodSample, Reading};
 
-/// How far usage may be from its target, as shares of the target, both ends included.
+/// The deviations from the target that are ignored, as fractions of the target. Both limits are inclusive.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Tolerances {
-    /// Below.
+    /// The tolerance below the target.
     pub down: f64,
-    /// Above.
+    /// The tolerance above the target.
     pub up: f64,
 }
 
@@ -28,28 +28,28 @@ impl Tolerances {
 /// Turns metrics into numbers of replicas.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Calculator {
-    /// Which samples count.
+    /// The rules for ignoring the samples of starting pods.
     pub startup: Startup,
-    /// What is close enough.
+    /// The deviations from the target that do not trigger scaling.
     pub tolerances: Tolerances,
 }
 
-/// What a metric proposes.
+/// The replica count that one metric proposes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Proposal {
-    /// So many replicas, at most 2^31 - 1.
+    /// The replica count, at most 2^31 - 1.
     pub replicas: u32,
-    /// Percent of the requests, for metrics with requests.
+    /// The usage as a percentage of the resource requests, for utilisation metrics.
     pub utilization: Option<i32>,
-    /// The value of a [`Measure::Value`], otherwise the mean of a pod.
+    /// The total for a [`Measure::Value`], otherwise the mean per pod.
     pub usage: i64,
 }
 
-/// One pod's samples and requests as a metric counts them.
+/// One pod's metric value and resource request.
 type Sample = (i64, Option<i64>);
 
 impl Calculator {
-    /// What `measure` proposes. `strays` are samples of pods that are gone by now.
+    /// Computes the proposal of `measure`. `strays` are samples of pods that no longer exist.
     pub fn propose(
         &self,
         now: Time,
@@ -106,7 +106,7 @@ impl Calculator {
         Ok(proposal(self.cautious(reading.desired, seen.ratio, filled.ratio, samples.len())))
     }
 
-    /// The replicas after filling in, unless that turned the direction round.
+    /// Returns the replica count after missing samples are filled in, or `current` if that reverses the direction.
     fn cautious(&self, current: u32, seen: f64, filled: f64, count: usize) -> u32 {
         let turned = (seen < 1.0 && filled > 1.0) || (seen > 1.0 && filled < 1.0);
         if self.tolerances.permit(filled) || turned {
@@ -117,7 +117,7 @@ impl Calculator {
         if backwards { current } else { replicas }
     }
 
-    /// The value is shared by the pods that are ready. From zero, as many as the ratio.
+    /// Multiplies the ready pods by `value / target`. When scaling from zero, the ratio itself is the count.
     fn towards_value(&self, value: i64, target: i64, reading: &Reading<'_>) -> Result<Proposal, Failure> {
         let ratio = value as f64 / target as f64;
         let proposal = |replicas| Proposal { replicas, utilization: None, usage: value };
@@ -147,7 +147,7 @@ impl Calculator {
 #[derive(Clone, Copy)]
 struct Pods {
     metric: PodMetric,
-    /// The target is percent of the requests of this.
+    /// The resource whose request the target is a percentage of, for utilisation metrics.
     percent_of: Option<Resource>,
     target: i64,
 }
@@ -157,13 +157,13 @@ impl Pods {
         Measure::PerPod(self.metric, self.target).failure()
     }
 
-    /// What each pod requests; pods that do not count need a request too.
+    /// Returns each pod's resource request. Even pods whose samples are ignored must have one.
     fn requests(self, pods: &[PodReading]) -> Result<Vec<Option<i64>>, Failure> {
         let Some(resource) = self.percent_of else { return Ok(vec![None; pods.len()]) };
         pods.iter().map(|pod| resource.requested(pod).map(Some).ok_or(Failure::NoRequest(resource))).collect()
     }
 
-    /// The samples that count.
+    /// Returns the samples of ready pods, followed by `strays`.
     fn samples(
         self,
         groups: &Groups,
@@ -183,10 +183,10 @@ impl Pods {
         }
     }
 
-    /// Adds what is taken for granted of pods without a sample and of unready ones.
+    /// Adds assumed samples for unready pods and for pods without a sample.
     fn fill_in(self, samples: &mut Vec<Sample>, groups: &Groups, ratio: f64, requests: &[Option<i64>]) {
         let full = |request: Option<i64>| match request {
-            // A target above 100 % must not be undercut by the pods that nothing is known of.
+            // If the target is above 100%, pods without a sample count as being at the target.
             Some(request) => (i128::from(request) * i128::from(self.target.max(100)) / 100) as i64,
             None => self.target,
         };
@@ -200,7 +200,7 @@ impl Pods {
     }
 }
 
-/// Rounded up, between 0 and 2^31 - 1.
+/// Rounds a replica count up, and clamps it to between 0 and 2^31 - 1.
 fn whole(replicas: f64) -> u32 {
     replicas.ceil().clamp(0.0, f64::from(i32::MAX)) as u32
 }

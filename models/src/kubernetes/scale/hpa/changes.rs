@@ -7,9 +7,9 @@ use super::behavior::Rules;
 /// A change of the number of replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// When.
+    /// The time of the change.
     pub at: Time,
-    /// By how many, in the list's direction.
+    /// The number of replicas added or removed.
     pub replicas: u32,
 }
 
@@ -20,12 +20,12 @@ pub struct Changes {
 }
 
 impl Changes {
-    /// These, in the order of their slots.
+    /// Creates a record from changes in slot order.
     pub fn new(slots: Vec<Change>) -> Changes {
         Changes { slots }
     }
 
-    /// What is kept, slot by slot.
+    /// Returns the recorded changes in slot order.
     pub fn slots(&self) -> &[Change] {
         &self.slots
     }
@@ -35,8 +35,8 @@ impl Changes {
         self.slots.iter().filter(|change| now.since(change.at) < period).map(|change| i64::from(change.replicas)).sum()
     }
 
-    /// Keeps a change for as long as the longest policy counts it, in the last slot that holds one
-    /// too old for that. Without rules nobody will ask, and nothing is kept.
+    /// Records a change, reusing the last slot that is older than the longest policy period. Without `rules`, changes
+    /// are never read, so nothing is recorded.
     pub fn record(&mut self, now: Time, replicas: u32, rules: Option<&Rules>) {
         let Some(rules) = rules else { return };
         let longest = rules.policies.iter().map(|policy| policy.period()).max().unwrap_or(SimDuration::ZERO);

@@ -10,48 +10,48 @@ use super::rates::{self, Recent};
 use super::requests::{Container, PodContainers};
 use crate::kubernetes::scale::{Bounds, ContainerReading, Decision, PodReading, Reading, Reason, Scale};
 
-/// What an HPA is told, in the controller's own units.
+/// The configuration of an HPA, in the controller's units.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Spec {
-    /// The least and the most replicas.
+    /// The minimum and maximum replica counts.
     pub bounds: Bounds,
     /// The metrics; without any nothing is ever proposed.
     pub measures: Vec<Measure>,
-    /// How metrics become replicas.
+    /// Converts metrics into replica counts.
     pub calculator: Calculator,
     /// `behavior`, if it is given.
     pub rules: Option<Directions>,
-    /// Without `behavior`: how far back a higher recommendation counts.
+    /// The scale-down stabilisation window that applies without `behavior`.
     pub downscale_stabilization: SimDuration,
-    /// How often it is looked at.
+    /// The time between evaluations.
     pub sync_period: SimDuration,
 }
 
-/// What it says of itself, as the object's status does.
+/// The status conditions of an HPA.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Conditions {
-    /// AbleToScale.
+    /// The reason of the `AbleToScale` condition.
     pub able: Reason,
-    /// ScalingActive; `None` while no metric was asked for.
+    /// The reason of the `ScalingActive` condition, or `None` if no metric was read.
     pub active: Option<Reason>,
-    /// ScalingLimited; `None` while nothing was proposed.
+    /// The reason of the `ScalingLimited` condition, or `None` if no count was proposed.
     pub limited: Option<Reason>,
 }
 
-/// An HPA at work.
+/// The state of a running HPA.
 #[derive(Clone, Debug)]
 pub struct Controller {
     spec: Spec,
     /// The container that each metric is restricted to, if any. It can be shorter than the metrics.
     scopes: Vec<Option<String>>,
-    /// `None` until the first look.
+    /// The stabilisation history, or `None` before the first evaluation.
     recommendations: Option<Recommendations>,
     recent: Recent,
     conditions: Conditions,
 }
 
 impl Controller {
-    /// One that has seen nothing yet.
+    /// Creates a controller without history.
     pub fn new(spec: Spec) -> Controller {
         let conditions = Conditions { able: Reason::SucceededGetScale, active: None, limited: None };
         Controller { spec, scopes: Vec::new(), recommendations: None, recent: Recent::default(), conditions }
@@ -62,12 +62,12 @@ impl Controller {
         Controller { scopes, ..self }
     }
 
-    /// One with a past.
+    /// Creates a controller with earlier recommendations and scaling events.
     pub fn with_past(spec: Spec, recommendations: Recommendations, recent: Recent) -> Controller {
         Controller { recommendations: Some(recommendations), recent, ..Controller::new(spec) }
     }
 
-    /// What the last look came to.
+    /// Returns the status conditions of the last evaluation.
     pub fn conditions(&self) -> Conditions {
         self.conditions
     }
@@ -93,7 +93,7 @@ impl Controller {
         }
     }
 
-    /// What stabilisation, rate limits and bounds leave of a proposal.
+    /// Applies stabilisation, rate limits and bounds to a proposal.
     fn normalize(&mut self, now: Time, current: u32, proposed: u32) -> (u32, Reason) {
         let Spec { bounds, rules, downscale_stabilization, .. } = &self.spec;
         let recommendations = self.recommendations.get_or_insert_default();
@@ -118,7 +118,7 @@ impl Controller {
         (limited.0, reason)
     }
 
-    /// Remembers a change that is now made.
+    /// Records a change in the replica count.
     fn rescale(&mut self, now: Time, from: u32, to: u32) {
         self.conditions.able = Reason::SucceededRescale;
         let rules = self.spec.rules.as_ref();
@@ -166,7 +166,7 @@ impl Scale for Controller {
     ) -> Decision {
         let (current, bounds) = (reading.desired, self.spec.bounds);
         self.conditions = Conditions { able: Reason::SucceededGetScale, active: None, limited: None };
-        // A restart must not scale down before it has watched for a whole window.
+        // A newly started controller must observe a whole window before it scales down.
         let first = || Recommendations::new(vec![Recommendation { at: now, replicas: current }]);
         self.recommendations.get_or_insert_with(first);
         let (replicas, reason) = if current == 0 && bounds.min != 0 {

@@ -8,30 +8,30 @@ use sim_core::{SimDuration, Time};
 use crate::kubernetes::pod::Phase;
 use crate::kubernetes::scale::reading::{PodReading, PodSample};
 
-/// How pods are told apart while they start.
+/// The settings that decide whether a pod counts as still starting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Startup {
-    /// How long after its start a pod's CPU counts only while it is ready and its sample is young.
+    /// The time after a pod starts in which its CPU sample counts only if it was taken after the pod became ready.
     pub cpu_initialization: SimDuration,
     /// A pod that became unready within this span of its start was never ready.
     pub initial_readiness_delay: SimDuration,
 }
 
-/// The pods by what their samples mean, as indices into the list of pods.
+/// The pods grouped by how their samples are treated, as indices into the list of pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Groups {
-    /// Their samples count.
+    /// The pods whose samples count.
     pub ready: Vec<usize>,
-    /// Not scheduled yet, or still starting.
+    /// The pods that are pending or still starting.
     pub unready: Vec<usize>,
-    /// Without a sample.
+    /// The pods without a sample.
     pub missing: Vec<usize>,
-    /// On their way out, or failed.
+    /// The pods that are terminating or have failed.
     pub ignored: Vec<usize>,
 }
 
 impl Startup {
-    /// Sorts the pods; readiness is looked at for CPU only.
+    /// Groups the pods. `check_readiness` is set only for CPU metrics.
     pub fn group(&self, now: Time, pods: &[PodReading], heed_readiness: bool) -> Groups {
         let mut groups = Groups::default();
         for (index, pod) in pods.iter().enumerate() {
@@ -47,7 +47,7 @@ impl Startup {
         groups
     }
 
-    /// Whether the sample tells of the pod's start rather than of its load.
+    /// Whether the sample reflects the pod's startup rather than its load.
     fn is_starting(&self, now: Time, pod: &PodReading, sample: PodSample) -> bool {
         let (Some(ready), Some(started)) = (pod.ready, pod.started) else { return true };
         let changed = pod.ready_changed.unwrap_or(Time::ZERO);

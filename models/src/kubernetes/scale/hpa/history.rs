@@ -5,21 +5,21 @@
 
 use sim_core::{SimDuration, Time};
 
-/// What the metrics proposed at some time.
+/// A replica count that the metrics proposed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recommendation {
-    /// When.
+    /// The time of the recommendation.
     pub at: Time,
-    /// How many.
+    /// The recommended replica count.
     pub replicas: u32,
 }
 
-/// How far back recommendations count.
+/// The stabilisation windows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Windows {
-    /// Lower ones, against scaling up.
+    /// How long a lower recommendation holds back a scale-up.
     pub up: SimDuration,
-    /// Higher ones, against scaling down.
+    /// How long a higher recommendation holds back a scale-down.
     pub down: SimDuration,
 }
 
@@ -30,12 +30,12 @@ pub struct Recommendations {
 }
 
 impl Recommendations {
-    /// These, in the order of their slots.
+    /// Creates a history from recommendations in slot order.
     pub fn new(slots: Vec<Recommendation>) -> Recommendations {
         Recommendations { slots }
     }
 
-    /// What is kept, slot by slot.
+    /// Returns the stored recommendations in slot order.
     pub fn slots(&self) -> &[Recommendation] {
         &self.slots
     }
@@ -49,8 +49,8 @@ impl Recommendations {
         stable
     }
 
-    /// With `behavior`: the current number, raised to the lowest recommendation of the window
-    /// upwards, or lowered to the highest of the window downwards.
+    /// Stabilises an HPA that has `behavior`: raises `current` to the lowest recommendation in the scale-up window, or
+    /// lowers it to the highest in the scale-down window.
     pub fn stabilize_between(&mut self, now: Time, windows: Windows, current: u32, proposed: u32) -> u32 {
         let (mut lowest, mut highest, mut old) = (proposed, proposed, None);
         for (slot, &Recommendation { at, replicas }) in self.slots.iter().enumerate() {

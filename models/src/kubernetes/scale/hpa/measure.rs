@@ -8,30 +8,30 @@ use std::fmt;
 use crate::kubernetes::scale::Reason;
 use crate::kubernetes::scale::reading::{PodReading, PodSample};
 
-/// What pods request and use.
+/// A compute resource that pods request and use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource {
-    /// Processor.
+    /// CPU.
     Cpu,
     /// Memory.
     Memory,
 }
 
-/// What is measured of each pod.
+/// A metric that is measured per pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PodMetric {
-    /// What it uses of a resource.
+    /// The pod's usage of a resource.
     Usage(Resource),
-    /// Requests served a second.
+    /// Requests served per second.
     Requests,
-    /// Requests in service or in line.
+    /// Requests that are executing or queued.
     InFlight,
 }
 
-/// Something measured once, not in each pod.
+/// A metric with a single value, instead of one per pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shared {
-    /// Which of the API's two kinds it is; they count alike.
+    /// Whether it is an object or an external metric. Both are evaluated in the same way.
     pub kind: SharedKind,
     /// The index of its signal.
     pub signal: usize,
@@ -42,20 +42,20 @@ pub struct Shared {
 pub enum SharedKind {
     /// An object of the cluster.
     Object,
-    /// Somewhere else.
+    /// A source outside the cluster.
     External,
 }
 
 /// A metric and its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Measure {
-    /// The pods' usage shall be so many percent of what they request.
+    /// A target usage, as a percentage of the pods' resource requests.
     Utilization(Resource, i32),
-    /// A pod's value shall be this on average, in thousandths.
+    /// A target for the mean value per pod, in thousandths.
     PerPod(PodMetric, i64),
-    /// The value shall be this, in thousandths.
+    /// A target for the total value, in thousandths.
     Value(Shared, i64),
-    /// The value shall be this for each replica, in thousandths.
+    /// A target for the value per replica, in thousandths.
     PerReplica(Shared, i64),
 }
 
@@ -70,14 +70,14 @@ impl PodMetric {
         }
     }
 
-    /// Whether pods that are starting up count as unready; only their CPU is unlike later.
+    /// Whether the samples of starting pods are ignored. Only CPU usage is distorted by startup.
     pub(super) fn heeds_readiness(self) -> bool {
         self == PodMetric::Usage(Resource::Cpu)
     }
 }
 
 impl Resource {
-    /// What the pod requests of it, in thousandths.
+    /// The pod's request for this resource, in thousandths.
     pub(super) fn requested(self, pod: &PodReading) -> Option<i64> {
         let requests = pod.requests?;
         Some(match self {
@@ -92,7 +92,7 @@ fn thousandths(amount: u64, factor: i64) -> i64 {
 }
 
 impl Measure {
-    /// The condition's reason where it cannot be had.
+    /// The reason to report when this metric is unavailable.
     pub(super) fn failure(&self) -> Reason {
         match self {
             Measure::Utilization(..) | Measure::PerPod(PodMetric::Usage(_), _) => Reason::FailedGetResourceMetric,
@@ -105,23 +105,23 @@ impl Measure {
     }
 }
 
-/// The sum of several values of one external metric, which is what counts.
+/// Sums the values of an external metric, because the HPA scales on their total.
 pub fn total(values: &[i64]) -> i64 {
     values.iter().fold(0, |sum: i64, &value| sum.saturating_add(value))
 }
 
-/// Why a metric proposes nothing. The texts are the controller's.
+/// The reason why a metric has no proposal. The messages match those of Kubernetes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// Nothing was measured.
     NoMetrics(Reason),
     /// There are no pods.
     NoPods,
-    /// What was measured is of pods that do not count.
+    /// All samples belong to unready or ignored pods.
     Unready,
-    /// A container requests nothing, so there is nothing its usage is a share of.
+    /// A container has no request for the resource, so its utilisation is undefined.
     NoRequest(Resource),
-    /// What was measured is of no pod that is known.
+    /// No sample belongs to a known pod.
     Unmatched,
 }
 

@@ -128,7 +128,7 @@ impl Metric {
         matches!(self, Metric::Object { .. } | Metric::External { .. })
     }
 
-    /// In the controller's units, with what it names added to `signals`; the error says what is wrong with it.
+    /// Validates the metric and converts it to the controller's units. Appends its signal, if any, to `signals`.
     pub(super) fn measure(&self, signals: &mut Vec<Signal>) -> Result<Measure, SettingsError> {
         match self {
             Metric::Cpu { utilization, average } | Metric::ContainerCpu { utilization, average, .. } => {
@@ -149,7 +149,7 @@ impl Metric {
     }
 }
 
-/// The target percentage that a share comes to.
+/// Converts a ratio to a whole target percentage.
 pub(super) fn whole_percent(share: Ratio) -> Result<i32, SettingsError> {
     let percent = share.fraction() * 100.0;
     let whole = percent.round();

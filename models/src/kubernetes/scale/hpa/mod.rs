@@ -117,7 +117,7 @@ fn initial_readiness_delay_default() -> SimDuration {
 }
 
 impl Hpa {
-    /// The product's defaults, with at most `max` replicas.
+    /// Creates an HPA with the Kubernetes defaults and at most `max` replicas.
     pub fn up_to(max: u32) -> Hpa {
         Hpa {
             min: min_default(),
@@ -134,7 +134,7 @@ impl Hpa {
         }
     }
 
-    /// The metrics in the controller's units, the short ones first, and their signals.
+    /// Returns the metrics in the controller's units, the `cpu` and `memory` shorthands first, and their signals.
     fn measures(&self) -> Result<(Vec<Measure>, Vec<Signal>), SettingsError> {
         let mut measures = Vec::new();
         let mut signals = Vec::new();
@@ -178,7 +178,7 @@ impl Hpa {
         }
     }
 
-    /// What the controller is told.
+    /// Converts the settings to the controller's configuration.
     pub fn spec(&self) -> Spec {
         let (measures, _) = self.measures().expect("the settings have been checked");
         let startup = Startup {
@@ -227,7 +227,7 @@ impl Settings for Hpa {
         levers
     }
 
-    /// Kubernetes' is off where there are no replicas, unless its least is zero too.
+    /// Kubernetes disables an HPA at zero replicas, unless its minimum is zero too.
     fn wakes(&self) -> bool {
         self.min == 0
     }

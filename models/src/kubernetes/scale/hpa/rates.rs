@@ -9,17 +9,17 @@ use super::behavior::{Directions, Policy, Rules, Select};
 use super::changes::Changes;
 use crate::kubernetes::scale::{Bounds, Reason};
 
-/// Without `behavior`, no more than this many times the current replicas,
+/// Without `behavior`, the largest factor by which one step multiplies the replica count.
 pub const LEGACY_SCALE_UP_FACTOR: u32 = 2;
-/// but always as many as this.
+/// Without `behavior`, the replica count that one step can always reach, whatever the factor allows.
 pub const LEGACY_SCALE_UP_MINIMUM: u32 = 4;
 
-/// The changes of late, in both directions.
+/// The recent scaling events in both directions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recent {
-    /// Upwards.
+    /// The scale-ups.
     pub ups: Changes,
-    /// Downwards.
+    /// The scale-downs.
     pub downs: Changes,
 }
 
@@ -30,7 +30,7 @@ impl Recent {
         i64::from(current) - self.ups.within(now, period) + self.downs.within(now, period)
     }
 
-    /// The most replicas that the rules upwards allow; can be less than there are.
+    /// Returns the highest replica count that the scale-up rules allow. It can be below `current`.
     pub fn up_limit(&self, now: Time, current: u32, rules: &Rules) -> i64 {
         let limits = rules.policies.iter().map(|policy| {
             let start = self.at_start(now, current, policy);
@@ -47,13 +47,13 @@ impl Recent {
         .unwrap_or(i64::from(current))
     }
 
-    /// The fewest replicas that the rules downwards allow; can be more than there are, or negative.
+    /// Returns the lowest replica count that the scale-down rules allow. It can be above `current`, or negative.
     pub fn down_limit(&self, now: Time, current: u32, rules: &Rules) -> i64 {
         let limits = rules.policies.iter().map(|policy| {
             let start = self.at_start(now, current, policy);
             match *policy {
                 Policy::Pods { value, .. } => start - i64::from(value),
-                // Towards zero, so that a small set can still shrink.
+                // Round towards zero, so that a small replica set can still shrink.
                 Policy::Percent { value, .. } => (start as f64 * (1.0 - value.fraction())) as i64,
             }
         });
@@ -65,7 +65,7 @@ impl Recent {
         .unwrap_or(i64::from(current))
     }
 
-    /// What remains of a wish under `behavior`, and what cut it.
+    /// Applies the `behavior` rate limits and the bounds to `desired`. Returns the count and the limit that applied.
     pub fn limit(&self, now: Time, current: u32, wish: u32, bounds: Bounds, rules: &Directions) -> (u32, Reason) {
         if wish > current {
             let rate = self.up_limit(now, current, &rules.up).clamp(i64::from(current), i64::from(u32::MAX)) as u32;
@@ -86,7 +86,8 @@ impl Recent {
     }
 }
 
-/// What remains of a wish without `behavior`: at most doubled, and any way down.
+/// Limits `desired` for an HPA without `behavior`: one step can double the count (or raise it to 4), or lower it by any
+/// amount within the bounds.
 pub fn limit_plainly(current: u32, wish: u32, bounds: Bounds) -> (u32, Reason) {
     let rate = current.saturating_mul(LEGACY_SCALE_UP_FACTOR).max(LEGACY_SCALE_UP_MINIMUM);
     if wish < bounds.min {

@@ -6,23 +6,24 @@
 /// A container's name and what it requests, if anything.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Container {
-    /// Unique within the pod.
+    /// The name, which is unique within the pod.
     pub name: String,
-    /// Of the resource in question.
+    /// The container's request for the resource being measured.
     pub request: Option<i64>,
 }
 
-/// The parts of a pod that request something.
+/// A pod's requests for one resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PodContainers {
-    /// Its containers, then its restartable init containers; not those that run once.
+    /// The regular containers, followed by the native sidecars. Ordinary init containers are excluded.
     pub containers: Vec<Container>,
-    /// What the pod requests as a whole, where the cluster knows of that.
+    /// The pod-level request, if the cluster supports it.
     pub pod_level: Option<i64>,
 }
 
 impl PodContainers {
-    /// What the container named `of`, or all of the pod, requests; the error says what is missing.
+    /// Returns the request of the container named `scope`, or of the whole pod. Fails if the container or a request is
+    /// missing.
     pub fn request(&self, of: Option<&str>) -> Result<i64, String> {
         let missing = |name: &str| format!("missing request for container {name}");
         let own = |container: &Container| container.request.ok_or_else(|| missing(&container.name));

@@ -33,8 +33,8 @@ fn pod(now: Time, used: u64, requested: u64) -> PodReading {
     }
 }
 
-/// The replicas after each look, where a deployment of `replicas` evenly splits the load that
-/// `load` tells in thousandths of a core, each pod using what it requests at most.
+/// Returns the replica count after an evaluation at each of `times`. The pods share `load` (in millicores) evenly, and
+/// none uses more than its request.
 fn follow(settings: &Hpa, mut replicas: u32, requested: u64, looks: &[u64], load: impl Fn(u64) -> u64) -> Vec<u32> {
     let mut controller = Controller::new(settings.spec());
     let look = |&at: &u64| {
@@ -48,9 +48,8 @@ fn follow(settings: &Hpa, mut replicas: u32, requested: u64, looks: &[u64], load
     looks.iter().map(look).collect()
 }
 
-/// Kubernetriks' own test (tests/test_hpa.rs): a load of 8 pods' requests for 500 s, then of 2 for
-/// 200 s, and again, looked at every minute from the moment the pods run; target 60 %, no
-/// stabilisation.
+/// Replays Kubernetriks' HPA test (tests/test_hpa.rs). The load alternates between 8 pods' requests for 500 s and 2
+/// pods' for 200 s. The HPA evaluates every minute once the pods run, with a 60% target and no stabilisation.
 fn kubernetriks(target: Metric) -> Vec<u32> {
     let settings = Hpa { metrics: vec![target], downscale_stabilization: SimDuration::ZERO, ..Hpa::up_to(100) };
     let requested = 100_000;
@@ -80,7 +79,7 @@ fn a_dip_takes_nothing_away_for_five_minutes() {
     let looks: Vec<u64> = (1..=30).map(|look| look * 15).collect();
     let load = |at| if at <= 30 { 4_000 } else { 800 };
     let replicas = follow(&Hpa::up_to(10), 5, 1_000, &looks, load);
-    // The last high recommendation is of 30 s; an entry of exactly 300 s still counts.
+    // The last high recommendation is made at 30 s, and still counts when it is exactly 300 s old.
     assert_eq!(replicas[looks.iter().position(|&at| at == 330).unwrap()], 5);
     assert_eq!(replicas[looks.iter().position(|&at| at == 345).unwrap()], 1);
 }

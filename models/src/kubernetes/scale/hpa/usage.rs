@@ -5,19 +5,19 @@
 
 use super::measure::Failure;
 
-/// How usage stands to its target.
+/// The current usage, compared with its target.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Usage {
-    /// What is, by what should be.
+    /// The usage divided by the target.
     pub ratio: f64,
-    /// Percent of the requests, for metrics with requests.
+    /// The usage as a percentage of the resource requests, for utilisation metrics.
     pub utilization: Option<i32>,
-    /// The mean of a pod.
+    /// The mean usage per pod.
     pub average: i64,
 }
 
-/// Usage as a share of requests, given what each pod uses and requests; pods that are not known
-/// request nothing and are left out.
+/// Computes the utilisation from each pod's usage and request. Samples of unknown pods have no request, and are
+/// ignored.
 pub fn utilization(pods: &[(i64, Option<i64>)], target: i32) -> Result<Usage, Failure> {
     let known = pods.iter().filter_map(|&(used, request)| Some((i128::from(used), i128::from(request?))));
     let (used, requested, count) =
@@ -30,7 +30,7 @@ pub fn utilization(pods: &[(i64, Option<i64>)], target: i32) -> Result<Usage, Fa
     Ok(Usage { ratio, utilization: Some(percent), average: narrow(used / count) })
 }
 
-/// The mean of what the pods report, against a target; there must be at least one.
+/// Compares the mean of the pods' values with a target. Panics if `pods` is empty.
 pub fn average(pods: &[(i64, Option<i64>)], target: i64) -> Usage {
     assert!(!pods.is_empty(), "a mean of no pods");
     let used: i128 = pods.iter().map(|&(used, _)| i128::from(used)).sum();

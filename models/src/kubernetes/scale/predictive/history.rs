@@ -25,7 +25,7 @@ pub struct History {
 }
 
 impl History {
-    /// Whether the recording has been read and reaches so far.
+    /// Checks that the recording has been loaded and lasts at least until `until`.
     pub fn validate(&self, traces: &Traces) -> Result<(), SettingsError> {
         let trace = traces.counts(&self.file, &self.column);
         let trace = trace
@@ -42,8 +42,8 @@ impl History {
 
     forward_check!(pub fn check(&self, traces: &Traces));
 
-    /// The load in requests a second, in steps of which the last one ends as the run begins; oldest
-    /// first. Panics if the recording has not been read.
+    /// Returns the load of each step in requests per second, oldest first. The last step ends when the run begins.
+    /// Panics if the recording has not been loaded.
     pub(super) fn steps(&self, traces: &Traces, step: SimDuration) -> Vec<f64> {
         let trace = traces.counts(&self.file, &self.column).expect("a recording of counts has not been read");
         let until = self.until.unwrap_or(length(trace)).min(length(trace));
@@ -58,7 +58,7 @@ fn length(trace: &CountTrace) -> SimDuration {
     trace.interval * trace.counts.len() as u64
 }
 
-/// The requests recorded before `at`, those of an interval spread evenly.
+/// The number of requests recorded before `at`, interpolated linearly within an interval.
 fn before(trace: &CountTrace, at: SimDuration) -> f64 {
     let interval = trace.interval.as_nanos();
     let whole = (at.as_nanos() / interval) as usize;

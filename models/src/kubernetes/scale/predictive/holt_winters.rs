@@ -7,18 +7,18 @@
 //!
 //! Source: Hyndman and Athanasopoulos, Forecasting: Principles and Practice, 3rd edition, sections 8.2 and 8.3.
 
-/// How much of each new error is believed, between 0 and 1.
+/// The smoothing factors: the weight of each new observation, from 0 to 1.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Smoothing {
-    /// By the level.
+    /// The factor for the level (alpha).
     pub(super) level: f64,
-    /// By the trend.
+    /// The factor for the trend (beta).
     pub(super) trend: f64,
-    /// By the season's index of that step.
+    /// The factor for the seasonal index (gamma).
     pub(super) season: f64,
 }
 
-/// A level that moves.
+/// A level with a linear trend.
 #[derive(Clone, Copy, Debug, Default)]
 struct Line {
     level: f64,
@@ -41,20 +41,20 @@ impl Line {
 #[derive(Clone, Debug)]
 pub(super) struct HoltWinters {
     smoothing: Smoothing,
-    /// Steps of a season.
+    /// The number of steps per season.
     season: usize,
-    /// While the first season lasts, its values; then the indices.
+    /// The seasonal indices, or the observed values during the first season.
     indices: Vec<f64>,
-    /// Steps observed.
+    /// The number of steps observed.
     observed: u64,
     line: Line,
 }
 
-/// An index this small says nothing about the level.
+/// Steps with a smaller seasonal index do not correct the level, because dividing by it would amplify noise.
 const INDEX_MIN: f64 = 1e-3;
 
 impl HoltWinters {
-    /// One that has seen nothing; a season is at least a step long.
+    /// Creates a forecaster without observations. `season` must be at least one step.
     pub(super) fn new(smoothing: Smoothing, season: usize) -> HoltWinters {
         assert!(season > 0, "a season of no steps");
         HoltWinters { smoothing, season, indices: Vec::with_capacity(season), observed: 0, line: Line::default() }
@@ -76,7 +76,7 @@ impl HoltWinters {
         (self.observed > 0).then(|| (self.line.ahead(ahead) * index).max(0.0))
     }
 
-    /// Takes the next step's value; `None` if it was not measured, which changes no opinion.
+    /// Records the next step's value. A missing value is replaced by the forecast.
     pub(super) fn observe(&mut self, value: Option<f64>) {
         let Some(value) = value.or_else(|| self.forecast(1)) else { return };
         if self.is_seasonal() {

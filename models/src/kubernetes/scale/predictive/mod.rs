@@ -172,7 +172,7 @@ impl Settings for Predictive {
     }
 }
 
-/// A mean in the making.
+/// A running mean.
 #[derive(Clone, Copy, Debug, Default)]
 struct Mean {
     sum: f64,
@@ -189,11 +189,11 @@ impl Mean {
 struct Predicting {
     settings: Predictive,
     forecaster: HoltWinters,
-    /// The present step's number, from the run's beginning.
+    /// The index of the current step, counted from the start of the run.
     step: u64,
-    /// What was measured in it so far.
+    /// The load measured so far in the current step.
     samples: Mean,
-    /// What was predicted for which step, oldest first.
+    /// Pairs of step index and predicted load, oldest first.
     predictions: VecDeque<(u64, f64)>,
     needs: Recommendations,
 }
@@ -203,10 +203,10 @@ impl Predicting {
         time.as_nanos() / self.settings.step.as_nanos()
     }
 
-    /// Takes in what was measured up to `now`, and closes the steps that are over. Answers with the
-    /// error of the prediction for the last of them.
+    /// Records the load measured up to `now`, and closes the steps that have ended. Returns the relative forecast error
+    /// of the last one.
     fn observe(&mut self, now: Time, load: Option<f64>) -> Option<f64> {
-        // The sample tells of the time before now.
+        // The sample covers the interval that ends at `now`.
         let sampled = self.step_at(Time::from_nanos(now.as_nanos().saturating_sub(1)));
         let mut error = None;
         while self.step < sampled {
@@ -236,7 +236,7 @@ impl Predicting {
     fn predict(&mut self, now: Time) -> Option<f64> {
         let target = self.step_at(now + self.settings.horizon);
         let value = self.forecaster.forecast(target - self.step + 1)?;
-        // One prediction is judged for each step: the first.
+        // Only the first prediction for each step is used to measure the error.
         if self.predictions.back().is_none_or(|&(step, _)| step < target) && target > self.step {
             self.predictions.push_back((target, value));
         }
