@@ -107,7 +107,7 @@ impl std::error::Error for ImportError {}
 pub struct Options {
     /// The Compose profiles to enable. Without any, `COMPOSE_PROFILES` of the `.env` file applies.
     pub profiles: Vec<String>,
-    /// The files with the variables of Compose files, instead of the `.env` beside the first of these.
+    /// The variable files for Compose interpolation. They replace the `.env` beside the first Compose file.
     pub env_files: Vec<String>,
     /// The roots of the repositories in which to look for the Dockerfiles and the source code of images.
     pub repositories: Vec<String>,

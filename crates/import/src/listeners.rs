@@ -10,7 +10,7 @@ use crate::origin::{Origin, Sourced};
 use crate::proxy::image::name_and_tag;
 use crate::system::{Engine, Program, System, Workload};
 
-/// The ports of unchanged images, by the last word of their name.
+/// The default ports of stock images, keyed by the last word of the image name.
 const STOCK: [(&[&str], &[u16]); 6] = [
     (&["postgres", "postgresql", "postgis", "pgvector", "timescaledb"], &[5432]),
     (&["mysql", "mariadb"], &[3306, 33060]),
@@ -54,7 +54,7 @@ fn words(program: &Program) -> Vec<Sourced<&str>> {
     words
 }
 
-/// The values of the last of the options `names`, or else of that key in the redis.conf that the command names.
+/// The values of the last option in `names` on the command line, or else of that key in the mounted redis.conf.
 fn option<'a>(program: &'a Program, names: &[&str]) -> Option<Sourced<Vec<&'a str>>> {
     let words = words(program);
     if let Some(at) = words.iter().rposition(|word| names.contains(&word.value)) {
@@ -120,7 +120,7 @@ fn target_ports(system: &System, workload: &Workload) -> Option<Omission> {
     mistake(workload, &own.origin, "port", reason)
 }
 
-/// The ports of a store in Compose, if its options or its image decide them and nothing else suggests the `wanted` one.
+/// The ports of a Compose store, from its options or image. `None` if they are unknown or may include `wanted`.
 fn known_ports(store: &Workload, wanted: u16) -> Option<Vec<u16>> {
     if let Some(port) = store_port(store) {
         return Some(vec![port.value]);
@@ -138,7 +138,7 @@ fn known_ports(store: &Workload, wanted: u16) -> Option<Vec<u16>> {
     (!is_configured && !is_suggested).then(|| ports.to_vec())
 }
 
-/// The addresses of stores in Compose that have another port, such as the one that is published on the host.
+/// Reports Compose store addresses that use the wrong port, such as the port published on the host.
 fn compose_addresses(system: &System) -> Vec<Omission> {
     let report = |address: &crate::kubernetes::UsedAddress| {
         let (caller, port, name) = (system.workload(&address.caller)?, address.port?, &address.service);

@@ -1,6 +1,6 @@
-//! Recognises documents that are meant for a reader, but that a slip of the keyboard hides from it.
+//! Detects documents that a reader would accept if they did not contain a typo.
 
-/// The kinds that describe traffic. Short ones are absent, because other real kinds differ from them by one letter.
+/// The object kinds that affect traffic. Short names are excluded, because other real kinds are one letter away.
 const KINDS: &str = "Deployment StatefulSet DaemonSet ReplicaSet Rollout Service Ingress HorizontalPodAutoscaler \
     PodDisruptionBudget ConfigMap Secret VirtualService DestinationRule ServiceEntry Gateway HTTPRoute GRPCRoute \
     ScaledObject PrometheusRule";
@@ -32,7 +32,7 @@ pub(crate) fn is_other_format(api_version: &str, kind: &str) -> bool {
     major.is_some_and(|major| major > 1) && kind.starts_with(|letter: char| letter.is_ascii_lowercase())
 }
 
-/// What is wrong with an object's `kind`, if it is nearly one that describes traffic.
+/// An error message if `kind` is a misspelling of a kind that affects traffic.
 pub(crate) fn kind(kind: &str) -> Option<String> {
     if describes_traffic(kind) {
         return None;
@@ -44,7 +44,7 @@ pub(crate) fn kind(kind: &str) -> Option<String> {
     Some(format!("its kind must be spelt {meant}"))
 }
 
-/// What is wrong with a document that has the top-level `keys`, if it is nearly a Kubernetes object.
+/// An error message if the top-level `keys` suggest a malformed Kubernetes object.
 pub(crate) fn object(keys: &[&str]) -> Option<String> {
     let has = |wanted: &str| keys.iter().any(|key| resembles(key, wanted));
     let (identity, body) = (["apiVersion", "kind"], has("metadata") && (has("spec") || has("data")));
@@ -60,7 +60,7 @@ pub(crate) fn object(keys: &[&str]) -> Option<String> {
     })
 }
 
-/// What is wrong with a document that has the top-level `keys`, if one of them is nearly `wanted`.
+/// An error message if one of the top-level `keys` is a misspelling of `wanted`.
 pub(crate) fn key(keys: &[&str], wanted: &str) -> Option<String> {
     let is_misspelt = !keys.contains(&wanted) && keys.iter().any(|key| resembles(key, wanted));
     is_misspelt.then(|| format!("its key `{wanted}` is misspelt"))

@@ -25,7 +25,7 @@ pub(crate) struct Mounts<'a> {
     pub(crate) all: Vec<MountedFile>,
     /// How many folders the search has reached.
     folders: usize,
-    /// Says what was too large to search.
+    /// Notes on files and folders that were too large to search.
     pub(crate) notes: Vec<String>,
 }
 
@@ -50,7 +50,7 @@ impl<'a> Mounts<'a> {
         self.all.push(file);
     }
 
-    /// Adds `source` if it is a text file. Returns whether it is one, or is too large to tell.
+    /// Adds `source` if it is a text file. Returns true if it is text, or is too large to check.
     fn file(&mut self, source: &str, target: &str) -> bool {
         let noted = self.notes.len();
         let Some(text) = read_bounded(self.files, source, &mut self.notes) else { return self.notes.len() > noted };
@@ -71,7 +71,7 @@ impl<'a> Mounts<'a> {
         if self.folders > FOLDERS_MAX {
             return;
         }
-        // Included files of nginx, such as those of sites-enabled, need no ending.
+        // Files that nginx includes, such as those in sites-enabled, need no extension.
         let is_nginx = target.starts_with("/etc/nginx");
         for name in self.files.list(source) {
             let (inner, inner_target) =

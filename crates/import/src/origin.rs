@@ -64,13 +64,13 @@ impl Serialize for Location {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Origin {
-    /// An input file states it.
+    /// The value is stated in an input file.
     File(Location),
-    /// It is the default of this product, such as "Kubernetes" or "nginx".
+    /// The value is the default of the named product, such as "Kubernetes" or "nginx".
     Default(&'static str),
-    /// It was measured in this recording.
+    /// The value was measured in the named recording.
     Measurement(String),
-    /// The input does not say. The text gives the reason for the chosen value.
+    /// The value is not in the input. The text gives the reason for the chosen value.
     Guess(String),
 }
 
@@ -136,7 +136,7 @@ impl Serialize for Origin {
 pub struct Sourced<T> {
     /// The value.
     pub value: T,
-    /// Where it comes from.
+    /// Where the value comes from.
     pub origin: Origin,
 }
 
@@ -167,7 +167,7 @@ impl<T> Sourced<T> {
     }
 }
 
-/// The origins of the plain fields of one object of the description, by the names of the fields.
+/// The origins of an object's fields that are not wrapped in [`Sourced`], keyed by field name.
 #[derive(Clone, Debug, Default)]
 pub struct Origins(Vec<(String, Origin)>);
 

@@ -7,27 +7,27 @@ use crate::draft::DraftValue;
 use crate::ledger::Citations;
 use crate::origin::{Origin, Sourced};
 
-/// The longest line.
+/// The maximum line length.
 const WIDTH: usize = 120;
 const INDENT: &str = "    ";
 
 /// The comment that marks a placeholder value. The `language` crate counts these lines.
 const GUESS: &str = " // guess";
 
-/// A value.
+/// A RON value.
 #[derive(Clone, Debug)]
 pub(crate) enum Ron {
-    /// As it stands: a number, a name, text in quotes.
+    /// A literal that is written verbatim: a number, a name or a quoted string.
     Plain(String),
-    /// A name, if it has one, an opening bracket, and what is inside.
+    /// A bracketed group: its name (possibly empty), its opening bracket and its entries.
     Group(&'static str, char, Vec<Entry>),
 }
 
-/// A field, an entry or an element, with what is to be said of it.
+/// A struct field, map entry or list element, with its comments and origins.
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     comments: Vec<String>,
-    /// With its colon; empty for elements.
+    /// The key, including its colon. Empty for list elements.
     key: String,
     value: Ron,
     origins: Vec<Origin>,
@@ -38,11 +38,11 @@ pub(crate) struct Entry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Presence {
     Written,
-    /// Only if an entry inside it does.
+    /// Written only if a nested entry is written.
     Optional,
-    /// It is the default of the scenario language.
+    /// Not written, because it equals the scenario language's default, unless it is a guess.
     Implied,
-    /// It has no value, and only accounts for its origins; with a reason if they are left out.
+    /// Never written. Records its origins in the ledger as modelled or, if there is a reason, as omitted.
     Ledger(Option<String>),
 }
 
@@ -124,7 +124,7 @@ impl Entry {
         self
     }
 
-    /// Adds the first position that an entry inside it cites, for a group that stands for no object of its own.
+    /// Adds the first position cited by a nested entry as an origin. Use it for a group with no source object.
     pub(crate) fn origin_of_content(self) -> Entry {
         let mut citations = Citations::default();
         self.citations(&mut citations);
@@ -132,12 +132,12 @@ impl Entry {
         self.origins(first.as_ref())
     }
 
-    /// Marks it as a guess, with the reason for its value.
+    /// Marks the entry as a guess, with the reason for its value.
     pub(crate) fn guessed(self, reason: impl Into<String>) -> Entry {
         self.origin(&Origin::guess(reason))
     }
 
-    /// Leaves it out of the file if its value `is_default` in the scenario language, unless it is a guess.
+    /// Omits the entry from the file if `is_default` is true, unless it is a guess.
     pub(crate) fn implied(self, is_default: bool) -> Entry {
         if is_default { Entry { presence: Presence::Implied, ..self } } else { self }
     }
@@ -200,7 +200,7 @@ impl Entry {
         }
         let mut index = 0;
         for entry in self.children().iter().filter(|entry| is_mixed && entry.is_value()) {
-            // A guess has been listed as a whole.
+            // The parent is a guess, and has already been listed as a whole.
             if origins.iter().any(Origin::is_guess) && !entry.has_origins() {
                 index += usize::from(entry.is_written());
                 continue;
@@ -316,7 +316,7 @@ fn close(open: char) -> char {
 /// A comment on as many lines as it needs.
 pub(crate) fn write_comment(comment: &str, indent: &str, out: &mut String) {
     let mut line = format!("{indent}//");
-    // What stands in from the margin goes on there, and an item of a list below its first word.
+    // Continuation lines keep the comment's indentation. In a list item, they align with the first word.
     let mut margin = " ".repeat(1 + comment.len() - comment.trim_start().len());
     let empty = line.len();
     for word in comment.split_whitespace() {

@@ -62,7 +62,7 @@ pub(crate) struct State {
     knative: knative::Defaults,
     machines: Vec<nodes::Machine>,
     blueprints: Vec<nodes::Blueprint>,
-    /// The position of the workload for the pods of each controller that is not in the files, by namespace and owner.
+    /// For Pods whose controller is not in the files: the index of their workload, keyed by namespace and owner.
     pod_owners: BTreeMap<(String, String), usize>,
     pending: mistakes::Pending,
 }
@@ -73,7 +73,7 @@ type Read = fn(&Object<'_>, &mut Reading<'_>) -> Result<(), Wrong>;
 
 const CORE: &[&str] = &[""];
 
-/// The kinds that supply settings to workloads. They have no counterpart of their own.
+/// The object kinds that only supply settings to workloads. They produce nothing in the scenario themselves.
 const SETTINGS: &[Kinds] = &[
     (&["storage.k8s.io"], &["StorageClass"], stateful::storage_class),
     (CORE, &["PersistentVolumeClaim"], stateful::claim),
@@ -99,7 +99,7 @@ const WORKLOADS: &[Kinds] = &[
     (&["karpenter.sh"], &["NodePool", "Provisioner"], nodes::node_pool),
 ];
 
-/// The kinds that lead traffic to workloads, each after those that it refers to.
+/// The object kinds that route traffic to workloads, in dependency order.
 const ROUTING: &[Kinds] = &[(CORE, &["Service"], service::service), (&["flagger.app"], &["Canary"], flagger::canary)];
 
 const SCALING: &[Kinds] = &[
@@ -161,7 +161,7 @@ pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading<'_>) {
     }
 }
 
-/// Accounts for an object that has no counterpart in the description.
+/// Counts and reports an object if its kind is not modelled.
 fn close(object: &Object<'_>, reading: &mut Reading<'_>) {
     let modelled = || [WORKLOADS, ROUTING, mesh::ROUTES, SCALING, OPERATION].into_iter().flatten();
     if modelled().any(|kinds| is_among(object, kinds)) {
@@ -193,7 +193,7 @@ fn read_kinds(stage: &[Kinds], objects: &[Object<'_>], reading: &mut Reading<'_>
     }
 }
 
-/// Records that workloads can be reached from outside through `way`.
+/// Records that `workloads` can be reached from outside the cluster through `source`.
 fn expose(system: &mut System, workloads: &[String], way: &str) {
     for name in workloads {
         let Some(position) = system.workload_position(name) else { continue };
@@ -204,7 +204,7 @@ fn expose(system: &mut System, workloads: &[String], way: &str) {
     }
 }
 
-/// Whether objects of these namespaces can find each other. An empty namespace stands for any.
+/// Whether objects in these two namespaces can refer to each other. An empty namespace matches any other.
 pub(crate) fn is_together(one: &str, other: &str) -> bool {
     one == other || one.is_empty() || other.is_empty()
 }

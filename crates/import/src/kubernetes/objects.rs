@@ -1,4 +1,4 @@
-//! The objects in the input: their identity, and which of them only repeat another.
+//! Identifies the Kubernetes objects in the input, and removes generated and duplicate ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use crate::Reading;
 use crate::ledger::Omission;
 use crate::yaml::Node;
 
-/// The kinds whose controllers create objects that add nothing to their own.
+/// The owner kinds whose generated objects contain no information beyond the owner's spec.
 const CONTROLLERS: &[&str] = &[
     "Deployment",
     "StatefulSet",
@@ -45,13 +45,13 @@ impl<'a> Object<'a> {
         version.rsplit_once('/').map_or("", |(group, _)| group)
     }
 
-    /// Its name in the cluster.
+    /// The object's name in the cluster.
     pub(super) fn own_name(&self) -> &'a str {
         let generated = || Some(self.node.at("metadata.generateName").text()?.trim_end_matches('-'));
         self.node.at("metadata.name").text().or_else(generated).unwrap_or("nameless")
     }
 
-    /// Its name in the scenario.
+    /// The object's name in the scenario.
     pub(super) fn name(&self, reading: &Reading<'_>) -> String {
         reading.called(self.own_name(), &self.namespace())
     }
@@ -61,14 +61,14 @@ impl<'a> Object<'a> {
         self.node.at("metadata.namespace").text_or("")
     }
 
-    /// Reports it as left out as a whole, without its content.
+    /// Reports the whole object as omitted, without listing its fields.
     pub(super) fn leave_out(&self, reason: &str, reading: &mut Reading<'_>) {
         let omission = Omission::new(self.node.location.clone(), self.kind(), &self.name(reading), "");
         reading.system.ledger.report(omission.reason(reason));
         self.node.accept();
     }
 
-    /// The kind and name of each of its owners that generates it from its own settings.
+    /// The kind and name of each owner whose kind is in `CONTROLLERS`.
     pub(super) fn controllers(&self) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         let owners = self.node.at("metadata.ownerReferences").items().unwrap_or_default().iter();
         let owners = owners.filter_map(|owner| Some((owner.key("kind").peek()?, owner.key("name").peek()?)));
@@ -98,7 +98,8 @@ pub(super) fn drop_generated(objects: &mut Vec<Object<'_>>) {
         objects.iter().map(|object| (object.namespace(), object.kind(), object.own_name())).collect();
     objects.retain(|object| {
         let is_present = |(kind, name): (&str, &str)| {
-            // The name of an intermediate owner that was not exported is that of its own owner, and a suffix.
+            // If the direct owner was not exported, look for its parent: ReplicaSet `web-abc` belongs to Deployment
+            // `web`.
             let parents: &[&str] = match kind {
                 "ReplicaSet" => &["Deployment", "Rollout"],
                 "ReplicationController" => &["DeploymentConfig"],

@@ -16,7 +16,7 @@ use crate::yaml::{Node, Wrong};
 
 pub(super) const ZONE: &str = "topology.kubernetes.io/zone";
 pub(super) const REGION: &str = "topology.kubernetes.io/region";
-/// Stands for `kubernetes.io/hostname`, to which a scenario gives values of its own.
+/// Replaces the label `kubernetes.io/hostname`, whose values the simulator assigns itself.
 pub(super) const HOST: &str = "node-name";
 pub(super) const EFFECTS: &[&str] = &["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
@@ -127,7 +127,7 @@ fn weight(node: &Node) -> Result<u32, Wrong> {
     Ok(weight.clamp(1, 100))
 }
 
-/// The scope of the `topologyKey` of a rule, which is reported if it has none.
+/// The scope of a rule's `topologyKey`. Reports the rule if the key is not supported.
 fn scope(rule: &Node) -> Option<Scope> {
     match label_key(rule.key("topologyKey").text().unwrap_or_default()) {
         HOST => Some(Scope::Node),
@@ -140,7 +140,7 @@ fn scope(rule: &Node) -> Option<Scope> {
     }
 }
 
-/// The `labelSelector` of a rule, which is reported if it has none.
+/// The `labelSelector` of a rule. Reports the rule if it has no selector.
 fn pods(rule: &Node) -> Result<Option<Vec<Requirement>>, Wrong> {
     unmodelled(rule.key("matchLabelKeys"), "the pods of all versions are counted together");
     let selector = selector(rule.key("labelSelector"))?;
@@ -190,7 +190,7 @@ fn toleration(node: &Node, placement: &mut Placement) -> Result<(), Wrong> {
         operator.accept();
     }
     if is_for_lost_nodes {
-        // Without a time, its pods stay on a lost node for ever.
+        // Without `tolerationSeconds`, the pods stay on a lost node for ever.
         let unlimited = if operator.is_null() { node } else { operator };
         placement.eviction_seconds.push(seconds.unwrap_or_else(|| unlimited.sourced(f64::INFINITY)));
         if key.is_some() {
@@ -254,7 +254,7 @@ impl Sets {
         Arc::clone(self.selected.entry((namespaces.to_vec(), selector.to_vec())).or_insert_with(search))
     }
 
-    /// The label that selects exactly the pods of `workloads` in the scenario. Several workloads are given one.
+    /// The label that selects exactly the pods of `workloads` in the scenario. For several workloads, adds a new label.
     fn label(&mut self, workloads: &Arc<[usize]>, reading: &mut Reading<'_>) -> (String, String) {
         if let [only] = workloads[..] {
             return ("app".to_owned(), reading.system.workloads[only].name.clone());

@@ -1,8 +1,8 @@
 //! Reads the probes and the lifecycle hooks of a container.
 //!
-//! Source: Kubernetes 1.33. An HTTP or gRPC probe of the port that serves requests waits in line with them, so an
-//! overloaded or hung process fails it. Other probes only check that the process listens. The duration of a hook is
-//! known only as far as it sleeps.
+//! Source: Kubernetes 1.33. An HTTP or gRPC probe of the serving port queues with ordinary requests, so an overloaded
+//! or hung process fails it. Other probes only check that the process listens. Only the `sleep` commands of a hook
+//! count towards its duration.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::yaml::{Node, Wrong};
 
 const KINDS: [(&str, &str); 3] =
     [("startup", "startupProbe"), ("readiness", "readinessProbe"), ("liveness", "livenessProbe")];
-/// Parts of the names of ports that have a server of their own, beside the one for requests.
+/// Name fragments of ports that are served separately from application requests.
 const SIDE_PORTS: &[&str] = &["metric", "admin", "manage", "health", "debug", "prom", "status", "probe", "monitor"];
 /// Programs with which a probe sends a request.
 const CLIENTS: &[&str] = &["curl", "wget", "grpc_health_probe", "grpc-health-probe"];
@@ -21,7 +21,7 @@ const CLIENTS: &[&str] = &["curl", "wget", "grpc_health_probe", "grpc-health-pro
 /// The settings of a probe that the public [`Probe`] lacks.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ProbeDetails {
-    /// Whether it is a request to the port that serves traffic.
+    /// Whether the probe is a request to the port that serves traffic.
     pub(crate) is_request: Sourced<bool>,
     pub(crate) grace_seconds: Option<Sourced<f64>>,
 }
@@ -123,12 +123,12 @@ pub(super) fn hooks(lifecycle: &Node) -> Result<Sourced<f64>, Wrong> {
     Ok(Sourced::new(seconds.unwrap_or(0.0), command.origin_or(KUBERNETES)))
 }
 
-/// What can be told of a command line without running it.
+/// The result of statically analysing a command line.
 pub(super) struct Script {
-    /// The sum of its `sleep` commands.
+    /// The total duration of its `sleep` commands, in seconds.
     pub(super) sleep_seconds: Option<f64>,
     pub(super) has_loop: bool,
-    /// Whether it does nothing else that takes time.
+    /// Whether sleeping is the only thing in the script that takes time.
     only_sleeps: bool,
 }
 

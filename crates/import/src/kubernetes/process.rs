@@ -22,7 +22,7 @@ enum Kind {
     Secret,
 }
 
-/// The keys of a ConfigMap or Secret, in both forms, so that all pods that use it can share them.
+/// The entries of a ConfigMap or Secret, as variables and as files. All pods that use the object share them.
 #[derive(Debug)]
 struct Data {
     variables: Arc<[Variable]>,
@@ -216,7 +216,7 @@ fn value(node: &Node, text: String) -> Sourced<String> {
     Sourced::new(text, node.place())
 }
 
-/// The value of a variable that may be written out.
+/// The value of a variable, unless it is secret.
 fn public(variable: &Variable) -> Option<&str> {
     variable.secret.is_none().then_some(&variable.value.value)
 }
@@ -226,7 +226,7 @@ fn exposed(variable: &Variable) -> Option<&str> {
     variable.secret.as_ref().map_or(Some(&variable.value.value), Secret::expose)
 }
 
-/// Replaces each `$(NAME)` for which `value` gives one, and `$$` by `$`.
+/// Replaces each `$(NAME)` that `value` can resolve, and replaces `$$` with `$`.
 fn expand(text: &str, program: &Program, value: fn(&Variable) -> Option<&str>) -> String {
     let (mut expanded, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once('$') {

@@ -12,11 +12,11 @@ use crate::system::{Resources, System};
 use crate::units::quantity;
 use crate::yaml::{Node, Wrong};
 
-/// Each resource, and what its quantities look like.
+/// Each resource name, with its expected format for error messages.
 const RESOURCES: [(&str, &str); 2] =
     [("cpu", "a CPU quantity, such as 500m"), ("memory", "a memory quantity, such as 128Mi")];
 
-/// The most cores and bytes that a container is imported with. No common node has more.
+/// The maximum CPU (cores) and memory (bytes) of an imported container. No common node has more.
 const AMOUNTS_MAX: [f64; 2] = [1_024.0, (1_u64 << 42) as f64];
 
 /// What a LimitRange says about one resource of each container.
@@ -34,7 +34,7 @@ pub(super) struct LimitRanges(BTreeMap<String, [Bounds; 2]>);
 
 impl LimitRanges {
     fn of(&self, namespace: &str) -> Option<&[Bounds; 2]> {
-        // A workload without a namespace belongs to that of a LimitRange only if there is no choice.
+        // A workload without a namespace uses a namespaced LimitRange only if exactly one namespace has any.
         let only = || self.0.values().next().filter(|_| namespace.is_empty() && self.0.len() == 1);
         self.0.get(namespace).or_else(|| self.0.get("")).or_else(only)
     }

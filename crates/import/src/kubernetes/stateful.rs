@@ -1,7 +1,8 @@
-//! Reads what is specific to a StatefulSet: its pod management, its update strategy and the reach of its volumes.
+//! Reads the settings specific to a StatefulSet: pod management, update strategy, and which nodes can mount its
+//! volumes.
 //!
-//! The reach follows from the provisioner and parameters of the StorageClass, if the files contain it. Otherwise it is
-//! guessed from the name of the class.
+//! A volume's reach follows from the provisioner and parameters of the StorageClass, if the files contain it. Otherwise
+//! it is guessed from the name of the class.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +41,7 @@ pub(crate) enum Sharing {
     OnePod,
     /// ReadWriteOnce.
     OneNode,
-    /// Any, or the files do not say.
+    /// Any number of pods, or the access mode is unknown.
     Open,
 }
 

@@ -20,7 +20,7 @@ pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'
             .find(|node| !node.is_null()),
         _ => None,
     };
-    // The deadline must be later, and no duration is longer than the maximum.
+    // Leave room for the progress deadline, which must exceed `minReadySeconds` but not the maximum duration.
     workload.min_ready_seconds = workload.min_ready_seconds.min(crate::units::SECONDS_MAX - 600.0);
     let earliest = workload.min_ready_seconds + 1.0;
     let deadline = seconds(deadline.unwrap_or(spec.key("progressDeadlineSeconds")), from(earliest))?;

@@ -4,7 +4,7 @@ use super::Object;
 use super::workload::ONE_SHOT;
 use crate::Reading;
 
-/// API groups, their kinds (none for all), and the reason.
+/// (API group, kinds, reason). An empty list of kinds covers the whole group.
 const KINDS: &[(&str, &[&str], &str)] = &[
     ("batch", &["Job", "CronJob"], ONE_SHOT),
     ("chaos-mesh.org", &[], "only the pod, network and stress experiments of Chaos Mesh are imported"),

@@ -12,7 +12,7 @@ use crate::origin::Sourced;
 use crate::system::Workload;
 use crate::yaml::{Node, Wrong};
 
-/// The most replicas that a service of a scenario can have.
+/// The maximum number of replicas of a service in a scenario.
 pub(super) const REPLICAS_MAX: f64 = 100_000.0;
 pub(super) const ONE_SHOT: &str = "one-shot work gets no traffic, and its load on other services is not modelled";
 
@@ -66,7 +66,7 @@ pub(super) fn pod(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), 
         return Ok(());
     }
     if !object.node.at("metadata.uid").is_null() || !object.node.at("status.phase").is_null() {
-        // The scheduler has filled it in.
+        // In an exported Pod, the scheduler has set `nodeName`, so it is not a constraint.
         object.node.at("spec.nodeName").accept();
     }
     let mut workload = with_pods(object, "Pod", object.node, reading)?;
@@ -132,7 +132,7 @@ fn report(pod: &Node) -> Result<(), Wrong> {
     Ok(())
 }
 
-/// The name of an object, with its kind if another workload has the name.
+/// A unique workload name for an object. Appends the kind, and then a number, if the name is taken.
 fn free_name(object: &Object<'_>, kind: &str, reading: &Reading<'_>) -> String {
     let name = object.name(reading);
     let with_kind = format!("{name}-{}", kind.to_lowercase());
@@ -161,7 +161,7 @@ fn adopt(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> Wor
     workload
 }
 
-/// The position of the workload that a reference with `name` and `kind` means, or else the name that is missing.
+/// The index of the workload that a `name` and `kind` reference points to. The error is the missing name.
 pub(super) fn target(reference: &Node, namespace: &str, reading: &Reading<'_>) -> Result<usize, String> {
     let name = reading.called(&reference.key("name").text_or(""), namespace);
     let kind = reference.key("kind").text();

@@ -11,12 +11,12 @@ use super::walk::Found;
 use super::{Deployment, Inputs, Request, SkipKind, Skipped, helm, kustomize};
 use crate::File;
 
-/// The most projects that are tried in one folder, and the most values files that are tried for a hint.
+/// The maximum number of projects tried per folder, and of values files tried for a hint.
 const MAX_ATTEMPTS: usize = 8;
-/// The most commands or files that an error lists.
+/// The maximum number of commands or files listed in an error.
 const MAX_LISTED: usize = 20;
 
-/// A project that was tried in vain.
+/// A project that could not be imported.
 struct Failure {
     project: Project,
     kind: SkipKind,
@@ -61,7 +61,7 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
                 return Ok(());
             }
             Err((kind, why)) => {
-                // Only a project that turns out to have no workloads gives way to another.
+                // Fall back to another project only if this one turned out to have no workloads.
                 candidates
                     .retain(|other| kind == SkipKind::Unused && other.workloads > 0 && other.path() != project.path());
                 let hint = working_command(&project, &repository, request).unwrap_or_default();
@@ -112,7 +112,7 @@ fn commands(repository: &Repository, projects: &[Project], request: &Request) ->
         let options = options(project, request);
         format!("\n  {}{options}{}", repository.alternative(project).command, request.command_suffix)
     };
-    // Neighbouring charts only may belong together, so their merge comes last.
+    // A merge of neighbouring charts is only a guess, so list it last.
     let (merges, others): (Vec<&Project>, Vec<&Project>) = projects.iter().partition(|project| project.is_uncertain);
     let mut text: String = others.into_iter().chain(merges).take(MAX_LISTED).map(line).collect();
     if projects.len() > MAX_LISTED {
@@ -224,7 +224,7 @@ fn missing_charts(folder: &Path, request: &Request) -> Option<Skipped> {
     Some(Skipped::new(folder, SkipKind::NotRendered, &reason))
 }
 
-/// A hint with a command that does render the chart of `failed`, with one of its values files or without downloads.
+/// Suggests a command that renders the failed chart, by adding a values file or skipping missing dependencies.
 fn working_command(failed: &Project, repository: &Repository, request: &Request) -> Option<String> {
     let [Part::Chart { folder, values }] = &failed.parts[..] else { return None };
     let skip_missing_charts = !helm::missing_dependencies(folder, &request.disk).is_empty();

@@ -1,4 +1,4 @@
-//! Tells the applications of a project from the stores and tools beside them, and projects from each other.
+//! Distinguishes a project's applications from its stores and tools, and compares projects by application names.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -37,7 +37,7 @@ pub(super) fn is_application(role: Role) -> bool {
     matches!(role, Role::Server | Role::Worker | Role::Proxy)
 }
 
-/// Whether `path` is in a folder of the monitoring, whose own tools and sample applications are not recognised.
+/// Whether `path` is in a monitoring folder. Custom tools and samples there would otherwise count as applications.
 pub(super) fn is_monitoring(path: &Path) -> bool {
     path.iter().any(|name| ["monitor", "monitoring", "observability", "logging"].iter().any(|known| name == *known))
 }
@@ -45,7 +45,7 @@ pub(super) fn is_monitoring(path: &Path) -> bool {
 /// The applications of a project.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Applications {
-    /// An estimate for what is not rendered yet.
+    /// The number of applications. It is an estimate for a project that has not been rendered.
     pub(super) count: usize,
     /// The words of their names and images.
     words: BTreeSet<String>,
@@ -59,7 +59,7 @@ impl Applications {
         self.call(image.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).unwrap_or_default());
     }
 
-    /// Adds a name of the whole, such as that of a chart.
+    /// Adds the words of a name, such as a chart's, without counting an application.
     pub(super) fn call(&mut self, name: &str) {
         self.words.extend(words(name));
     }
@@ -69,7 +69,7 @@ impl Applications {
         self.words.extend(other.words.iter().cloned());
     }
 
-    /// Whether both seem to be the same system, or parts of it. Without any telling name, they may be.
+    /// Whether both appear to be the same system, or parts of it. True if either has no distinctive name.
     pub(super) fn resembles(&self, other: &Applications) -> bool {
         self.words.is_empty() || other.words.is_empty() || !self.words.is_disjoint(&other.words)
     }

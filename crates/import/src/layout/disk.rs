@@ -14,7 +14,7 @@ use crate::builds::is_auxiliary;
 /// The largest configuration file, in bytes.
 const FILE_BYTES_MAX: usize = 256 << 20;
 
-/// Appends the rest of `input` to `bytes`, which have the start of a configuration file.
+/// Appends the rest of `input` to `bytes`, which already holds the start of a configuration file.
 ///
 /// # Errors
 ///
@@ -119,7 +119,7 @@ impl FileSystem for Disk {
     fn read(&self, path: &str) -> io::Result<String> {
         let path = Path::new(path);
         self.allow(path).map_err(|why| io::Error::new(io::ErrorKind::PermissionDenied, why))?;
-        // Readers tell a missing file by the kind of the error.
+        // Keep the `NotFound` error kind, which readers use to detect a missing file.
         fs::metadata(path)?;
         self.text(path).map_err(io::Error::other)
     }

@@ -1,4 +1,4 @@
-//! Recognises the format of a file, by its content wherever that decides it.
+//! Detects the format of a file, from its content where possible.
 
 use std::path::Path;
 
@@ -27,10 +27,10 @@ pub(super) enum Format {
     Unsupported {
         /// A sentence that says what to do.
         reason: String,
-        /// Whether it shapes the traffic of a deployment beside it, instead of being another deployment.
+        /// Whether the file affects the traffic of a neighbouring deployment, rather than being a separate deployment.
         affects_traffic: bool,
     },
-    /// It is meant to be a manifest or a rule file, but has this mistake.
+    /// A malformed manifest or rule file, with a description of the mistake.
     Misspelt(String),
     /// Anything else, with its top-level keys if it is YAML.
     Other(Vec<String>),
@@ -176,7 +176,7 @@ fn by_keys(outline: Outline, name: &str, text: &str) -> Format {
 
 /// CI pipelines and values files have `services` too, but Compose allows only a few other top-level keys.
 ///
-/// A file that is only meant for Compose counts too, so that its mistake is reported.
+/// A malformed file that was clearly intended for Compose also counts, so that its error is reported.
 fn is_compose(outline: &Outline, name: &str, text: &str) -> bool {
     let is_named = name.contains("compose") && !name.contains("composer");
     let is_services = |key: &String| misspelt::resembles(key, "services");
@@ -223,7 +223,7 @@ pub fn is_configuration(name: &str, start: &str) -> bool {
     const KEYS: [&str; 6] = ["apiVersion", "services", "groups", "include", "static_resources", "containerDefinitions"];
     let start = start.trim_start_matches('\u{feff}').trim_start();
     let Some(inner) = start.strip_prefix('{') else {
-        // Many a line of configuration, such as `maxconn 256`, is also a Prometheus sample.
+        // Many configuration lines, such as `maxconn 256`, are also valid Prometheus samples.
         let is_yaml = name.ends_with(".yaml") || name.ends_with(".yml");
         return is_yaml || !start.starts_with('[') && !matches!(detect(Path::new(name), start), Format::Other(_));
     };

@@ -30,7 +30,7 @@ struct Dependency {
     alias: String,
     /// The folder of a `file://` dependency.
     folder: Option<PathBuf>,
-    /// Whether it is in the chart's `charts` folder.
+    /// Whether the dependency is in the chart's `charts` folder.
     is_present: bool,
 }
 
@@ -77,7 +77,7 @@ impl Chart {
         Chart { folder: folder.to_owned(), name: text(&chart, "name"), is_library, dependencies }
     }
 
-    /// The name of the release. With the chart's own name, most charts name their objects most briefly.
+    /// The Helm release name. Using the chart's own name gives the shortest object names in most charts.
     fn release(&self) -> String {
         let name: String = self
             .name
@@ -188,13 +188,13 @@ fn with_values(file: &Found, charts: &[(Project, BTreeSet<String>)]) -> Option<P
     Some(project)
 }
 
-/// The folder of the chart that `file` is a template or the values of.
+/// The folder of the chart that a template or values file belongs to.
 pub(super) fn chart_of(file: &Path) -> Option<PathBuf> {
     let folders = [".", "..", "../..", "../../.."].map(|up| join(parent(file), up));
     folders.into_iter().find(|folder| folder.join(CHART).is_file())
 }
 
-/// The names of the dependencies that would have to be downloaded, and whether any other is not in `charts` yet.
+/// The names of the dependencies that need downloading, and whether a local dependency is missing from `charts`.
 fn missing(chart: &Chart, disk: &Disk, depth: usize) -> (Vec<String>, bool) {
     let (mut remote, mut has_local) = (Vec::new(), false);
     for dependency in chart.dependencies.iter().filter(|one| !one.is_present) {
@@ -274,7 +274,7 @@ fn source_folders(chart: &Chart, prefix: String, disk: &Disk, depth: usize, fold
     folders.insert(prefix, chart.folder.clone());
 }
 
-/// The option that keeps Helm from downloading what a schema among the chart's `files` refers to, if one may.
+/// The option that stops Helm from downloading remote schemas, if a schema among the chart's `files` may refer to one.
 fn schema_option(helm: &Tool, files: &[PathBuf], request: &Request) -> Result<Option<&'static str>, String> {
     const OPTION: &str = "--skip-schema-validation";
     let Some(file) = schema::may_download(files, &request.disk) else { return Ok(None) };
@@ -284,7 +284,7 @@ fn schema_option(helm: &Tool, files: &[PathBuf], request: &Request) -> Result<Op
     }
 }
 
-/// What to do about the error `why` of `command`, which ran without the `skipped` dependencies.
+/// Advice for the `error` from `command`, which ran without the `skipped` dependencies.
 fn advice(why: &str, skipped: &[String], build: &str, command: &str) -> String {
     let values = format!("Pass the values that it needs with `--values FILE`. For the full message, run:\n  {command}");
     let names = skipped.join(", ");

@@ -18,7 +18,7 @@ use super::walk::Found;
 use super::{Disk, Request};
 use crate::yaml::{self, Node};
 
-/// What a reference in a kustomization is to.
+/// The kind of file that a kustomization refers to.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Use {
     Resource,
@@ -40,7 +40,7 @@ pub(super) struct Closure {
     /// All other files.
     data: Vec<PathBuf>,
     is_component: bool,
-    /// Why it cannot be rendered offline.
+    /// Why the kustomization cannot be rendered offline.
     obstacle: Option<String>,
     needs_helm: bool,
 }
@@ -130,7 +130,8 @@ impl Closure {
                 if purpose == Use::Plugin { yaml::documents("", reference).unwrap_or_default() } else { Vec::new() };
             return inline.iter().for_each(|document| self.paths(document, from, Use::Data, disk));
         }
-        // A URL can contain a token, and a generator's literal can be misplaced among its files.
+        // Avoid echoing secrets: a URL can contain a token, and a generator's literal may be listed as a file by
+        // mistake.
         let name = if purpose == Use::Data || reference.contains([':', '=', '@']) { "a file" } else { reference };
         let from_line = format!("{}:{line}", shown(from));
         if is_remote(reference) {
@@ -174,7 +175,7 @@ impl Closure {
     }
 }
 
-/// The canonical path of each patch that a kustomization in `folder` or the two above it uses, with the folder of that.
+/// Maps each patch's canonical path to the folder of the kustomization that uses it. Searches `folder` and two parents.
 pub(super) fn patches_near(folder: &Path, disk: &Disk) -> BTreeMap<PathBuf, PathBuf> {
     let mut patches = BTreeMap::new();
     for overlay in ["../..", "..", "."].map(|up| join(folder, up)) {

@@ -12,7 +12,7 @@ use super::paths::{Position, Stage, environment_of_file, file_name, holds_exampl
 use super::project::{Kind, Part, Project};
 use super::walk::Found;
 
-/// The most combinations that are formed in one folder. Further alternatives are projects of their own.
+/// The maximum number of combinations formed per folder. Further alternatives become separate projects.
 const MAX_COMBINATIONS: usize = 12;
 
 /// The projects that `files` form below `root`.
@@ -100,7 +100,7 @@ fn single_files(files: &[&Found]) -> Vec<Project> {
     files.iter().zip(&names).map(project).collect()
 }
 
-/// The largest sets of `members` that contain no alternatives, such that each member is in at least one.
+/// Merges `members` into maximal sets without conflicts, so that each member is in at least one set.
 fn combine(mut members: Vec<Project>) -> Vec<Project> {
     if members.len() < 2 {
         return members;

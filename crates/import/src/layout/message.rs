@@ -1,4 +1,4 @@
-//! Quotes an error of Helm or Kustomize without any value.
+//! Redacts values from the error messages of Helm and Kustomize.
 //!
 //! The tools print values and whole objects, and a chart can print a value in any encoding. So a word is quoted only if
 //! it is known from elsewhere: the tools' own messages, a chart's messages, or the keys and names of the files.
@@ -114,7 +114,7 @@ impl Vocabulary {
         }
     }
 
-    /// A text without spaces, if all its words are known or are positions such as `line 3` and `api.yaml:3:14`.
+    /// Returns `part` if all its words are known or are positions (`line 3`, `api.yaml:3:14`). Otherwise redacts it.
     fn part(&self, part: &str, previous: &str) -> String {
         let position = [".yaml:", ".yml:", ".tpl:", ".txt:"].iter().find_map(|end| part.find(end));
         let is_known = |word: &str| {

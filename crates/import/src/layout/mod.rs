@@ -54,7 +54,7 @@ use self::source_map::{Rendered, SourceMap};
 pub use self::temporary::remove_temporary_folders;
 use crate::{Draft, File, FileSystem, ImportError, Omission, Options, System, yaml};
 
-/// The most skipped files that the error for an empty import lists.
+/// The maximum number of skipped files listed in the error for an empty import.
 const MAX_REASONS: usize = 10;
 
 /// Something to import.
@@ -139,15 +139,15 @@ pub struct Alternative {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum SkipKind {
-    /// It is a chart or overlay that could not be rendered, or not completely.
+    /// A chart or overlay that could not be rendered, or only in part.
     NotRendered,
-    /// It, or an object in it, could not be read.
+    /// The file, or an object in it, could not be read.
     Unreadable,
-    /// It is the configuration of a product that has no reader.
+    /// The configuration of a product that has no reader.
     Unsupported,
-    /// It could be read, but is not part of the imported project.
+    /// A readable file that is not part of the imported project.
     Unused,
-    /// It is not part of a deployment: test data, third-party files and so on.
+    /// A file that is not part of any deployment, such as test data or a third-party file.
     Ignored,
 }
 
@@ -162,7 +162,7 @@ impl SkipKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Skipped {
-    /// Its path.
+    /// The path of the file or folder.
     pub file: String,
     /// The line of the error, if there is one.
     pub line: Option<u64>,
@@ -182,7 +182,7 @@ impl Skipped {
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Rendering {
-    /// The name that locations give for the text.
+    /// The file name used for the rendered text in source locations.
     pub name: String,
     /// The shell command that prints it.
     pub command: String,
@@ -364,7 +364,7 @@ fn interpret(
     Ok(Imported { system, inputs })
 }
 
-/// What the files have instead of workloads.
+/// Explains why the files yielded no workloads.
 fn reasons_for_nothing(system: &System) -> Vec<String> {
     let mut reasons: Vec<String> = system.errors.iter().map(ToString::to_string).collect();
     if !system.not_started.is_empty() {

@@ -100,7 +100,7 @@ pub(super) fn stage(environment: Option<&str>) -> Stage {
     }
 }
 
-/// `name` with the usual spelling if it is an environment's, so that `prod` and `production` are the same.
+/// Normalises an environment name, so that `prod` and `production` are equal. Other names are unchanged.
 pub(super) fn environment_name(name: &str) -> String {
     environment_word(name).unwrap_or(name).to_owned()
 }
@@ -117,11 +117,11 @@ pub(super) fn holds_environments(name: &str) -> bool {
     ["overlays", "overlay", "environments", "envs", "env", "stages", "clusters"].contains(&name)
 }
 
-/// What the folders between a repository's root and a file say about it.
+/// The properties of a file that are inferred from the folders between it and the repository root.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Position {
     pub(super) environment: Option<String>,
-    /// Whether it is an example, a test or an optional extra, and not the deployment itself.
+    /// Whether the file is an example, a test or an optional extra, rather than part of the deployment.
     pub(super) is_example: bool,
 }
 

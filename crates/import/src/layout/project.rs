@@ -7,7 +7,7 @@ use super::contents::{Applications, is_application, role};
 use super::outline::Object;
 use super::paths::{Position, quoted};
 
-/// How a project is deployed. When all else is equal, the first describes production best.
+/// How a project is deployed. In a tie, the earlier variant is preferred as the description of production.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     Kustomize,
@@ -31,7 +31,7 @@ impl Kind {
     }
 }
 
-/// Something that one argument of the command names.
+/// A file, chart or kustomization. Each corresponds to one argument of `gameday import`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Part {
     File(PathBuf),
@@ -62,17 +62,17 @@ pub(super) struct Project {
     pub(super) parts: Vec<Part>,
     pub(super) environment: Option<String>,
     pub(super) role: Role,
-    /// Whether it is an optional variation of another project that is not an environment.
+    /// Whether this is an optional variation of another project, rather than an environment.
     pub(super) is_variant: bool,
-    /// Whether its parts only may belong together, so that the user has to choose.
+    /// Whether grouping the parts is only a guess, so that the user has to choose.
     pub(super) is_uncertain: bool,
-    /// The number of workloads; an estimate for what is not rendered yet.
+    /// The number of workloads. It is an estimate for a project that has not been rendered.
     pub(super) workloads: usize,
     /// The workloads that are neither stores nor tools.
     pub(super) applications: Applications,
     /// Each application with one of its Compose profiles, if none runs without a profile.
     pub(super) profiles: Vec<(String, String)>,
-    /// What it defines. Projects that define the same thing are alternatives.
+    /// The objects that the project defines. Projects that define the same object are alternatives.
     pub(super) definitions: Definitions,
     /// The file of variables, for a Compose project that has only a sample of `.env`.
     pub(super) env_file: Option<PathBuf>,
@@ -163,12 +163,12 @@ impl Definitions {
         self.0.contains_key(&format!("{kind}/{name}"))
     }
 
-    /// Whether both define one object.
+    /// Whether the two have any object in common.
     pub(super) fn overlaps(&self, other: &Definitions) -> bool {
         self.shares(other, &[""])
     }
 
-    /// Whether both have one workload or one file.
+    /// Whether the two have a workload or a file in common.
     pub(super) fn shares_workload(&self, other: &Definitions) -> bool {
         self.shares(other, &["workload/", "file/"])
     }

@@ -1,4 +1,4 @@
-//! Splits the files below a folder into projects, and ranks these.
+//! Groups the files below a folder into projects, and ranks the projects.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ const PROXIES: [&str; 3] = ["nginx", "openresty", "haproxy"];
 pub(super) struct Repository {
     pub(super) root: PathBuf,
     pub(super) found: Vec<Found>,
-    /// Best first.
+    /// The projects, best first.
     pub(super) projects: Vec<Project>,
     pub(super) skipped: Vec<Skipped>,
     /// The files that belong to a chart or kustomization.
@@ -31,7 +31,7 @@ pub(super) struct Repository {
     title: BTreeSet<String>,
 }
 
-/// What decides between projects, most important first. Less is better.
+/// The sort key for projects, most significant field first. Lower is better.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     is_empty: bool,
@@ -137,7 +137,7 @@ impl Repository {
             && !others.iter().any(is_other_system)
     }
 
-    /// What the repository has instead of an application, if `best` is not one and is not the folder as a whole.
+    /// Describes what the repository contains if `best` is neither an application nor the whole folder.
     pub(super) fn doubt(&self, best: &Project) -> Option<&'static str> {
         let is_whole = self.is_root(best) || self.paths(best) == [self.root.as_path()];
         if is_whole || best.workloads == 0 {
@@ -171,7 +171,7 @@ impl Repository {
         let shortest = |part: &'a Part| {
             let whole =
                 folders(part.path(), &self.root).take_while(|folder| self.counts.get(*folder) == counts.get(folder));
-            // The folders above the last one that adds files would only make the path less telling.
+            // Use the deepest folder that contains all these files, because it is the most specific.
             let whole: Vec<&Path> = whole.collect();
             let most = whole.last().map(|folder| counts[folder]);
             whole.into_iter().find(|folder| Some(counts[folder]) == most).unwrap_or(part.path())
@@ -189,7 +189,7 @@ impl Repository {
         }
     }
 
-    /// The rule files and proxy configuration that go with `project`, though it does not refer to them.
+    /// The rule files and proxy configurations that belong with `project`, although it does not refer to them.
     pub(super) fn companions<'a>(&'a self, project: &'a Project) -> Vec<&'a Found> {
         let fits = |file: &&Found| project.kind == Kind::Rules || goes_with(file, project);
         let mut companions: Vec<&Found> = self.proxy_files(project).filter(fits).collect();
@@ -249,7 +249,7 @@ impl Repository {
         })
     }
 
-    /// The files that neither `used` nor any project with workloads contains, so that nothing else would mention them.
+    /// The files that are neither in `used` nor in a project with workloads, and would otherwise go unreported.
     pub(super) fn unused(&self, used: &BTreeSet<&Path>) -> Vec<Skipped> {
         let projects = self.projects.iter().filter(|project| project.workloads > 0);
         let listed: BTreeSet<&Path> = projects.flat_map(|project| &project.parts).map(Part::path).collect();
@@ -274,7 +274,7 @@ fn goes_with(file: &Found, project: &Project) -> bool {
     is_same_environment && !file.position.is_example
 }
 
-/// The manifests that stand on their own, and the paths of the files that only a kustomization gives a meaning.
+/// The standalone manifests, and the paths of the files that are meaningful only within a kustomization.
 ///
 /// `used` has the canonical paths of the files that kustomizations refer to.
 fn plain_manifests<'a>(
@@ -327,8 +327,8 @@ fn folders<'a>(path: &'a Path, root: &'a Path) -> impl Iterator<Item = &'a Path>
 
 /// Joins the charts or overlays of a repository that has one for each service.
 ///
-/// Folders of the same name and environment, such as `*/overlays/prod`, belong together. Neighbours such as `charts/*`
-/// only may.
+/// Folders with the same name and environment, such as `*/overlays/prod`, are merged. Siblings such as `charts/*` are
+/// offered as an uncertain group.
 fn with_groups(projects: Vec<Project>) -> Vec<Project> {
     let (mut same_name, mut single) = (BTreeMap::<_, Vec<Project>>::new(), Vec::new());
     for project in projects {
@@ -360,7 +360,7 @@ fn group(members: &[Project]) -> Option<Project> {
     })
 }
 
-/// A project for each main nginx configuration with the files beside and below it, and for each other folder of them.
+/// One project per main proxy configuration, with the files beside and below it. Other files are grouped by folder.
 fn proxies(files: &[&Found]) -> Vec<Project> {
     let (mains, others): (Vec<&Found>, Vec<&Found>) =
         files.iter().copied().partition(|file| is_main_configuration(file));

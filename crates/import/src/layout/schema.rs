@@ -17,7 +17,8 @@ const BUILT_IN: [&str; 6] = [
     "json-schema.org/draft/2020-12/schema",
 ];
 
-/// The first of a chart's `files` that may make Helm download a schema. Packaged subcharts are not opened, so each may.
+/// The first of a chart's `files` that may make Helm download a schema. Packaged subcharts are not opened, so they
+/// always count.
 pub(super) fn may_download<'a>(files: &'a [PathBuf], disk: &Disk) -> Option<&'a PathBuf> {
     files.iter().find(|path| match file_name(path) {
         "values.schema.json" => !disk.text(path).is_ok_and(|text| is_self_contained(&text)),
@@ -33,6 +34,6 @@ fn is_self_contained(text: &str) -> bool {
     let is_built_in =
         |url: &str| url.split_once("://").is_some_and(|(_, rest)| BUILT_IN.contains(&rest.trim_end_matches('#')));
     let mut references = ["\"$ref\"", "\"$dynamicRef\"", "\"$recursiveRef\""].into_iter().flat_map(values);
-    // An escape can spell any of these keys.
+    // A Unicode escape could hide any of these keys.
     !text.contains("\\u00") && references.all(|to| to.starts_with('#')) && values("\"$schema\"").all(is_built_in)
 }

@@ -36,7 +36,7 @@ impl Snapshot {
     ///
     /// # Errors
     ///
-    /// As [`import`](super::import).
+    /// The same errors as [`import`](super::import).
     pub fn take(mut request: Request, root: &Path) -> Result<Snapshot, ImportError> {
         let (inputs, files) = gather(&mut request)?;
         let options = inputs.options(&request);

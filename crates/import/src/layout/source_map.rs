@@ -1,4 +1,4 @@
-//! The output of Helm or Kustomize, and the way from its lines back to the files that produced them.
+//! Maps the lines of Helm or Kustomize output back to the source files that produced them.
 //!
 //! Neither tool reports source lines. A rendered key is matched with a key of the same path in the template, resource
 //! or patch, and gets that line only if the match is unambiguous.
@@ -10,7 +10,7 @@ use super::outline::{Object, Outline, scan};
 use super::paths::shown;
 use crate::File;
 
-/// Keys that one document repeats more often than this are not matched, since the work grows with the square.
+/// Keys repeated more often than this in one document are not matched, because matching takes quadratic time.
 const MAX_REPEATS: usize = 200;
 
 /// A key's line number and value, by its path.
@@ -178,7 +178,7 @@ impl Rendered {
     }
 }
 
-/// What `name` can have been before `namePrefix` and `nameSuffix`, longest first.
+/// The possible values of `name` before `namePrefix` and `nameSuffix` were applied, longest first.
 fn original_names(name: &str) -> impl Iterator<Item = &str> {
     (1..=name.len()).rev().flat_map(move |length| {
         let is_word = move |start: &usize| {

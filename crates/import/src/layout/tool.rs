@@ -13,7 +13,7 @@ use super::message::Vocabulary;
 
 /// A path that is an empty file on every platform.
 const NOWHERE: &str = if cfg!(windows) { "NUL" } else { "/dev/null" };
-/// The most output that is read from a tool.
+/// The maximum number of bytes read from a tool's output.
 const MAX_BYTES: u64 = 1 << 30;
 
 /// A program on PATH.
@@ -36,7 +36,8 @@ impl Tool {
     ///
     /// # Errors
     ///
-    /// A clause that says why it failed. It quotes the tool's own message, as far as `vocabulary` has its words.
+    /// A description of the failure. It quotes the tool's message, with the words that are not in `vocabulary`
+    /// redacted.
     pub(super) fn run(
         &self,
         arguments: &[OsString],
@@ -58,7 +59,7 @@ impl Tool {
         let finished = |stream: Option<mpsc::Receiver<Vec<u8>>>| stream?.recv_timeout(timeout).ok();
         let streams = finished(output).and_then(|output| Some((output, finished(errors)?)));
         let Some((output, errors)) = streams else {
-            // The process may have ended just now, which is no further error.
+            // Ignore errors here: the process may have just exited.
             let _ = child.kill().and_then(|()| child.wait());
             return Err(format!("{} did not finish within {} s", self.name, timeout.as_secs_f64()));
         };

@@ -37,7 +37,7 @@ const TESTS: [&str; 10] = [
 /// The hidden folders that hold deployments. Others hold CI workflows, caches and credentials.
 const HIDDEN: [&str; 5] = [".deploy", ".helm", ".k8s", ".kubernetes", ".kustomize"];
 
-/// A file of a folder.
+/// A configuration file found by the folder search.
 #[derive(Debug)]
 pub(super) struct Found {
     pub(super) path: PathBuf,

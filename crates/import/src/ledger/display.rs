@@ -1,4 +1,4 @@
-//! Shows the name and the value of an omitted field, as far as they cannot be a secret.
+//! Formats the name and value of an omitted field, redacting anything that could be a secret.
 //!
 //! A secret can be short, and under any key, so everything is hidden that is not known to be a setting. Shown are
 //! amounts with a unit, numbers below 100, larger numbers in a field that is named after a quantity, and the keywords
@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use crate::yaml::{Node, Value};
 
 pub(super) const HIDDEN: &str = "...";
-/// The most values of one block that are shown.
+/// The maximum number of values in a block that is shown.
 const VALUES_MAX: usize = 40;
 const CREDENTIALS: &str = "secret passw pass] pwd token key credential auth salt pin";
 /// The ends of the names of fields that hold a quantity, in the singular or the plural.
@@ -71,7 +71,7 @@ pub(crate) fn key(key: &str) -> &str {
     &key[..key.bytes().position(|byte| matches!(byte, b':' | b'=' | b'@' | b' ')).unwrap_or(key.len())]
 }
 
-/// `value`, or [`HIDDEN`].
+/// Returns `value` if it is safe to show at `path`, or else [`HIDDEN`].
 pub(super) fn word<'a>(value: &'a str, path: &str) -> &'a str {
     // Every setting that is read passes through here, so the lists are split only once.
     static LISTS: LazyLock<[Vec<&str>; 4]> =
@@ -87,13 +87,13 @@ pub(super) fn word<'a>(value: &'a str, path: &str) -> &'a str {
     if !is_known {
         return HIDDEN;
     }
-    // These only contain the letters of `pin` and `min`.
+    // Remove words that would falsely match `pin` and `min`.
     let path = path.to_ascii_lowercase().replace("mapping", "").replace("admin", "");
     let names = |path: &str, list: &[&str]| list.iter().any(|word| path.contains(word));
-    // A pod's `args[3]` has no name that could tell.
+    // A positional argument such as `args[3]` has no name that shows whether it is safe.
     let is_anonymous = names(&path, &["args", "command", "entrypoint"]) && !path.starts_with("args[--");
     let is_large = unit.is_empty() && number.split('.').next().is_some_and(|whole| whole.len() > 2);
-    // The `value` of a variable or a metric is named by the step before it.
+    // For the `value` of a variable or a metric, the name is the preceding path segment.
     let name = path.trim_end_matches(".value").rsplit('.').next().unwrap_or_default();
     let name = name.trim_end_matches(|c: char| !c.is_ascii_alphabetic());
     let ends_with = |word: &str| name.ends_with(word) || name.trim_end_matches('s').ends_with(word);

@@ -23,19 +23,19 @@ pub struct Omission {
     /// Where the field is.
     #[serde(flatten)]
     pub location: Location,
-    /// The kind of its object, such as `Deployment`, `compose` or `nginx`.
+    /// The kind of the object that contains the field, such as `Deployment`, `compose` or `nginx`.
     pub kind: String,
-    /// The name of its object.
+    /// The name of the object that contains the field.
     pub name: String,
-    /// Its path in the object; empty for the whole object.
+    /// The field's path in the object. Empty for the whole object.
     pub field: String,
-    /// Its value, as far as that cannot be a secret.
+    /// The field's value, without anything that could be a secret.
     pub value: Option<String>,
-    /// Why it is left out, if a reader knows the field.
+    /// Why the field is omitted, if a reader recognises it.
     pub reason: Option<String>,
-    /// Whether it can change traffic, scaling or shutdown. Unknown fields are assumed to.
+    /// Whether the field can affect traffic, scaling or shutdown. True for unknown fields.
     pub affects_traffic: bool,
-    /// Whether it is likely to cause an outage, and not only beyond the model.
+    /// Whether this is a misconfiguration that is likely to cause an outage, rather than just an unmodelled field.
     #[serde(skip)]
     pub(crate) is_mistake: bool,
 }
@@ -47,7 +47,7 @@ impl Omission {
         Omission { location, kind, name, field, value: None, reason: None, affects_traffic: true, is_mistake: false }
     }
 
-    /// Whether it is a mistake that is likely to cause an outage, and not only beyond the model.
+    /// Whether this is a misconfiguration that is likely to cause an outage, rather than just an unmodelled field.
     pub fn is_mistake(&self) -> bool {
         self.is_mistake
     }
@@ -77,11 +77,11 @@ impl fmt::Display for Omission {
     }
 }
 
-/// What the writer has done with the settings.
+/// The settings that the scenario writer has modelled or omitted.
 #[derive(Debug, Default)]
 pub(crate) struct Citations<'a> {
     pub(crate) modelled: BTreeSet<&'a Location>,
-    /// With the reason. This takes precedence, for a setting that is modelled only in part.
+    /// Omitted settings, with the reason. Takes precedence over `modelled` for a partly modelled setting.
     pub(crate) omitted: BTreeMap<&'a Location, &'a str>,
 }
 
@@ -95,7 +95,7 @@ pub(crate) struct Ledger {
     classes: Classes,
 }
 
-/// What is below a node.
+/// A summary of a subtree: whether any field in it was read, and whether any has a class in `fields/`.
 #[derive(Clone, Copy, Default)]
 struct Found {
     is_touched: bool,
@@ -201,7 +201,7 @@ impl Ledger {
                 entries.iter().for_each(|(key, inner)| child(self, [dot, shown_key(key), ""], inner));
             }
         }
-        // A block that nobody has looked into is one omission.
+        // Report a block that no reader has touched as a single omission.
         let below = &self.omissions[first..];
         let is_uniform = || below.iter().all(|one| one.affects_traffic == below[0].affects_traffic);
         if !found.is_touched && below.len() > 1 && is_uniform() {

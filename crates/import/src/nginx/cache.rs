@@ -1,4 +1,4 @@
-//! Reads `proxy_cache` and the same settings of the other families.
+//! Reads `proxy_cache` and its equivalents in other modules, such as `fastcgi_cache`.
 //!
 //! Source: nginx 1.31, `ngx_http_file_cache.c`. Its documentation gives about 8,000 keys per megabyte of `keys_zone`.
 //!
@@ -12,7 +12,7 @@ use crate::system::ProxyCache;
 
 /// The memory that one key takes in the zone.
 const KEY_BYTES: u64 = 128;
-/// More entries than the keys of any imported workload.
+/// The maximum number of cache entries. No imported workload has this many keys.
 const ENTRIES_MAX: u64 = 1_000_000;
 /// The conditions of `proxy_cache_use_stale` that together cover every simulated failure.
 const FAILURES: [&str; 6] = ["error", "timeout", "http_500", "http_502", "http_503", "http_504"];

@@ -11,7 +11,7 @@ use super::scope::Scope;
 use crate::proxy::directive::Directive;
 use crate::system::{Failure, Recovery};
 
-/// The status that a page has after its `=`: `Some(None)` if its target decides.
+/// The status after the `=` of an `error_page`. `Some(None)` for a bare `=`, where the target sets the status.
 fn replacement(page: &Directive) -> Option<Option<u16>> {
     page.words().rev().nth(1)?.strip_prefix('=').map(|status| status.parse().ok())
 }
@@ -27,7 +27,7 @@ pub(super) fn replaced(scope: &Scope<'_>) -> Vec<(String, u32)> {
 }
 
 impl<'a> Context<'a, '_> {
-    /// What a location does instead of failing. It has one target; pages with another are reported.
+    /// A location's fallback on errors. Only one target is modelled; error pages with other targets are reported.
     pub(super) fn recovery(&mut self, site: &Site<'a>, scope: &Scope<'a>, family: &str) -> Option<Recovery> {
         let intercepts = scope.is_on(&format!("{family}_intercept_errors"));
         let has_limits = ["limit_req", "limit_conn"].iter().any(|name| !scope.list(name).is_empty());
@@ -65,7 +65,7 @@ impl<'a> Context<'a, '_> {
         recovery
     }
 
-    /// The recovery by one page, or `None` if its response is still an error.
+    /// The fallback that one `error_page` provides, or `None` if its response is still an error.
     fn page(&mut self, site: &Site<'a>, page: &Directive, on: Vec<Failure>) -> Option<Recovery> {
         let is_internal = page.last().starts_with(['/', '@']);
         if !is_internal || replacement(page).flatten().is_some_and(|status| (300..400).contains(&status)) {

@@ -2,7 +2,7 @@
 //!
 //! Sources: nginx 1.31, `ngx_http_proxy_module.c`, `ngx_stream_proxy_module.c` and `ngx_http_upstream_next`.
 //!
-//! Not modelled: request methods, so the rule against retrying a POST.
+//! Not modelled: request methods, and therefore the rule that a POST is not retried.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub(super) struct Context<'a, 'p> {
     pub(super) variables: Variables<'a>,
     pub(super) version: Version,
     pub(super) pools: &'p mut Vec<ServerPool>,
-    /// The positions in `pools` by the address in lower case, and whether that is a variable.
+    /// Indices into `pools`, keyed by the lower-case address and whether it comes from a variable.
     positions: BTreeMap<(String, bool), usize>,
 }
 
@@ -58,7 +58,7 @@ impl<'a, 'p> Context<'a, 'p> {
         self.block.name() == "stream"
     }
 
-    /// Where a block passes requests: several ways if its address is a variable, and none if that is not known.
+    /// The destinations of a block. A variable address can give several, or none if its value is unknown.
     pub(super) fn forwards(&mut self, scope: &Scope<'a>) -> Vec<Forward> {
         let Some((pass, family)) = pass(scope.block()) else { return Vec::new() };
         if pass.arguments.len() != 1 {

@@ -18,9 +18,9 @@ use crate::proxy::directive::{Directive, Usage};
 use crate::proxy::image::Environment;
 use crate::system::Program;
 
-/// The most text that one configuration may include, counting each inclusion.
+/// The maximum total size of included files, in bytes. A file counts each time it is included.
 const BYTES_MAX: usize = 16 << 20;
-/// What an inclusion counts for at least, so that empty files use up the limit too.
+/// The minimum number of bytes charged per inclusion, so that empty files also count towards the limit.
 const INCLUSION_BYTES: usize = 512;
 /// Files that packages of nginx and Certbot install. They set only headers, MIME types, character sets and ciphers.
 const PACKAGED: &str = "mime.types fastcgi_params fastcgi.conf uwsgi_params scgi_params proxy_params koi-utf koi-win \

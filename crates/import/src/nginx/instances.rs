@@ -113,7 +113,8 @@ fn of_container(
     let contents: Vec<(&Source, Content)> = mounted.iter().map(|source| (source, content(source))).collect();
     let mains = contents.iter().filter(|(_, content)| *content == Content::Main).map(|(source, _)| *source);
     let main = mains.min_by_key(|one| (Some(one.path.as_str()) != chosen, file_name(&one.path) != "nginx.conf"));
-    // Without a main file, the image's own includes conf.d. A script can put any other file with servers there.
+    // Without a main file, the image's nginx.conf includes conf.d. A script may copy any file with `server` blocks
+    // there.
     let is_loaded = |(source, content): &&(&Source, Content)| match main {
         Some(_) => source.is_template && *content == Content::Servers,
         None if file_name(&source.path) == "nginx.conf" => true,

@@ -9,7 +9,7 @@ use crate::origin::{Origin, Sourced};
 use crate::proxy::directive::{COUNT, Directive, Format, Usage};
 use crate::system::{Allowance, ProxyLimit, RequestRate};
 
-/// Variables that have one value for all requests, and for all requests to one `server` block.
+/// Variables that are constant for all requests. Those in `PER_SERVER` are constant within one `server` block.
 const GLOBAL: [&str; 3] = ["hostname", "nginx_version", "server_addr"];
 const PER_SERVER: [&str; 6] = ["host", "http_host", "server_name", "server_port", "scheme", "proxy_host"];
 const PER_CLIENT: [&str; 3] = ["binary_remote_addr", "remote_addr", "realip_remote_addr"];
@@ -76,7 +76,7 @@ impl<'a> Context<'a, '_> {
         })
     }
 
-    /// What a zone counts by. `None` if its key is always empty, which nginx does not count.
+    /// The key of a limit zone. `None` if the key is always empty, because nginx then applies no limit.
     fn key(&self, text: &str, scope: &Scope<'a>) -> Option<Key> {
         let values = self.variables.expand(text, scope, |_| true);
         let variables = |text: &'_ str| -> Vec<String> {

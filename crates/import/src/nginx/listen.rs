@@ -10,7 +10,7 @@ use crate::system::Program;
 /// The ports of the `default.conf` in the official images.
 const DEFAULT_SITE: [u16; 2] = [80, 8080];
 
-/// The ports, at the first `listen`; `None` if one is unknown, or if a script may edit the configuration.
+/// The listening ports, with the first `listen` as origin. `None` if any is unknown or a script may edit them.
 pub(super) fn ports(root: &Directive, program: &Program) -> Option<Sourced<BTreeSet<u16>>> {
     let scripts = program.arguments().map(|word| word.value.as_str());
     let mut scripts = scripts.chain(program.dockerfile.iter().map(|file| &*file.text));

@@ -42,10 +42,10 @@ const CLIENT_TIMEOUT: &str =
 /// The first version that keeps upstream connections open by default.
 const KEEPS_ALIVE_SINCE: [u32; 3] = [1, 29, 7];
 
-/// The defaults that apply.
+/// Which nginx version's defaults apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Version {
-    /// Those before 1.29.7, which also apply if the version is not known.
+    /// The defaults before 1.29.7, which also apply if the version is unknown.
     Closes,
     KeepsAlive,
 }

@@ -21,7 +21,7 @@ fn switch(text: &str) -> Option<bool> {
     ["off", "on"].iter().position(|known| known.eq_ignore_ascii_case(text)).map(|index| index == 1)
 }
 
-/// The default of nginx.
+/// Marks `value` as an nginx default.
 pub(super) fn default<T>(value: T) -> Sourced<T> {
     Sourced::default_of(NGINX, value)
 }

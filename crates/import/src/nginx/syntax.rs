@@ -37,7 +37,7 @@ fn wrong(at: &Location, message: &str) -> Wrong {
 }
 
 impl Parser<'_> {
-    /// Parses up to the end of the block that was `opened` there, or of the file.
+    /// Parses up to the end of the block that starts at `opened`, or to the end of the file if that is `None`.
     fn block(&mut self, opened: Option<&Location>, depth: usize) -> Result<Vec<Directive>, Wrong> {
         let mut directives = Vec::new();
         let mut current: Option<Directive> = None;

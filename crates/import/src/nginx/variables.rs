@@ -9,14 +9,14 @@ use super::scope::Scope;
 use crate::origin::Origin;
 use crate::proxy::directive::Directive;
 
-/// The most alternatives of one text, and the most substitutions in them. They end cycles among variables.
+/// Limits on the alternatives and the substitutions in one expansion. They stop cycles among variables.
 const VALUES_MAX: usize = 64;
 const STEPS_MAX: usize = 1_024;
 
-/// One value that a text can have.
+/// One possible expansion of a text that contains variables.
 #[derive(Clone, Debug)]
 pub(super) struct Value {
-    /// It still contains the variables that are known only at run time.
+    /// The expanded text. Variables that are known only at run time remain in it.
     pub(super) text: String,
     /// The fraction of requests for which it applies.
     pub(super) share: f64,

@@ -12,14 +12,14 @@ use crate::system::System;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Usage {
     Unread,
-    /// It changes nothing in the scenario.
+    /// The word has no effect on the scenario.
     Accepted,
-    /// It applies somewhere that is not imported, for this reason.
+    /// The word applies only to a part that is not imported. Holds the reason.
     Unreached(&'static str),
-    /// The scenario must cite it.
+    /// The word is a setting that the scenario must cite as an origin.
     Setting,
     Omitted(&'static str),
-    /// The proxy would reject it, with this message.
+    /// The proxy would reject the word. Holds the error message.
     Invalid(&'static str),
 }
 
@@ -139,7 +139,7 @@ impl Directive {
         self.head.mark(Usage::Omitted(reason));
     }
 
-    /// Its only argument as a setting.
+    /// Parses the directive's single argument as a setting.
     pub(crate) fn value<T>(&self, format: &Format<T>) -> Option<Sourced<T>> {
         if self.arguments.len() > 1 {
             self.head.mark(Usage::Invalid("expected one value; a semicolon may be missing"));
@@ -147,7 +147,7 @@ impl Directive {
         self.head.parse(self.first(), format)
     }
 
-    /// The parameter `name`, with the text after its `=`. It is not marked.
+    /// Finds the parameter `name` and the text after its `=`, without marking it as used.
     pub(crate) fn peek(&self, name: &str) -> Option<(&Word, &str)> {
         self.arguments.iter().rev().find_map(|word| Some((word, word.text.strip_prefix(name)?.strip_prefix('=')?)))
     }
@@ -176,7 +176,7 @@ pub(crate) struct Recorder<'a> {
     pub(crate) kind: &'static str,
     /// The workload that runs the configuration.
     pub(crate) name: &'a str,
-    /// Why none of its settings is imported, if that is so.
+    /// The reason why the whole configuration is not imported, if any.
     pub(crate) rejection: Option<&'static str>,
 }
 
@@ -200,7 +200,7 @@ impl Recorder<'_> {
     }
 }
 
-/// A word that has the form of a directive's name. Any other could be a misplaced secret.
+/// Returns `name` if it looks like a directive name. Anything else is hidden, as it could be a misplaced secret.
 pub(crate) fn printable(name: &str) -> &str {
     let is_name = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-' | b'.'));
     if is_name && name.len() <= 48 && name.starts_with(|c: char| c.is_ascii_lowercase()) { name } else { "(unknown)" }

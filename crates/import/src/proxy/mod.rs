@@ -8,7 +8,7 @@ use self::servers::free_name;
 use crate::origin::{Location, Origin, Sourced};
 use crate::system::{Proxy, System, Workload};
 
-/// Adds a workload for the configuration in `file`, which none in the files runs, and returns its name.
+/// Adds a workload for a proxy configuration that no imported workload runs, and returns its name.
 pub(crate) fn add_workload(file: &str, proxy: &Proxy, system: &mut System) -> String {
     let product = proxy.product.name();
     let name = free_name(&product.to_ascii_lowercase(), system, |name| proxy.pools.iter().any(|one| one.name == name));

@@ -1,4 +1,4 @@
-//! Finds the workloads that the servers of a proxy are, and adds placeholders for those that are not in the files.
+//! Resolves a proxy's upstream servers to workloads, and adds placeholders for servers that are not in the files.
 //!
 //! A name stands for one address per replica in Compose and for a headless Service, but for a single address if it has
 //! a ClusterIP. The proxy can fail over and eject only between addresses.
@@ -18,7 +18,7 @@ const LOOP: &str = "it leads back to this proxy, and a scenario cannot have a cy
 
 /// Resolves the addresses of all proxies.
 pub(crate) struct Resolver {
-    /// By the namespace of the proxy, and the address of a server.
+    /// Resolved addresses, keyed by the proxy's namespace and the server's address.
     addresses: BTreeMap<(String, String), Address>,
     /// The names of the placeholders by their addresses.
     placeholders: BTreeMap<Vec<String>, String>,
@@ -59,7 +59,7 @@ pub(crate) fn is_in_same_pod(pool: &ServerPool, ports: &BTreeSet<u32>) -> bool {
     pool.servers.iter().any(|server| is_local(&server.address.value) && !is_own(&server.address.value, ports))
 }
 
-/// `wanted`, with a number if a workload or a Service has that name or it `is_reserved`.
+/// Returns `wanted`, with a number appended if it is reserved or already used by a workload or a Service.
 pub(crate) fn free_name(wanted: &str, system: &System, is_reserved: impl Fn(&str) -> bool) -> String {
     numbered(wanted, |name| system.workload(name).is_some() || system.service(name).is_some() || is_reserved(name))
 }

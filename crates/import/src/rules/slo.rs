@@ -12,13 +12,13 @@ use crate::yaml::{Node, Wrong};
 
 const WINDOW: &str = "{{.window}}";
 const THIRTY_DAYS: f64 = 30.0 * 86_400.0;
-/// For the page and the ticket: the short and the long window of each condition, and its burn rate in 30 days.
+/// The conditions of the page alert and the ticket alert: (short window, long window, burn rate for a 30-day SLO).
 const CONDITIONS: [[(&str, &str, f64); 2]; 2] =
     [[("5m", "1h", 14.4), ("30m", "6h", 6.0)], [("2h", "1d", 3.0), ("6h", "3d", 1.0)]];
 const WINDOWS: [&str; 7] = ["5m", "30m", "1h", "2h", "6h", "1d", "3d"];
 
 struct Objective {
-    /// The label that tells its series from those of other objectives, and the value of that label.
+    /// The name and value of the label that identifies this objective's time series.
     id: (&'static str, String),
     /// The query of the error ratio, with [`WINDOW`] in place of its range.
     error_ratio: String,
@@ -62,7 +62,7 @@ fn either<'a>(node: &'a Node, snake: &str, camel: &str) -> &'a Node {
     if node.at(snake).is_null() { node.at(camel) } else { node.at(snake) }
 }
 
-/// A fraction between 0 and 1, from a number that is `scale` times as large.
+/// Reads an SLO target as a fraction. `scale` is 100 for a percentage and 1 for a fraction.
 fn target(node: &Node, scale: f64) -> Result<f64, Wrong> {
     let expected = format!("a target between 0 and {scale}");
     let fraction = |text: &str| text.parse().ok().map(|value: f64| value / scale).filter(|f| *f > 0.0 && *f <= 1.0);

@@ -21,7 +21,7 @@ pub(super) fn of_host(name: &str, host: Option<&str>) -> Entry {
 
 fn aliases(own: &str, names: Vec<&str>) -> Entry {
     let mut distinct = Vec::new();
-    // A wildcard or a reference to a value outside the files is no name.
+    // Skip wildcards and unresolved variable references.
     for name in names.into_iter().filter(|name| !name.is_empty() && *name != own && !name.contains(['$', '*'])) {
         if !distinct.contains(&name) {
             distinct.push(name);

@@ -7,12 +7,12 @@ use crate::origin::{Origin, Sourced};
 use crate::ron::{Entry, cite, element, field, fields, plain, setting};
 use crate::system::{Application, Capacity, ClientOption, Container, Role, System, Workload};
 
-/// The concurrent requests of an unknown application. Without any bound, an overloaded pod would spread its CPU over
-/// ever more requests, and complete fewer than its limit allows.
+/// The assumed concurrency limit of an unknown application. Without a limit, an overloaded pod would spread its CPU
+/// over more and more requests, and complete fewer than its CPU limit allows.
 const WORKERS: u32 = 200;
 /// The cores of a multi-threaded process without a CPU limit.
 const CORES: u32 = 4;
-/// The requests that wait for a worker, which is also the scenario language's default.
+/// The assumed request queue length, which is also the scenario language's default.
 const QUEUE: u32 = 1_000;
 /// The largest number of workers, cores or connections that is written.
 pub(super) const COUNT_MAX: u32 = 100_000;
@@ -43,7 +43,7 @@ pub(super) fn capacity_of(application: &Application, limit: Option<f64>, request
         all.push(queue(capacity, workers));
     }
     all.extend(capacity.connections.as_ref().map(|connections| setting("connections", connections, plain)));
-    // A timeout of 0 is none.
+    // A timeout of 0 means no timeout.
     all.extend(capacity.timeout_seconds.iter().filter(|timeout| timeout.value == 0.0).map(|off| cite(&off.origin)));
     all
 }

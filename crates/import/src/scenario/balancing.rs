@@ -32,7 +32,7 @@ impl System {
         self.replicas(workload) > 1 || self.autoscaler(workload).is_some()
     }
 
-    /// How the proxies in front of a service reach it, the deciding one first.
+    /// The cluster settings of each proxy in front of a service. The first one determines the service's balancer.
     fn balancers(&self, name: &str) -> Vec<Cluster> {
         let mut all = self.clusters().get(name).cloned().unwrap_or_default();
         if all.is_empty() {
@@ -203,7 +203,8 @@ fn slow_start(warmup: &Warmup, algorithm: Algorithm) -> Entry {
     field("slow_start", fields("", settings))
 }
 
-/// Reports of the AWS Load Balancer Controller (issue 1064) found a `preStop` of 5 s too short, and 25 s enough.
+/// The guessed deregistration delay of a cloud load balancer. Users of the AWS Load Balancer Controller (issue 1064)
+/// found a `preStop` of 5 s too short, and 25 s enough.
 fn endpoint_lag() -> Entry {
     let range = fields("Uniform", vec![field("low", text("8s")), field("high", text("15s"))]);
     let reason = "a cloud load balancer takes this long to deregister a pod; measure it during a rollout";

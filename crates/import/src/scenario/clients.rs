@@ -25,7 +25,7 @@ pub(super) fn timeout_seconds(caller: &Workload, edge: &Edge) -> Option<f64> {
     Some(timeout.value).filter(|seconds| *seconds > 0.0)
 }
 
-/// The timeout of each attempt. One of 0 is off, and is only accounted for.
+/// The timeout of each attempt. A value of 0 disables it, and is only recorded in the ledger.
 pub(super) fn timeout(clients: &Clients, target: ClientTarget<'_>) -> Option<Entry> {
     let timeout = clients.find(&[ClientOption::Timeout], target)?;
     Some(match timeout.value {

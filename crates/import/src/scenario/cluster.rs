@@ -10,7 +10,7 @@ use crate::ron::{Entry, Ron, element, entry, field, fields, list, map, plain, se
 use crate::system::{Neighbours, Pool, REGION, Requirement, Spread, Strategy, System, Taint, Toleration, Workload};
 
 impl System {
-    /// The fields `regions`, `nodes` and `cluster`, as far as they are needed. Same-zone routing `needs_zones`.
+    /// The fields `regions`, `nodes` and `cluster`, where needed. `needs_zones` is true if any routing is zone-aware.
     pub(super) fn cluster_entries(&self, needs_zones: bool) -> Vec<Entry> {
         let (zones, pools) = (&self.cluster.zones, &self.cluster.pools);
         let mut all = Vec::new();

@@ -13,14 +13,14 @@ use crate::system::{Arrival, EntryPoint, StoreUse, System, Workload};
 
 /// A scenario can have 10,000 workloads, so the streams beyond this number are merged into one.
 const STREAMS_MAX: usize = 9_000;
-/// The same for the streams to stores without a caller.
+/// The maximum number of separate streams to stores without a caller. The rest are merged into one.
 const STORE_STREAMS_MAX: usize = 3_000;
 /// The age at which an unprocessed message fails a check. A typical restart and a Kafka rebalance take less.
 const MESSAGE_AGE_SECONDS: f64 = 10.0;
 
 /// The requests to one entry point.
 pub(super) struct Stream {
-    /// The end of its name: `customers`, `callers` or `publishers`.
+    /// The suffix of the stream's name: `customers`, `callers` or `publishers`.
     kind: &'static str,
     comment: String,
     inbound: Inbound,
@@ -53,7 +53,7 @@ impl Stream {
         }
     }
 
-    /// The gateway through which it enters, if that is a service of the scenario.
+    /// The gateway through which the stream enters, if it is a service in the scenario.
     pub(super) fn proxy(&self) -> Option<Entry> {
         self.inbound.proxy.clone()
     }
@@ -171,7 +171,7 @@ impl System {
     }
 }
 
-/// A stream for each store that nothing uses, so that its loss fails a check. Very many stores share one.
+/// A stream for each unused store, so that its loss fails a check. Stores beyond `STORE_STREAMS_MAX` share one stream.
 fn store_callers(stores: &Stores<'_>) -> Vec<Stream> {
     let unused = stores.unused();
     let stream = |(front, group): (&str, &[UnusedStore<'_>])| {
@@ -187,7 +187,7 @@ fn store_callers(stores: &Stores<'_>) -> Vec<Stream> {
     own.chunks(1).map(|one| (one[0].name, one)).chain(rest).map(stream).collect()
 }
 
-/// No request waits for a consumer, so no SLO shows that it is down or too slow.
+/// A check on message age. No request waits for a consumer, so no SLO would show that it is down or too slow.
 fn message_age(queue: &String) -> Entry {
     let metric = field("metric", text(format!("{queue}.message_age.max")));
     element(fields("", vec![metric, field("below", span(MESSAGE_AGE_SECONDS))]))
@@ -207,7 +207,7 @@ fn describe(EntryPoint { front, arrival, .. }: &EntryPoint, workload: &Workload)
     }
 }
 
-/// Without an SLO, no response would count as too slow.
+/// A guessed SLO for a stream. Without one, no response would count as too slow.
 fn objective(stream: &str, guess: &StreamGuess) -> Entry {
     let slo = vec![field("slo", text(stream)), field("good", text("99%")), field("within", span(guess.slo_seconds))];
     element(fields("", slo)).guessed("the SLO is not in the files")

@@ -107,7 +107,8 @@ impl System {
         routed.steps.into_iter().chain(last).collect()
     }
 
-    /// The services that stand for what is not in the files: dependencies, proxies at the edge, and an application.
+    /// Placeholder services for what is not in the files: external dependencies, edge proxies and a missing
+    /// application.
     pub(super) fn other_services(&self, plan: &Plan<'_>) -> Vec<Entry> {
         let external = |(name, host): (&String, &String)| {
             let time = element(fields("Sleep", vec![element(span(plan.baseline.external_seconds))]));

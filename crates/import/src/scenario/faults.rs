@@ -7,9 +7,9 @@ use crate::system::{Disruption, Experiment, Injection, System, Workload};
 
 /// The time before the first experiment, and after each.
 const PAUSE_SECONDS: f64 = 60.0;
-/// The length of an experiment that has none.
+/// The duration of an experiment that does not specify one.
 const LENGTH_SECONDS: f64 = 60.0;
-/// The shortest scenario, and the longest that experiments can require.
+/// The minimum and maximum scenario duration.
 const DURATION_SECONDS: (f64, f64) = (600.0, 86_400.0);
 
 impl System {

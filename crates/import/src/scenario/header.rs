@@ -5,7 +5,7 @@ use crate::ledger::Omission;
 use crate::ron::{Entry, element, field, list, text};
 use crate::system::System;
 
-/// The longest list. A scenario file has a size limit, and `--format json` has all entries.
+/// The maximum number of items per list. A scenario file has a size limit, and `--format json` lists all items.
 const ITEMS_MAX: usize = 200;
 const FILES_MAX: usize = 10;
 

@@ -107,7 +107,7 @@ fn span(seconds: f64) -> Ron {
     text(SimDuration::from_secs_f64(seconds.min(crate::units::SECONDS_MAX)).to_string())
 }
 
-/// With at most two digits behind the point.
+/// A number rounded to two decimal places.
 fn number(value: f64) -> Ron {
     plain((value * 100.0).round() / 100.0)
 }

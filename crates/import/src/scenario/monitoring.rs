@@ -59,7 +59,7 @@ impl<'a> Metadata<'a> {
         for (setting, objects) in
             [("service", &self.services), ("autoscaler", &self.autoscalers), ("budget", &self.budgets)]
         {
-            // Other files have only the addresses of services, and no objects whose names appear in series.
+            // Only Kubernetes workloads have related objects whose names appear in time series.
             let own = objects.get(&*workload.name).filter(|_| is_real);
             let own = own.map(|own| self.own_name(own)).filter(|own| *own != name);
             entries.extend(own.map(|own| field(setting, text(own))));

@@ -7,7 +7,7 @@ use crate::ron::{Entry, cite, element, field, fields, list, plain, text};
 use crate::system::{Resources, System, Workload};
 
 impl System {
-    /// The `pod` field. It adds to the `comments` of the service.
+    /// The `pod` field. Also appends to the service's `comments`.
     pub(super) fn pod(&self, workload: &Workload, comments: &mut Vec<String>) -> Entry {
         let mut all = self.resources(workload);
         all.push(startup::startup(workload));

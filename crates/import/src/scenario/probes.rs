@@ -18,7 +18,7 @@ impl System {
             && !self.is_proxy(&workload.name)
     }
 
-    /// The endpoint that the probes of a workload call. An explicit answer keeps it healthy while requests fail.
+    /// The endpoint that a workload's probes call. An explicit `Answer(Ok)` keeps it healthy while requests fail.
     pub(super) fn health_endpoint(&self, workload: &Workload) -> Option<Entry> {
         self.has_health_endpoint(workload).then(|| {
             let answer = element(fields("Answer", vec![element(plain("Ok"))]));
@@ -35,7 +35,7 @@ pub(super) fn of_service(workload: &Workload, has_endpoint: bool) -> Option<Entr
     }
 }
 
-/// The `probes` field of a container of a pod. Its requests go to the service's endpoint if it `has_endpoint`.
+/// The `probes` field of one container. With `has_endpoint`, request probes call the service's health endpoint.
 pub(super) fn of_member(member: &Member, has_endpoint: bool) -> Entry {
     probes(member.container.probes.iter(), |kind, probe| {
         let details = member.probes.get(kind);

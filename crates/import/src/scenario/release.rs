@@ -119,7 +119,7 @@ fn analysis(name: &'static str, Analysis { checks, schedule }: &Analysis) -> Ron
     all.extend(given("failure_limit", &schedule.failure_limit, 0, plain));
     all.extend(given("inconclusive_limit", &schedule.inconclusive_limit, 0, plain));
     all.extend(given("consecutive_success_limit", &schedule.success_limit, 0, plain));
-    // Argo Rollouts judges a query however few requests it covers.
+    // Argo Rollouts evaluates a query regardless of how few requests it covers.
     all.push(field("min_requests", plain(1)).origin(&Origin::Default("Argo Rollouts")));
     fields(name, all)
 }

@@ -18,7 +18,7 @@ struct Goal<'a> {
     measure: Measure,
     container: Option<&'a str>,
     origins: Vec<Origin>,
-    /// What it measures, if that is a backlog.
+    /// The measured queue, if the metric is a backlog.
     queue: Option<MeasuredQueue>,
 }
 
@@ -73,7 +73,7 @@ impl System {
         let (name, pods) = match (&budget.max_unavailable, &budget.min_available) {
             _ if budgets.len() > 1 => ("MaxUnavailable", "0".to_owned()),
             (Some(most), _) => ("MaxUnavailable", most.clone()),
-            // A number of pods that several workloads must have together says how many each can lose.
+            // Convert a `minAvailable` count that several workloads share into the number of pods that each may lose.
             (None, Some(least)) => match pods.zip(least.parse::<u32>().ok()) {
                 Some((pods, least)) => ("MaxUnavailable", pods.saturating_sub(least).to_string()),
                 None => ("MinAvailable", least.clone()),

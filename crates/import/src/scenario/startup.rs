@@ -23,7 +23,7 @@ pub(super) fn startup_of(application: &Application, probe: Option<&Probe>) -> En
     }
 }
 
-/// The typical start-up time, and what it is typical of.
+/// The typical start-up time in seconds, and the name of the runtime that it applies to.
 fn typical(application: &Application) -> (f64, &'static str) {
     let runtime = if application.runtime.is_empty() { "an unknown application" } else { application.runtime };
     (application.startup_seconds.unwrap_or(STARTUP_SECONDS), runtime)
@@ -35,12 +35,12 @@ fn fatal_probe(workload: &Workload) -> Option<(&'static str, &Probe)> {
     ["startup", "liveness"].into_iter().find_map(|kind| Some((kind, probes.get(kind)?)))
 }
 
-/// The earliest time of the last failure in a row.
+/// The earliest time, in seconds, at which a probe can reach its failure threshold.
 fn deadline(probe: &Probe) -> f64 {
     probe.initial_delay_seconds + probe.period_seconds * f64::from(probe.failure_threshold.saturating_sub(1))
 }
 
-/// The deadline, less a margin.
+/// 80% of the probe's deadline, rounded down to 0.1 s.
 fn allowed(probe: &Probe) -> f64 {
     (deadline(probe) * 8.0).floor() / 10.0
 }

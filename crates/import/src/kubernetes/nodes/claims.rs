@@ -19,7 +19,7 @@ fn is_exclusive(workload: &Workload) -> bool {
     volume.sharing == Sharing::OnePod || (volume.sharing == Sharing::OneNode && !is_on_one_node)
 }
 
-/// Whether the only pod of `workload` keeps its volume until its successor is ready, which needs that volume.
+/// Whether a rollout deadlocks: the only pod holds its volume until the new pod is ready, but the new pod needs it.
 pub(super) fn blocks_release(workload: &Workload) -> bool {
     let keeps_old_pod = match &workload.strategy {
         // A percentage is rounded down, and becomes one pod if there is no surge either.
@@ -33,7 +33,7 @@ pub(super) fn blocks_release(workload: &Workload) -> bool {
     keeps_old_pod && workload.replicas == 1 && workload.kind != "DaemonSet" && is_exclusive(workload)
 }
 
-/// Reports the claims that are not modelled as the volume of a StatefulSet with one pod is.
+/// Reports the mounted claims that are only approximated. Only a single-pod StatefulSet's claim is fully modelled.
 pub(super) fn report(system: &mut System) {
     for workload in &system.workloads {
         let Some(claim) = &workload.placement.claim else { continue };

@@ -19,9 +19,9 @@ use crate::Reading;
 use crate::origin::{Origin, Sourced};
 use crate::system::{self, Operator, Pool, Requirement, Scope, System, Workload};
 
-/// The placeholder for the number of zones.
+/// The number of zones to assume if the files do not list them.
 const ZONES: usize = 3;
-/// The most zones that a guess has. No region of a cloud provider has more.
+/// The maximum number of guessed zones. No region of a cloud provider has more.
 const ZONES_MAX: usize = 6;
 
 /// The value that a label has on a guessed node unless a pod requires another.
@@ -71,7 +71,7 @@ fn needs_nodes(workload: &Workload) -> bool {
         || !placement.terms().iter().any(|term| term.iter().all(is_usual))
 }
 
-/// Accounts for the constraints that any ordinary node meets.
+/// Clears the placement constraints of a scenario without nodes. Accepts selectors and reports tolerations.
 fn without_nodes(system: &mut System) {
     for workload in &mut system.workloads {
         let placement = &mut workload.placement;
@@ -105,7 +105,7 @@ fn evictions(system: &mut System) {
     }
 }
 
-/// The zones that the files name, in alphabetical order, and further ones if they do not describe the nodes.
+/// The zones named in the files, in alphabetical order. Adds unnamed zones if the files do not describe the nodes.
 fn zones(system: &mut System, machines: &[Machine], blueprints: &[Blueprint]) -> Sourced<Vec<String>> {
     let is_zone = |requirement: &&Requirement| requirement.key == ZONE;
     let of_machines = machines.iter().filter_map(|machine| machine.labels.get(ZONE));
@@ -121,7 +121,7 @@ fn zones(system: &mut System, machines: &[Machine], blueprints: &[Blueprint]) ->
         let named = workload.placement.requirements().filter(|one| one.key == ZONE);
         names.extend(named.flat_map(|one| one.values.iter().cloned()));
     }
-    // A workload that runs with one pod per zone shows that there are as many zones.
+    // Required zone anti-affinity implies at least as many zones as the workload has replicas.
     let apart = |(position, workload): (usize, &Workload)| {
         let mut rules = workload.placement.neighbours.iter().map(|rule| &rule.value);
         let is_apart = rules.any(|rule| {
@@ -170,7 +170,7 @@ fn meets(pool: &Pool, zone: usize, term: &[Requirement]) -> bool {
     })
 }
 
-/// The nodes of `pool` on which the pods of `workload` may run, if the cluster has this many `zones`.
+/// The number of nodes in `pool` that can run the pods of `workload`. `zones` is the cluster's zone count.
 fn eligible(pool: &Pool, zones: usize, workload: &Workload) -> u32 {
     if !workload.placement.tolerates(&pool.taints) {
         return 0;

@@ -35,13 +35,13 @@ pub(in crate::kubernetes) struct Machine {
     pub(super) origin: Origin,
 }
 
-/// What the nodes of a pool that is sized by the import can be like.
+/// The constraints on the nodes of a pool whose size the importer chooses.
 #[derive(Clone, Debug, Default)]
 pub(in crate::kubernetes) struct Blueprint {
     pub(super) name: String,
     pub(super) requirements: Vec<Requirement>,
     pub(super) taints: Vec<Taint>,
-    /// The most CPU and memory of all its nodes together.
+    /// The pool's total CPU limit in millicores, and its total memory limit in bytes.
     pub(super) limits: [Option<Sourced<f64>>; 2],
     /// `None` for nodes that the files do not describe.
     pub(super) origin: Option<Origin>,
@@ -107,7 +107,7 @@ pub(in crate::kubernetes) fn node_pool(object: &Object<'_>, reading: &mut Readin
     Ok(())
 }
 
-/// Reports what a NodePool does unless it says otherwise: it consolidates nodes at once, and prefers spot nodes.
+/// Reports the NodePool defaults that are not modelled: immediate consolidation, and a preference for spot nodes.
 fn report_defaults(object: &Object<'_>, requirements: &[Requirement], reading: &mut Reading<'_>) {
     let mut report = |field: &str, reason: &str| {
         let omission = Omission::new(object.node.location.clone(), object.kind(), &object.name(reading), field);

@@ -1,7 +1,7 @@
-//! Sizes a pool that the files do not describe, so that it is not what limits a healthy system.
+//! Sizes a node pool that the files do not describe, so that it is not a bottleneck in a healthy system.
 //!
-//! It holds twice the requests of its workloads when all are at their autoscaler's maximum and in a release. The pods
-//! of a lost zone therefore fit into the other two.
+//! The pool holds twice the resource requests of its workloads, with all of them at their autoscaler's maximum and in a
+//! rollout. The pods of a lost zone therefore fit into the other two.
 
 use super::Blueprint;
 use crate::kubernetes::Role;
@@ -15,25 +15,25 @@ const GIB: f64 = 1_073_741_824.0;
 /// The kubelet's default `maxPods`.
 const PODS: f64 = 110.0;
 const HEADROOM: f64 = 2.0;
-/// So that the pods of a drained node can stay in their zone.
+/// At least two nodes, so that the pods of a drained node can stay in their zone.
 const NODES_PER_ZONE_MIN: f64 = 2.0;
 /// Keeps a scenario below its limit of 100,000 nodes.
 const NODES_MAX: f64 = 9_000.0;
-/// The replicas that are provided for if an autoscaler has no maximum of its own.
+/// The number of replicas to plan for if an autoscaler has no explicit maximum.
 const UNBOUNDED_REPLICAS: u32 = 100;
-/// How many times its size a NodePool without limits can grow to.
+/// The factor by which a NodePool without limits can grow.
 const GROWTH: u32 = 10;
 
-/// What the pods of a workload need of a pool.
+/// The resources that a workload's pods need from a node pool.
 #[derive(Clone, Debug)]
 pub(super) struct Demand {
     /// The millicores, bytes and pod slots of one pod.
     pod: [f64; 3],
-    /// The most pods at a time.
+    /// The peak number of pods.
     pods: f64,
-    /// The most nodes that its pods need because they avoid each other, or those of other workloads.
+    /// The peak number of nodes needed to satisfy pod anti-affinity.
     nodes: f64,
-    /// The zones in which they may run.
+    /// The zones in which the pods may run.
     pub(super) zones: Vec<usize>,
 }
 
@@ -112,7 +112,7 @@ pub(super) fn pool(
     let cpu = size(0, CPU_MILLIS, 1e3);
     let node = [cpu, size(1, cpu * BYTES_PER_MILLICORE, GIB), PODS];
     let by_requests = (0..3).map(|index| load(index) * HEADROOM / (node[index] - reserved(index)).max(1.0));
-    // A spare node takes the pod of one that is drained.
+    // Add a spare node to take the pod from a drained node.
     let by_spread = demands.iter().map(|one| (one.nodes + 1.0) / one.zones.len().max(1) as f64);
     let per_zone = by_requests.chain(by_spread).fold(NODES_PER_ZONE_MIN, f64::max).ceil();
     let allowed = (limit(0) / node[0]).min(limit(1) / node[1]).floor().clamp(1.0, NODES_MAX);

@@ -3,14 +3,14 @@
 use crate::scenario::application::concurrency;
 use crate::system::{Allowance, Measure, Metric, System, Workload};
 
-/// The clients among which a limit per client is spread.
+/// The assumed number of clients, for per-client limits.
 pub(in crate::scenario) const CLIENTS: u32 = 1_000;
-/// The share of a CPU limit, of the workers or of a timeout that the baseline uses at most.
+/// The maximum fraction of a CPU limit, of the workers or of a timeout that the baseline uses.
 pub(super) const UTILISATION: f64 = 0.25;
-/// The share of an autoscaler's target that it reaches at most.
+/// The maximum fraction of an autoscaler's target that the baseline reaches.
 pub(super) const TARGET_SHARE: f64 = 0.5;
 
-/// What a call or a workload is limited by.
+/// The limits that apply to a call or a workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::scenario) struct Limits {
     /// The rate that must not be reached.
@@ -31,7 +31,7 @@ impl Limits {
         Limits { rate_per_second: Some(rate), needs_even_arrivals: !per_key && burst < 5, ..Limits::default() }
     }
 
-    /// The tighter of each limit.
+    /// Combines two sets of limits, keeping the tighter value of each and adding the injected delays.
     pub(in crate::scenario) fn and(self, other: Limits) -> Limits {
         let least = |one: Option<f64>, other: Option<f64>| one.into_iter().chain(other).reduce(f64::min);
         Limits {
@@ -43,7 +43,7 @@ impl Limits {
         }
     }
 
-    /// The mean number of requests in progress at which hardly any is rejected.
+    /// The mean number of in-flight requests at which almost none is rejected.
     pub(super) fn safe_concurrency(&self) -> f64 {
         self.concurrency.map_or(f64::INFINITY, |most| most * safe_share((most as u32).saturating_sub(1)))
     }
@@ -60,7 +60,7 @@ fn safe_share(spare: u32) -> f64 {
     }
 }
 
-/// What one workload can take.
+/// The load that one workload can handle in the baseline.
 pub(super) struct Capacity {
     /// The CPU limit of a replica, in cores.
     pub(super) cpu_limit: Option<f64>,
@@ -136,7 +136,8 @@ fn proxy_limits(system: &System, workload: &Workload) -> Limits {
                 let burst = if no_delay.is_some() { burst.value } else { burst.value.min((rate / 2.0) as u32) };
                 let parts = proxy.endpoints.iter().filter(|endpoint| !endpoint.limits.is_empty()).count() as u32;
                 let mut limits = Limits::bucket(rate, burst.div_ceil(parts), limit.per_key);
-                // Even arrivals are no longer even in one of several locations, unless they are slow enough for each.
+                // Splitting traffic among locations makes even arrivals uneven, so the total rate must fit one
+                // location's part.
                 if limits.needs_even_arrivals {
                     limits.rate_per_second = Some(rate / f64::from(parts));
                 }

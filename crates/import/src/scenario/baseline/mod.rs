@@ -50,9 +50,9 @@ pub(super) struct Baseline {
 
 struct Node {
     paths: Vec<Path>,
-    /// The stores that feed it with messages.
+    /// The indices of the stores from which the workload consumes messages.
     queues: Vec<usize>,
-    /// Whether it passes each request down one of its paths.
+    /// Whether the workload forwards each request along just one of its paths.
     is_router: bool,
     capacity: Capacity,
     work_seconds: f64,
@@ -65,7 +65,7 @@ struct Node {
 
 struct Model<'a> {
     nodes: Vec<Node>,
-    /// Callers come before their callees.
+    /// The node indices in topological order, with callers before their callees.
     order: Vec<usize>,
     streams: &'a [Path],
     external_seconds: f64,
@@ -278,7 +278,7 @@ impl Node {
     }
 }
 
-/// The nearest of 1, 2, 5, 10, 20 and so on, or of their thousandths and millionths, that is not above `value`.
+/// Rounds `value` down to 1, 2 or 5 times a power of ten, from 1e-6 to 50. Smaller values become 0.
 fn round_down(value: f64) -> f64 {
     let steps = (0..8).flat_map(|power| [1, 2, 5].map(|digit| f64::from(digit * 10_u32.pow(power)) / 1e6));
     steps.take_while(|step| *step <= value * (1.0 + 1e-9)).last().unwrap_or(0.0)

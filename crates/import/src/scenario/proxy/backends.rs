@@ -10,7 +10,7 @@ use crate::system::{ActiveCheck, Method, PoolServer, PoolTarget, Product, Server
 
 /// The largest weight that a `Balance` step accepts.
 const WEIGHT_MAX: f64 = 1_000.0;
-/// What is written for a queue without a timeout.
+/// The timeout written for a queue that has none.
 const QUEUE_SECONDS_MAX: f64 = 86_400.0;
 const ONE_BALANCER: &str = "a service has one balancer, which another upstream has set";
 

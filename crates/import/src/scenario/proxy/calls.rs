@@ -14,7 +14,7 @@ use crate::system::{
     Failure, Forward, PoolTarget, Proxy, ProxyEndpoint, ProxyLimit, Reconnect, Recovery, ServerPool, System, Workload,
 };
 
-/// A timeout of zero expires at once.
+/// The smallest timeout that is written, because a timeout of zero would expire immediately.
 pub(super) const TIMEOUT_SECONDS_MIN: f64 = 0.001;
 
 /// Writes the endpoints of one proxy.
@@ -34,7 +34,7 @@ fn numbers(values: impl IntoIterator<Item = u32>) -> Ron {
     list(values.into_iter().map(|value| element(plain(value))).collect())
 }
 
-/// The only step, or a `Branch` that takes each by its weight.
+/// Returns a single step unchanged, and wraps several in a weighted `Branch`.
 fn one_of(mut ways: Vec<(f64, Entry)>) -> Option<Entry> {
     if ways.len() < 2 {
         return ways.pop().map(|(_, step)| step);
@@ -57,7 +57,7 @@ impl<'a> Writer<'a> {
         Writer { system, workload, proxy, stores, zones: Zones::new(proxy) }
     }
 
-    /// How a call names the default endpoint of a workload. That of a data store reads from it.
+    /// The call target for a workload's default endpoint. For a data store, this is its read operation.
     fn reference(&self, name: &str) -> String {
         let operations = self.system.workload(name).and_then(|workload| self.stores.endpoints(workload));
         let operations = operations.iter().flatten().filter(|entry| entry.is_written());
@@ -223,7 +223,7 @@ fn selection(forward: &Forward, pool: &ServerPool) -> Vec<Entry> {
     settings
 }
 
-/// The fraction of a pool's requests that a target gets while the servers of its rank are in use.
+/// A target's fraction of the requests within its tier (primary or backup).
 fn share(pool: &ServerPool, target: &PoolTarget) -> f64 {
     let peers = pool.targets.iter().filter(|other| other.is_backup == target.is_backup);
     target.weight / peers.map(|other| other.weight).sum::<f64>()

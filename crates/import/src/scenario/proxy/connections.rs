@@ -8,7 +8,7 @@ use crate::ron::{Entry, cite, entry, field, fields, left_out, plain, setting};
 use crate::scenario::span;
 use crate::system::{Forward, Keepalive, PoolTarget, Product, Proxy, ServerPool};
 
-/// When Linux gives up on a connection, whatever the client's timeout.
+/// The time after which Linux abandons a connection attempt, regardless of the client's timeout.
 const CONNECT_SECONDS_MAX: f64 = 127.0;
 const STALE: &str = "the proxy resolves this headless Service once, but the scenario follows its pods; see \
     `resolve: AtStart`";

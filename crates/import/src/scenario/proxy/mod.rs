@@ -29,7 +29,7 @@ fn nginx_capacity(Proxy { product, processes, connections, .. }: &Proxy) -> Vec<
     ]
 }
 
-/// Clients beyond HAProxy's `maxconn` wait in the listen queue, which is as long.
+/// HAProxy's capacity. Clients beyond `maxconn` wait in the listen queue, whose length also equals `maxconn`.
 fn haproxy_capacity(limit: &Sourced<u32>) -> Vec<Entry> {
     let workers = field("workers", if limit.value == 0 { plain("None") } else { plain(limit.value) });
     let queue = (limit.value > 0).then(|| field("queue", plain(limit.value)));

@@ -1,4 +1,4 @@
-//! Writes when a proxy tries a request again.
+//! Writes a proxy's retry policy.
 
 use super::calls::TIMEOUT_SECONDS_MIN;
 use crate::origin::Origin;
@@ -10,7 +10,7 @@ use crate::system::{Failure, Forward, Reconnect};
 /// The most attempts that a `Retry` accepts.
 const ATTEMPTS_MAX: u32 = 1_000;
 
-/// When a request moves on to another address.
+/// The conditions and limits for retrying a proxied request.
 pub(super) struct Retries {
     pub(super) attempts: u32,
     pub(super) on: Vec<Failure>,

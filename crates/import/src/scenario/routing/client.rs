@@ -1,6 +1,7 @@
 //! Writes the connections of a caller or its proxy: an entry of `upstreams`, or the `connection` of a workload.
 //!
-//! A call for which neither the files nor the proxy's defaults say anything has none, and is balanced per request.
+//! If neither the files nor the proxy's defaults configure connections, none are written and calls are balanced per
+//! request.
 
 use crate::origin::Origin;
 use crate::ron::{Entry, cite, field, plain, setting};
@@ -9,7 +10,7 @@ use crate::system::{Cluster, Router, System};
 
 /// The placeholder for the number of client processes outside the files.
 const CLIENTS: u32 = 10;
-/// When Linux gives up on a connection, whatever the client's timeout.
+/// The time after which Linux abandons a connection attempt, regardless of the client's timeout.
 const CONNECT_SECONDS_MAX: f64 = 127.0;
 
 /// The settings of connections to `cluster`, and comments on them.
@@ -72,7 +73,7 @@ fn proxied(cluster: &Cluster, is_workload: bool) -> Option<(Vec<Entry>, Vec<Stri
             comments.push(format!("{} Without one, write `(protocol: Grpc)`.", sentence(reason)));
         }
     }
-    // A proxy that sees no requests selects a pod for each connection.
+    // A layer 4 proxy selects a pod per connection, not per request.
     settings.push(field("balancing", plain(if cluster.is_opaque() { "L4" } else { "L7" })));
     settings.extend(limits);
     Some((settings, comments))

@@ -28,9 +28,9 @@ pub(super) struct Routed {
 
 /// The traffic of an entry point.
 pub(super) struct Inbound {
-    /// The Service that it arrives at.
+    /// The Service at which the traffic arrives.
     pub(super) front: String,
-    /// The workloads that get it, each with its percentage.
+    /// The workloads that receive the traffic, each with its percentage.
     pub(super) reached: Vec<(f64, String)>,
     /// The workloads that need no traffic of their own.
     pub(super) covered: Vec<String>,
@@ -43,7 +43,7 @@ pub(super) struct Inbound {
 }
 
 impl System {
-    /// Whether calls of `caller` to `host` lead anywhere, if only to an error of the proxy.
+    /// Whether any route handles calls from `caller` to `host`, even if it only returns a proxy error.
     pub(crate) fn is_routed(&self, caller: &Workload, host: &str) -> bool {
         !self.resolve(Caller::Pod(caller), host).is_empty()
     }
@@ -76,7 +76,7 @@ impl System {
         pods.into_iter().map(|(share, name)| (100.0 * share, name)).collect()
     }
 
-    /// The tightest limits on calls of `caller` to `host`, or without a caller on the traffic that enters there.
+    /// The tightest limits on calls from `caller` to `host`. Without a caller, uses the inbound traffic at `host`.
     pub(super) fn call_limits(&self, caller: Option<&Workload>, host: &str) -> Limits {
         let routes = match caller {
             Some(caller) => self.resolve(Caller::Pod(caller), host),
@@ -90,7 +90,7 @@ impl System {
         routes.iter().map(policies::limits_of).fold(Limits { added_seconds, ..Limits::default() }, Limits::and)
     }
 
-    /// The routes of traffic that enters at `workload`, and the Service at which it does.
+    /// The routes for inbound traffic to `workload`, and the name of the Service at which it enters.
     fn inbound_routes(&self, workload: &str, front: &str) -> (Vec<ResolvedRoute>, String) {
         let routes = self.gateway_routes(workload);
         let backends = routes.iter().flat_map(|route| &route.rule.backends);

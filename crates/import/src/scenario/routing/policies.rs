@@ -53,7 +53,7 @@ pub(super) fn limits_of(route: &ResolvedRoute) -> Limits {
     rule.rate_limits.iter().map(bucket).fold(own, Limits::and)
 }
 
-/// A timeout of zero turns it off.
+/// A `Timeout` policy. A value of zero disables the timeout.
 pub(super) fn timeout(seconds: &Sourced<f64>) -> Entry {
     if seconds.value <= 0.0 {
         return cite(&seconds.origin);

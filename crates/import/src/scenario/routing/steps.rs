@@ -18,9 +18,9 @@ pub(super) const PATH_SHARES: &str = "the files do not say how often each path i
 /// The routes of one caller to one host or entry point.
 pub(super) struct Plan<'a> {
     system: &'a System,
-    /// Routes that treat requests alike are one group.
+    /// The routes, grouped so that all routes in a group produce the same steps.
     groups: Vec<Vec<&'a ResolvedRoute>>,
-    /// The sum of the shares that each Service and subset gets of all groups.
+    /// The traffic share of each (Service, subset), summed over all groups.
     loads: BTreeMap<(&'a str, Option<&'a str>), f64>,
     /// The caller's own policies, outside those of the proxy.
     client_policies: Vec<Entry>,
@@ -97,7 +97,7 @@ impl<'a> Plan<'a> {
         steps
     }
 
-    /// Says which requests the routes are for, unless they are for all.
+    /// Comments that describe which requests the routes match. Empty if they match all requests.
     pub(super) fn comments(&self) -> Vec<String> {
         let is_for_all = |group: &&Vec<&ResolvedRoute>| {
             let mut matches = group.iter().flat_map(|route| &route.rule.matches);
@@ -151,12 +151,12 @@ impl<'a> Plan<'a> {
                 }
             }
         }
-        // The rest of what the steps account for, such as matches and faults that affect no request.
+        // Also record the remaining settings in the ledger, such as matches and faults that affect no request.
         all.extend(self.routes().flat_map(|route| accounts(self.route_steps(route))));
         Some(all)
     }
 
-    /// The origins of the division of a workload's requests among its targets.
+    /// The origins of the weights that split a workload's requests among its targets.
     pub(super) fn target_origins(&self) -> Vec<Origin> {
         let weights = self.routes().flat_map(|route| &route.legs).map(|leg| leg.share.origin.clone());
         let is_guess = self.groups.len() > 1 && self.reached().len() > 1;
@@ -282,7 +282,7 @@ pub(super) fn weight(value: f64) -> Ron {
     plain(((value * 1e4).round() / 1e4).max(if value > 0.0 { 1e-4 } else { 0.0 }))
 }
 
-/// Accounts for the settings in `entries` without writing them, because equal entries are written.
+/// Records the settings in `entries` in the ledger without writing them, for entries that are redundant.
 pub(in crate::scenario) fn accounts(entries: Vec<Entry>) -> Vec<Entry> {
     let mut citations = Citations::default();
     entries.iter().for_each(|entry| entry.citations(&mut citations));

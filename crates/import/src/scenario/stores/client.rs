@@ -10,9 +10,9 @@ use crate::scenario::application::{COUNT_MAX, deadline};
 use crate::scenario::{clients, span};
 use crate::system::{ClientOption, ClientTarget, Engine, Role, Topology, Workload};
 
-/// The connections of each process's pool, if it has that many threads.
+/// The assumed pool size per process. It is capped at the number of threads.
 const POOL_SIZE: u32 = 10;
-/// The time to compute what a cache misses, in a caller without a database.
+/// The time to recompute a value after a cache miss, in a caller without a database.
 const MISS_SECONDS: f64 = 1e-3;
 /// How long a client waits for a cache, and for any other store.
 const CACHE_TIMEOUT_SECONDS: f64 = 5.0;
@@ -51,7 +51,7 @@ impl Stores<'_> {
         steps
     }
 
-    /// The most time that the steps of a workload take while its stores are idle.
+    /// The maximum time, in seconds, that a workload's store steps take while the stores are idle.
     pub(in crate::scenario) fn seconds(&self, workload: &Workload) -> f64 {
         let miss = |link: &Link<'_>| if link.access == Access::Lookup { MISS_SECONDS } else { 0.0 };
         self.links_of(&workload.name).iter().map(|link| self.cpu_seconds(&link.usage.store) + miss(link)).sum()
@@ -108,7 +108,7 @@ impl Stores<'_> {
         let is_known = |min: &&Sourced<u32>| !size.origin.is_guess() || min.origin.location().is_some();
         let min = setting("min", pool.min.as_ref().filter(is_known).unwrap_or(&on_demand), total);
         let mut all = vec![field("to", text(&link.usage.store)), max("max"), min, timeout];
-        // HikariCP, which alone has a minimum, poolers and MongoDB's drivers wait for a database that is down.
+        // HikariCP (the only pool with a minimum), connection poolers and MongoDB drivers wait if the database is down.
         if pool.min.is_none() && application.role.value != Role::Proxy && plan.store.engine != Engine::MongoDb {
             all.push(field("fail_fast", plain(true)).guessed("most drivers fail a query if they cannot connect"));
         }

@@ -27,12 +27,12 @@ const QUEUE_VARIABLES: [&str; 6] = ["BROKER", "QUEUE", "SIDEKIQ", "BULL", "RQ_",
 pub(super) struct Stores<'a> {
     system: &'a System,
     plans: BTreeMap<&'a str, Plan<'a>>,
-    /// By the name of the caller.
+    /// The store uses of each caller, keyed by the caller's name.
     links: BTreeMap<&'a str, Vec<Link<'a>>>,
     component_names: BTreeSet<String>,
 }
 
-/// One store.
+/// The components and access patterns of one store.
 struct Plan<'a> {
     name: &'a str,
     application: &'a Application,
@@ -187,7 +187,7 @@ impl<'a> Stores<'a> {
         sources
     }
 
-    /// The uses of brokers by servers that nothing can call, if a server that does get requests uses the same broker.
+    /// Infers consumers: servers that cannot receive requests, but share a broker with a server that does.
     fn unnamed_consumers(&self, by_caller: &BTreeMap<&str, Vec<&'a StoreUse>>) -> Vec<&'a StoreUse> {
         let system = self.system;
         // Compose gives every service a host name, so only its ports can show that it listens.
