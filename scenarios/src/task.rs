@@ -47,11 +47,11 @@ impl Score {
 }
 
 impl Attempt {
-    /// Holds a scenario, for messages called `file`, against the outage that its task names.
+    /// Validates a modified scenario against the outage that its task names. `file` is its name in diagnostics.
     ///
     /// # Errors
     ///
-    /// It has no task, or changes what is not there to be changed.
+    /// If the scenario has no task, or changes something that the task does not allow.
     pub fn new(mut changed: Loaded, file: &str) -> Result<Attempt, Diagnostics> {
         let Some(task) = changed.scenario.task.clone() else {
             let help = "start from a built-in outage (see `gameday list`): gameday new slack-2021 --out mine.ron";
@@ -64,18 +64,18 @@ impl Attempt {
             let help = "keep the incident; change policies, queues, balancers, limits, scaling, rollouts or components";
             return Err(Diagnostic::new(Code::InvalidValue, file, message).help(help).into());
         }
-        // Objectives say what is in time.
+        // Use the outage's own SLOs, because they define the latency threshold.
         changed.scenario.expect = outage.expect;
         changed.scenario.replications = 1;
         Ok(Attempt { task, changed })
     }
 
-    /// What to run for one of [`SEEDS`].
+    /// The scenario to run for one of [`SEEDS`].
     pub fn on(&self, seed: u64) -> Loaded {
         Loaded { scenario: Scenario { seed, ..self.changed.scenario.clone() }, ..self.changed.clone() }
     }
 
-    /// Judges the whole of such a run.
+    /// Scores the results of a complete run on one seed.
     pub fn score(&self, results: &Results) -> Score {
         let value = |kind, subject: &str, name| results.figure(kind, subject, name).map(|figure| figure.value);
         let servers_of = |(name, service): (&String, &Service)| {

@@ -24,34 +24,34 @@ use sim_core::rng::hash_words;
 use sim_core::sim::Observer;
 use sim_core::{SimDuration, Time};
 
-/// Watches a replication.
+/// The observer that models the traces and logs of one replication.
 #[derive(Clone)]
 pub(crate) struct Telemetry {
-    /// What began before is not counted.
+    /// Requests that started before this time are not counted.
     from: Time,
     calls: Calls,
     traces: Option<Traces>,
     logs: Option<Journal>,
 }
 
-/// What was left of a replication's requests.
+/// How much of a replication's traces and logs was retained.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Left {
-    /// Of all requests, of those that failed and of those that were answered late, how many left a trace.
+    /// The fractions of all requests, of failed requests and of slow requests that have a retained trace.
     pub(crate) traced: [Part; 3],
-    /// Of the requests that left a trace, how many are in one with all their calls.
+    /// The fraction of traced requests whose trace contains all their calls.
     pub(crate) whole: Part,
-    /// Of the spans that services sent, one for each call, how many were kept.
+    /// The fraction of the exported spans, one per call, that were retained.
     pub(crate) spans: Part,
-    /// Traces that were forgotten before anybody could decide about them.
+    /// The number of traces that the collector evicted before its sampling decision.
     pub(crate) forgotten: u64,
-    /// How often traces broke, by the service that did not hand them on or is not in them.
+    /// For each service, the number of times it broke a trace by not propagating the context or not being traced.
     pub(crate) broken_by: Vec<u64>,
-    /// Of the log lines about calls that went well, and of those about calls that failed, how many arrived.
+    /// The fractions of log lines that were delivered, for successful calls and for failed calls.
     pub(crate) lines: [Part; 2],
 }
 
-/// So many of all.
+/// A count and the total that it is part of.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Part {
     pub(crate) some: u64,
@@ -65,7 +65,7 @@ impl Part {
 }
 
 impl Telemetry {
-    /// One that has seen nothing yet, if the settings ask for any; what begins before `from` is not counted.
+    /// Returns `None` unless the settings enable tracing or logs. Requests that start before `from` are not counted.
     pub(crate) fn new(layout: &Layout<'_>, settings: &Monitoring, from: Time) -> Option<Telemetry> {
         let scenario = layout.scenario;
         let traces = settings.tracing.as_ref().map(|tracing| Traces {
@@ -83,7 +83,7 @@ impl Telemetry {
         (traces.is_some() || logs.is_some()).then_some(Telemetry { from, calls: Calls::default(), traces, logs })
     }
 
-    /// What is left when the run is over.
+    /// Ends the run and returns the retention statistics.
     pub(crate) fn finish(self) -> Left {
         let left = self.traces.map(Traces::finish).unwrap_or_default();
         Left { lines: self.logs.map(|logs| logs.lines).unwrap_or_default(), ..left }
@@ -97,7 +97,7 @@ impl Observer<World> for Telemetry {
             Fact::Called { service, customer, call, parent, number, .. } => {
                 let caller = parent.map(|parent| calls.find(parent).and_then(|caller| caller.link.clone()));
                 let link = match (traces, caller) {
-                    // Who makes it has ended long ago.
+                    // Tracing is off, or the parent call has already ended and its slot was reused.
                     (None, _) | (_, Some(None)) => None,
                     (Some(traces), caller) => {
                         let is_counted = customer.is_some() && now >= *from;
@@ -136,22 +136,22 @@ impl Observer<World> for Telemetry {
     }
 }
 
-/// The last call in each place.
+/// The most recent call in each slot.
 #[derive(Clone, Default)]
 struct Calls(Vec<Option<Call>>);
 
-/// A call, as far as its servers know of it.
+/// The telemetry state of a call.
 #[derive(Clone)]
 struct Call {
     id: CallId,
-    /// Itself, or the call that it is a fork of.
+    /// The original call if this one is a fork, and otherwise `id`.
     whole: CallId,
     taken_by: Option<ReplicaId>,
     link: Option<Link>,
 }
 
 impl Calls {
-    /// The call of this name, or the one that it is a fork of, unless another has taken its place.
+    /// The call `id`, or its original if it is a fork. `None` if the slot has been reused.
     fn find(&mut self, id: CallId) -> Option<&mut Call> {
         let whole = self.0.get(id.index())?.as_ref().filter(|call| call.id == id)?.whole;
         self.0.get_mut(whole.index())?.as_mut().filter(|call| call.id == whole)
@@ -166,15 +166,15 @@ impl Calls {
     }
 }
 
-/// Where a call belongs.
+/// Links a call to its request and its trace.
 #[derive(Clone)]
 struct Link {
     request: u32,
     service: ServiceId,
     began: Time,
-    /// Its own number in the trace.
+    /// The call's span ID.
     span: u64,
-    /// The trace, if its service knows of any.
+    /// The trace context, or `None` if the service ignores tracing.
     context: Option<TraceContext>,
 }
 
@@ -184,28 +184,27 @@ struct Traces {
     settings: Tracing,
     collector: Option<Collector>,
     services: Vec<Propagation>,
-    /// From when on an answer is late, by workload.
+    /// The latency threshold of each workload.
     limits: Vec<SimDuration>,
     requests: Vec<Request>,
     left: Left,
 }
 
-/// What is known of a request.
+/// The tracing state of a request.
 #[derive(Clone, Default)]
 struct Request {
-    /// Whether a customer made it, after the warm-up.
+    /// Whether it is a client request that started after the warm-up.
     is_counted: bool,
     has_failed: bool,
     is_late: bool,
-    /// Whether it is in several traces, or a service on its way is in none.
+    /// Whether the request is split over several traces, or passes through an untraced service.
     is_broken: bool,
-    /// Whether a trace of it is kept.
+    /// Whether any trace of the request was retained.
     is_kept: bool,
 }
 
 impl Traces {
-    /// A call begins, and its service looks into the headers that it gets; without a `caller` nobody made it but
-    /// perhaps a customer.
+    /// Starts a span, with the trace context from the caller's headers. A call without a `caller` starts a new request.
     fn begin(&mut self, now: Time, service: ServiceId, number: u64, caller: Option<&Link>, is_counted: bool) -> Link {
         let request = caller.map_or(self.requests.len() as u32, |caller| caller.request);
         if caller.is_none() {
@@ -241,7 +240,7 @@ impl Traces {
         self.left.broken_by[usize::from(service.0)] += u64::from(request.is_counted);
     }
 
-    /// A call ends, and its server tells of it.
+    /// Ends a span, and exports it if its trace is sampled.
     fn end(&mut self, now: Time, link: &Link, has_error: bool) {
         let Some(context) = link.context.as_ref().filter(|context| context.sampled) else { return };
         let Link { request, began, .. } = *link;
@@ -265,7 +264,7 @@ impl Traces {
     }
 
     fn finish(mut self) -> Left {
-        // All that has come by now is decided about in its time.
+        // Let the collector decide on all the traces that it still buffers.
         self.decide(Time::MAX);
         let mut left = self.left;
         left.forgotten = self.collector.map_or(0, |collector| collector.forgotten());
@@ -289,7 +288,7 @@ struct Journal {
 }
 
 impl Journal {
-    /// A server writes about a call that has ended.
+    /// Writes a server's log lines for a finished call.
     fn write(&mut self, now: Time, server: ReplicaId, has_failed: bool, is_counted: bool) {
         let Logs { ok, failed, line, by } = &self.settings;
         let lines = if has_failed { *failed } else { *ok };

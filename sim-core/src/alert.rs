@@ -1,4 +1,4 @@
-//! What became of each alerting rule in a run: whether it fired, stayed silent or could not be evaluated, and why.
+//! The outcome of each alerting rule in a run: whether it fired, stayed silent or could not be evaluated, and why.
 
 use crate::results::{Results, Table};
 

@@ -32,7 +32,7 @@ impl Digest {
         digest.finish()
     }
 
-    /// Folds in one value.
+    /// Mixes a value into the digest.
     pub fn add(&mut self, value: &impl Hash) {
         value.hash(self);
     }
@@ -45,7 +45,7 @@ impl Hasher for Digest {
 
     #[inline]
     fn write_u64(&mut self, word: u64) {
-        // Without the sum a run of zeros would leave a state of zero as it is.
+        // Without the addition, a zero state would stay zero for any number of zero words.
         let product = u128::from(self.0 ^ word) * u128::from(FACTOR);
         self.0 = ((product as u64) ^ (product >> 64) as u64).wrapping_add(START);
     }

@@ -18,44 +18,44 @@ use crate::derived;
 pub struct Plan {
     /// The study's name.
     pub name: String,
-    /// What it asks.
+    /// The study's description, for reports.
     pub description: String,
-    /// The name of the scenario at its base.
+    /// The name of the base scenario.
     pub scenario: String,
     /// The seed of all points.
     pub seed: u64,
-    /// What is varied: name and path.
+    /// The name and path of each factor.
     pub factors: Vec<(String, String)>,
-    /// What is run, in order.
+    /// The points to run, in order.
     pub points: Vec<PlannedPoint>,
-    /// The figures to report.
+    /// The metrics to report.
     pub metrics: Vec<Metric>,
     /// How often each point is run.
     pub repeat: Repeat,
-    /// What is best.
+    /// The metric by which the winner is chosen.
     pub goal: Option<Goal>,
-    /// What must hold of the best.
+    /// The limits that the winner must meet.
     pub limits: Vec<Limit>,
-    /// Which points are held against each other: each with the first of its group.
+    /// Groups of point indices. Each point is compared with the first of its group.
     pub groups: Vec<Vec<usize>>,
-    /// Whether the points of a group are compared, or the best of it looked for only.
+    /// Whether the points of a group are compared pairwise. Otherwise only the winner is determined.
     pub compares: bool,
-    /// The virtual time at the start of each run that no figure includes.
+    /// The simulated time at the start of each run that is excluded from all metrics.
     pub warm_up: SimDuration,
-    /// Whether that was found by the study.
+    /// Whether the warm-up was detected automatically.
     pub warm_up_found: bool,
-    /// Points that do not settle, so that their warm-up could not be found.
+    /// The points that never reach a steady state, so that their warm-up could not be detected.
     pub unsettled: Vec<usize>,
     /// A relative difference below this does not matter.
     pub margin: f64,
     /// The study file's text, for reports; empty if there is none.
     pub text: String,
-    /// The shell command that repeats the study, for reports; empty if nobody said.
+    /// The shell command that repeats the study, for reports. It may be empty.
     pub command: String,
 }
 
 impl Plan {
-    /// Whether `other` asks for the same runs and figures, however that was written.
+    /// Whether `other` has the same runs and metrics, ignoring the file text and the command line.
     pub fn is_same_study(&self, other: &Plan) -> bool {
         let words = |plan: &Plan| Plan { text: String::new(), command: String::new(), ..plan.clone() };
         words(self) == words(other)
@@ -69,38 +69,38 @@ impl Plan {
         if is_advice { aims.any(derived::counts_replicas) } else { self.metrics.iter().any(derived::counts_replicas) }
     }
 
-    /// The number of a metric that the plan looks at.
+    /// The index of `metric` in the plan's metrics.
     ///
     /// # Panics
     ///
-    /// If it does not.
+    /// If the plan does not include the metric.
     pub(super) fn index_of(&self, metric: &Metric) -> usize {
         self.metrics.iter().position(|known| known == metric).expect("a plan looks at what it aims for")
     }
 }
 
-/// A combination of settings.
+/// One combination of factor values.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PlannedPoint {
-    /// What tables call it.
+    /// The label in tables.
     pub label: String,
-    /// Its setting of each factor.
+    /// The level of each factor.
     pub levels: Vec<Level>,
-    /// The scenario that it is.
+    /// The fingerprint of the point's scenario.
     pub fingerprint: Fingerprint,
 }
 
 /// How often each point is run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Repeat {
-    /// So often.
+    /// A fixed number of replications.
     Times(u32),
-    /// Until the intervals of the metrics with these numbers are narrow enough.
+    /// Until the confidence intervals of the metrics at these indices are narrow enough.
     Until(Precision, Vec<usize>),
 }
 
 impl Repeat {
-    /// Replications of every point to begin with.
+    /// The initial number of replications per point.
     pub(super) fn first(&self) -> u32 {
         match self {
             Repeat::Times(times) => *times,

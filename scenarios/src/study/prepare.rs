@@ -29,7 +29,7 @@ use crate::{Loaded, Template, run};
 pub struct Prepared {
     /// What is run and reported.
     pub plan: Plan,
-    /// A scenario a point.
+    /// The scenario of each point.
     pub scenarios: Vec<Loaded>,
 }
 
@@ -245,7 +245,7 @@ impl Request {
         if self.description.is_empty() { note } else { format!("{} {note}", self.description) }
     }
 
-    /// The points of which every constraint holds.
+    /// Keeps the points that satisfy every constraint.
     #[inline]
     fn constrained(&self, rows: Vec<Vec<Level>>) -> Result<Vec<Vec<Level>>, Diagnostics> {
         let mut kept = rows;
@@ -295,7 +295,7 @@ impl Request {
         Ok(Some((length, unsettled)))
     }
 
-    /// Which points are held against each other, and whether they are compared pair by pair.
+    /// Groups the points that compete with each other, and returns whether they are compared pairwise.
     #[inline]
     fn groups(&self, points: &[Labelled]) -> Result<(Vec<Vec<usize>>, bool), Diagnostics> {
         let whole = vec![(0..points.len()).collect::<Vec<_>>()];

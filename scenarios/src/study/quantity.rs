@@ -6,8 +6,8 @@
 
 use sim_core::{Bytes, Cores, Rate, Ratio, SimDuration};
 
-/// What `text` amounts to: a plain number, or one in seconds, per second, bytes, cores or as a fraction;
-/// `None` for what is no quantity, such as a strategy.
+/// Parses a quantity into its base unit: a plain number, seconds, per second, bytes, cores or a fraction. Returns
+/// `None` for other text, such as the name of a strategy.
 #[inline]
 pub(crate) fn magnitude(text: &str) -> Option<f64> {
     let text = text.trim().trim_matches('"');
@@ -20,7 +20,7 @@ pub(crate) fn magnitude(text: &str) -> Option<f64> {
         .or_else(|| text.parse::<Cores>().ok().map(|cores| cores.as_milli() as f64 / 1e3))
 }
 
-/// Values between two ends.
+/// A range of values with a unit.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Range {
     low: f64,
@@ -36,12 +36,12 @@ enum Unit {
     Whole,
     /// Numbers followed by this text.
     Suffix(String),
-    /// Nanoseconds, written as durations: where the ends have different units.
+    /// Nanoseconds, formatted as durations. Used if the two bounds have different units.
     Span,
 }
 
 impl Range {
-    /// Reads `LOW..HIGH`, `LOW..HIGH:STEPS`, either with ` log` behind it.
+    /// Parses `LOW..HIGH` or `LOW..HIGH:STEPS`, optionally followed by ` log`.
     #[inline]
     pub(crate) fn parse(text: &str) -> Result<Range, String> {
         let form =
@@ -88,7 +88,7 @@ impl Range {
         Some(Range { low, high, unit, log: false, steps: None })
     }
 
-    /// The values at even steps, equal ones once; `None` if no steps were given.
+    /// The evenly spaced values, without duplicates. `None` if no number of steps was given.
     #[inline]
     pub(crate) fn grid(&self) -> Option<Vec<String>> {
         let steps = self.steps?;
@@ -98,7 +98,7 @@ impl Range {
         Some(list)
     }
 
-    /// The value at `share` in [0, 1) of the range; every whole number gets the same share.
+    /// The value at the relative position `share`, in [0, 1). Each integer of a linear range covers an equal part.
     #[inline]
     pub(crate) fn at(&self, share: f64) -> String {
         match self.unit {
@@ -114,10 +114,10 @@ impl Range {
         } else {
             self.low + share * (self.high - self.low)
         };
-        // Figures that nobody can tell apart are not written: 316.2 rather than 316.22776601683796.
+        // Round to about four significant digits: 316.2 rather than 316.22776601683796.
         let digits = if self.log { value.abs() } else { (self.high - self.low).max(value.abs() / 1e6) };
         let exponent = libm::floor(libm::log10(digits)) - 3.0;
-        // Powers of ten above one are exact; a hundredth is not, so it is divided by a hundred.
+        // Positive powers of ten are exact but 0.01 is not, so divide by 100 instead of multiplying by 0.01.
         let scale = libm::pow(10.0, exponent.abs()).round();
         let rounded = if exponent < 0.0 { (value * scale).round() / scale } else { (value / scale).round() * scale };
         self.write(if share == 0.0 {
@@ -139,7 +139,7 @@ impl Range {
     }
 }
 
-/// More steps than this are a slip of the pen.
+/// The maximum number of steps or points. A larger number is probably a typo.
 pub(crate) const POINTS_MAX: usize = 100_000;
 
 /// The number at the start of `text` and what follows it.

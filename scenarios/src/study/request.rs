@@ -88,11 +88,11 @@ impl Request {
         Request { name: stem.to_owned(), scenario: scenario.to_owned(), margin: MARGIN, ..Request::default() }
     }
 
-    /// Reads a study file, or takes a scenario file for a study in which nothing is varied yet.
+    /// Reads a study file. A scenario file gives a study without factors.
     ///
     /// # Errors
     ///
-    /// What is wrong with the file, with its place. A scenario is not looked at here.
+    /// The errors in the study file, with their locations. The scenario is not validated here.
     #[inline]
     pub fn read(path: &str) -> Result<Request, Diagnostics> {
         let source = built_in::read(path)?;
@@ -134,11 +134,11 @@ impl Request {
         self.source.is_some()
     }
 
-    /// Varies one thing more; a factor of the same path is replaced.
+    /// Adds a factor, replacing any factor with the same path.
     ///
     /// # Errors
     ///
-    /// What is wrong with `argument`, which is `path=a,b,c` or `path=1..5:3`.
+    /// If `argument` is not of the form `path=a,b,c` or `path=1..5:3`.
     #[inline]
     pub fn vary(&mut self, argument: &str) -> Result<(), Diagnostics> {
         let factor = Factor::parse(argument).map_err(|message| Diagnostic::new(Code::Override, "--param", message))?;
@@ -148,14 +148,14 @@ impl Request {
         Ok(())
     }
 
-    /// The messages for what is wrong with the part of the study at `path`.
+    /// Creates a diagnostic for the part of the study at `path`.
     #[inline]
     pub(super) fn complain(&self, code: Code, path: &str, message: impl Into<String>) -> Diagnostics {
         let problem = Problem::new(code, path, message);
         self.shown(&problem).unwrap_or_else(|| Diagnostic::new(code, "the command line", problem.message)).into()
     }
 
-    /// The same as `found`, where it is about a setting of a factor shown where the study says it.
+    /// Moves each diagnostic about an override to the place in the study file that sets it.
     #[inline]
     pub(super) fn blame(&self, found: Diagnostics, levels: &[Level]) -> Diagnostics {
         let one = |diagnostic: Diagnostic| self.blamed(&diagnostic, levels).unwrap_or(diagnostic);
@@ -179,7 +179,7 @@ impl Request {
         self.shown(&problem)
     }
 
-    /// A problem where the study file says it; what the command line has set stands in no file.
+    /// Locates a problem in the study file. Returns `None` for settings that come from the command line.
     #[inline]
     fn shown(&self, problem: &Problem) -> Option<Diagnostic> {
         let source = self.source.as_ref()?;

@@ -33,7 +33,7 @@ const DIRECTIONS: &[(u32, &[u32])] = &[
     (4, &[1, 3, 7, 13, 13, 15, 69]),
 ];
 
-/// The most dimensions there are directions for.
+/// The maximum number of dimensions for which direction numbers are included.
 pub(super) const DIMENSIONS_MAX: usize = DIRECTIONS.len() + 1;
 
 /// The first `points` points in `dimensions` dimensions, each coordinate in [0, 1); the first is all zeros.

@@ -1,7 +1,7 @@
 //! Shares work between processes that communicate only through a common store.
 //!
-//! Every process walks through the same named pieces of work, and a piece is identical whichever process computes it. A
-//! stored piece is read. A piece that another process has claimed is skipped and awaited at the end. If that process
+//! Every process iterates over the same named records, and a record is identical whichever process computes it. A
+//! stored record is read. A record that another process has claimed is skipped and awaited at the end. If that process
 //! dies, its claim is released and another takes over. Processes can therefore start late, run twice or crash. A
 //! process that hangs while holding a claim is not handled.
 
@@ -13,22 +13,22 @@ use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterato
 
 use super::cell::CellName;
 
-/// How often a piece that another process is at is looked for.
+/// The polling interval for records that another process has claimed.
 const POLL: Duration = Duration::from_millis(50);
 
-/// Storage for finished pieces of work. Several processes may share it.
+/// Storage for finished records. Several processes may share it.
 pub trait Store: Sync {
-    /// Returns the stored text of the piece `name`, if there is one.
+    /// Returns the stored text of the record `name`, if there is one.
     fn load(&self, name: CellName) -> Option<String>;
 
-    /// Reserves the piece `name` until the claim is dropped. Returns `None` if another process has reserved it.
+    /// Reserves the record `name` until the claim is dropped. Returns `None` if another process has reserved it.
     ///
     /// # Errors
     ///
     /// If the claim cannot be written.
     fn claim(&self, name: CellName) -> io::Result<Option<Claim>>;
 
-    /// Stores a finished piece atomically, replacing any piece of that name.
+    /// Stores a finished record atomically, replacing any record of that name.
     ///
     /// # Errors
     ///
@@ -36,7 +36,7 @@ pub trait Store: Sync {
     fn save(&self, name: CellName, piece: &dyn Piece) -> io::Result<()>;
 }
 
-/// The exclusive right to compute a piece. Dropping it releases the piece.
+/// The exclusive right to compute a record. Dropping it releases the record.
 pub type Claim = Box<dyn Send>;
 
 /// A store that discards everything.
@@ -56,22 +56,22 @@ impl Store for () {
 
 /// A unit of stored work: a replication, or a batch of replications.
 pub trait Piece: Send {
-    /// Serialises the piece.
+    /// Serialises the record.
     fn text(&self) -> String;
 
-    /// Parses the output of [`text`](Piece::text). Returns `None` if it is incomplete or damaged.
+    /// Parses the output of [`text`](Self::text). Returns `None` if it is incomplete or damaged.
     fn parse(text: &str) -> Option<Self>
     where
         Self: Sized;
 }
 
-/// What became of a piece.
+/// The result of trying to load or compute a record.
 pub enum ClaimResult<T> {
-    /// It is there.
+    /// The record was loaded or computed.
     Done(T),
-    /// Another process is at it.
+    /// Another process is computing the record.
     Claimed,
-    /// It is not there, and not for this process to make.
+    /// The record is not stored, and this process is not the one to compute it.
     Missing,
     /// The work was stopped.
     Stopped,
@@ -88,7 +88,8 @@ impl<T> ClaimResult<T> {
     }
 }
 
-/// The piece of that name: from the store, which `reused` is told; or else by `make`, which gives none if it was stopped.
+/// Loads the record `name` from the store and calls `reused`, or else computes it with `make` and stores it. `make`
+/// returns `None` if it was stopped.
 ///
 /// # Errors
 ///
@@ -99,7 +100,7 @@ pub fn once<T: Piece>(
     reused: impl Fn(),
     make: Option<impl FnOnce() -> Option<T>>,
 ) -> io::Result<ClaimResult<T>> {
-    // Reading thousands of stored pieces takes long too.
+    // Check before loading, because reading thousands of stored records is slow too.
     if stop.load(Ordering::Relaxed) {
         return Ok(ClaimResult::Stopped);
     }
@@ -109,7 +110,7 @@ pub fn once<T: Piece>(
     }
     let Some(make) = make else { return Ok(ClaimResult::Missing) };
     let Some(_claim) = store.claim(name)? else { return Ok(ClaimResult::Claimed) };
-    // Another process may have finished it between the look and the claim.
+    // Another process may have finished the record between the load and the claim.
     if let Some(piece) = load() {
         return Ok(ClaimResult::Done(piece));
     }
@@ -118,18 +119,18 @@ pub fn once<T: Piece>(
     Ok(ClaimResult::Done(piece))
 }
 
-/// Gets all of `jobs` on rayon's threads, and then waits for those that others are at: none stays [`ClaimResult::Claimed`].
+/// Calls `get` for all `jobs` in parallel, and retries until no result is [`ClaimResult::Claimed`].
 ///
 /// # Errors
 ///
-/// The first of `get`.
+/// The first error that `get` returns.
 pub fn gather<J: Sync, T: Send>(
     jobs: &[J],
     get: impl Fn(&J) -> io::Result<ClaimResult<T>> + Sync,
 ) -> io::Result<Vec<ClaimResult<T>>> {
     let mut all: Vec<ClaimResult<T>> = jobs.iter().map(|_| ClaimResult::Claimed).collect();
     loop {
-        // What the dead have left is shared like all else.
+        // Retries run in parallel too, so the work of a crashed process is shared out.
         let open: Vec<_> = all.iter_mut().zip(jobs).filter(|(got, _)| matches!(got, ClaimResult::Claimed)).collect();
         open.into_par_iter().with_max_len(1).try_for_each(|(got, job)| get(job).map(|now| *got = now))?;
         if !all.iter().any(|got| matches!(got, ClaimResult::Claimed)) {

@@ -17,18 +17,18 @@ use super::analyse::{self, analyse};
 use super::configurations::Configurations;
 use super::execute::{Sample, Work};
 
-/// How a search is done.
+/// The settings of a tuning search.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Search {
     /// Replications of each candidate in the first round.
     pub first: u32,
-    /// Candidates that are left to the selection.
+    /// The number of candidates that go on to the final selection.
     pub finalists: usize,
     /// The probability with which the best finalist is selected.
     pub probability: f64,
     /// A relative difference below this does not matter.
     pub indifference: f64,
-    /// The most replications of a finalist.
+    /// The maximum number of replications per finalist.
     pub cap: u32,
 }
 
@@ -38,29 +38,29 @@ impl Default for Search {
     }
 }
 
-/// Replications before a selection may drop anybody.
+/// The number of replications before the selection may eliminate a candidate.
 pub(super) const FIRST_STAGE: u32 = 10;
 
-/// Replications that finalists are run ahead, so that all threads have work.
+/// The number of replications per finalist that are run at once, to keep all threads busy.
 const BATCH: u32 = 4;
 
-/// What a search found.
+/// The result of a tuning search.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Tuned {
     /// All candidates, each with the replications it got.
     pub results: StudyResults,
-    /// The best of those that keep the limits; `None` if no finalist does.
+    /// The best point that meets the limits, or `None` if no finalist meets them.
     pub best: Option<usize>,
-    /// Finalists that the selection could not drop before the cap was reached: as good, as far as one can tell.
+    /// The finalists that were statistically indistinguishable from the best when the cap was reached.
     pub rivals: Vec<usize>,
     /// Candidates and replications in each round of halving.
     pub rounds: Vec<(usize, u32)>,
-    /// Runs in all.
+    /// The total number of runs.
     pub runs: u64,
 }
 
-/// Searches the points of the plan at work for the best by its goal, within its limits; `None` if it
-/// was stopped or cells are missing.
+/// Finds the point that is best by the plan's goal and meets its limits. Returns `None` if the work was stopped or
+/// cells are missing.
 ///
 /// # Errors
 ///
@@ -114,7 +114,7 @@ pub fn tune_on(work: &Work<'_>, configurations: &Configurations, search: &Search
     Ok(Some(Tuned { results, best, rivals, rounds, runs }))
 }
 
-/// Candidates at work, and what is known of each.
+/// The competing candidates and their samples so far.
 pub(super) struct Race<'a> {
     pub(super) work: &'a Work<'a>,
     pub(super) configurations: &'a Configurations,
@@ -122,12 +122,12 @@ pub(super) struct Race<'a> {
 }
 
 impl Race<'_> {
-    /// Runs `points` until each has had so many replications; false if that cannot be.
+    /// Runs each of `points` up to `replications`. Returns false if the work was stopped or cells are missing.
     pub(super) fn extend(&mut self, points: &[usize], replications: u32) -> io::Result<bool> {
         Ok(self.work.extend(self.configurations, &mut self.samples, points, replications)? == Some(0))
     }
 
-    /// What the goal thinks of each replication of `point`: more is better; NaN where it has no figure.
+    /// The goal's score in each replication of `point`. Higher is better, and NaN means that the metric is undefined.
     pub(super) fn worths(&self, point: usize) -> Vec<f64> {
         let goal = self.work.plan.goal.as_ref().expect("a search has a goal");
         let metric = self.work.plan.index_of(&goal.metric);
@@ -144,7 +144,7 @@ impl Race<'_> {
         samples.iter().map(|sample| sample.values[metric]).sum::<f64>() / samples.len() as f64
     }
 
-    /// How far `point` is beyond the limits, all together; infinite if a figure makes no sense.
+    /// The sum of the relative amounts by which `point` exceeds the limits. Infinite if a metric is undefined.
     pub(super) fn violation(&self, point: usize) -> f64 {
         let plan = self.work.plan;
         let beyond = plan.limits.iter().map(|limit| limit.excess(self.mean(point, plan.index_of(&limit.metric))));
@@ -153,16 +153,17 @@ impl Race<'_> {
         if unknown { f64::INFINITY } else { sum }
     }
 
-    /// By this candidates are sorted: who keeps the limits by worth, then who does not by how little.
+    /// The sort key of a candidate. Those that meet the limits come first, by score, and the others follow by
+    /// violation.
     pub(super) fn rank(&self, point: usize) -> f64 {
         let worths = self.worths(point);
         let worth = worths.iter().sum::<f64>() / worths.len() as f64;
         let violation = self.violation(point);
-        // Worths go to (-1, 1), so that any violation weighs more.
+        // Map scores to (-1, 1), so that any violation ranks worse.
         if violation > 0.0 { 1.0 + violation } else { -worth / (1.0 + worth.abs()) }
     }
 
-    /// The best of `candidates` with the probability asked for, and who is still in the race at the cap.
+    /// Selects the best of `candidates` with the requested probability. Also returns the rivals that remain at the cap.
     pub(super) fn select(
         &mut self,
         candidates: &[usize],

@@ -10,9 +10,9 @@ use super::plan::Plan;
 use super::store::{Piece, Store};
 use crate::figures::timeline::{self, TIMELINES_MAX};
 
-/// The timelines of what was compared; of more than a chart can show, the first and the winners are among them.
+/// The timelines of the compared points. If a chart cannot show them all, the baseline and the winners come first.
 ///
-/// `None` for a larger sweep, of which a few points say little.
+/// Returns `None` for a sweep with too many points, because a few of them would not be representative.
 pub fn variants(plan: &Plan, results: &StudyResults, store: &dyn Store) -> Option<Series> {
     let mut points: Vec<usize> = (0..results.points.len()).collect();
     if points.len() > TIMELINES_MAX {

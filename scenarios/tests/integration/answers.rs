@@ -5,7 +5,7 @@ use sim_core::stats::answers::{majority, weighted_vote};
 
 use crate::support::value;
 
-/// Asks three models that are right so often, as these steps say.
+/// Runs `steps` against three models with the given accuracies and error correlation.
 fn run(steps: &str, [a, b, c]: [&str; 3], correlation: &str) -> Results {
     let model = |accuracy| {
         let predict = format!(r#"Predict(accuracy: "{accuracy}", correlation: "{correlation}")"#);
@@ -28,7 +28,7 @@ fn run(steps: &str, [a, b, c]: [&str; 3], correlation: &str) -> Results {
     ))
 }
 
-/// Panics unless the answers are right as often as theory says, within three and a half standard errors.
+/// Asserts that the measured accuracy is within 3.5 standard errors of `expected`.
 fn assert_right(results: &Results, kind: &str, subject: &str, expected: f64) {
     let (found, requests) = (value(results, kind, subject, "accuracy") / 100.0, value(results, kind, subject, "ok"));
     let error = (expected * (1.0 - expected) / requests).sqrt();
@@ -44,8 +44,8 @@ fn who_errs_together_is_worth_little_more_together() {
     }
 }
 
-/// Where two differ, a vote tosses a coin, and the average follows the one that is surer: right if the sum of two logistic
-/// variables is below twice the log-odds, ln 16.
+/// When two models disagree, a vote picks at random, whereas an average follows the more confident one. It is correct
+/// if the sum of two logistic variables is below twice the log-odds, ln 16.
 #[test]
 fn two_models_gain_nothing_by_a_vote_and_something_by_their_average() {
     for (average, expected) in [(false, 0.8), (true, 16.0 * (15.0 - libm::log(16.0)) / 225.0)] {
@@ -66,7 +66,7 @@ fn a_vote_that_weighs_more_counts_more() {
     };
     assert_right(&vote(""), "workload", "crowd", weighted_vote(&accuracies, &[1.0; 3]));
     assert_right(&vote("2.2, 0.4, 0.4"), "workload", "crowd", 0.9);
-    // Against both others together it is a tie, which a coin decides.
+    // The first model ties with the other two together, and ties are broken at random.
     assert_right(&vote("2, 1, 1"), "workload", "crowd", weighted_vote(&accuracies, &[2.0, 1.0, 1.0]));
 }
 
@@ -74,7 +74,7 @@ fn a_vote_that_weighs_more_counts_more() {
 fn the_first_two_of_three_to_answer_are_enough_if_the_file_says_so() {
     let results = run(r#"Vote(of: [(to: "a/ask"), (to: "b/ask"), (to: "c/ask")], enough: 2)"#, ["80%"; 3], "0%");
     assert_right(&results, "workload", "crowd", majority(0.8, 0.0, 2));
-    // The second of three alike takes 1/3 + 1/2 of the mean.
+    // The second fastest of three exponential responses takes 1/3 + 1/2 of the mean.
     crate::support::near(value(&results, "workload", "crowd", "latency.mean"), 10.0 * (1.0 / 3.0 + 1.0 / 2.0), 0.02);
 }
 
@@ -135,7 +135,7 @@ fn a_new_version_is_judged_by_its_answers() {
     };
     let test = r#"AbTest(baseline: "80%", effect: "5%", interval: "5s")"#;
     assert_eq!((promoted(test, "90%"), promoted(test, "70%")), (1.0, 0.0));
-    // Nobody gets the answers to copies; whoever looks through them knows how good they are.
+    // Responses to mirrored requests reach no client, but the analysis still measures their accuracy.
     let shadow =
         r#"BlueGreen(mirror: true, before: (checks: [Accuracy(below_stable: "5%")], interval: "20s", count: 3))"#;
     assert_eq!((promoted(shadow, "80%"), promoted(shadow, "70%")), (1.0, 0.0));
@@ -187,7 +187,7 @@ fn votes_are_as_heavy_as_the_file_says_in_any_unit() {
         let vote = format!(r#"Vote(of: [(to: "a/ask"), (to: "b/ask"), (to: "c/ask")], weights: [{weights}])"#);
         value(&run(&vote, accuracies, "0%"), "workload", "crowd", "accuracy")
     };
-    // A tie, whatever the unit.
+    // These weights tie at any scale.
     for weights in ["2, 1, 1", "0.5, 0.25, 0.25", "0.3, 0.1, 0.2"] {
         assert!((right(weights, ["0%", "100%", "100%"]) - 50.0).abs() < 1.0, "{weights}");
     }

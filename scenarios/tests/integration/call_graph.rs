@@ -31,7 +31,7 @@ fn every_caller_has_its_own_calls() {
     let near = |rate: Option<f64>, expected: f64| rate.is_some_and(|rate| (rate - expected).abs() < 0.2 * expected);
     assert!(near(rate("buyers", "shop"), 50.0), "{:?}", table.rows);
     assert!(near(rate("auditors", "bank"), 20.0), "{:?}", table.rows);
-    // Two payments an order, and orders come from buyers and half of the readers.
+    // Each order makes two payments, and orders come from the buyers and half of the readers.
     assert!(near(rate("shop", "bank"), 110.0), "{:?}", table.rows);
     // Half of the readers order, the others search.
     assert!(near(rate("readers", "shop"), 5.0), "{:?}", table.rows);

@@ -5,7 +5,7 @@ use std::path::Path;
 use scenarios::text::Source;
 use sim_core::results::{Check, Verdict};
 
-/// Two servers that do 200 requests a second together; from the fifth to the tenth of fifteen minutes one is gone.
+/// Two servers with a total capacity of 200 req/s. One is down from minute 5 to minute 10 of 15.
 const SCENARIO: &str = r#"Scenario(
     name: "half",
     duration: "15min",
@@ -36,7 +36,7 @@ fn parts_of_the_run_are_told_apart() {
         let checks = checks(&expect, replications);
         let values: Vec<f64> = checks.iter().filter_map(|check| check.value).collect();
         let [whole, before, faults, after, between] = values[..] else { panic!("{checks:?}") };
-        // Alone, a server does 100 of 150.
+        // A single server handles 100 of the 150 req/s.
         assert!(before > 99.9 && after > 99.0, "{values:?}");
         assert!((60.0..76.0).contains(&faults) && (60.0..72.0).contains(&between), "{values:?}");
         assert!((whole - (before + faults + after) / 3.0).abs() < 2.0, "{values:?}");
@@ -81,7 +81,7 @@ fn objectives_count_answers_that_come_in_time() {
         (Verdict::Pass, Verdict::Fail, Verdict::Pass)
     );
     assert!(value(1) < 0.1);
-    // Half of the answers come within the median.
+    // Half of the responses arrive within the median latency.
     let median = value(3);
     let half = self::checks(
         &format!(r#"(slo: "crowd", good: "1%", within: "{}us", during: BeforeFaults)"#, (median * 1e3).round()),
@@ -92,7 +92,7 @@ fn objectives_count_answers_that_come_in_time() {
 
 #[test]
 fn what_is_not_measured_is_not_passed() {
-    // Shorter than a step.
+    // This window is shorter than a sampling interval.
     let never = r#"Between("6min", "6min1s")"#;
     let expect = format!(
         r#"(metric: "crowd.ok_share", above: "1%", during: {never}), (metric: "crowd.failed", below: 1, during: {never}), (metric: "crowd.failed", below: 1)"#
@@ -102,11 +102,11 @@ fn what_is_not_measured_is_not_passed() {
         assert_eq!((check.verdict, check.value), (Verdict::Inconclusive, None));
         assert_eq!(check.reason, "the window (6min to 6min1s) contains no measured sampling interval");
     }
-    // Or never, in a run that was shortened.
+    // This window lies beyond the end of the run, as when a run is shortened.
     let late = self::checks(r#"(metric: "crowd.ok_share", above: "1%", during: Between("20min", "25min"))"#, 1);
     assert_eq!((late[0].verdict, late[0].value), (Verdict::Inconclusive, None));
     assert_eq!(late[0].reason, "the window (20min to 25min) contains no measured sampling interval");
-    // A count of a single run has no interval: it is judged by itself.
+    // A count from a single run has no confidence interval, so its value alone decides.
     assert_eq!((checks[2].verdict, checks[2].low), (Verdict::Fail, None));
 }
 
@@ -131,7 +131,7 @@ fn latency_where_nothing_is_answered_has_no_end() {
 
 #[test]
 fn who_waits_in_vain_is_badly_served() {
-    // From half time on the shop hears nothing from its stock, and nobody gives up.
+    // From halfway through the run, shop gets no responses from stock, and there are no timeouts.
     let text = r#"Scenario(
         name: "cut off", duration: "2min",
         services: {

@@ -4,7 +4,7 @@ use sim_core::results::Results;
 
 use crate::support::{near, value};
 
-/// A shop of so many servers, a store behind it, and a component between them.
+/// Runs a shop with `servers` replicas, a store behind it, and `component` between them.
 fn run(component: &str, servers: u32, rate: &str, steps: &str, more: &str) -> Results {
     let text = format!(
         r#"Scenario(
@@ -26,12 +26,12 @@ const FETCH: &str = r#"Use(of: "it", steps: [Sleep("1ms")])"#;
 #[test]
 fn a_cache_hits_as_often_as_its_room_and_its_time_allow() {
     let ratio = |cache: &str, servers| value(&run(cache, servers, "100/s", FETCH, ""), "component", "it", "hit_ratio");
-    // Each key is asked for once a second: an entry serves what comes in the nine seconds after the miss that fetched it.
+    // Each key is requested once per second, so each miss is followed by nine seconds of hits.
     near(ratio(r#"Cache(entries: 1000, ttl: "9s")"#, 1), 90.0, 0.005);
     // With three servers, each sees a third of that.
     near(ratio(r#"Cache(entries: 1000, ttl: "9s")"#, 3), 75.0, 0.01);
     near(ratio(r#"Cache(entries: 1000, ttl: "9s", shared: true)"#, 3), 90.0, 0.005);
-    // Room for 30 of 100 keys that are all asked for alike.
+    // The cache holds 30 of 100 equally popular keys.
     near(ratio("Cache(entries: 30)", 1), 30.0, 0.01);
 }
 
@@ -43,7 +43,7 @@ fn a_cache_is_empty_after_its_program_or_a_flush() {
         let ended = value(&results, "service", "shop", "ok");
         (ended * (1.0 - value(&results, "component", "it", "hit_ratio") / 100.0)).round()
     };
-    // After the warm-up nothing is missed, but once each key that was lost.
+    // After the warm-up, the only misses are one for each lost key.
     assert_eq!(misses("Cache(entries: 100)", r#"Flush("it")"#), 100.0);
     assert_eq!(misses("Cache(entries: 100)", "Crash()"), 100.0);
     assert_eq!(misses("Cache(entries: 100, shared: true)", "Crash()"), 0.0);
@@ -53,7 +53,7 @@ fn a_cache_is_empty_after_its_program_or_a_flush() {
 
 #[test]
 fn what_one_fetches_others_wait_for_or_have_the_old_one_meanwhile() {
-    // Each key is asked for once a second, is good for nine, and takes one to fetch.
+    // Each key is requested once per second, has a TTL of 9 s, and takes 1 s to fetch.
     let shares = |cache: &str| {
         let steps = r#"Use(of: "it", steps: [Sleep("1s")])"#;
         let results = run(&format!(r#"Cache(entries: 100, ttl: "9s", {cache})"#), 1, "100/s", steps, "");
@@ -66,18 +66,18 @@ fn what_one_fetches_others_wait_for_or_have_the_old_one_meanwhile() {
             value(&results, "workload", "crowd", "latency.p99"),
         )
     };
-    // Of eleven, one fetches, one waits, nine find it.
+    // Of every eleven requests, one fetches, one waits for that fetch, and nine hit.
     let (hits, coalesced, stale, _) = shares("coalesce: Collapse");
     near(hits, 100.0 * 9.0 / 11.0, 0.005);
     near(coalesced, 100.0 / 11.0, 0.03);
     assert_eq!(stale, 0.0);
-    // That is only for what was never there; these have expired.
+    // `Lock` only coalesces requests for keys that were never cached, not for expired ones.
     assert_eq!(shares("coalesce: Lock()").1, 0.0);
-    // The first who comes after it has expired, and one while it is fetched, have the old one: nobody waits.
+    // The first request after expiry and one during the refresh get the stale value, so no request waits.
     let (hits, _, stale, latency) = shares(r#"stale_while_revalidate: "1h""#);
     near(stale, 100.0 * 2.0 / 11.0, 0.03);
     assert_eq!((hits, latency), (100.0, 0.0));
-    // If the first has to fetch it, only the other does.
+    // Without background updates, the first request fetches, and only the second gets the stale value.
     near(shares(r#"stale_while_revalidate: "1h", background_update: false"#).2, 100.0 / 11.0, 0.03);
 }
 
@@ -93,7 +93,7 @@ fn an_old_answer_is_better_than_none() {
     assert!(without > 2_000.0, "{without} failed");
     let with = failed(r#"stale_if_error: "1h""#).0;
     assert!(with < 30.0, "{with} failed");
-    // Who remembers a failure asks less often, and fails those who come after it is over.
+    // Negative caching sends fewer requests to the origin, but keeps failing clients after the outage.
     let (longer, asked_less) = failed(r#"negative_ttl: "5min""#);
     assert!(longer > 1.1 * without && asked_less < 0.2 * asked, "{longer} failed, {asked_less} asked");
 }
@@ -108,7 +108,7 @@ fn a_write_that_is_passed_on_later_is_lost_with_its_program() {
     assert_eq!(value(&behind, "workload", "crowd", "latency.p99"), 0.0, "who writes does not wait");
     let (answered, lost) = (value(&behind, "workload", "crowd", "ok"), value(&behind, "component", "it", "lost"));
     assert!((5.0..=200.0).contains(&lost), "{lost} are lost in eleven crashes");
-    // Those of the same key within two seconds are one.
+    // Writes to the same key within two seconds are merged.
     let written = value(&behind, "service", "store", "ok");
     assert!(written < answered - lost && written > 0.93 * answered, "{answered} were answered, {written} written");
 }
@@ -116,7 +116,7 @@ fn a_write_that_is_passed_on_later_is_lost_with_its_program() {
 #[test]
 fn a_lock_is_a_line_before_its_holders() {
     let hold = r#"Use(of: "it", steps: [Sleep(Exponential(mean: "100ms"))])"#;
-    // M/M/1 and M/M/2: half of the time in use.
+    // M/M/1 and M/M/2 at 50% utilisation.
     let one = run("Lock()", 3, "5/s", hold, "");
     near(value(&one, "component", "it", "wait.mean"), 100.0, 0.1);
     near(value(&one, "component", "it", "waiting"), 0.5, 0.1);
@@ -131,9 +131,9 @@ fn who_waits_too_long_for_a_lock_fails_and_who_dies_gives_it_back() {
     let late = run(r#"Lock(timeout: "50ms")"#, 3, "20/s", hold, "");
     let (gave_up, failed) = (value(&late, "component", "it", "gave_up"), value(&late, "workload", "crowd", "failed"));
     assert!(gave_up > 1_000.0 && (gave_up - failed).abs() < 3.0, "{gave_up} {failed}");
-    // Ten in a second get through, whoever waits.
+    // At most ten requests per second get the lock, however many are waiting.
     near(value(&late, "workload", "crowd", "ok") / (115.0 * 60.0), 9.0, 0.1);
-    // Holders and waiting ones die every minute, and no lock is lost.
+    // Holders and waiters crash every minute, and no lock is leaked.
     let crashes = r#"faults: [(what: Crash(), when: Every(interval: "1min")), (what: Pause(), when: Every(interval: "7min"), lasts: "5s")]"#;
     let crashed = run("Lock(holders: 2)", 3, "15/s", hold, crashes);
     assert!(value(&crashed, "workload", "crowd", "latency.p50") < 200.0, "the line is short again after each crash");
@@ -143,12 +143,13 @@ fn who_waits_too_long_for_a_lock_fails_and_who_dies_gives_it_back() {
 #[test]
 fn messages_wait_for_free_consumers_and_none_is_lost() {
     let publish = r#"Use(of: "it")"#;
-    // M/M/1, half of the time at work: twice the work from being published to being done.
+    // M/M/1 at 50% utilisation: the delay from publication to completion is twice the service time.
     let results = run(r#"Queue(to: "store/get")"#, 3, "5/s", publish, "");
     near(value(&results, "component", "it", "delay.mean"), 200.0, 0.1);
     near(value(&results, "component", "it", "waiting"), 0.5, 0.1);
     assert_eq!(value(&results, "workload", "crowd", "latency.p99"), 0.0, "who publishes does not wait");
-    // The consumer dies seven times, with up to five messages in hand; after ten minutes it starts again at once.
+    // The consumer crashes seven times, with up to five prefetched messages. Crashes are over ten minutes apart, so it
+    // restarts without backoff.
     let crashes = r#"faults: [(what: Crash(), target: (service: "store"), when: Every(interval: "15min"))]"#;
     let crashed = run(r#"Queue(to: "store/get", prefetch: 5)"#, 3, "5/s", publish, crashes);
     let count = |name| value(&crashed, "component", "it", name);
@@ -161,11 +162,11 @@ fn messages_wait_for_free_consumers_and_none_is_lost() {
 #[test]
 fn a_stream_is_read_one_by_one_and_again_from_where_a_dead_reader_was() {
     let publish = r#"Use(of: "it")"#;
-    // Four partitions take turns at one worker: M/M/1, half of the time at work.
+    // Four partitions share one worker: M/M/1 at 50% utilisation.
     let results = run(r#"Stream(to: "store/get", partitions: 4)"#, 3, "5/s", publish, "");
     near(value(&results, "component", "it", "delay.mean"), 200.0, 0.1);
     near(value(&results, "component", "it", "lag"), 1.0, 0.1);
-    // The reader dies every 15 minutes, and saves its position every minute.
+    // The consumer crashes every 15 minutes, and commits its offset every minute.
     let crashes = r#"faults: [(what: Crash(), target: (service: "store"), when: Every(interval: "901s"))]"#;
     let crashed = |commit: &str| {
         let stream = format!(r#"Stream(to: "store/get", partitions: 4, session_timeout: "10s", commit: {commit})"#);
@@ -186,7 +187,7 @@ fn a_stream_is_read_one_by_one_and_again_from_where_a_dead_reader_was() {
 
 #[test]
 fn a_reader_that_is_too_slow_for_its_batch_does_it_again_for_ever() {
-    // Orders for twenty seconds of work at most, then for fifty: the reader has thirty.
+    // A poll returns up to 20 s of work in the first run and 50 s in the second. The poll interval is 30 s.
     let [in_time, too_late] = [200, 500].map(|records| {
         let stream =
             format!(r#"Stream(to: "store/get", partitions: 4, max_poll_records: {records}, max_poll_interval: "30s")"#);
@@ -201,7 +202,7 @@ fn a_reader_that_is_too_slow_for_its_batch_does_it_again_for_ever() {
 #[test]
 fn a_queue_gives_up_what_its_limits_say() {
     let publish = r#"Use(of: "it")"#;
-    // Twice as much as the consumer can do.
+    // The load is twice the consumer's capacity.
     let count = |limits: &str, names: [&str; 2]| {
         let results = run(&format!(r#"Queue(to: "store/get", {limits})"#), 3, "20/s", publish, "");
         let failed = value(&results, "workload", "crowd", "failed");
@@ -234,7 +235,7 @@ fn a_store_commits_each_write_once_and_keeps_its_promises() {
         let told = |name| value(&results, "component", "it", name);
         assert_eq!((told("violations"), told("stale")), (0.0, 0.0), "{store}");
         assert!(told("leader_changes") > 100.0 && told("gave_up") < 100.0, "{store}: {}", told("gave_up"));
-        // Who crashes or gives up may have written all the same.
+        // A write may have committed even though its client crashed or timed out.
         let answered = value(&results, "service", "shop", "ok");
         assert!(answered > 135_000.0 && (told("committed") - answered).abs() < 300.0, "{store}");
     }
@@ -251,7 +252,7 @@ fn a_leased_lock_is_held_by_one_unless_a_holder_stands_still_for_too_long() {
         let told = |name| value(&results, "component", "it", name);
         (told("expired") > 0.0, told("overrun") > 0.0)
     };
-    // Who dies inside leaves a lease that runs out; who comes back in time has lost nothing.
+    // A holder that crashes leaves a lease that expires. A holder that resumes within its lease keeps the lock.
     assert_eq!(overrun("5s"), (true, false));
     assert_eq!(overrun("20s"), (true, true));
 }
@@ -259,7 +260,7 @@ fn a_leased_lock_is_held_by_one_unless_a_holder_stands_still_for_too_long() {
 #[test]
 fn a_pool_is_a_line_before_its_connections() {
     let call = r#"Use(of: "it", steps: [Call(to: "store/get")])"#;
-    // M/M/1, half of the time in use, whoever waits: at the pool or at the store.
+    // M/M/1 at 50% utilisation, whether requests queue at the pool or at the store.
     let one = run(r#"Pool(to: "store", max: 1, shared: true)"#, 3, "5/s", call, "");
     near(value(&one, "component", "it", "wait.mean"), 100.0, 0.1);
     near(value(&one, "component", "it", "active"), 0.5, 0.05);
@@ -269,7 +270,7 @@ fn a_pool_is_a_line_before_its_connections() {
     near(value(&many, "workload", "crowd", "latency.mean"), 200.0, 0.05);
 }
 
-/// A shop that asks a store in another city once a minute.
+/// Runs a shop that calls a store in another city once per minute.
 fn far(pool: &str, store: &str, more: &str) -> Results {
     crate::support::run(format!(
         r#"Scenario(
@@ -291,7 +292,7 @@ fn who_opens_a_connection_pays_for_it() {
     let latency = |pool: &str| value(&far(pool, "", ""), "workload", "crowd", "latency.mean");
     let trip = latency(r#"Pool(to: "store")"#) - 1.0;
     assert!(trip > 50.0, "an ocean lies between them: {trip}");
-    // Each finds that the last connection is too old.
+    // Each request finds that the previous connection has exceeded its lifetime.
     near(latency(r#"Pool(to: "store", min: 0, lifetime: "30s")"#), 1.0 + 5.0 * trip, 0.02);
     near(latency(r#"Pool(to: "store", min: 0, lifetime: "30s", round_trips: 1)"#), 1.0 + 2.0 * trip, 0.02);
     let login = latency(r#"Pool(to: "store", min: 0, lifetime: "30s", round_trips: 1, connect: "store/login")"#);

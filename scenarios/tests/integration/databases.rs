@@ -4,7 +4,7 @@ use sim_core::results::Results;
 
 use crate::support::{near, value};
 
-/// A database in these groups of servers, with two regions that are 50 ms apart one way, and these customers.
+/// Runs `workloads` against a database with the given replica groups, in two regions that are 50 ms apart one way.
 fn run(duration: &str, database: &str, groups: &str, workloads: &str, more: &str) -> Results {
     crate::support::run(format!(
         r#"Scenario(
@@ -45,7 +45,7 @@ fn each_key_has_its_shard_and_writes_its_leader() {
         let results = run("5min", database, groups, &format!(r#""crowd": ({workload})"#), "");
         (0..12).map(|at| value(&results, "server", &format!("data[{at}]"), "taken")).collect::<Vec<_>>()
     };
-    // A quarter of the keys each, spread over three replicas.
+    // Each shard has a quarter of the keys, and spreads their reads over three replicas.
     taken(r#"to: "data/read", rate: "400/s""#).iter().for_each(|taken| near(*taken, 10_000.0, 0.05));
     let mut writes = taken(r#"to: "data/write", rate: "400/s""#);
     writes.sort_by(f64::total_cmp);
@@ -57,7 +57,7 @@ fn each_key_has_its_shard_and_writes_its_leader() {
 
 #[test]
 fn every_shard_has_a_copy_in_each_zone() {
-    // Where three shards were dealt to three zones in turn, each would be in one.
+    // Naive round-robin placement of three shards over three zones would put each shard in a single zone.
     for shards in [3, 4, 6] {
         let groups = format!(r#"(region: "here", replicas: {})"#, 3 * shards);
         let database = format!("sharding: Modulo(shards: {shards}), replication: Leader(reads: Any)");
@@ -71,7 +71,7 @@ fn every_shard_has_a_copy_in_each_zone() {
 
 #[test]
 fn who_reads_a_copy_misses_what_is_on_its_way() {
-    // 100 writes a second to 100 keys, each of which is on its way for 50 ms: one read of those copies in 20 misses one.
+    // 100 writes per second to 100 keys take 50 ms to replicate, so 1 in 20 reads from a remote replica is stale.
     let workloads = r#""writers": (to: "data/write", rate: "100/s", keys: Uniform(keys: 100)),
                        "readers": (to: "data/read", rate: "1000/s", keys: Uniform(keys: 100))"#;
     let stale = |reads: &str| {
@@ -80,7 +80,7 @@ fn who_reads_a_copy_misses_what_is_on_its_way() {
     };
     assert_eq!(stale("Leader"), 0.0);
     near(stale("Any"), 2.0 / 3.0 * (1.0 - libm::exp(-0.05)), 0.05);
-    // Who was up to date when the request set out may not be when it arrives.
+    // A replica that was up to date when the request was sent may lag by the time it arrives.
     assert!(stale(r#"Within("0s")"#) < 0.001);
 }
 
@@ -93,7 +93,8 @@ fn a_leader_that_was_cut_off_loses_what_it_has_taken_meanwhile() {
         let results = run("5min", &format!("replication: Leader({settings})"), FAR, writers, cut);
         (of_rows(&results, "lost"), value(&results, "workload", "writers", "failed"))
     };
-    // Its customers are where it is, and so know of nobody else; for 20 s it is in charge, and the last writes were on their way.
+    // The clients are on the leader's side of the partition. It accepts their writes for 20 s more, and the last writes
+    // before the partition were still in transit.
     near(run(r#"failover: After("20s")"#).0, 2_005.0, 0.001);
     assert_eq!(run("failover: Manual()").0, 0.0);
     let (lost, failed) = run(r#"synchronous: Any(1), failover: After("20s")"#);
@@ -107,7 +108,7 @@ fn what_was_sent_before_a_leader_died_is_not_lost() {
         r#"faults: [(what: LoseNodes, target: (region: "here", service: "data"), when: At("1min"), lasts: "1min")]"#;
     let lost = |settings: &str| of_rows(&run("3min", settings, FAR, writers, faults), "lost");
     assert_eq!(lost("replication: Leader()"), 0.0);
-    // Half of a tenth of a second on average.
+    // On average, the writes of half of a 100 ms interval are lost.
     let lost = lost("replication: Leader(commit: Off)");
     assert!((0.0..=20.0).contains(&lost), "{lost}");
 }
@@ -116,7 +117,7 @@ fn what_was_sent_before_a_leader_died_is_not_lost() {
 fn one_at_a_time_writes_a_row() {
     let writers = r#""writers": (to: "data/write", users: (count: 10, think: "0s"), keys: Uniform(keys: 1))"#;
     let results = run("1min", "replication: Leader(synchronous: Any(1))", FAR, writers, "");
-    // A commit takes there and back.
+    // A commit takes one round trip between the regions.
     near(value(&results, "workload", "writers", "requests"), 600.0, 0.02);
     near(value(&results, "workload", "writers", "latency.p50"), 1_000.0, 0.02);
 }
@@ -130,7 +131,8 @@ fn rows_of_a_transaction_wait_for_their_coordinator() {
     let groups = r#"(region: "here", replicas: 6)"#;
     let calm = run("2min", database, groups, workloads, "");
     assert_eq!((value(&calm, "workload", "writers", "failed"), of_rows(&calm, "aborted")), (0.0, 0.0));
-    // A tenth of a second each, two a second: who comes then waits for half of it, and perhaps for others.
+    // Each row is locked twice per second for 100 ms. A write that arrives then waits for half of that, and possibly
+    // for other writes.
     near(value(&calm, "workload", "writers", "latency.p99"), 200.0, 0.5);
     let results = run("2min", database, groups, workloads, crash);
     assert!(of_rows(&results, "aborted") > 0.0);
@@ -148,7 +150,8 @@ fn a_redis_cluster_replaces_a_master_in_the_time_that_was_measured() {
         let results = run("2min", &database, groups, writers, faults);
         value(&results, "workload", "writers", "failed")
     };
-    // A third of the slots for 2.0 to 2.7 s; from the time on at which all agree, nobody is served.
+    // A third of the slots is unavailable for 2.0 to 2.7 s. With full coverage required, all requests fail once the
+    // nodes agree on the failure.
     assert!((1.7..3.2).contains(&(failed(false) * 3.0 / 1e3)), "{}", failed(false));
     assert!(failed(true) > 1.3 * failed(false), "{} and {}", failed(true), failed(false));
 }
@@ -175,7 +178,7 @@ fn two_regions_that_both_write_disagree_as_often_as_messages_cross() {
         near(of_rows(&results, "convergence.mean"), 50.0, 0.01);
         (of_rows(&results, "conflicts") / writes, of_rows(&results, "lost") / writes)
     };
-    // One a second writes the same key on the other side; within the last 50 ms one has done so in 5 % of all cases.
+    // The other region writes each key once per second, so 5% of writes follow a remote write within 50 ms.
     let (conflicts, lost) = run("LastWriterWins()");
     near(conflicts, 1.0 - libm::exp(-0.05), 0.07);
     near(lost, conflicts, 0.1);

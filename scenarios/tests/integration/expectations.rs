@@ -5,7 +5,7 @@ use std::path::Path;
 use insta::assert_snapshot;
 use language::text::Source;
 
-/// A scenario in which everything about a cluster is said, and right.
+/// A valid scenario that uses all cluster settings.
 const GOOD: &str = include_str!("good.ron");
 
 fn complaints(text: &str) -> Option<String> {
@@ -13,7 +13,7 @@ fn complaints(text: &str) -> Option<String> {
     wrong.err().map(|diagnostics| diagnostics.render(false))
 }
 
-/// GOOD with these expectations.
+/// The `GOOD` scenario with the given `expect` entries.
 fn expecting(expectations: &str) -> String {
     GOOD.replace("    faults: [", &format!("    expect: [{expectations}],\n    faults: ["))
 }
@@ -262,7 +262,7 @@ fn parts_need_faults_and_time() {
 fn a_part_beyond_the_end_is_no_mistake() {
     let text = expecting(r#"(metric: "crowd.rate", above: "10/s", during: Between("20min", "25min"))"#);
     assert_eq!(complaints(&text), None);
-    // Somebody looks at the beginning only.
+    // A user may shorten the run so that it ends before the window.
     let short = text.replace("30min", "18min");
     assert_eq!(complaints(&short), None);
 }

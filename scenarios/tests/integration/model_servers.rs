@@ -4,7 +4,7 @@ use sim_core::results::Results;
 
 use crate::support::{near, value};
 
-/// Four servers with a model, and a crowd that asks them.
+/// Runs one workload against four servers of a model.
 fn run(model: &str, balancer: &str, crowd: &str, more: &str) -> Results {
     let text = format!(
         r#"Scenario(
@@ -40,7 +40,7 @@ fn what_a_server_was_computing_is_lost_with_it() {
     let faults = r#"faults: [(what: Crash, target: (service: "chat", count: 1), when: At("5min"))]"#;
     let model = r#"Llm(step_time: Linear(fixed: "10ms", per_prompt_token: "0ms", per_decoding_request: "0ms"))"#;
     let results = run(model, "RoundRobin()", r#"rate: "40/s", prompt: (mean: 100), output: (mean: 100)"#, faults);
-    // A hundred steps each, and half of one to wait for the first: ten a second and server, each for a second.
+    // Each request takes 100 steps and waits half a step to start. Each server gets 10 req/s, and each takes 1 s.
     near(value(&results, "workload", "crowd", "latency.mean"), 1_005.0, 0.01);
     near(value(&results, "component", "it", "time_per_output_token.mean"), 10.0, 0.001);
     near(value(&results, "component", "it", "running"), 40.0, 0.05);
@@ -52,13 +52,13 @@ fn what_a_server_was_computing_is_lost_with_it() {
 fn a_batch_costs_less_than_its_requests_one_by_one() {
     let latency =
         |model: &str| value(&run(model, "RoundRobin()", r#"rate: "1200/s""#, ""), "workload", "crowd", "latency.mean");
-    // 300/s each, where one alone takes 4 ms.
+    // Each server gets 300 req/s, and a batch of one takes 4 ms.
     let one_by_one = latency(r#"Batcher(time: [(1, "4ms"), (16, "10ms")], max_batch_size: 1)"#);
     let together = latency(r#"Batcher(time: [(1, "4ms"), (16, "10ms")])"#);
     assert!(one_by_one > 1_000.0 && together < 20.0, "{one_by_one} and {together}");
 }
 
-/// Models that share the GPUs of a service's servers: these, and what is asked of each.
+/// Runs `models` on the shared GPUs of a service, with a request rate for each model.
 fn share(models: &str, servers: u32, rates: &[(&str, &str)], more: &str) -> Results {
     let endpoints: String = rates.iter().map(|(name, _)| format!("\"{name}\": [Use(of: \"{name}\")], ")).collect();
     let workloads: String = rates
@@ -84,14 +84,15 @@ fn models_that_compute_at_the_same_time_take_turns() {
         let results = share(&format!(r#""a": {model}, "b": {model}, {gpus}"#), 1, &[("a", "5/s"), ("b", "5/s")], "");
         value(&results, "workload", "a-users", "latency.mean")
     };
-    // A hundred steps each, and half of one to wait for the first.
+    // Each request takes 100 steps and waits half a step to start.
     near(both("", ""), 1_005.0, 0.01);
     near(both(r#"on: "gpus","#, r#""gpus": Gpus()"#), 2_010.0, 0.01);
 }
 
 #[test]
 fn three_models_live_on_one_gpu_as_long_as_there_is_room() {
-    // 5, 16 and 40 GB of weights on 80 GB; the large one is asked for every five minutes, and one of two servers is lost in between.
+    // 5, 16 and 40 GB of weights on an 80 GB GPU. The large model is requested every five minutes, and one of the two
+    // servers crashes halfway through.
     let loads = |large: &str| {
         let models = format!(
             r#""small": Llm(on: "gpus", gpu: A100, model: "microsoft/phi-2", gpu_memory_utilization: "10%"),
@@ -111,7 +112,7 @@ fn three_models_live_on_one_gpu_as_long_as_there_is_room() {
     assert!(large > 10.0 && small + middle > large, "each time another has to go: {small}, {middle}, {large}");
 }
 
-/// One request of so many steps, a second in all, while this befalls its server: how long it takes, in milliseconds.
+/// The latency in milliseconds, under `faults`, of a single request whose `steps` normally take one second in total.
 fn one_answer(steps: u32, faults: &str) -> f64 {
     let step = 1_000 / steps;
     let results = crate::support::run(format!(
@@ -138,7 +139,7 @@ fn whoever_stands_still_or_slows_down_in_the_middle_takes_longer_by_that() {
             let fault = format!(r#"(what: {what}, target: (service: "chat"), when: At("{from}"), lasts: "{lasts}")"#);
             one_answer(steps, &fault) - usual
         };
-        // It comes at 2 s and takes a second.
+        // The request arrives at 2 s and takes one second.
         for from in ["2.2s", "2.4s"] {
             near(during("Pause()", from, "5s"), 5_000.0, 0.01);
             near(during("Slow(3)", from, "90ms"), 60.0, 0.05);
@@ -154,7 +155,7 @@ fn a_processor_that_is_taken_away_slows_gpus_only_where_they_wait_for_it() {
         let fault = format!(r#"(what: CpuStress("{share}"), target: (service: "chat"), when: At("1s"))"#);
         one_answer(100, &fault)
     };
-    // 10 ms of the GPU, and 176 us of the processor, for each of a hundred tokens.
+    // Each of the 100 tokens takes 10 ms of GPU time and 176 us of CPU time.
     assert_eq!(stressed("95%"), usual);
     near(stressed("99%"), 1_760.0, 0.01);
 }

@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-/// 100 Europeans a second ask the nearest of two regions, and theirs is lost for six minutes.
+/// European clients send 100 req/s to the nearer of two regions, which is down for six minutes.
 fn region_lost(balancer: &str) -> Results {
     crate::support::run(format!(
         r#"Scenario(
@@ -22,9 +22,9 @@ fn region_lost(balancer: &str) -> Results {
 fn customers_are_lost_with_their_region_for_as_long_as_they_are_sent_there() {
     for (balancer, seconds) in [
         ("Anycast()", 10.0),
-        // Nodes are missed when they are looked at 45 s later; balancers hear of it after another second.
+        // The lost nodes are detected after 45 s, and balancers are updated one second later.
         ("Geographic()", 46.0),
-        // 84.6 s for the checks, then half of what answers are kept for: 60 s, or 300 s by 9 %.
+        // 84.6 s for the health checks, plus half of the DNS TTL: 60 s, or 300 s for 9% of clients.
         ("GeoDns()", 125.4),
         ("GeoDns(request_interval: \"10s\", extended: \"0%\")", 58.2),
     ] {
@@ -33,10 +33,10 @@ fn customers_are_lost_with_their_region_for_as_long_as_they_are_sent_there() {
     }
 }
 
-/// All lose their power, which is back at 1 min 30 s.
+/// All nodes lose power, which returns at 1 min 30 s.
 const POWER_CUT: &str = r#"(what: LoseNodes, target: (count: 12), when: At("1min"), lasts: "30s")"#;
 
-/// Seconds from 1 min 30 s until everybody is served: by a web server that needs an API that needs a database.
+/// The seconds from 1 min 30 s to the last failed request, for a web server that needs an API that needs a database.
 fn back_after(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
     let (web, api) = (needs("api"), needs("db"));
     let results = crate::support::run(format!(
@@ -60,21 +60,22 @@ fn back_after(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
 
 #[test]
 fn after_an_outage_of_all_who_needs_others_is_back_long_after_them() {
-    // The database takes a minute.
+    // The database takes a minute to start.
     crate::support::near(back_after(|_| String::new(), POWER_CUT), 60.0, 0.05);
     // The API exits after 5, 20 and 45 s, waits for 40 s, and finds the database after 90 s. The web has exited once
     // more at 86 s, and waits for 80 s.
     crate::support::near(back_after(|of| format!("needs: [\"{of}\"]"), POWER_CUT), 170.0, 0.05);
-    // Who waits is there as soon as can be.
+    // A service that waits for its dependency instead of exiting recovers as early as possible.
     crate::support::near(back_after(|of| format!("needs: [\"{of}\"], waits: true"), POWER_CUT), 71.0, 0.05);
-    // A circle never ends.
+    // A circular dependency never recovers.
     let circle = |of: &str| format!("needs: [\"{}\"]", if of == "db" { "web" } else { of });
     crate::support::near(back_after(circle, POWER_CUT), 510.0, 0.01);
 }
 
 #[test]
 fn who_is_cut_off_from_what_it_needs_cannot_start() {
-    // The web crashes after 60 s, and exits after 64, 78 and 102 s; the next start, at 142 s, finds the link mended.
+    // The web server crashes at 60 s, and exits at 64, 78 and 102 s. By its next start, at 142 s, the partition has
+    // healed.
     let cut = r#"
         (what: Partition, from: (service: "web"), target: (service: "api"), when: At("50s"), lasts: "70s"),
         (what: Crash, target: (service: "web", count: 5), when: At("1min")),

@@ -14,7 +14,7 @@ fn load(text: &str) -> Loaded {
     loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)))
 }
 
-/// Twenty servers with these probes, one database that some of them ask.
+/// Runs twenty servers with the given probes, some of which query a single database.
 fn run(probes: &str) -> Results {
     let text = format!(
         r#"Scenario(
@@ -54,7 +54,7 @@ fn pods_that_are_there_have_passed_their_probes() {
 
 #[test]
 fn pods_that_are_there_are_not_all_asked_at_once() {
-    // One second for each of twenty in thirty: the last of a crowd would wait for 19 s.
+    // Twenty probes of one second each, every 30 s. If they all ran at once, the last would wait for 19 s.
     let results = run(r#"readiness: (endpoint: "load", period: "30s", timeout: "15s", failure_threshold: 1)"#);
     assert!(value(&results, "db", "wait.p99") < 5_000.0);
 }

@@ -36,7 +36,7 @@ fn who_finds_all_servers_full_waits_in_the_proxys_line() {
         near(of("latency.p99"), 1_083.0, 0.03);
         near(100.0 * of("failed") / of("requests"), 3.5, 0.2);
     }
-    // A line at each server is another system: 3.5 to 4 s at the 95th percentile, and nobody fails.
+    // With a queue at each server instead, p95 is 3.5 to 4 s and no request fails.
     let lines = run("balancer: LeastConnections(ties: HaProxy)");
     assert!(value(&lines, "workload", "crowd", "latency.p95") > 2_500.0);
 }
@@ -51,16 +51,17 @@ fn a_proxy_finds_out_by_itself_and_may_insist_on_a_dead_server() {
     };
     let retry =
         |more: &str| format!(r#"Retry(attempts: 4, first: "1s", factor: 1, jitter: None, on: [Refused], {more})"#);
-    // Recorded: 57 and 59 without retries, 63 to 66 with three on the same server, none with redispatch. A server is
-    // found dead after four to six seconds, and gets twelve a second.
+    // Recorded: 57 and 59 without retries, 63 to 66 with three on the same server, none with redispatch. A dead server
+    // is detected after four to six seconds, and gets 12 req/s until then.
     for policies in [String::new(), retry("same_server: 3")] {
         let failed = failed(&policies, "()");
         assert!((44.0..76.0).contains(&failed), "{failed} with {policies}");
     }
-    // All but the one that it had in hand when it died.
+    // Only the request that the server was processing when it crashed can fail.
     assert!(failed(&retry("same_server: 2, elsewhere: true"), "()") <= 1.0);
     assert!(failed(&retry("elsewhere: true"), "()") <= 1.0);
-    // Who asks more often finds out sooner, and who asks seldom later: after 12 to 18 s, though the server has started to start by then.
+    // Frequent health checks detect the crash sooner. Infrequent ones take 12 to 18 s, by when the server is
+    // restarting.
     assert!(failed("", r#"(inter: "500ms", fall: 2)"#) < 14.0);
     let seldom = failed("", r#"(inter: "6s", fall: 3)"#);
     assert!((144.0..216.0).contains(&seldom), "{seldom}");

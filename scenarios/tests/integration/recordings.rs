@@ -8,7 +8,7 @@ use scenarios::text::Source;
 use sim_core::sim::Observer;
 use sim_core::{SimDuration, Time};
 
-/// A folder with the log, removed at the end.
+/// A temporary folder with the request log. It is removed on drop.
 struct Folder(PathBuf);
 
 impl Folder {
@@ -26,7 +26,7 @@ impl Drop for Folder {
     }
 }
 
-/// A shop that asks its stock, each with these steps; the workloads are given.
+/// A scenario in which shop calls stock, with the given steps for each service and the given workloads.
 fn scenario(shop: &str, stock: &str, workloads: &str) -> String {
     format!(
         r#"Scenario(
@@ -40,7 +40,7 @@ fn scenario(shop: &str, stock: &str, workloads: &str) -> String {
     )
 }
 
-/// When each request was sent, how long it took, both in ms, and whether it was answered.
+/// The send time and latency of each request in milliseconds, and whether it succeeded.
 #[derive(Default)]
 struct Answers(Vec<(u64, u64, bool)>);
 
@@ -90,7 +90,7 @@ fn a_retry_brings_the_same_work_again() {
     assert_eq!(answers("retry", &text), [(0, 10, true), (1_000, 75, false), (2_000, 20, true)]);
 }
 
-/// What is said about a scenario, without the lines that show the file.
+/// The error and help lines of a scenario's diagnostics, without the source excerpts.
 fn complaint(test: &str, text: &str) -> String {
     let folder = Folder::new(test);
     let wrong = scenarios::parse(&Source::new("log.ron", text), &folder.0).expect_err("it should be wrong");

@@ -5,7 +5,7 @@ use std::path::Path;
 use scenarios::text::Source;
 use sim_core::results::Results;
 
-/// Ten servers of which a new version is released after 30 s.
+/// Runs a service with ten replicas, and releases a new version after 30 s.
 fn run(rollout: &str, version: &str, policies: &str, more: &str) -> Results {
     let release = format!(r#"(service: "shop", when: At("30s"), version: (name: "v2", {version}))"#);
     run_all(rollout, &release, policies, more)
@@ -27,9 +27,9 @@ fn run_all(rollout: &str, releases: &str, policies: &str, more: &str) -> Results
     run_text(text)
 }
 
-/// Servers that have time to finish, of which a new version is released after 30 s; balancers learn of changes late.
+/// Releases a healthy version after 30 s, with graceful shutdown and with `lag` before balancers see endpoint changes.
 fn healthy(replicas: u32, rollout: &str, lag: &str, probes: &str) -> Results {
-    // Of a single pod balancers may learn that it goes before they learn of the next one, in every other run.
+    // With a single pod, balancers see its removal before its replacement in about every second run.
     let runs = 8 / replicas;
     let text = format!(
         r#"Scenario(
@@ -57,7 +57,7 @@ fn value(results: &Results, subject: &str, name: &str) -> f64 {
     found.unwrap_or_else(|| panic!("no {name} of {subject}")).value
 }
 
-/// When each fault first struck, by name.
+/// The name of each fault and the time of its first injection.
 fn begun(results: &Results) -> Vec<(String, f64)> {
     let faults = results.tables.iter().find(|table| table.name == "faults").expect("there are faults");
     faults.rows.iter().map(|row| (row[0].clone(), row[2].parse().expect("a time"))).collect()
@@ -65,7 +65,7 @@ fn begun(results: &Results) -> Vec<(String, f64)> {
 
 const HARMLESS: &str = "ClockSkew(offset: \"1ms\")";
 
-/// Faults that wait for v2's shares of the traffic.
+/// Faults that trigger when v2 reaches each of these percentages of the traffic.
 fn waiting(shares: &[u32]) -> String {
     let fault = |share: &u32| {
         format!(
@@ -80,11 +80,11 @@ fn a_share_is_the_routers_where_there_is_one() {
     let steps = r#"[SetWeight(10), Pause("1min"), SetWeight(50), Pause("1min")]"#;
     let results = run(&format!("Canary(steps: {steps})"), "", "", &waiting(&[1, 10, 50, 100]));
     let at: Vec<f64> = begun(&results).into_iter().map(|(_, at)| at).collect();
-    // One pod starts within five seconds and is paused over, then so do four more.
+    // One pod starts within five seconds and the rollout pauses. Then four more start, and it pauses again.
     assert!((30.0..40.0).contains(&at[0]) && at[0] == at[1], "{at:?}");
     assert!((at[1] + 60.0..at[1] + 70.0).contains(&at[2]), "{at:?}");
     assert!((at[2] + 60.0..at[2] + 70.0).contains(&at[3]), "{at:?}");
-    // Blue-green has all of it at once, and nothing while its preview starts.
+    // Blue-green shifts all traffic at once, and none while its preview pods start.
     let results = run("BlueGreen(preview_replicas: 5)", "", "", &waiting(&[1, 100]));
     let at: Vec<f64> = begun(&results).into_iter().map(|(_, at)| at).collect();
     assert!(at[0] > 33.0 && at[0] == at[1], "{at:?}");
@@ -134,7 +134,7 @@ fn earlier_is_what_was_released_before_the_data_changed() {
         value(&results, "crowd", "failed")
     };
     let [one, other] = [failed(format!("{before}, {after}")), failed(format!("{after}, {before}"))];
-    // Version 2 serves on for half a minute after the change.
+    // Version 2 keeps serving for half a minute after the migration.
     assert!(one > 500.0 && (one - other).abs() < 0.05 * one, "{one} and {other}");
 }
 
@@ -165,7 +165,7 @@ fn what_befalls_a_good_version_is_not_its_fault() {
 
 #[test]
 fn an_ab_test_finds_the_better_version_though_failures_are_tried_again() {
-    // Nine of ten are answered before their timeout, and four more or six fewer of a hundred by these versions.
+    // 90% of attempts finish before their timeout. These versions add 4 or lose 6 percentage points.
     let test = r#"AbTest(baseline: "90%", effect: "3%", duration: "4min")"#;
     let policies = r#"Retry(attempts: 9, first: "1ms"), Timeout("46ms")"#;
     for (version, phase) in [("latency: 0.8", "promoted"), ("latency: 1.25", "rolled_back")] {
@@ -208,7 +208,7 @@ fn a_healthy_release_loses_nobody_though_balancers_learn_late() {
     }
 }
 
-/// A version that fails, and the way back to the first one after so long; what became of each release.
+/// Releases a failing version, and rolls back to the first at time `after` with the strategy `back`.
 fn back_after(rollout: &str, after: &str, back: &str) -> Results {
     let releases = format!(
         r#"(service: "shop", when: At("30s"), version: (name: "v2", error_rate: "10%")),
@@ -232,13 +232,14 @@ fn the_way_back_leads_to_the_old_pods() {
         // All pods of the first version have to start again.
         ("Rolling()", "3min", "Rolling()", 3.0..60.0),
         ("BlueGreen()", "3min", "BlueGreen()", 3.0..6.0),
-        // They are still there: the traffic goes back as soon as balancers know, the others stay for their while.
+        // The old pods still run, so traffic returns as soon as balancers are updated. The new pods stay until their
+        // delay ends.
         (stays, "1min", "BlueGreen(scale_down_delay: \"0s\")", 0.0..1.5),
-        // They have all of the traffic but a fifth, which goes back at once.
+        // The old pods still have 80% of the traffic, and the rest returns at once.
         (&format!("Canary({steps})"), "1min", "BlueGreen()", 0.0..1.5),
-        // They stand behind the other pool of the router, which a rolling update does not use.
+        // The old pods are in the router's other pool, which a rolling update does not use.
         (stays, "1min", "Rolling()", 3.0..60.0),
-        // In the middle of it.
+        // The rollback starts in the middle of the rollout.
         ("Rolling(max_surge: 1, max_unavailable: 0)", "45s", "Rolling()", 0.0..30.0),
     ] {
         let results = back_after(rollout, after, back);

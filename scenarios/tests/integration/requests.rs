@@ -4,7 +4,7 @@ use sim_core::results::Results;
 
 use crate::support::{near, value};
 
-/// So many requests a second to a store whose work takes 10 ms on average.
+/// Runs `workload` against a store whose mean service time is 10 ms.
 fn run(duration: &str, store: &str, workload: &str, more: &str) -> Results {
     let text = format!(
         r#"Scenario(
@@ -31,17 +31,17 @@ fn hedges_cut_the_tail_for_a_few_more_attempts() {
             value(&results, "service", "store", "attempts") / value(&results, "workload", "crowd", "requests");
         (value(&results, "workload", "crowd", "latency.p999"), attempts)
     };
-    // ln(1000) times the mean.
+    // The p99.9 of an exponential distribution is ln(1000) times its mean.
     let (plain, once) = run("");
     near(plain, 69.1, 0.02);
     assert_eq!(once, 1.0);
-    // After the 95th percentile, 30 ms, two are under way: (30 + 69.1) / 2.
+    // After the 95th percentile, 30 ms, two attempts are in flight: (30 + 69.1) / 2.
     let (hedged, attempts) = run("Hedge()");
     near(hedged, 49.5, 0.02);
     near(attempts, 1.05, 0.01);
     let (fixed, _) = run(r#"Hedge(after: "10ms")"#);
     near(fixed, 39.5, 0.02);
-    // A limit inside holds for each attempt: who answers after 45 ms is a hedge, which has until 85.
+    // An inner deadline applies to each attempt. A response after 45 ms comes from the hedge, which has until 85 ms.
     near(run(r#"Hedge(after: "40ms"), Deadline("45ms")"#).0, 64.0, 0.03);
 }
 
@@ -59,7 +59,7 @@ fn what_a_breaker_does_is_known_to_others() {
         let rows = journal.iter().filter(|[_, this, so]| *this == what && *so == how);
         rows.map(|[at, ..]| at.parse().expect("seconds")).collect()
     };
-    // A hundred calls a second, of which half of the last hundred have failed after half a second.
+    // At 100 calls per second, half of the last 100 have failed after half a second.
     near(told("breaker", "opens")[0], 60.5, 0.01);
     assert_eq!(told("breaker", "opens")[0], told("action", "")[0]);
     near(told("breaker", "closes")[0], 100.6, 0.02);

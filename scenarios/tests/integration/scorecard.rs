@@ -6,7 +6,7 @@ use scenarios::Loaded;
 use scenarios::text::Source;
 use sim_core::results::{Mark, Score};
 
-/// Nobody waits for ever, or so its authors thought.
+/// A shop that violates every resilience principle.
 const BRITTLE: &str = r#"Scenario(
     name: "A brittle shop",
     duration: "2min",
@@ -23,7 +23,7 @@ const BRITTLE: &str = r#"Scenario(
     },
 )"#;
 
-/// The same shop after a year of bad days.
+/// The same shop, hardened against faults.
 const STURDY: &str = r#"Scenario(
     name: "A sturdy shop",
     duration: "4min",
@@ -69,7 +69,7 @@ fn a_brittle_system_and_a_sturdy_one_differ_in_every_line() {
     assert_eq!(brittle.len(), 15);
     for (brittle, sturdy) in brittle.iter().zip(&sturdy) {
         assert!(matches!(brittle.mark, Mark::Not | Mark::InPart), "{brittle:?}");
-        // Five times the customers are no flood to it.
+        // Five times the load does not overload the resilient shop.
         let expected = if sturdy.principle == "rate limiting" { Mark::Void } else { Mark::Kept };
         assert_eq!(sturdy.mark, expected, "{sturdy:?}");
         assert!(!brittle.advice.is_empty() && sturdy.advice.is_empty(), "{brittle:?} {sturdy:?}");

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use scenarios::study::*;
 use sim_core::study::{StudyResults, Verdict};
 
-/// A file in a folder of its own.
+/// Writes a file to the test's own temporary folder.
 fn write(test: &str, name: &str, text: &str) -> PathBuf {
     let folder = std::env::temp_dir().join(format!("gameday-study-{}-{test}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
@@ -24,7 +24,7 @@ const SCENARIO: &str = r#"Scenario(
     workloads: { "crowd": (to: "web/page", rate: "100/s") },
 )"#;
 
-/// A study of the scenario above; `more` is the study's text but for its name and scenario.
+/// A study of `SCENARIO`. `more` holds all its fields except the name and the scenario.
 fn request(test: &str, more: &str) -> Result<Request, language::text::Diagnostics> {
     write(test, "queue.ron", SCENARIO);
     let text = format!("Study(\n    name: \"s\",\n    scenario: \"queue.ron\",\n    {more}\n)");
@@ -89,7 +89,7 @@ fn a_study_names_its_winners_and_threads_change_nothing() {
     assert_eq!(results, run_on(&prepared, &Memory::default(), 3));
     assert_eq!(results.factors[0].levels[2].magnitude, Some(180.0));
     assert_eq!(results.winners.len(), 3, "one a load");
-    // At nine tenths of the capacity, joining the shorter queue is far better than chance.
+    // At 90% utilisation, joining the shorter queue is far better than a random choice.
     let last = &results.winners[2];
     assert_eq!(results.points[last.best].label, "180/s, LeastConnections");
     assert_eq!(results.comparisons.len(), 6, "three loads, two metrics");
@@ -107,7 +107,7 @@ fn what_was_finished_before_a_stop_is_not_run_again() {
     assert_eq!(stopped, Finished::Stopped);
     let kept = store.cells.lock().unwrap().len();
     assert!((10..24).contains(&kept), "{kept}");
-    // One of them was torn.
+    // Truncate one stored cell, as an interrupted write would.
     store.cells.lock().unwrap().first_entry().unwrap().get_mut().truncate(40);
     let store = Memory { cells: Mutex::new(store.cells.into_inner().unwrap()), ..Memory::default() };
     assert_eq!(run_on(&prepared, &store, 2), whole);
@@ -125,7 +125,7 @@ fn shards_together_are_one_run() {
         assert_eq!(matches!(finished, Finished::Missing(12)), index == 1, "{finished:?}");
         assert_eq!(store.saved.load(Ordering::Relaxed), if index == 1 { 12 } else { 24 });
     }
-    // Whoever merges has no scenarios.
+    // `merge` runs without scenarios.
     let merging = Work { scenarios: &[], ..work(&prepared, &store, &stop, Share::ALL) };
     let Finished::Whole(samples) = merging.run().unwrap() else { panic!("all is there") };
     assert_eq!(analyse(&prepared.plan, &samples), whole);
@@ -184,7 +184,7 @@ fn a_warm_up_is_found_where_a_run_settles() {
     factors: { "services.web.replicas": [2, 3] },"#;
     let plan = prepared("warm-up", more).plan;
     assert!(plan.warm_up_found && plan.warm_up < sim_core::SimDuration::from_secs(30), "{}", plan.warm_up);
-    // Twice the load that it can take never settles.
+    // An overloaded system never reaches a steady state.
     let more = more.replace("150/s", "400/s\", \"services.web.queue=1000000").replace("[2, 3]", "[1]");
     assert_eq!(prepared("unsettled", &more).plan.unsettled, [0]);
 }
@@ -239,7 +239,7 @@ fn the_shortest_of_simulated_queues_is_found() {
 
 #[test]
 fn a_search_keeps_its_limits_and_spends_little() {
-    // The laziest fleet that keeps the 99th percentile below 60 ms: the more servers, the shorter the mean.
+    // Finds the smallest fleet with a p99 below 60 ms, by maximising mean latency, which falls with more servers.
     let more = r#"set: ["duration=5s", "warm_up=1s", "workloads.crowd.rate=250/s", "services.web.balancer=LeastConnections()"],
     metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 60ms"],
     factors: { "services.web.replicas": "1..32" }, design: LatinHypercube(points: 32),"#;

@@ -5,7 +5,7 @@ use std::path::Path;
 use scenarios::text::Source;
 use sim_core::results::{DegradedPeriod, Results};
 
-/// A shop that needs its store, and mail that nobody needs at once.
+/// Runs a shop that depends on a store, and a mail service that is not on the request path.
 fn run(chaos: &str) -> Results {
     let text = format!(
         r#"Scenario(

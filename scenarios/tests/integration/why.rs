@@ -6,7 +6,8 @@ use scenarios::text::Source;
 use sim_core::results::{DegradedPeriod, Results};
 use sim_core::why::Evidence;
 
-/// The stock can answer 400 calls a second and gets 100; so does the database, of which the cache spares most.
+/// Stock has a capacity of 400 req/s and a load of 100 req/s. So has the database, but the cache absorbs most of its
+/// load.
 const SHOP: &str = r#"Scenario(
     name: "why", duration: "3min", sample_every: "2s",
     regions: { "europe": (city: "frankfurt", zones: 3), "asia": (city: "singapore", zones: 1) },
@@ -28,8 +29,8 @@ const SHOP: &str = r#"Scenario(
     faults: [],
 )"#;
 
-/// Changes of it, with `|` between them. `Slow(2.0) @ service: "stock"` is a fault in the second minute, `call` the call of
-/// the stock, `crowd` so many buyers a second in that minute.
+/// Runs `SHOP` with overrides separated by `|`. `Slow(2.0) @ service: "stock"` is a fault in the second minute, `call`
+/// abbreviates the path of the call to stock, and `crowd` sets the request rate in that minute.
 fn run(changes: &str) -> Results {
     let mut faults = 0..;
     let mut set =
@@ -61,11 +62,11 @@ fn worst(results: &Results) -> Option<&DegradedPeriod> {
     results.troubles.iter().find(|trouble| trouble.subject != "batch")
 }
 
-/// What is broken; then what customers meet, what is behind that, and so on.
+/// Each injected problem with its expected causal chain, from the symptom to the root cause.
 const KNOWN: &[(&str, &str)] = &[
     ("", ""),
     (r#"Slow(50.0) @ service: "mail""#, ""),
-    // Too much is asked.
+    // Overload.
     ("crowd=500", "overload at stock < traffic at buyers"),
     ("crowd=500 | services.stock.queue=5", "overload at stock < traffic at buyers"),
     ("crowd=500 | services.stock.shedding=CoDel()", "overload at stock < traffic at buyers"),
@@ -94,7 +95,7 @@ const KNOWN: &[(&str, &str)] = &[
     ),
     (r#"actions=[(do: Throttle(workload: "buyers", to: "10/s"), when: At("1min"))]"#, "throttled at shop"),
     ("services.stock.connections=1 | services.stock.balancer=Random", "connection limit at stock"),
-    // Servers.
+    // Faulty servers.
     (r#"Errors("30%") @ service: "stock""#, "error at stock"),
     (r#"Errors("30%") @ service: "shop""#, "error at shop"),
     (r#"Errors("30%") @ service: "stock" | Slow(3.0) @ service: "shop""#, "error at stock"),
@@ -121,7 +122,7 @@ const KNOWN: &[(&str, &str)] = &[
         "connection refused at stock < killed at stock",
     ),
     (r#"releases=[(service: "stock", when: At("1min"), version: (name: "v2", error_rate: "30%"))]"#, "error at stock"),
-    // The way there.
+    // Network problems.
     (r#"Latency(delay: "600ms") @ service: "stock""#, "network at stock"),
     (r#"Loss(share: "50%") @ service: "stock""#, "network at stock"),
     (r#"Partition @ service: "stock""#, "network at stock"),
@@ -130,7 +131,7 @@ const KNOWN: &[(&str, &str)] = &[
     (r#"ExpiredCertificate @ service: "stock""#, "expired certificate at stock"),
     (r#"services.stock.regions=["asia"] | call.policies=[Timeout("100ms")]"#, "distance at stock"),
     (r#"call.policies=[Timeout("20ms")]"#, "expired limit at stock"),
-    // Who is in trouble is not who is broken.
+    // The symptom appears elsewhere than the cause.
     (r#"Latency(delay: "400ms") @ service: "stock" | services.shop.workers=5"#, "overload at shop < network at stock"),
     (
         r#"Errors("80%") @ service: "stock" | call.policies=[CircuitBreaker(wait: "10s")]"#,
@@ -152,7 +153,7 @@ const KNOWN: &[(&str, &str)] = &[
         r#"Flush("pages") @  | warm_up=40s | workloads.buyers.keys.keys=500 | services.database.queue=2 | services.database.endpoints.read=[Sleep("150ms")]"#,
         "overload at database < cold cache at pages",
     ),
-    // What takes the most time, or is broken too, need not be what made the difference.
+    // The slowest step, or a second fault, is not necessarily the cause.
     (
         r#"crowd=900 | Slow(1.4) @ service: "stock" | services.shop.workers=None"#,
         "overload at stock < traffic at buyers",
@@ -169,7 +170,7 @@ const KNOWN: &[(&str, &str)] = &[
         r#"Slow(1000.0) @ service: "mail" | services.mail.workers=None | services.stock.error_rate=100% | call=Fallback(of: [(to: "stock/reserve"), (to: "mail/send")])"#,
         "slow server at mail",
     ),
-    // What a fallback makes good is not what customers fail of.
+    // An error that a fallback handles is not the cause of failed requests.
     (
         r#"Errors("100%") @ service: "stock" | Errors("30%") @ service: "shop" | call=Fallback(of: [(to: "stock/reserve"), (to: "mail/send")])"#,
         "error at shop",
@@ -218,7 +219,7 @@ fn a_retry_storm_has_the_figures_that_arithmetic_gives() {
     else {
         panic!("{why:?}")
     };
-    // Four workers at 10 ms; three times 500 for half a minute and 200 for two.
+    // Capacity is four workers at 10 ms. Load is three attempts each for 500 req/s over 30 s and 200 req/s over 2 min.
     for (found, known) in [(*capacity, 400.0), (*demand, 780.0), (*times, 3.0)] {
         assert!((found / known - 1.0).abs() < 0.03, "{found} is not {known}");
     }

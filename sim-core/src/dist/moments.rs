@@ -14,7 +14,7 @@ struct Moments {
 impl Distribution {
     /// The exact mean in seconds; `None` if it is infinite (Pareto without `high`, `alpha` up to 1).
     ///
-    /// Of what is drawn: for `Normal`, of the curve after its part below zero has been cut off.
+    /// This is the mean of the samples. For `Normal`, it is the mean after truncation at zero.
     ///
     /// # Panics
     ///
@@ -64,7 +64,7 @@ impl Distribution {
         }
     }
 
-    /// The length of a `Constant`, or of what is constant in all but name.
+    /// The value of a `Constant`, or of another distribution without variance.
     pub(super) fn as_constant(&self) -> Option<SimDuration> {
         match self {
             Distribution::Constant(span) => Some(*span),
@@ -75,7 +75,7 @@ impl Distribution {
     }
 }
 
-/// The moments of a mean with a coefficient of variation.
+/// The moments of a distribution with this mean and coefficient of variation.
 fn spread(mean: f64, cv: f64) -> Moments {
     Moments { mean, mean_square: mean * mean * (1.0 + cv * cv) }
 }
@@ -92,7 +92,7 @@ fn average(parts: impl Iterator<Item = (f64, Moments)>) -> Moments {
     Moments { mean: sum.mean / total, mean_square: sum.mean_square / total }
 }
 
-/// The normal distribution above zero: its inverse Mills ratio moves the mean up.
+/// The moments of a normal distribution truncated at zero. The inverse Mills ratio gives the shift of the mean.
 fn truncated_normal(mean: f64, sd: f64) -> Moments {
     if sd == 0.0 {
         return spread(mean, 0.0);
@@ -104,7 +104,7 @@ fn truncated_normal(mean: f64, sd: f64) -> Moments {
     Moments { mean: mean + shift, mean_square: mean * mean + sd * sd + mean * shift }
 }
 
-/// The moment of an order of the Pareto distribution with `low` 1, cut at exp(`reach`).
+/// The moment of the given `order` of a Pareto distribution with minimum 1, truncated at exp(`reach`).
 ///
 /// The integral of alpha x^(order - alpha - 1), as differences of exponentials, which stay exact
 /// where alpha is close to the order.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::time::SimDuration;
 
-/// What an empirical distribution draws from: a column of a file.
+/// The data source of an empirical distribution: one column of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Recording<'a> {
     /// The file, as the scenario names it.
@@ -20,11 +20,11 @@ pub struct Recording<'a> {
 pub struct Recordings(BTreeMap<(String, Option<String>), Arc<[SimDuration]>>);
 
 impl Recordings {
-    /// Keeps the values of a recording, in seconds, in any order; replaces what was there.
+    /// Stores the values of a recording, given in seconds and in any order. Replaces any previous values.
     ///
     /// # Errors
     ///
-    /// A sentence that says what is wrong, if there are none or one is negative or not finite.
+    /// A message, if there are no values or if one is negative or not finite.
     pub fn insert(&mut self, recording: Recording<'_>, seconds: &[f64]) -> Result<(), String> {
         if seconds.is_empty() {
             return Err("the recording contains no values".to_owned());
@@ -45,12 +45,12 @@ impl Recordings {
         self.0.extend(other.0);
     }
 
-    /// The values of a recording, from short to long.
+    /// The values of a recording, in ascending order.
     pub fn get(&self, recording: Recording<'_>) -> Option<&[SimDuration]> {
         self.0.get(&(recording.file.to_owned(), recording.column.map(str::to_owned))).map(AsRef::as_ref)
     }
 
-    /// The values of a recording that is known to be here, shared; panics if it is not.
+    /// A shared reference to the values of a recording. Panics if it has not been loaded.
     pub(super) fn shared(&self, file: &str, column: Option<&str>) -> Arc<[SimDuration]> {
         let key = (file.to_owned(), column.map(str::to_owned));
         let values = self.0.get(&key).unwrap_or_else(|| panic!("the recording {file:?} has not been loaded"));

@@ -15,11 +15,11 @@ use crate::rng::Draw;
 use crate::time::SimDuration;
 use crate::ziggurat::{exponential, normal};
 
-/// A distribution made ready to draw from.
+/// A distribution with its constants precomputed for sampling.
 #[derive(Clone, Debug)]
 pub struct Sampler(Kind);
 
-/// Lengths are nanoseconds.
+/// The parameters of a sampler. Durations are in nanoseconds.
 #[derive(Clone, Debug)]
 enum Kind {
     Constant(SimDuration),
@@ -34,7 +34,7 @@ enum Kind {
         mean: f64,
         sd: f64,
     },
-    /// Of the logarithm to base 2.
+    /// `mu` and `sigma` describe the base-2 logarithm of the duration.
     LogNormal {
         mu: f64,
         sigma: f64,
@@ -68,7 +68,7 @@ enum Kind {
 }
 
 impl Distribution {
-    /// Makes ready to draw from this distribution, which has passed [`Distribution::validate`].
+    /// Creates a sampler. The distribution must have passed [`Distribution::validate`].
     ///
     /// # Panics
     ///
@@ -108,10 +108,10 @@ impl Distribution {
 }
 
 impl Sampler {
-    /// The next duration.
+    /// Draws a random duration.
     #[inline(always)]
     pub fn draw(&self, draws: &mut impl Draw) -> SimDuration {
-        // The usual kinds are kept apart from the others, whose code needs many registers.
+        // The common distributions have a separate fast path, because the code for the others needs many registers.
         match self.0 {
             Kind::Constant(span) => span,
             Kind::Exponential { mean } => draw_exponential(mean, draws),

@@ -16,7 +16,7 @@ pub(crate) fn value(results: &Results, kind: &str, subject: &str, name: &str) ->
     results.figure(kind, subject, name).unwrap_or_else(|| panic!("no {name} of {subject}")).value
 }
 
-/// Panics unless the figure is what theory says, give or take this part of it.
+/// Asserts that `found` is within the relative `tolerance` of `expected`.
 pub(crate) fn near(found: f64, expected: f64, part: f64) {
     assert!((found - expected).abs() <= part * expected, "{found} is not {expected}");
 }
