@@ -16,7 +16,7 @@ mod paths;
 #[path = "support/skip.rs"]
 mod skip;
 
-/// A world, two lengths in milliseconds, and the instructions that a request took when this was last changed.
+/// Each world's name, its two run durations in milliseconds, and the baseline instructions per request.
 const RECORDED: [(&str, [u64; 2], u64); 5] = [
     ("fleet", [100, 300], 2_000),
     ("fleet-guarded", [100, 300], 3_730),

@@ -15,7 +15,7 @@ use crate::case::Case;
 use crate::json::{flat, parameters};
 use crate::table::Row;
 
-/// Servers in front of which stands a hash table, one of the ensemble that `seed` numbers.
+/// Servers behind a consistent hash table. `seed` selects the member of the ensemble.
 struct Servers {
     pool: Pool,
     weight: u32,
@@ -52,7 +52,7 @@ impl Servers {
     }
 }
 
-/// The fullest and the emptiest server, relative to the average.
+/// The largest and smallest number of keys per server, relative to the average.
 fn max_and_min(owners: &[BackendId], servers: u32) -> (f64, f64) {
     let mut counts = vec![0u32; servers as usize];
     owners.iter().for_each(|owner| counts[owner.index()] += 1);
@@ -61,7 +61,7 @@ fn max_and_min(owners: &[BackendId], servers: u32) -> (f64, f64) {
     (relative(counts.iter().max()), relative(counts.iter().min()))
 }
 
-/// What one ring of a real proxy did with its keys, or one of ours.
+/// The key distribution and movement of one ring, recorded or simulated.
 #[derive(Clone, Copy, Deserialize)]
 struct Figures {
     max_over_avg: f64,
@@ -131,7 +131,7 @@ fn table(policy: &str) -> Option<(Table, u32)> {
     }
 }
 
-/// Real proxies' tables: one of each was recorded.
+/// Compares the hash tables of real proxies, each recorded once, with a simulated ensemble.
 pub(crate) fn consistent_hash(file: &str) -> Vec<Case> {
     #[derive(Deserialize)]
     struct Recorded {
@@ -165,8 +165,8 @@ pub(crate) fn consistent_hash(file: &str) -> Vec<Case> {
     )
 }
 
-/// Whether `recorded` may be one more of `ensemble`: within four standard deviations and half a
-/// point of its mean (Envoy's sums of floats now and then give a server a point too many).
+/// Checks that `recorded` is within four standard deviations plus 0.005 of the ensemble's mean. The margin allows for
+/// floating-point sums in Envoy, which occasionally give a server an extra point.
 fn credible(recorded: f64, ensemble: impl ExactSizeIterator<Item = f64> + Clone) -> Result<(), String> {
     let count = ensemble.len() as f64;
     let mean = ensemble.clone().sum::<f64>() / count;
@@ -179,7 +179,7 @@ fn credible(recorded: f64, ensemble: impl ExactSizeIterator<Item = f64> + Clone)
     }
 }
 
-/// Rings with so many points a server: the fullest and emptiest, in 400 rings of another program.
+/// Compares the most and least loaded servers with those of 400 rings from an independent implementation.
 pub(crate) fn ring_balance_ensemble(file: &str) -> Vec<Case> {
     let run = |row: &Row| {
         row.skip(&["max_over_avg_p50", "min_over_avg_p50"]);
@@ -204,10 +204,10 @@ pub(crate) fn ring_balance_ensemble(file: &str) -> Vec<Case> {
     Row::all(file).map_or_else(Case::unreadable, |rows| rows.iter().map(case).collect())
 }
 
-/// Whether both figures are inside their bands in at least 8 of 10 seeds.
+/// Checks that both metrics are inside their bands for at least 8 of 10 seeds.
 ///
-/// The bands hold nine tenths of all rings, so 3 of 10 lie outside now and then by chance alone,
-/// in one row of seven or so; such a row is asked again with 100 seeds, of which 80 must be inside.
+/// The bands contain 90% of all rings, so about one row in seven has 3 of 10 outside by chance. Such a row is repeated
+/// with 100 seeds, of which 80 must be inside.
 fn eight_of_ten(measure: impl Fn(u64) -> [bool; 2]) -> Result<(), String> {
     let mut inside = [0; 2];
     for seed in 0..100 {

@@ -46,7 +46,7 @@ struct Origin {
 
 #[derive(Deserialize)]
 struct Expected {
-    /// Status, the number of the origin's answer, milliseconds, and what the cache says of it.
+    /// For each response: HTTP status, number of the origin response, latency in ms, and cache status.
     answers: Vec<(u16, Option<u64>, u64, String)>,
     origin_asked: Vec<serde_json::Value>,
 }
@@ -74,14 +74,14 @@ const LONG: &str = "3650d";
 const VARNISH_GRACE: u64 = 10;
 const VARNISH_TTL: u64 = 120;
 
-/// What a program makes of its own settings and the origin's headers.
+/// The caching behaviour that follows from a proxy's settings and the origin's headers.
 struct Rules {
     settings: Cache,
-    /// How long an answer is good, in seconds; `None` if it may not be kept.
+    /// The freshness lifetime of a response in seconds, or `None` if it is not cacheable.
     lifetime: Option<u64>,
-    /// Whether time goes by in whole seconds, of which the last one counts to its end.
+    /// Whether the proxy's clock counts whole seconds, so that an entry stays fresh until the end of its last second.
     whole_seconds: bool,
-    /// How far latencies may be off, in milliseconds.
+    /// The tolerance for latencies, in milliseconds.
     tolerance: u64,
 }
 
@@ -143,20 +143,20 @@ impl Rules {
     }
 }
 
-/// What may happen next; the answers of the origin come first.
+/// A scheduled event. Origin responses sort before other events at the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
-    /// The origin has answered this one, with this answer.
+    /// The origin has responded to a request. `response` is `None` on failure.
     Fetched {
         who: u64,
         answer: Option<u64>,
     },
-    /// This one, which waits, looks again.
+    /// A waiting request checks the cache again.
     Looks(u64),
     Asks(u64),
 }
 
-/// Those who refresh an entry for others have numbers from here on.
+/// The first request ID used for background refreshes.
 const ASIDE: u64 = 1_000;
 
 struct Timeline<'a> {
@@ -164,15 +164,15 @@ struct Timeline<'a> {
     rules: Rules,
     store: Store,
     agenda: BTreeSet<(Time, Event)>,
-    /// The number of the answer that the store has.
+    /// The number of the origin response that is cached.
     kept: Option<u64>,
     asked: u64,
     failed: u64,
-    /// By request: the answer that it was given, and when.
+    /// The response to each request, and when it was sent.
     answers: BTreeMap<u64, (Option<u64>, Time)>,
 }
 
-/// Recordings begin so long after a full second.
+/// Recordings start 50 ms after a whole second.
 const BEGIN: Time = Time::from_nanos(50_000_000);
 
 impl Timeline<'_> {
@@ -242,7 +242,7 @@ impl Timeline<'_> {
     }
 }
 
-/// Requests so near to each other, in milliseconds, come in no order that means anything.
+/// Requests at most this many milliseconds apart count as simultaneous, so their order is ignored.
 const AT_ONCE: u64 = 10;
 
 fn compare(input: &Input, expected: &Expected) -> Result<(), String> {

@@ -65,7 +65,7 @@ fn run(place: &Path, input: &Input, kind: &str, expected: &Value) -> Result<(), 
     };
     for (key, wanted) in expected.as_object().into_iter().flatten() {
         match key.as_str() {
-            // What only the documentation knows need not be found.
+            // Calls that appear only in the application's documentation need not be found.
             "callsKnownFromItsDocumentation" => {}
             "warnings" => warnings(wanted, &system, &text)?,
             "calls" => calls(wanted, &found["calls"])?,
@@ -75,7 +75,7 @@ fn run(place: &Path, input: &Input, kind: &str, expected: &Value) -> Result<(), 
     runs(&text, place)
 }
 
-/// A scenario has to come of it that is right, and runs.
+/// Checks that the imported scenario is valid and generates requests.
 fn runs(text: &str, place: &Path) -> Result<(), String> {
     let source = Source::new("imported.ron", text).set("duration=30s").map_err(|wrong| wrong.message)?;
     let loaded = scenarios::parse(&source, place).map_err(|wrong| wrong.render(false))?;
@@ -127,7 +127,7 @@ fn compose(system: &System) -> Value {
             "cpuLimitMillis": container.limits.cpu_millis,
         })
     };
-    // What containers are told as arguments was not looked into.
+    // The expected results do not cover calls found in container arguments.
     let calls = system.calls.iter().filter(|call| call.by != "args");
     json!({
         "services": system.workloads.iter().map(service).collect::<Value>(),
@@ -159,7 +159,7 @@ fn nginx(system: &System) -> Value {
     })
 }
 
-/// Every call that is certain has to be found, and none that is not recorded.
+/// Checks that every certain call was found, and that no unexpected call was.
 fn calls(wanted: &Value, found: &Value) -> Result<(), String> {
     let pair = |call: &Value| {
         let to = if call["to"].is_null() { &call["toService"] } else { &call["to"] };
@@ -177,7 +177,7 @@ fn calls(wanted: &Value, found: &Value) -> Result<(), String> {
     }
 }
 
-/// What each warning says in our words; the others explain themselves.
+/// The text that the importer's note must contain for each warning code. Other codes match any text.
 const MEANINGS: &[(&str, &str)] = &[
     ("calls-unknown", "no calls between services"),
     ("no-cpu-request", "no CPU request"),
@@ -198,7 +198,7 @@ const MEANINGS: &[(&str, &str)] = &[
 ];
 
 fn warnings(wanted: &Value, system: &System, text: &str) -> Result<(), String> {
-    // As one reads it: without the breaks of the lines.
+    // Ignore line breaks, comment markers and case.
     let words =
         |text: &str| text.split_whitespace().filter(|word| *word != "//").collect::<Vec<_>>().join(" ").to_lowercase();
     let comments = words(text);
@@ -220,7 +220,7 @@ fn warnings(wanted: &Value, system: &System, text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether everything that is `wanted` was found; what is found besides was not recorded.
+/// Checks that everything in `wanted` was found. Additional fields in `found` are ignored.
 fn same(path: &str, wanted: &Value, found: &Value) -> Result<(), String> {
     let wrong = || Err(format!("{path}: expected {wanted}, found {found}"));
     match (wanted, found) {
@@ -232,7 +232,7 @@ fn same(path: &str, wanted: &Value, found: &Value) -> Result<(), String> {
             if items.len() != others.len() {
                 return Err(format!("{path}: expected {}, found {}: {found}", items.len(), others.len()));
             }
-            // Steps come one after the other; all else has names, or no order.
+            // Steps are ordered. Other lists are matched by name, or in any order.
             let is_ordered = path.ends_with("steps");
             items.iter().enumerate().try_for_each(|(index, item)| {
                 let name = item.get("name").filter(|name| name.is_string());
@@ -253,7 +253,7 @@ fn is_empty(value: &Value) -> bool {
     value.is_null() || value.as_array().is_some_and(Vec::is_empty) || value.as_object().is_some_and(Map::is_empty)
 }
 
-/// A plain value as text: 1 is 1.0, and "0" is 0.
+/// Normalises a scalar to text, so that 1 equals 1.0 and "0" equals 0.
 fn text(value: &Value) -> Option<String> {
     match value {
         Value::Number(number) => Some(number.as_f64()?.to_string()),

@@ -20,7 +20,7 @@ struct Untyped {
     cases: Vec<Value>,
 }
 
-/// A case as it stands in its file.
+/// A case taken from a named upstream test.
 #[derive(Deserialize)]
 struct Entry {
     id: String,
@@ -30,7 +30,7 @@ struct Entry {
     expected: Value,
 }
 
-/// A case whose source is named in a few words.
+/// A case without a structured reference to an upstream test.
 #[derive(Deserialize)]
 pub(crate) struct Plain {
     pub(crate) id: String,
@@ -45,7 +45,7 @@ struct Source {
     subcase: Option<String>,
 }
 
-/// Runs each case of a file through `run`, which is told kind, input and expectation.
+/// Calls `run` with the kind, input and expected result of each case in a file.
 pub(crate) fn cases(file: &str, run: impl Fn(&str, &Value, &Value) -> Result<(), String>) -> Vec<Case> {
     let file: File = match parse(file) {
         Ok(file) => file,
@@ -122,7 +122,7 @@ pub(crate) fn expect(expected: &Value, key: &str, found: impl Into<Value>) -> Re
     }
 }
 
-/// Equal, and 1 is 1.0.
+/// Compares JSON values, treating 1 and 1.0 as equal.
 fn same(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Array(one), Value::Array(other)) => {
@@ -132,7 +132,7 @@ fn same(one: &Value, other: &Value) -> bool {
     }
 }
 
-/// A pod's phase by its name; none at all is unknown.
+/// Parses a pod phase. A missing phase is `Unknown`.
 pub(crate) fn phase(value: &Value) -> Result<Phase, String> {
     match value.as_str() {
         Some("Pending") => Ok(Phase::Pending),

@@ -33,7 +33,7 @@ struct BreakerCase {
     events: Vec<Vec<Value>>,
 }
 
-/// Arrivals and ends of calls, with what the breaker was like after each.
+/// Replays call arrivals and completions, and compares the breaker's state after each.
 pub(crate) fn breakers(file: &str) -> Vec<Case> {
     numbered(file, "timeline", |case: &BreakerCase| {
         let window = match case.window_type.as_str() {
@@ -80,7 +80,7 @@ fn breaker_event(breaker: &mut Breaker, epoch: f64, event: &[Value]) -> Result<(
         return Err(format!("it is {state}"));
     }
     for (index, shown) in shown.into_iter().enumerate() {
-        // Recorded with the digits of a 32-bit number.
+        // The recording has 32-bit precision.
         if (number(at + index)? - shown).abs() > 1e-5 {
             return Err(format!("it says {shown} at {}", at + index));
         }
@@ -96,7 +96,7 @@ struct CyclesCase {
     events: Vec<(f64, u32, f64)>,
 }
 
-/// Permits that were asked for, and how long each had to be waited for.
+/// Replays permit requests, and compares the waiting time of each.
 pub(crate) fn cycles(file: &str) -> Vec<Case> {
     numbered(file, "timeline", |case: &CyclesCase| {
         let mut permits = Permits::new(Cycles {
@@ -193,7 +193,7 @@ struct LeakyCase {
     _rule_mismatches: u32,
 }
 
-/// Milliseconds that a recorded time of holding may be off.
+/// The tolerance for a recorded delay, in milliseconds.
 const HELD_OFF: f64 = 2.5;
 
 /// Parses the arguments of nginx's `limit_req`, such as `rate=10r/s burst=5 nodelay`.
@@ -218,8 +218,8 @@ fn limit_req(text: &str) -> Result<LeakyBucket, String> {
     Ok(settings)
 }
 
-/// Requests that a real nginx let pass, for how long it held them, and those that it refused. What came within a millisecond of
-/// the limit may go either way, as its log is no finer; from then on the recording counts.
+/// Compares which requests nginx accepted or rejected, and how long it delayed them. Its log has millisecond
+/// resolution, so arrivals may shift by 1 ms to match. The replay continues from the recorded outcome.
 pub(crate) fn leaky(file: &str) -> Vec<Case> {
     numbered(file, "timeline", |case: &LeakyCase| {
         let mut bucket = limit_req(&case.limit_req)?.build();
@@ -240,7 +240,7 @@ pub(crate) fn leaky(file: &str) -> Vec<Case> {
     })
 }
 
-/// Customers who come at random, and are answered at once if this limit lets them pass.
+/// Poisson arrivals that succeed immediately if the rate limiter `by` admits them.
 fn limited(by: &str, rate: f64, length: f64) -> Experiment {
     Experiment {
         services: "\"server\": (workers: None, endpoints: { \"ask\": [] })".to_owned(),
@@ -261,19 +261,19 @@ fn refused(row: &Row) -> Result<Vec<Check>, String> {
     row.skip(&["admitted_per_token_interval", "admitted_per_window"]);
     let refused = row.number("P_reject")?;
     let check = Check::new("P_reject", Figure::Failed, refused, 0.02 * refused.max(0.01));
-    // Who comes when a window is full mostly comes with others.
+    // Rejections come in bursts while a window is full.
     let is_rare = refused < 1e-4;
     Ok(vec![if is_rare { Check { expected: Expected::Rare(refused, 10.0), ..check } } else { check }])
 }
 
-/// A bucket that holds so many tokens, of which a hundred come a second.
+/// A token bucket of the row's size, refilled at 100 tokens per second.
 pub(crate) fn token_bucket(row: &Row) -> Result<Vec<Part>, String> {
     let (size, load) = (row.count("bucket_size_tokens")?, row.number("arrivals_per_token (lambda/r)")?);
     let by = format!("TokenBucket(rate: \"100/s\", size: {size})");
     Ok(vec![(limited(&by, 100.0 * load, 200.0), refused(row)?)])
 }
 
-/// A window that lets so many pass.
+/// A fixed or sliding window limiter.
 pub(crate) fn window(row: &Row) -> Result<Vec<Part>, String> {
     let (limit, window) = (row.count("limit")?, row.number("window_s")?);
     let kind = match row.text("limiter")? {

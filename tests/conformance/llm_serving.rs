@@ -131,7 +131,7 @@ struct StepCost {
     per_decoding_request: u64,
 }
 
-/// The scheduler alone, step by step.
+/// Compares the scheduler's decisions at each step.
 fn steps(input: &Serving, expected: &Value) -> Result<(), String> {
     let mut scheduler = Scheduler::new(input.config.limits()?);
     let steps = expected["steps"].as_array().ok_or("no steps")?;
@@ -179,7 +179,7 @@ fn sorted(mut ids: Vec<u64>) -> Vec<u64> {
     ids
 }
 
-/// Lets a server answer requests that come at these times, and tells what it says, and when.
+/// Runs an engine on requests with the given arrival times, and passes each event and its time to `emit`.
 fn serve(engine: &mut Engine, requests: &[(Time, Request)], mut tell: impl FnMut(Time, News)) {
     let mut coming = requests.iter().peekable();
     loop {
@@ -193,7 +193,7 @@ fn serve(engine: &mut Engine, requests: &[(Time, Request)], mut tell: impl FnMut
     }
 }
 
-/// A server over time, whose steps take as long as the case says.
+/// Compares token latencies, using the step durations that the case specifies.
 fn latency(input: &Serving, expected: &Value) -> Result<(), String> {
     let cost = input.step_cost_us.as_ref().ok_or("no cost of a step")?;
     let time = StepTime::Linear {
@@ -281,7 +281,8 @@ struct Stage {
     requests_per_s: f64,
 }
 
-/// A whole server at some load. The two backends of the other simulator differ several-fold, so this has to be within ten times of either.
+/// Compares a whole server under load with another simulator. That simulator's two backends differ several-fold, so the
+/// result must be within a factor of ten of either.
 fn golden(input: &Golden, expected: &Value) -> Result<(), String> {
     let known = ["block_size", "blocks", "max_num_seqs", "max_num_batched_tokens"];
     let config = input.config.iter().filter(|(key, _)| known.contains(&key.as_str()));
@@ -355,7 +356,7 @@ struct Workers {
     worker_of_each: Vec<u32>,
 }
 
-/// Each recorded choice has to be one of the best; the router goes on from that one.
+/// Checks that each recorded choice is among the router's best, and continues from the recorded choice.
 fn router(input: &Routing, expected: &Workers) -> Result<(), String> {
     let usual = CacheAware::default();
     let mut router = Router::new(CacheAware {

@@ -75,11 +75,11 @@ use plan::Plan;
 /// How the files of a family are run.
 #[derive(Clone, Copy)]
 enum Family {
-    /// Case by case.
+    /// Each case runs independently.
     Cases(fn(&str) -> Vec<Case>),
-    /// Case by case, with what lies in the same folder.
+    /// Each case runs independently, and may read data files from the same folder.
     Folder(fn(&str, &Path) -> Vec<Case>),
-    /// Together with all others that are planned.
+    /// The cases are planned first, so that families can share simulation runs.
     Plans(fn(&str) -> Vec<Plan>),
 }
 
@@ -170,18 +170,18 @@ fn family(name: &str) -> Option<Family> {
     })
 }
 
-/// What stands before the family in the name of a file or a folder.
+/// The prefixes that precede the family in a file or folder name.
 const FAMILY_PREFIXES: [&str; 3] = ["open-", "held-", "own-"];
 
 /// A file of cases.
 struct File {
     family: String,
     text: Result<String, String>,
-    /// Where the files are that it names.
+    /// The folder that contains the cases' data files.
     folder: PathBuf,
 }
 
-/// The case files of a folder, in the order of their names; notes, hidden files and folders of other names are none.
+/// The case files of a folder, sorted by name. Ignores Markdown, hidden files and folders without a family prefix.
 fn files(folder: &Path) -> Result<Vec<File>, String> {
     let unreadable = |error: std::io::Error| format!("{}: {error}", folder.display());
     let mut paths = Vec::new();

@@ -58,14 +58,14 @@ struct Rebalance {
     revoked: BTreeSet<String>,
 }
 
-/// Who has which partitions, in the names of the case.
+/// The partitions of each member, using the case's names.
 type Assignment = BTreeMap<String, BTreeSet<String>>;
 
 fn has(assignment: &Assignment, member: &str, partition: &str) -> bool {
     assignment.get(member).is_some_and(|partitions| partitions.contains(partition))
 }
 
-/// Where Java's hash table of that many slots keeps a name.
+/// The bucket of a name in a Java `HashMap` with `slots` buckets.
 fn bucket(name: &str, slots: u32) -> u32 {
     let hash = name.bytes().fold(0_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(u32::from(byte)));
     (hash ^ (hash >> 16)) & (slots - 1)
@@ -116,7 +116,7 @@ fn assignor(assignor: Assignor, input: &Value, expected: &Value) -> Result<(), S
     Ok(())
 }
 
-/// One assignment, in the names of the case.
+/// Runs the assignor once, translating from and to the case's names.
 fn rebalance(
     assignor: Assignor,
     topics: &BTreeMap<String, u32>,
@@ -140,7 +140,7 @@ fn rebalance(
     subscriptions.keys().cloned().zip(assigned.iter().map(|partitions| partitions.iter().map(name).collect())).collect()
 }
 
-// RabbitMQ: consumers who do one message after the other, and take so long for each.
+// RabbitMQ. Each consumer processes one message at a time, with a fixed processing time.
 
 #[derive(Deserialize)]
 struct Setting {
@@ -190,9 +190,9 @@ struct Bands {
     last_start_ms: (i64, i64),
 }
 
-/// What times count from, in ms: some things happen before.
+/// The simulated time of a recording's time zero, in ms. Some events have negative times.
 const START: i64 = 100_000;
-/// How far a recording may be off, in ms.
+/// The tolerance for recorded times, in ms.
 const TOLERANCE: i64 = 60;
 /// The time that the recorded client needs to publish or to acknowledge one message, in ms. It decides the order of
 /// events that would otherwise coincide.
@@ -210,7 +210,7 @@ fn queue(settings: &BTreeMap<String, Value>) -> Result<Queue, String> {
             ("x-max-length", _) => queue.max_length = number.map(|max| max as u32),
             ("x-message-ttl", _) => queue.message_ttl = number.map(SimDuration::from_millis),
             ("x-max-priority", _) => queue.max_priority = number.map(|max| max as u8),
-            // It counts the failures that it forgives.
+            // RabbitMQ's limit counts redeliveries, not the first delivery.
             ("x-delivery-limit", _) => queue.max_deliveries = number.map(|limit| limit as u32 + 1),
             ("x-single-active-consumer", _) => queue.single_active_consumer = value == true,
             ("x-overflow", Some("drop-head")) => queue.overflow = Overflow::DropHead,
@@ -226,9 +226,9 @@ fn queue(settings: &BTreeMap<String, Value>) -> Result<Queue, String> {
 struct Play {
     setting: Setting,
     broker: Broker,
-    /// What each consumer has and has not begun.
+    /// The messages that each consumer has prefetched but not started.
     hands: Vec<VecDeque<(u32, u32, u32)>>,
-    /// What each consumer is at, and until when.
+    /// The message that each consumer is processing, and when it finishes.
     works: Vec<Option<(u32, i64)>>,
     begun: Vec<usize>,
     deliveries: Vec<(u32, usize, i64, u8, String)>,
@@ -253,7 +253,7 @@ impl Play {
         })
     }
 
-    /// The next consumer who finishes, and when.
+    /// The next completion time, and the consumer that finishes then.
     fn next_end(&self) -> Option<(i64, usize)> {
         self.works.iter().enumerate().filter_map(|(id, work)| work.map(|(_, until)| (until, id))).min()
     }
@@ -326,7 +326,7 @@ impl Play {
         }
     }
 
-    /// Carries out what the broker wants, and lets consumers begin who can.
+    /// Applies the broker's actions, and starts idle consumers on their next message.
     fn act(&mut self, now: i64) {
         while let Some(act) = self.broker.next_act() {
             match act {
@@ -373,7 +373,7 @@ impl Play {
             let last = deliveries.iter().map(|delivery| delivery.2).max().unwrap_or_default();
             return near("the last", last, last.clamp(bands.last_start_ms.0, bands.last_start_ms.1));
         }
-        // Who got what, one consumer after the other: what began at one instant was recorded in either order.
+        // Compare deliveries per consumer, because simultaneous deliveries were recorded in any order.
         let mut expected = recorded.deliveries.clone();
         deliveries.sort_by_key(|delivery| delivery.1);
         expected.sort_by_key(|delivery| delivery.1);
@@ -417,7 +417,7 @@ struct Visibility {
 
 fn visibility(input: &Visibility, expected: &Value) -> Result<(), String> {
     let mut queue: Queue = read(&json!({ "to": "" }))?;
-    // A message is there again after the last instant of its timeout, and not in it.
+    // A message becomes visible just after its timeout, not exactly at it.
     let hidden_for = |seconds| SimDuration::from_secs(seconds) + SimDuration::from_millis(1);
     queue.visibility_timeout = Some(hidden_for(input.visibility_timeout_s));
     queue.delivery_delay = SimDuration::from_secs(input.delay_s);
@@ -478,8 +478,8 @@ struct Lag {
     drained_at_s: f64,
 }
 
-/// The expectations are those of a fluid. Here records come one by one, to the partitions in turn, and each reader does one after the
-/// other: what is on its way through is a record or two a partition, and so are the differences.
+/// The expected values come from a fluid model. Here, discrete records go to the partitions in turn, and each consumer
+/// processes one at a time. Up to two records per partition are in progress, which sets the tolerance.
 fn lag(flow: &Flow, expected: &Lag) -> Result<(), String> {
     let Flow { partitions, consumers, each_handles_per_s, .. } = *flow;
     let members = vec![Member { topics: [0].into(), ..Member::default() }; consumers as usize];
@@ -488,7 +488,7 @@ fn lag(flow: &Flow, expected: &Lag) -> Result<(), String> {
     let mut turns = vec![0; consumers as usize];
     let allowed = f64::from(2 * partitions);
     let (mut published, mut largest, mut drained) = (0, (0, 0.0), 0.0);
-    // A tick is what a reader needs for a record.
+    // A tick is the time that a consumer needs for one record.
     for tick in 0..flow.until_s * each_handles_per_s {
         let (second, now) = (tick / each_handles_per_s, tick as f64 / each_handles_per_s as f64);
         let lag: u64 = logs.iter().map(Log::lag).sum();
@@ -527,7 +527,7 @@ fn lag(flow: &Flow, expected: &Lag) -> Result<(), String> {
     near("largest lag", largest.0 as f64, expected.largest_lag, allowed)?;
     let (net, busy) = (allowed / each_handles_per_s as f64, f64::from(partitions.min(consumers)));
     near("largest lag, in s", largest.1, expected.largest_at_s, net)?;
-    // The last records go as slowly as they come in faster than that.
+    // The backlog drains at the capacity minus the arrival rate, which converts the tolerance to seconds.
     let rate = flow.arrivals_per_s.last().map_or(0, |last| last.1) as f64;
     near("drained, in s", drained, expected.drained_at_s, 2.0 * allowed / (busy * each_handles_per_s as f64 - rate))
 }

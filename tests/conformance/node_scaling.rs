@@ -32,7 +32,7 @@ pub(crate) fn cluster_autoscaler(file: &str) -> Vec<Case> {
     })
 }
 
-/// Long after the start, so that something may have begun before.
+/// The current time, late enough for cases to refer to earlier events.
 fn now() -> Time {
     Time::ZERO + SimDuration::from_secs(100_000)
 }
@@ -244,7 +244,7 @@ impl Up {
         self.node.get(name).and_then(Value::as_bool).unwrap_or(default)
     }
 
-    /// When its removal began: at once if the case only says that it did.
+    /// When the node's deletion began. Defaults to now if the case gives no time.
     fn deleting(&self) -> Option<Time> {
         let (_, marked) = self.node.iter().find(|(name, _)| name.to_lowercase().contains("delet"))?;
         match marked {

@@ -28,7 +28,7 @@ struct Store {
     writes: u64,
     failures: u64,
     retry: Retry,
-    /// By client: failures so far, and the last wait.
+    /// Each client's number of failures and last back-off delay.
     clients: Vec<(u32, SimDuration)>,
     rng: Rng,
     done: Time,
@@ -70,7 +70,7 @@ impl World for Store {
     }
 }
 
-/// Time until all are done in ms, calls, failures.
+/// Returns the completion time in ms, the number of calls and the number of failures.
 fn run(clients: u32, retry: &Retry, seed: Seed) -> [f64; 3] {
     let mut store = Store {
         version: 0,

@@ -98,7 +98,7 @@ fn concurrency(input: &Value, expected: &Value) -> Result<(), String> {
     };
     let over = |runs: &[Timed], busy: Option<usize>| Some((busy?, runs[busy?].0? + durations[busy?]));
     for (run, at) in arrivals.iter().copied().enumerate() {
-        // Who ends at the same instant has ended.
+        // A run that ends exactly when another arrives ends first.
         while let Some((before, over)) = over(&runs, busy).filter(|(_, over)| *over <= at) {
             busy = end(&mut runs, &mut group, before, over, "completed");
         }

@@ -14,14 +14,14 @@ use crate::table::Row;
 /// An experiment and what is checked on it.
 pub(crate) type Part = (Experiment, Vec<Check>);
 
-/// A row and what it asks for, or why that cannot be set up.
+/// The experiments that a row needs, or the error that prevents setting them up.
 pub(crate) struct Plan {
     name: String,
     parts: Result<Vec<Part>, String>,
 }
 
 impl Plan {
-    /// A case that asks for these experiments.
+    /// A case that needs these experiments.
     pub(crate) fn new(name: String, parts: Vec<Part>) -> Plan {
         Plan { name, parts: Ok(parts) }
     }
@@ -32,12 +32,12 @@ impl Plan {
     }
 }
 
-/// The limit of half widths, as a share, at this utilisation.
+/// The maximum relative half-width of a confidence interval at utilisation `rho`.
 pub(crate) fn limit(rho: f64) -> f64 {
     if rho >= 0.95 { 0.05 } else { 0.02 }
 }
 
-/// Plans each row of a CSV file; a row is called by its first columns.
+/// Plans each row of a CSV file. The columns in `name` identify the row.
 pub(crate) fn rows(file: &str, name: &[&str], plan: fn(&Row) -> Result<Vec<Part>, String>) -> Vec<Plan> {
     let rows = match Row::all(file) {
         Ok(rows) => rows,
@@ -50,7 +50,7 @@ pub(crate) fn rows(file: &str, name: &[&str], plan: fn(&Row) -> Result<Vec<Part>
     rows.iter().map(|row| Plan { name: called(row), parts: row.run(plan) }).collect()
 }
 
-/// What is asked of one experiment: by which plan, and which checks.
+/// An experiment with all its checks, and the index of the plan that each check belongs to.
 struct Asked<'a> {
     experiment: &'a Experiment,
     checks: Vec<Check>,

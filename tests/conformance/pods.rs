@@ -15,7 +15,7 @@ use sim_core::{SimDuration, Time};
 use crate::case::Case;
 use crate::json::{self, expect, parameters};
 
-/// Far enough from the beginning that all ages fit in between.
+/// The current time, late enough to subtract any pod's age from it.
 const NOW: Time = Time::from_nanos(1_000_000_000_000_000_000);
 
 fn secs(span: SimDuration) -> Value {
@@ -68,7 +68,7 @@ impl Bench {
     fn new(input: &BackoffInput) -> Bench {
         let mut backoff =
             Backoff::new(SimDuration::from_secs_f64(input.initial), SimDuration::from_secs_f64(input.max));
-        // One test replaces the rule of expiry by its opposite: what is younger than `max` expires.
+        // One upstream test inverts the expiry rule, so that entries younger than `max` expire.
         let replaced = |key: &String| ["expir", "custom", "gc"].iter().any(|word| key.to_lowercase().contains(word));
         if input.others.keys().any(replaced) {
             backoff = backoff.expiring(if input.idle < input.max { SimDuration::ZERO } else { SimDuration::MAX });
@@ -133,7 +133,7 @@ pub(crate) fn backoff(file: &str) -> Vec<Case> {
     })
 }
 
-/// Steps, then a time without, then a look.
+/// Applies the case's operations, waits for its idle time, and checks the back-off.
 fn after_idling(bench: &mut Bench, input: &BackoffInput, expected: &Value) -> Result<(), String> {
     for op in &input.ops {
         match op.as_str() {

@@ -42,10 +42,10 @@ struct Input {
 #[serde(deny_unknown_fields)]
 struct Client {
     at: i64,
-    /// Of PgBouncer's clients.
+    /// The operations of a PgBouncer client.
     #[serde(default)]
     ops: Vec<Value>,
-    /// Of HikariCP's.
+    /// How long a HikariCP client holds its connection, in ms.
     #[serde(default)]
     hold: i64,
 }
@@ -53,25 +53,25 @@ struct Client {
 #[derive(Deserialize)]
 struct Expected {
     clients: Vec<Value>,
-    /// Time, in use, idle.
+    /// PgBouncer samples: time, connections in use, idle connections.
     #[serde(default)]
     server_connections: Vec<Vec<i64>>,
-    /// Time, in use, idle, both, clients who wait.
+    /// HikariCP samples: time, connections in use, idle connections, total connections, waiting clients.
     #[serde(default)]
     pool: Vec<Vec<i64>>,
     #[serde(default)]
     connections: Vec<(String, u32, i64)>,
 }
 
-/// The time that the recordings count from, in ms: some things happened before.
+/// The simulated time of a recording's time zero, in ms. Some events have negative times.
 const START: i64 = 100_000;
-/// A client does the next a little later, in ms: answers travel, and sleeping threads wake late.
+/// The delay before a client's next operation, in ms. It stands for network latency and late thread wake-ups.
 const LATE: i64 = 2;
 
-/// How far a recording may be off, in ms.
+/// The tolerances for recorded times, in ms.
 struct Tolerance {
     times: i64,
-    /// Where somebody was cut off by the clock.
+    /// The tolerance for clients that a timeout disconnected.
     closings: i64,
 }
 
@@ -92,7 +92,7 @@ pub(crate) fn pools(file: &str) -> Vec<Case> {
     })
 }
 
-/// Whether there is a beginning of the rounds, each `step` ms a try, with which the case is as recorded.
+/// Tries every phase of the periodic maintenance, in steps of `step` ms. Succeeds if any reproduces the recording.
 fn any_round(period: i64, step: i64, run: impl Fn(i64) -> Result<(), String>) -> Result<(), String> {
     let first = run(0);
     if first.is_ok() || (1..period / step).any(|index| run(index * step).is_ok()) { Ok(()) } else { first }
@@ -133,7 +133,7 @@ fn pgbouncer(entry: &Entry) -> Result<(), String> {
             if entry.input.connect_on_arrival {
                 run.add(client.at, What::Comes(index));
             } else {
-                // For the first who logs in, it opens a connection.
+                // PgBouncer opens a connection when the first client logs in.
                 run.add(-200, What::Comes(index));
             }
             run.add(client.at, What::GoesOn(index));
@@ -176,7 +176,7 @@ fn hikaricp(entry: &Entry) -> Result<(), String> {
         let mut run = Run::new(rules, wanted.clone(), opening, first - opening - earlier);
         for (connection, luck) in (1..).zip(&mut run.luck) {
             run.filled.extend(time_of("open", connection).filter(|time| *time < 0));
-            // By how much it was shortened shows where that ended it.
+            // Derive the random reduction of the lifetime from the recorded closing time.
             if let (Some(open), Some(close)) = (time_of("open", connection), time_of("close", connection)) {
                 let lived = (close - open) as f64 / settings.lifetime.as_millis_f64();
                 *luck = ((1.0 - lived) * 40.0).clamp(0.0, 1.0);
@@ -187,7 +187,7 @@ fn hikaricp(entry: &Entry) -> Result<(), String> {
             run.add(client.at, What::GoesOn(index));
         }
         let seen = run.finish(&entry.expected.pool);
-        // Of several idle ones it may take any, and so later close any.
+        // HikariCP may pick any idle connection, so connection numbers are not compared.
         compare(&wanted, &seen.clients, &tolerance, false)?;
         same("the pool", &entry.expected.pool, &seen.levels)?;
         if recorded.is_empty() {
@@ -218,7 +218,7 @@ fn op(value: &Value) -> Result<Op, String> {
     }
 }
 
-/// What became of a client's wish for a connection.
+/// The outcome of a client's request for a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Record {
     Had { from: i64, to: i64, connection: u32 },
@@ -293,26 +293,26 @@ enum What {
     Begins,
     Comes(usize),
     Opened,
-    /// A client does the next that it has to do.
+    /// A client starts its next operation.
     GoesOn(usize),
     GivesBack(usize),
 }
 
-/// Clients at a pool.
+/// Replays clients against a pool.
 struct Run<R> {
     rules: R,
-    /// By time and order of planning.
+    /// The scheduled events, ordered by time and then by insertion.
     plan: BTreeMap<(Time, u64), What>,
     planned: u64,
     /// How long it takes to open a connection.
     opening: i64,
-    /// When those were open that were before the start, as far as that is known.
+    /// The recorded opening times of the connections that were opened before time zero.
     filled: Vec<i64>,
-    /// By connection: what its lifetime goes by.
+    /// The random number that determines each connection's lifetime.
     luck: [f64; 64],
-    /// What is left to do of each client.
+    /// The remaining operations of each client.
     clients: Vec<Vec<Op>>,
-    /// What became of each in the recording.
+    /// The recorded outcomes of each client.
     recorded: Vec<Vec<Record>>,
     seen: Seen,
 }
@@ -347,12 +347,12 @@ impl<R: Rules> Run<R> {
         self.plan.insert((at(time), self.planned), what);
     }
 
-    /// Lets all happen, and looks at the pool at the times that samples begin with.
+    /// Runs all events, and samples the pool at the time in the first column of each sample.
     fn finish(mut self, samples: &[Vec<i64>]) -> Seen {
         self.seen.clients = vec![Vec::new(); self.clients.len()];
         let last = samples.last().map_or(0, |sample| sample[0]);
         let mut samples = samples.iter().peekable();
-        // What a pool does for itself it does for ever.
+        // Pool maintenance never ends, so stop after the last event and sample.
         while let Some(now) = self.next().filter(|now| !self.plan.is_empty() || millis(*now) <= last) {
             while let Some(sample) = samples.next_if(|sample| at(sample[0]) < now) {
                 self.look(sample);

@@ -11,7 +11,7 @@ use sim_core::{SimDuration, Time};
 use crate::case::Case;
 use crate::json;
 
-/// The clock stands still; what runs began before.
+/// The current time, which never advances. Running containers started before it.
 const NOW: Time = Time::from_nanos(1_000_000_000_000_000);
 
 /// What the worker shows after each tick.
@@ -59,7 +59,7 @@ impl Shown {
     }
 }
 
-/// A list is expected step by step, anything else at the end; "unset" is any result to begin with.
+/// Compares a list with every step, and any other value with the last step. "unset" matches any initial result.
 fn expect(expected: &Value, key: &str, shown: &[Value]) -> Result<(), String> {
     match expected.get(key) {
         Some(Value::Array(_)) => json::expect(expected, key, shown),
@@ -77,11 +77,11 @@ fn kind(input: &Value) -> Result<ProbeKind, String> {
     }
 }
 
-/// Where a case says nothing, the kubelet's tests take thresholds of 1.
+/// Thresholds default to 1, as in the kubelet's tests.
 fn settings(input: &Value) -> ProbeSettings {
     let count = |key: &str| input[key].as_u64().map_or(1, |count| count as u32);
     ProbeSettings {
-        // No time is negative here; less than none is none.
+        // A negative delay is treated as zero.
         initial_delay: SimDuration::from_secs_f64(input["initialDelaySeconds"].as_f64().unwrap_or(0.0)),
         success_threshold: count("successThreshold"),
         failure_threshold: count("failureThreshold"),
@@ -100,7 +100,7 @@ fn steps(input: &Value) -> Vec<Value> {
     }
 }
 
-/// One tick; tells whether the worker goes on.
+/// Runs one tick. Returns whether the worker continues.
 fn tick(prober: &mut Prober, input: &Value, step: &Value) -> Result<bool, String> {
     let pod = pod(prober.kind(), input, step)?;
     match prober.tick(NOW, &pod) {
@@ -119,7 +119,7 @@ fn tick(prober: &mut Prober, input: &Value, step: &Value) -> Result<bool, String
     }
 }
 
-/// The pod at a step, which may say more than the case does for all steps.
+/// The pod's state at a step. The step's fields override the case's.
 fn pod(kind: ProbeKind, input: &Value, step: &Value) -> Result<ProbedPod, String> {
     let said = |key: &str| step.get(key).or_else(|| input.get(key));
     let phase = match said("phase") {
@@ -150,7 +150,7 @@ fn pod(kind: ProbeKind, input: &Value, step: &Value) -> Result<ProbedPod, String
     Ok(ProbedPod { phase, terminating, restart_policy, container })
 }
 
-/// A number for a name, another for another.
+/// Hashes a container name to an ID.
 fn number(name: &str) -> u32 {
     name.bytes().fold(1, |number: u32, byte| number.wrapping_mul(257).wrapping_add(u32::from(byte)))
 }

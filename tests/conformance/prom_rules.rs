@@ -123,12 +123,12 @@ fn time(seconds: f64) -> Time {
     Time::ZERO + SimDuration::from_secs_f64(seconds)
 }
 
-/// A number, or one of those that JSON lacks in words.
+/// Parses a JSON number, or a string such as "NaN" for a value that JSON cannot represent.
 fn number(value: &Value) -> Option<f64> {
     value.as_f64().or_else(|| value.as_str()?.parse().ok())
 }
 
-/// Appends what the series have up to `until`.
+/// Feeds the samples of the series into a store, in time order.
 struct Scraper<'a> {
     series: &'a [Series],
     interval: f64,
@@ -203,7 +203,7 @@ fn alerts(input: &Ruled, expected: &[Timeline], windows: Windows) -> Result<(), 
     if agrees { Ok(()) } else { Err(format!("{found:?} instead of {expected:?}")) }
 }
 
-/// The alerts of each label set in one line.
+/// Merges the alerts of each label set into one timeline.
 fn timelines(alerts: &[Alert], interval: f64, until: f64) -> Vec<Timeline> {
     let mut timelines: BTreeMap<&Labels, Vec<Segment>> = BTreeMap::new();
     let last = (until / interval).floor() * interval;

@@ -8,27 +8,27 @@ use crate::table::Row;
 /// The utilisation above which idle servers are a rare event.
 const ALWAYS_BUSY: f64 = 0.999;
 
-/// Seconds in which a queue of `servers` with mean service time `work` forgets its past, to 1/e.
+/// The relaxation time (decay to 1/e) in seconds of a queue with `servers` servers and mean service time `work`.
 pub(crate) fn relaxation(rho: f64, servers: f64, work: f64) -> f64 {
     let root = 1.0 - rho.sqrt();
     work / (servers * root * root)
 }
 
-/// A load that a system can bear, and what follows for its runs.
+/// A load below a system's capacity, which determines the length of its runs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Load {
-    /// Customers a second.
+    /// The arrival rate, in requests per second.
     pub(crate) rate: f64,
-    /// The share of its capacity that they take.
+    /// The utilisation.
     pub(crate) rho: f64,
-    /// Seconds in which the system forgets its past, to 1/e.
+    /// The relaxation time (decay to 1/e), in seconds.
     pub(crate) memory: f64,
     /// Mean number of servers at work.
     pub(crate) working: f64,
 }
 
 impl Load {
-    /// A run on these `services`, measured for so many times its memory and at least 5,000 customers.
+    /// An experiment on `services` that measures for `relaxations` relaxation times and at least 5,000 requests.
     pub(crate) fn on(self, services: String, memories: f64) -> Experiment {
         let Load { rate, rho, memory, working } = self;
         let heavy = rho >= 0.8;
@@ -47,9 +47,9 @@ impl Load {
         }
     }
 
-    /// A run on these `services`, and under heavy load one beside it on a single server as fast as
-    /// all of them, which faces the very same customers. It has the same jams, and its theory is
-    /// known: what chance did to it is taken out of the figures.
+    /// An experiment on `services`. Under heavy load, it adds a control variate: an M/M/1 queue with the same total
+    /// capacity and identical traffic. That queue is congested at the same times and its mean is known, so its sampling
+    /// error can be subtracted from the results.
     pub(crate) fn beside_mm1(self, services: String) -> Experiment {
         if self.rho < 0.9 {
             return self.on(services, 12.0);
@@ -70,7 +70,7 @@ pub(crate) fn server(settings: &str, work: &str) -> String {
     format!("\"server\": ({settings}, queue: 4000000000, endpoints: {{ \"ask\": [Work({work})] }})")
 }
 
-/// Exponential work of so many seconds on average.
+/// An exponential service time with a mean of `mean` seconds.
 pub(crate) fn exponential(mean: f64) -> String {
     format!("Exponential(mean: \"{mean}s\")")
 }
@@ -112,7 +112,7 @@ fn quantiles(
 ) -> Result<Vec<Check>, String> {
     let columns = row.numbers_after(prefix).map(|column| {
         let (level, quantile) = column?;
-        // Waits are held to a share of the response time that they are part of.
+        // The tolerance of a waiting time is relative to the corresponding response time.
         let whole = row.number(&format!("T_p{level}")).unwrap_or(quantile);
         let check = (format!("{prefix}{level}"), above, quantile, limit(rho) * whole);
         Ok(quantile_check(check, percentile(level)?, experiment, rho))
@@ -136,13 +136,13 @@ pub(crate) fn quantile_check(
     }
 }
 
-/// The index of dispersion of customers in the far tail: they come in jams, which last as long as a
-/// random walk that drifts down from its overshoot stays above.
+/// The index of dispersion of requests in the far tail. They occur in bursts, which last as long as a random walk with
+/// negative drift stays above the threshold after overshooting it.
 fn jam(rho: f64) -> f64 {
     4.0 * rho / ((1.0 - rho) * (1.0 - rho))
 }
 
-/// "999" is 0.999.
+/// Parses percentile digits: "999" becomes 0.999.
 pub(crate) fn percentile(digits: &str) -> Result<f64, String> {
     format!("0.{digits}").parse().map_err(|_| format!("{digits:?} is no percentile"))
 }
@@ -154,7 +154,7 @@ pub(crate) fn mmc(row: &Row) -> Result<Vec<Part>, String> {
     let limit = limit(rho);
     let number = |column| row.number(column);
     let waited = number("erlang_C_P_wait")?;
-    // A wait that hardly anybody has is measured as well as it can be.
+    // Require less precision when few requests wait.
     let half = |value: f64| match waited {
         few if few < 0.01 => Width::Any,
         few if few < 0.2 => Width::HalfOfFew(limit * value),
@@ -175,7 +175,7 @@ pub(crate) fn mmc(row: &Row) -> Result<Vec<Part>, String> {
     Ok(vec![(experiment, checks)])
 }
 
-/// M/M/c/K: servers and places together.
+/// M/M/c/K, where K counts both servers and queue slots.
 pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
     row.skip(&["rho_offered"]);
     let (servers, room) = (row.count("c")?, row.count("K_total")?);
@@ -195,16 +195,16 @@ pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
     checks.push(if utilisation < ALWAYS_BUSY {
         check
     } else {
-        // A server is idle once in a long while, until the next customer comes.
+        // A server is rarely idle, and only until the next request arrives.
         Check { figure: Figure::Idle(servers), expected: Expected::Rare(idle, 2.0), ..check }
     });
-    // The formula's rounding leaves a wait of 1e-31 where there is no place to wait.
+    // Rounding in the formula gives a waiting time of 1e-31 for a system without a queue.
     let wait = row.number("Wq").map(|wait| if places == 0 { 0.0 } else { wait })?;
     checks.push(Check::new("Wq", Figure::Wait, wait, 0.02 * row.number("W")?));
     Ok(vec![(experiment, checks)])
 }
 
-/// Erlang's loss system: no place to wait.
+/// Erlang's loss system, which has no queue.
 pub(crate) fn erlang_b(row: &Row) -> Result<Vec<Part>, String> {
     let (servers, offered, blocked) = (row.count("c")?, row.number("offered_erlangs")?, row.number("P_block")?);
     let experiment = lossy(servers, 0, offered, offered * (1.0 - blocked) / f64::from(servers));
@@ -212,7 +212,7 @@ pub(crate) fn erlang_b(row: &Row) -> Result<Vec<Part>, String> {
     Ok(vec![(experiment, vec![check])])
 }
 
-/// Servers with few places to wait, which forget their past within a few services and fillings.
+/// Servers with a short queue. The relaxation time is a few service times plus the time to fill the queue.
 fn lossy(servers: u32, places: u32, rate: f64, utilisation: f64) -> Experiment {
     let memory = 5.0 + f64::from(places) * f64::from(places) / f64::from(servers);
     Experiment {
@@ -228,7 +228,7 @@ fn lossy(servers: u32, places: u32, rate: f64, utilisation: f64) -> Experiment {
         settle: 4.0 * memory,
         length: (4.0 * memory).max(20_000.0 / rate),
         replications: 32,
-        // What does not vary controls nothing.
+        // A constant is useless as a control variate.
         controls: (utilisation < ALWAYS_BUSY)
             .then_some((Figure::Working, f64::from(servers) * utilisation))
             .into_iter()
@@ -237,7 +237,7 @@ fn lossy(servers: u32, places: u32, rate: f64, utilisation: f64) -> Experiment {
     }
 }
 
-/// A share of customers that may be too small to be judged by the scatter of the runs.
+/// Checks a blocking probability that may be too small to judge from the variance between runs.
 fn rare_check(name: &str, expected: f64, experiment: &Experiment) -> Check {
     let half = if expected > 0.001 { Width::Half(0.02 * expected) } else { Width::Any };
     // Losses come in bursts of about as many as the system holds.
@@ -245,7 +245,7 @@ fn rare_check(name: &str, expected: f64, experiment: &Experiment) -> Check {
     if expected > 0.001 { check } else { Check { expected: Expected::Rare(expected, 4.0 + experiment.rate), ..check } }
 }
 
-/// M/G/1, first come first served and with the processor shared.
+/// M/G/1, with first come, first served and with processor sharing.
 pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
     let (rho, rate) = (row.number("rho")?, row.number("lambda")?);
     let (mean, square) = (row.number("E[S]")?, row.number("E[S^2]")?);
@@ -253,10 +253,10 @@ pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
     let limit = if service.contains("pareto") { 0.05 } else { limit(rho) };
     let (wait, response) = (row.number("Wq_FCFS")?, row.number("W_FCFS")?);
     let spread = row.number("sd_Wq_FCFS")?;
-    // The waits' variance tells the third moment (Takács).
+    // The variance of the waiting time determines the third moment of the service time (Takács).
     let cube = 3.0 * (1.0 - rho) / rate * (spread * spread - wait * wait);
     let work = service_law(service, row.text("parameters")?, [mean, square, cube])?;
-    // Large jobs make jams that last longer than those of exponential ones.
+    // Large jobs cause longer congestion than exponential ones.
     let heaviness = (square / (2.0 * mean * mean)).max(1.0);
     let memory = relaxation(rho, 1.0, mean) * heaviness + 20.0 * mean;
     let load = Load { rate, rho, memory, working: rho };
@@ -271,7 +271,7 @@ pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
         Check::new("Lq", Figure::Waiting, row.number("Lq")?, limit * rate * response),
     ];
     if spread.is_finite() {
-        // The mean square of the difference from the true mean has no bias, as a sample's sd has.
+        // The mean squared deviation from the true mean is unbiased, unlike the sample standard deviation.
         let width = Width::Any;
         let variance = Check::new("sd_Wq_FCFS", Figure::WaitSpread(wait), spread * spread, 0.0);
         checks.push(Check { width, ..variance });
@@ -298,7 +298,7 @@ fn service_law(service: &str, parameters: &str, moments: [f64; 3]) -> Result<Str
     Ok(match () {
         () if is(&["determ", "constant"]) => format!("\"{mean}s\""),
         () if is(&["hyper", "h2"]) => {
-            // The means of the two parts, as of a number that is one or the other.
+            // The means of the two exponential phases follow a two-point distribution.
             let [(first, one), (second, other)] = two_points([mean, square / 2.0, cube / 6.0])?;
             format!("Mixture([({first}, {}), ({second}, {})])", exponential(one), exponential(other))
         }
@@ -326,7 +326,7 @@ fn service_law(service: &str, parameters: &str, moments: [f64; 3]) -> Result<Str
     })
 }
 
-/// The two values, each with its probability, of a number with these first three moments.
+/// The two-point distribution with these first three moments, as pairs of probability and value.
 fn two_points([mean, square, cube]: [f64; 3]) -> Result<[(f64, f64); 2], String> {
     // The values solve x^2 = sum x - product, and so do the moments.
     let sum = (cube - mean * square) / (square - mean * mean);
@@ -338,7 +338,7 @@ fn two_points([mean, square, cube]: [f64; 3]) -> Result<[(f64, f64); 2], String>
     if fits { Ok([(first, low), (1.0 - first, high)]) } else { Err("no two values have these moments".to_owned()) }
 }
 
-/// The shape of a Weibull distribution with this coefficient of variation, which falls with it.
+/// Finds the Weibull shape with this coefficient of variation by bisection. A larger shape has less variation.
 fn weibull_shape(cv: f64) -> f64 {
     let of = |shape: f64| {
         let moment = |order: f64| libm::tgamma(1.0 + order / shape);

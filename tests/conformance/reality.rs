@@ -25,13 +25,13 @@ use sim_core::{Ratio, SimDuration, Time};
 use crate::case::Case;
 use crate::table::Row as Line;
 
-/// How far latencies may be off while the system can cope.
+/// The relative tolerance for latencies without overload.
 const CALM: f64 = 0.05;
-/// How far they, and the second in which it ends, may be off in a storm.
+/// The relative tolerance for latencies during a retry storm, and for the time at which the storm ends.
 const STORM: f64 = 0.1;
-/// How many percent of the requests may fail more or less; above that, a system is in a storm.
+/// The tolerance for the error rate, in percentage points. A higher error rate than this counts as a retry storm.
 const FAILED_MAX: f64 = 2.0;
-/// Where chance remains (jitter, a random choice), each run is another possible day.
+/// The number of seeds. Jitter and random balancing make the runs differ.
 const RUNS: u64 = 10;
 /// How long the load generator waited for answers after the last request.
 const PATIENCE: SimDuration = SimDuration::from_secs(60);
@@ -51,21 +51,21 @@ struct Row {
     scenario: Option<String>,
 }
 
-/// What customers met: the latency of what was answered in ms, the percentage that failed, and the last second in
-/// which most of the requests sent in it failed.
+/// The mean, p50, p95 and p99 latency of successful requests in ms, the error rate in percent, and the last second in
+/// which most of the requests sent failed.
 type Figures = [f64; 6];
 
 const NAMES: [&str; 6] = ["mean", "p50", "p95", "p99", "failed", "most fail until second"];
 const FAILED: usize = 4;
 
-/// What the customers of a row met, and what those of the simulation did, run by run.
+/// The recorded metrics of a row, and those of each simulated run.
 struct Compared<'a> {
     row: &'a Row,
     real: Figures,
     runs: Result<Vec<Figures>, String>,
 }
 
-/// Holds each row to what the models say.
+/// Compares each row with its simulation.
 pub(crate) fn cases(results: &str, folder: &Path) -> Vec<Case> {
     let read = rows(results).and_then(|rows| Ok((seconds(folder)?, rows)));
     let (seconds, rows) = match read {
@@ -134,7 +134,7 @@ impl Row {
         format!("{} {}", self.system, self.rep)
     }
 
-    /// Why no scenario can say what this system does, if none can.
+    /// The reason why this system cannot be simulated, if any.
     fn unsayable(&self) -> Option<&'static str> {
         if self.scenario.is_none() {
             return Some("the recorded system has no scenario");
@@ -142,7 +142,7 @@ impl Row {
         None
     }
 
-    /// What the recorded scenario could not say when it was written, and can now.
+    /// Settings that the system needs in addition to its recorded scenario.
     fn settings(&self) -> Vec<String> {
         // With weights of 100 the ring is even; systems that have them say so in their names.
         let is_on_ring = self.system.contains("haproxy-random") && !self.system.contains("weight");
@@ -182,13 +182,13 @@ impl Row {
 }
 
 impl Compared<'_> {
-    /// The mean of a figure over all runs.
+    /// The mean of a metric over all runs.
     fn mean(&self, index: usize) -> Result<f64, &String> {
         let runs = self.runs.as_ref()?;
         Ok(runs.iter().map(|run| run[index]).sum::<f64>() / runs.len() as f64)
     }
 
-    /// What was recorded has to be among what the runs say is possible, but for the tolerance.
+    /// Checks that the recorded values overlap the simulated range, within the tolerance.
     fn verdict(&self, all: &[Compared<'_>]) -> Result<(), String> {
         let runs = self.runs.as_ref().map_err(String::clone)?;
         let repetitions = || all.iter().filter(|one| one.row.system == self.row.system);
@@ -227,7 +227,7 @@ fn unpacked(folder: &Path, plan: &str) -> Result<PathBuf, String> {
     Ok(to.join(plan))
 }
 
-/// The same system, met by the requests of a plan in place of its own.
+/// Replaces the scenario's traffic with the requests of a plan.
 fn with_plan(mut scenario: Scenario, plan: &Path) -> Result<Scenario, String> {
     if scenario.workloads.len() != 1 {
         return Err("a plan takes the place of one workload".to_owned());
@@ -250,7 +250,7 @@ fn with_plan(mut scenario: Scenario, plan: &Path) -> Result<Scenario, String> {
     Ok(scenario)
 }
 
-/// When each request was sent, how long it took, and whether it was answered.
+/// When each request was sent, how long it took, and whether it succeeded.
 #[derive(Default)]
 struct Requests(Vec<(Time, SimDuration, bool)>);
 
@@ -277,7 +277,7 @@ impl Requests {
     }
 
     fn storm_until(&self) -> f64 {
-        // How many more have failed than were answered, of those sent in each second.
+        // Failures minus successes, by the second in which the requests were sent.
         let mut failures: BTreeMap<u64, i64> = BTreeMap::new();
         for &(sent, _, ok) in &self.0 {
             *failures.entry(sent.since(Time::ZERO).as_nanos() / 1_000_000_000).or_default() += if ok { -1 } else { 1 };

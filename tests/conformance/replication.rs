@@ -17,7 +17,7 @@ struct File {
     cases: Vec<Plain>,
 }
 
-/// Each case by its kind.
+/// Runs each case according to its kind.
 pub(crate) fn replication(file: &str) -> Vec<Case> {
     let file: File = match crate::json::parse(file) {
         Ok(file) => file,
@@ -69,7 +69,7 @@ fn version_vector(input: &Value, expected: &Value) -> Result<(), String> {
     expect(expected, "merged", merged)
 }
 
-/// All copies take their writes, and then hear of each other's.
+/// Applies each replica's writes, and then exchanges them between all replicas.
 fn last_writer_wins(input: &Value, expected: &Value) -> Result<(), String> {
     #[derive(Deserialize)]
     struct Input {
@@ -98,7 +98,7 @@ fn last_writer_wins(input: &Value, expected: &Value) -> Result<(), String> {
     expect(expected, "newest_write_lost", is_newest_lost)
 }
 
-/// Sets, registers and counters: a case is what is done at which copy, and who hears of whom.
+/// Checks replicated sets, registers and counters. A case lists the operations and merges at each replica.
 fn replicated_type(input: &Value, expected: &Value) -> Result<(), String> {
     #[derive(Deserialize)]
     struct Input {
@@ -106,7 +106,7 @@ fn replicated_type(input: &Value, expected: &Value) -> Result<(), String> {
         replicas: usize,
         ops: Vec<Op>,
     }
-    /// What, where; then the value, or the copy that is heard of.
+    /// The operation, the replica that applies it, and the value or the replica to merge from.
     #[derive(Deserialize)]
     struct Op(String, u16, #[serde(default)] Option<i64>);
     let Input { r#type, replicas, ops } = parameters(input)?;
@@ -133,14 +133,14 @@ fn replicated_type(input: &Value, expected: &Value) -> Result<(), String> {
             return json!(values.iter().sum::<i64>());
         }
         values.sort_unstable();
-        // Two copies may have added the same element.
+        // Two replicas may have added the same element.
         values.dedup();
         json!(values)
     });
     expect(expected, "value_at_each_replica", found.collect::<Vec<Value>>())
 }
 
-/// Every two of so many.
+/// All ordered pairs of distinct indices below `count`.
 fn pairs(count: usize) -> impl Iterator<Item = (usize, usize)> {
     (0..count).flat_map(move |one| (0..count).filter(move |other| *other != one).map(move |other| (one, other)))
 }

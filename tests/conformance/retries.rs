@@ -94,7 +94,7 @@ const RUNS: u32 = 5;
 /// Clients per run, unless the strategy's name ends in `_Nclients`.
 const CLIENTS: u32 = 100;
 
-/// Customers' requests, those that went well, and attempts.
+/// Counts client requests, successful requests and attempts.
 #[derive(Default)]
 struct Asked {
     requests: f64,
@@ -115,7 +115,7 @@ impl Observer<World> for Asked {
     }
 }
 
-/// Brooker's strategies, each client with a budget of its own: how much goes well, and how many calls that takes.
+/// Compares the success rate and calls per request of Brooker's retry strategies. Each client has its own budget.
 pub(crate) fn strategies(file: &str) -> Vec<Case> {
     let rows = match Row::all(file) {
         Ok(rows) => rows,

@@ -6,16 +6,15 @@ use crate::plan::{Part, limit};
 use crate::queues::{Load, exponential, mmc_experiment, quantile_check, relaxation};
 use crate::table::Row;
 
-/// How many servers stand for infinitely many: what is left of the finite number is half a percent
-/// at a load of 0.99, a tenth of the half width that is allowed there, and less than a tenth of that
-/// at 0.9.
+/// The number of servers that approximates an infinite fleet. The resulting bias is 0.5% at a utilisation of 0.99,
+/// which is a tenth of the allowed half-width. At 0.9, it is more than ten times smaller.
 const MANY: u32 = 2_000;
 
 /// Servers of rate 1 behind a balancer.
 fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
     let n = f64::from(servers);
-    // Blind balancers leave each server to its own past, which is shorter where arrivals are regular;
-    // the others share one.
+    // If the balancer ignores load, each server relaxes independently, and faster with regular arrivals. Otherwise, the
+    // fleet relaxes as a whole.
     let blind = match balancer {
         "Random()" => Some(1.0),
         "RoundRobin()" => Some((1.0 + 1.0 / n) / 2.0),
@@ -23,7 +22,7 @@ fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
     };
     let memory = match blind {
         Some(variability) => relaxation(rho, 1.0, 1.0) * variability + 3.0,
-        // Mitzenmacher's equations forget within 1.3 / (1 - rho).
+        // Mitzenmacher's equations have a relaxation time below 1.3 / (1 - rho).
         None => relaxation(rho, n, 1.0) + 4.0 / (1.0 - rho),
     };
     let load = Load { rate: rho * n, rho, memory, working: rho * n };
@@ -32,7 +31,7 @@ fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
          endpoints: {{ \"ask\": [Work({})] }})",
         exponential(1.0)
     );
-    // A large fleet shows a lot in little time.
+    // A large fleet yields many samples in a short run.
     let (memories, replications) = match memory * n {
         customers if customers < 1e5 => (8.0, 32),
         customers if customers < 1e6 => (4.0, 16),
@@ -70,8 +69,8 @@ pub(crate) fn exact(row: &Row) -> Result<Vec<Part>, String> {
         let mut many = fleet(MANY, rho, &balancer);
         many.twin = None;
         many.controls.truncate(1);
-        // Integrating Mitzenmacher's equations shows that from an empty start all but a thousandth is
-        // there after this time.
+        // Integrating Mitzenmacher's equations shows that an empty system is within 0.1% of its steady state after this
+        // time.
         many.settle = 8.0 / (1.0 - rho);
         many.fill = None;
         many.length = 1.0 / (1.0 - rho);
@@ -81,7 +80,7 @@ pub(crate) fn exact(row: &Row) -> Result<Vec<Part>, String> {
     Ok(parts)
 }
 
-/// "2, distinct" is two and the rest.
+/// Splits a text such as "2, distinct" into its leading number and the rest.
 fn of_choices(text: &str) -> Option<(u32, &str)> {
     let (digits, rest) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
     Some((digits.parse().ok()?, rest))
@@ -107,7 +106,7 @@ fn balancer(policy: &str) -> Result<String, String> {
     }
 }
 
-/// Few servers, by an exact chain.
+/// Compares small fleets with the exact solution of their Markov chain.
 pub(crate) fn small(row: &Row) -> Result<Vec<Part>, String> {
     row.skip(&["truncation_mass"]);
     let (servers, rho, expected) = (row.count("servers")?, row.number("rho")?, row.number("W(mu=1)")?);
@@ -115,7 +114,8 @@ pub(crate) fn small(row: &Row) -> Result<Vec<Part>, String> {
     Ok(vec![(experiment, vec![Check::new("W", Figure::Response, expected, limit(rho) * expected)])])
 }
 
-/// Ten and a hundred servers, by a simulation of 3e8 steps with an interval of its own.
+/// Compares fleets of 10 and 100 servers with an independent simulation of 3e8 steps, which has its own confidence
+/// interval.
 pub(crate) fn policies(row: &Row) -> Result<Vec<Part>, String> {
     let (servers, rho, expected) = (row.count("servers")?, row.number("rho")?, row.number("W(mu=1)")?);
     let theirs = row.number("ci95_half_width")? / 1.96;

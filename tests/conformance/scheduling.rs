@@ -36,7 +36,7 @@ pub(crate) fn scheduler(file: &str) -> Vec<Case> {
     })
 }
 
-/// What a filter says of a node, as the framework's status.
+/// A filter's result for a node, as a status code of the scheduling framework.
 fn status(filter: &mut dyn Filter, cluster: &Cluster, class: ClassId, node: NodeId) -> &'static str {
     let refused = filter.prepare(cluster, class);
     match filter.check(cluster, class, node) {
@@ -47,10 +47,10 @@ fn status(filter: &mut dyn Filter, cluster: &Cluster, class: ClassId, node: Node
     }
 }
 
-/// A node by the name that the case gives it; empty where it gives none.
+/// A node with its name in the case. The name is empty if the case gives none.
 type Named = (String, NodeId);
 
-/// Compares the scores of nodes, a list or a map as the case has it, or that there are none.
+/// Compares node scores with the case's list or map, or checks that the plug-in skips scoring.
 fn expect_scores(
     plugin: &mut dyn Score,
     cluster: &Cluster,

@@ -15,7 +15,7 @@ use crate::case::Case;
 use crate::copies;
 use crate::json::{parameters, parameters_except, read};
 
-/// Slots that a real server computes.
+/// Compares key slots with those computed by a real Redis server.
 pub(crate) fn redis_keyslots(file: &str) -> Vec<Case> {
     #[derive(Deserialize)]
     struct File {
@@ -68,7 +68,7 @@ fn near(what: &str, found: f64, expected: f64, tolerance: f64) -> Result<(), Str
 
 const MIB: u64 = 1 << 20;
 
-/// Records of a mebibyte, or of a part of it.
+/// A data set with `per_mib` records per mebibyte.
 fn data(records: u64, in_a_mib: u64) -> Data {
     Data { records, record_size: Bytes::new(MIB / in_a_mib), regions: 1, draws: RequestRng::new(1) }
 }
@@ -83,7 +83,7 @@ fn built(settings: impl Settings, data: &Data) -> Result<Shards, String> {
     Ok(settings.build(data))
 }
 
-/// What moves next, and is there at once.
+/// Completes the next migration immediately, and returns it.
 fn migrate(shards: &mut Shards) -> Option<Move> {
     let Some(Due::Move(one)) = shards.due(Time::ZERO) else { return None };
     shards.moved(one);
@@ -156,7 +156,7 @@ fn resharding(input: &Resharding, expected: &Moved) -> Result<(), String> {
     let moved = (1..=keys).filter(|key| shards.of(*key, 0) != homes.of(*key, 0)).count() as u64;
     same("copied", copied, moved)?;
     near("keys moved", moved as f64 / keys as f64, expected.keys_moved, 1e-9)?;
-    // What a shard has less afterwards had to leave it.
+    // The net loss of each shard is the minimum that had to move.
     let less = held.iter().zip(shards.held()).map(|(before, after)| before.records.saturating_sub(after.records));
     near("least possible", less.sum::<u64>() as f64 / keys as f64, expected.least_possible, 1e-9)
 }
@@ -174,7 +174,7 @@ struct Balanced {
     final_mib: Vec<u64>,
 }
 
-/// Ranges with so many records each, on these shards.
+/// Builds shards from ranges, each given as a record count and a shard.
 fn laid(settings: Ranges, ranges: impl IntoIterator<Item = (u64, u16)>) -> Result<Shards, String> {
     settings.check()?;
     let mut records = 0;
@@ -321,7 +321,7 @@ struct Led {
     mean_leader_read_ms: f64,
 }
 
-/// A database whose three copies are in three regions: what its customers see, wherever its leader is.
+/// Compares the client latencies of a database replicated in three regions, for each location of the leader.
 fn placement(input: &Placement, expected: &Placed) -> Result<(), String> {
     let mut best: Option<(f64, &String)> = None;
     for leader in &input.replicas_in {
@@ -344,9 +344,10 @@ fn placement(input: &Placement, expected: &Placed) -> Result<(), String> {
     same("survives", survives, expected.survives_loss_of_any_region)
 }
 
-/// Mean latencies of writes and reads over all customers, and of writes from the leader's region, in ms; or that nobody is served.
+/// The mean latency in ms of all writes, all reads, and writes from the leader's region. Fails if a region is not
+/// served.
 fn latencies(input: &Placement, leader: &str, reads: &str, faults: &str) -> Result<(f64, f64, f64), String> {
-    // The first copy leads.
+    // The first replica is the leader.
     let mut replicas: Vec<&String> = input.replicas_in.iter().collect();
     replicas.sort_by_key(|region| *region != leader);
     let groups: String = replicas.iter().map(|region| format!("(region: {region:?}, replicas: 1), ")).collect();

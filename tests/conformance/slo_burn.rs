@@ -154,7 +154,7 @@ fn firing(
     Ok(found)
 }
 
-/// The step that holds at a time.
+/// The value of a step function at time `at`.
 fn value(steps: &[(f64, f64)], at: f64) -> f64 {
     steps.iter().take_while(|(from, _)| *from <= at).last().map_or(0.0, |(_, value)| *value)
 }

@@ -57,7 +57,7 @@ impl Row {
         Ok(&cell.text)
     }
 
-    /// The number in a column; "inf" is one.
+    /// The number in a column. "inf" is accepted.
     pub(crate) fn number(&self, column: &str) -> Result<f64, String> {
         let text = self.text(column)?;
         text.trim().parse().map_err(|_| format!("{column}: {text:?} is not a number"))

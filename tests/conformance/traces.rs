@@ -30,7 +30,7 @@ fn receive(input: &Value, expected: &Value) -> Result<(), String> {
     expect(expected, "sampled", context.sampled)?;
     expect(expected, "random", context.random)?;
     expect(expected, "tracestate", json!(context.state))?;
-    // Whom the service calls hears the same, but for the span that calls.
+    // The downstream service receives the same context, with this service's span as the parent.
     let sent = context.send(OWN);
     let sent: Vec<(&str, &str)> = sent.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let passed_on = TraceContext { parent_id: OWN, ..context };

@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 
-/// Keys without a letter, as WebDriver knows them.
+/// The WebDriver codes of special keys.
 pub(crate) mod key {
     pub(crate) const TAB: char = '\u{e004}';
     pub(crate) const ENTER: char = '\u{e007}';
@@ -27,7 +27,7 @@ pub(crate) const PHONE: (u32, u32) = (390, 844);
 /// A place in the window, in pixels.
 pub(crate) type Spot = (i64, i64);
 
-/// What points.
+/// A pointing device.
 #[derive(Clone, Copy)]
 pub(crate) enum Pointer {
     Mouse,
@@ -42,7 +42,7 @@ pub(crate) struct Browser {
 }
 
 impl Browser {
-    /// A browser on a desk; where there is none, that is said.
+    /// Starts a browser with a desktop screen. Reports a skipped test if chromedriver is not installed.
     pub(crate) fn start() -> Option<Browser> {
         let mut command = Command::new("chromedriver");
         command.arg("--port=0").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
@@ -68,14 +68,14 @@ impl Browser {
         Some(browser)
     }
 
-    /// Loads `url` anew.
+    /// Loads `url` from scratch, even if it is already open.
     pub(crate) fn open(&self, url: &str) {
         for url in ["about:blank", url] {
             self.post("/url", json!({ "url": url }));
         }
     }
 
-    /// Makes the screen so large; that of a phone feels fingers.
+    /// Resizes the screen. The phone size also enables touch input.
     pub(crate) fn screen(&self, size: (u32, u32)) {
         let metrics = json!({ "width": size.0, "height": size.1, "deviceScaleFactor": 1, "mobile": false });
         self.devtools("Emulation.setDeviceMetricsOverride", metrics);
@@ -94,7 +94,7 @@ impl Browser {
         self.devtools("Emulation.setScriptExecutionDisabled", json!({ "value": !allowed }));
     }
 
-    /// The value of a JavaScript expression in the page, whatever its policy; a promise is waited for.
+    /// Evaluates a JavaScript expression in the page, regardless of its content security policy. Awaits a promise.
     pub(crate) fn eval(&self, expression: &str) -> Value {
         let asked = json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
         let mut answer = self.devtools("Runtime.evaluate", asked);
@@ -109,7 +109,7 @@ impl Browser {
         serde_json::from_value(texts).unwrap()
     }
 
-    /// Scrolls to an element; the place at half its height and this share of its width.
+    /// Scrolls to an element, and returns the point at half its height and the fraction `share` of its width.
     pub(crate) fn spot(&self, selector: &str, share: f64) -> Spot {
         let find = "(one, share) => { one.scrollIntoView({ block: 'center' }); const box = one.getBoundingClientRect();
             return [box.left + share * box.width, box.top + box.height / 2].map(Math.round); }";
@@ -159,7 +159,7 @@ impl Browser {
         self.act(json!({ "type": "key", "id": "keys", "actions": keys.iter().flat_map(stroke).collect::<Value>() }));
     }
 
-    /// What was said on the console since the last look: errors and violations of a policy, too.
+    /// The console messages since the last call, including errors and content security policy violations.
     pub(crate) fn console(&self) -> Vec<String> {
         let said = self.post("/se/log", json!({ "type": "browser" }));
         said.as_array().unwrap().iter().map(|entry| entry["message"].to_string()).collect()
@@ -183,7 +183,7 @@ impl Browser {
         self.frame();
     }
 
-    /// Waits until what has happened is painted; that takes a page whose scripts are allowed.
+    /// Waits until pending changes are painted. The page's scripts must be enabled.
     fn frame(&self) {
         self.eval("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))");
     }

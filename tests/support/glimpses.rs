@@ -1,8 +1,8 @@
 //! Short versions of the library's scenarios.
 
-/// Each scenario with overrides that show a little of it in well under a second.
+/// Each scenario's name, with overrides that shorten its run to well under a second.
 ///
-/// What the snapshots and digests hold is of these glimpses, so that debug builds can check them too.
+/// The snapshots and digests use these short versions, so that debug builds can check them too.
 pub(crate) const GLIMPSES: &[(&str, &[&str])] = &[
     ("ab-test", &["duration=3min", "replications=2"]),
     ("active-active", &["duration=60s", "replications=2", r#"faults[0].when=At("20s")"#, "faults[0].lasts=20s"]),

@@ -7,7 +7,7 @@ use std::process::{Command, Output, Stdio};
 pub(crate) struct Scratch(pub(crate) PathBuf);
 
 impl Scratch {
-    /// A folder for `test`, which no other has the name of, with one file.
+    /// Creates a folder with one file. `test` names the folder, and must be unique among the tests.
     pub(crate) fn new(test: &str, file: &str, text: &str) -> Scratch {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(test);
         let _ = fs::remove_dir_all(&path);
@@ -56,14 +56,14 @@ impl Scratch {
         self.run(arguments).status.code().unwrap()
     }
 
-    /// The exit code and what was said on both streams.
+    /// Runs gameday, and returns the exit code and the output of both streams.
     pub(crate) fn say(&self, arguments: &[&str]) -> (i32, String) {
         let output = self.run(arguments);
         let text = [output.stdout, output.stderr].concat();
         (output.status.code().unwrap(), String::from_utf8(text).unwrap())
     }
 
-    /// Every file below `folder` with its bytes, but for the one that tells the time.
+    /// Every file below `folder` with its contents, except timing.json, which varies between runs.
     pub(crate) fn files(&self, folder: &str) -> Vec<(PathBuf, Vec<u8>)> {
         let (mut found, root) = (Vec::new(), self.0.join(folder));
         let mut folders = vec![root.clone()];

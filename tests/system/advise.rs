@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::support::scratch::Scratch;
 
-/// The shop of the README for a minute, with ten seconds of too many customers.
+/// The README's shop for one minute, with a ten-second overload.
 const SHOP: &str = r#"Scenario(
     name: "shop", duration: "1min",
     services: {
@@ -40,14 +40,14 @@ fn what_helps_is_found_on_any_number_of_threads() {
     let data: Value = serde_json::from_str(&ask(&["--format", "json"])).unwrap();
     let cures = data["cures"].as_array().unwrap();
     assert!(data["runs"].as_u64().unwrap() <= 60 && (2..=5).contains(&cures.len()), "{data:#}");
-    // What it says holds when it is tried.
+    // Applying the recommended change has the predicted effect.
     let set = cures[0]["set"][0].as_str().unwrap();
     let (code, text) = scratch.say(&["advise", "shop.ron", "--runs", "10", "--set", set, "--format", "json", "-q"]);
     let cured: Value = serde_json::from_str(&text).unwrap();
     assert_eq!((code, cured["without_change"].as_f64().unwrap() > 90.0), (0, true), "{text}");
 }
 
-/// What the file's comment says helps. There is a single server, so nothing is said of another one.
+/// The advice matches the scenario's comment. With a single server, retrying on another one is not suggested.
 #[test]
 fn a_retry_storm_ends_without_retries() {
     let scratch = Scratch::new("advise-storm", "storm.ron", include_str!("../../scenarios/retry-storm.ron"));
@@ -85,7 +85,7 @@ fn own_changes_limits_and_healthy_systems() {
     }
 }
 
-/// Six services that nobody needs stand before the one that is too small, and there are runs for a few changes only.
+/// Six unused services precede the undersized one, and the budget allows only a few candidate changes.
 #[test]
 fn the_levers_of_the_cause_come_first() {
     let idle: String =

@@ -17,7 +17,7 @@ use crate::support::browser::Pointer::{Finger, Mouse};
 use crate::support::browser::{Browser, DESK, PHONE, Spot, key};
 use crate::support::scratch::Scratch;
 
-/// What tells the contrast that everybody can read (WCAG 2.2, AA).
+/// The minimum contrast ratio of text (WCAG 2.2, AA).
 const CONTRAST: f64 = 4.5;
 /// The seconds that the charts of a run show.
 const WHOLE: (f64, f64) = (5.0, 40.0);
@@ -35,7 +35,7 @@ const SCENARIO: &str = r#"Scenario(
     expect: [(metric: "crowd.latency.p99", below: "5s")],
 )"#;
 
-/// A browser with the page that gameday makes of `arguments`.
+/// Runs gameday with `arguments`, and opens its report in a browser.
 fn opened(test: &str, arguments: &[&str]) -> Option<(Browser, Scratch)> {
     let browser = Browser::start()?;
     let scratch = Scratch::new(&format!("browser-{test}"), "shop.ron", SCENARIO);
@@ -57,7 +57,7 @@ fn list(found: &Value, name: &str) -> Vec<Value> {
     found[name].as_array().unwrap_or_else(|| panic!("{name} in {found}")).clone()
 }
 
-/// Everything that is asked of every page.
+/// Checks the requirements that apply to every page.
 fn judge(browser: &Browser, scratch: &Scratch) {
     for (screen, scripts) in [(PHONE, false), (DESK, false), (PHONE, true), (DESK, true)] {
         browser.screen(screen);
@@ -83,7 +83,7 @@ fn judge(browser: &Browser, scratch: &Scratch) {
             assert_eq!(list(&found, "unreachable"), [Value::Null; 0], "{place}");
             assert_eq!(found["unnamed"], 0, "{place}: pictures without words");
             assert_eq!((&found["language"], &found["landmarks"]), (&"en".into(), &3.into()), "{place}");
-            // It has looked at something.
+            // Make sure that the probe inspected a real page.
             assert!(found["texts"].as_u64() > Some(100) && found["pictures"].as_u64() > Some(2), "{place}: {found}");
             assert!(found["interactive"].as_u64() > Some(2), "{place}");
             let levels: Vec<u64> = list(&found, "headings").iter().filter_map(Value::as_u64).collect();
@@ -103,13 +103,13 @@ fn judge(browser: &Browser, scratch: &Scratch) {
     assert_eq!(browser.console(), [""; 0]);
 }
 
-/// Each chart is there as it was drawn, and nothing that would need a script.
+/// Asserts that every chart is a static image, and that no interactive controls are shown.
 fn assert_pictures_alone(browser: &Browser) {
     assert_eq!(browser.texts("figure > svg").len(), browser.texts("figure").len());
     assert_eq!(browser.texts("button, .chart"), [""; 0]);
 }
 
-/// What the axes of all charts agree on.
+/// The value of an axis property, which must be the same in all charts.
 fn shared(browser: &Browser, what: &str) -> f64 {
     let all = browser.eval(&format!("[...document.querySelectorAll('.axis')].map((axis) => Number(axis.{what}))"));
     let all: Vec<f64> = serde_json::from_value(all).unwrap();
@@ -132,7 +132,7 @@ fn at(browser: &Browser, second: f64) -> Spot {
     browser.spot(".plot", (second - from) / (to - from))
 }
 
-/// The rates in a column of a series at `second`, a subject each, as a page writes them.
+/// Each subject's rate in a CSV column at `second`, formatted as on the page.
 fn recorded(scratch: &Scratch, file: &str, column: &str, second: f64) -> Vec<String> {
     let mut table = csv::Reader::from_path(scratch.0.join(file)).unwrap();
     let column = table.headers().unwrap().iter().position(|name| name == column).unwrap();
@@ -165,7 +165,7 @@ fn a_study_is_shown_to_everybody() {
     judge(&browser, &scratch);
 }
 
-/// One browser for all, since its start is most of the cost.
+/// All input methods share one browser, because starting it takes most of the time.
 #[test]
 fn a_run_is_explored() {
     let Some((browser, scratch)) = opened("explored", &RUN) else { return };
@@ -176,7 +176,7 @@ fn a_run_is_explored() {
         way(&browser, &scratch);
         assert_eq!(browser.console(), [""; 0]);
     }
-    // One letter more, and it is no longer the script that the policy knows.
+    // Changing one character of the script must violate the content security policy.
     let page = fs::read_to_string(scratch.0.join("out/report.html")).unwrap();
     scratch.write("out/report.html", &page.replace("\"module\">", "\"module\">;"));
     browser.open(&url(&scratch));
@@ -245,7 +245,7 @@ fn by_keys(browser: &Browser, _: &Scratch) {
 
 fn from_a_sentence(browser: &Browser, scratch: &Scratch) {
     assert_eq!(browser.texts(".about a"), ["0:00:24"], "six in the evening is not in the run");
-    // The second time the address is already that of the moment.
+    // On the second click, the URL already points to that time.
     for _ in 0..2 {
         browser.click(Mouse, ".reset");
         browser.drag(Mouse, &[at(browser, 6.0), at(browser, 10.0)]);

@@ -79,7 +79,7 @@ fn the_limits_of_markovian_queues_are_within_five_percent() {
         assert_eq!((code, &found["bottleneck"]), (if exact > f64::from(today) { 0 } else { 99 }, &"web".into()));
         assert!((number(&found["headroom"]) + 1.0 - limit / f64::from(today)).abs() < 0.01);
         assert_eq!(found["recovery"]["is_metastable"], false);
-        // A grid over a range of only a factor of two, in the steps of the search.
+        // The cost of a grid search at the same resolution, over a range of only a factor of two.
         let grid = 35.0 * number(&found["replications"]);
         assert!(number(&found["limit_runs"]) <= grid / 3.0, "{found}");
     }

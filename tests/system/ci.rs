@@ -76,12 +76,12 @@ fn a_failed_check_has_an_exit_code_of_its_own() {
     assert_eq!(verdicts, ["pass", "pass", "fail"]);
     assert_eq!(object["checks"][2]["during"], "2min to 4min");
 
-    // The resolved scenario expects the same.
+    // The resolved scenario has the same checks.
     assert_eq!(failing.code(&["run", "results/shop/scenario.ron", "--out", "again"]), 99);
     let again: serde_json::Value = serde_json::from_str(&failing.read("again/summary.json")).unwrap();
     assert_eq!(again["checks"], object["checks"]);
 
-    // What is in doubt does not fail, and says so.
+    // An inconclusive check is reported, but does not fail the run.
     let doubtful = Scratch::new("doubtful", IN_DOUBT);
     let output = doubtful.run(&["run", "shop.ron"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stdout));
@@ -114,7 +114,7 @@ fn junit_and_markdown_tell_the_same() {
     assert_eq!(markdown.matches("| ✅ PASS |").count(), 2, "{markdown}");
     assert_eq!(markdown.matches("| ❌ FAIL |").count(), 1, "{markdown}");
 
-    // Another run is added below, as GitHub expects; its XML is the same to the byte.
+    // A second run appends to the summary, as GitHub expects, and writes identical XML.
     assert_eq!(scratch.code(&arguments), 99);
     assert_eq!(scratch.read("summary.md"), format!("{markdown}{markdown}"));
     assert_eq!(scratch.read("shop.xml"), xml);
@@ -135,7 +135,7 @@ fn golden_figures_are_kept_and_compared() {
     assert_eq!(same.status.code(), Some(0));
     assert!(text(&same.stdout).contains("metrics match the snapshot"), "{}", text(&same.stdout));
 
-    // A service that is a little slower: other figures, told one by one.
+    // A slightly slower service changes the metrics, and each difference is listed.
     let slower = scratch.read("shop.ron").replace("mean: \"10ms\"", "mean: \"10.1ms\"");
     fs::write(scratch.0.join("shop.ron"), slower).unwrap();
     let changed = scratch.run(&["snapshot", "shop.ron"]);
@@ -151,7 +151,7 @@ fn golden_figures_are_kept_and_compared() {
     assert_eq!(scratch.code(&["snapshot", "shop.ron"]), 0);
 }
 
-/// The same without files: what users of insta write in a test of their own.
+/// Snapshots through the library, as a user of insta would write them.
 #[test]
 fn golden_figures_suit_insta() {
     let scratch = Scratch::new("insta", "");
@@ -228,7 +228,7 @@ fn traces_are_json_whose_slices_nest() {
     let object: serde_json::Value = serde_json::from_str(&trace).unwrap();
     let slices: Vec<_> = object["traceEvents"].as_array().unwrap().iter().filter(|event| event["ph"] == "X").collect();
     let roots: Vec<_> = slices.iter().filter(|slice| slice["args"]["parent_span_id"].is_null()).collect();
-    // 80 a second, one of twenty: 240, give or take.
+    // 80 req/s for a minute, sampled at 1 in 20, gives about 240 traces.
     assert!((180..300).contains(&roots.len()), "{}", roots.len());
     for slice in &slices {
         let args = &slice["args"];

@@ -73,7 +73,7 @@ fn the_same_file_and_seed_give_the_same_folder() {
     assert_eq!(one, run("2", "one"), "earlier results make way");
     assert!(!scratch.0.join("one.partial").exists());
 
-    // The resolved scenario is a scenario: it gives the same results; only the page names another command.
+    // The resolved scenario gives the same results. Only the command shown in the report differs.
     fs::copy(scratch.0.join("one/scenario.ron"), scratch.0.join("again.ron")).unwrap();
     assert_eq!(scratch.code(&["run", "again.ron", "--out", "again"]), 0);
     let without_page = |mut files: Vec<(PathBuf, Vec<u8>)>| {
@@ -148,7 +148,7 @@ fn a_lost_zone_is_noticed_and_got_over() {
     let faults = fs::read_to_string(scratch.0.join("results/chaos/faults.csv")).unwrap();
     let strikes: Vec<Vec<&str>> = faults.lines().skip(1).map(|line| line.split(',').collect()).collect();
     let [zone, stock] = &strikes[..] else { panic!("{faults}") };
-    // Begun, ended, victims: four of twelve machines, then the three replicas of the other service.
+    // The start, end and number of targets: four of twelve nodes, then the three replicas of the other service.
     assert_eq!((&zone[2..5], &stock[2..5]), (&["120", "240", "4"][..], &["360", "420", "3"][..]));
     let seconds = |cell: &str| cell.parse::<f64>().unwrap_or(f64::INFINITY);
     assert!(seconds(zone[6]) < 10.0 && seconds(zone[7]) < 30.0, "noticed, and over before its end: {faults}");

@@ -27,13 +27,13 @@ pub(crate) fn replica_calc(file: &str) -> Vec<Case> {
     })
 }
 
-/// What happened to a case that expects an error, if it does.
+/// Compares a result with the case's expected error. Returns the value if no error was expected.
 fn expect_error<T>(expected: &Value, found: Result<T, String>) -> Result<Option<T>, String> {
     let wanted = expected.get("error").filter(|wanted| !matches!(wanted, Value::Null | Value::Bool(false)));
     match (wanted, found) {
         (None, found) => found.map(Some),
         (Some(wanted), Ok(_)) => Err(format!("no error instead of {wanted}")),
-        // The real texts go on with names that the models do not know.
+        // The upstream messages end with names that the models do not have.
         (Some(Value::String(wanted)), Err(found)) if !found.contains(wanted) && !wanted.contains(&found) => {
             Err(format!("the error {found:?} instead of {wanted:?}"))
         }
@@ -73,7 +73,7 @@ struct StartupCase {
 }
 
 impl StartupCase {
-    /// As given, or as in Kubernetes' tests.
+    /// The case's start-up settings, with the defaults of Kubernetes' tests.
     fn startup(&self) -> Startup {
         Startup {
             cpu_initialization: SimDuration::from_secs_f64(self.cpu_initialization_period.unwrap_or(120.0)),
@@ -127,10 +127,10 @@ struct PodCase {
     ready: Option<bool>,
     start: Option<f64>,
     ready_last_transition: Option<f64>,
-    /// By container.
+    /// The resource request of each container.
     #[serde(default)]
     requests: Option<BTreeMap<String, Option<i64>>>,
-    /// By container, or all under `value`.
+    /// The usage of each container, or the pod's total under the key `value`.
     #[serde(default)]
     metrics: Option<BTreeMap<String, i64>>,
     metric_timestamp: Option<f64>,
@@ -184,12 +184,12 @@ impl PodCase {
     }
 }
 
-/// So much of everything.
+/// Resources with the same amount of CPU (millicores) and memory (bytes).
 pub(super) fn resources(request: u64) -> models::pod::Resources {
     models::pod::Resources { cpu: Cores::milli(request), memory: Bytes::new(request) }
 }
 
-/// A sample in which everything is this much.
+/// A sample in which every metric equals `value`.
 pub(super) fn sample(value: i64) -> PodSample {
     let amount = value.max(0) as u64;
     PodSample {

@@ -121,7 +121,7 @@ impl PodCase {
 }
 
 impl MetricCase {
-    /// The measure, whose signal is that of index `signal` if it has one.
+    /// Converts the metric. An object or external metric reads the signal at index `signal`.
     fn measure(&self, signal: usize, pod_metric: PodMetric) -> Measure {
         let resource = match self.resource.as_deref() {
             Some("memory") => Resource::Memory,
@@ -129,7 +129,7 @@ impl MetricCase {
         };
         let kind = if self.r#type == "External" { SharedKind::External } else { SharedKind::Object };
         let shared = Shared { kind, signal };
-        // No such kind of metric, or no such target: it fails whatever is measured.
+        // An unknown metric type or a missing target must always fail.
         let never = Measure::Value(Shared { kind, signal: usize::MAX }, 1);
         let usage = PodMetric::Usage(resource);
         let (utilization, average, value) = (self.target_utilization, self.target_average_value, self.target_value);
@@ -146,7 +146,7 @@ impl MetricCase {
         .unwrap_or(never)
     }
 
-    /// What is measured, unless that failed.
+    /// The measured value, or `None` if the measurement failed.
     fn signal(&self) -> Option<i64> {
         if self.error.as_ref().is_some_and(|error| !matches!(error, Value::Null | Value::Bool(false))) {
             return None;
@@ -156,7 +156,7 @@ impl MetricCase {
 }
 
 impl Reconcile {
-    /// The pods with what resource metrics and, in this order, two metrics of the pods say of them.
+    /// The pods with their resource usage and up to two `Pods` metrics, stored as `requests` and then `in_flight`.
     fn pods(&self) -> Result<Vec<PodReading>, String> {
         let status = self.status_replicas.unwrap_or(self.spec_replicas) as usize;
         let mut pods = match &self.pods {
@@ -212,7 +212,7 @@ impl Reconcile {
         })
     }
 
-    /// The reason as the real controller writes it, which tells more kinds of metrics apart.
+    /// The reason as the real controller reports it. That controller distinguishes more metric types than the model.
     fn label(&self, reason: Reason) -> &'static str {
         let has = |kind: &str| self.metrics.iter().any(|metric| metric.r#type == kind);
         match reason {
@@ -232,7 +232,7 @@ fn tolerances(behavior: Option<&Behavior>) -> Tolerances {
     Tolerances { down: or_default(down), up: or_default(up) }
 }
 
-/// Running and ready and old, as pods are unless the case says otherwise.
+/// The default pod of a case: running, ready and started long ago.
 fn old_pod() -> PodReading {
     PodReading {
         phase: Phase::Running,

@@ -19,10 +19,10 @@ use models::scale::hpa::history::{Recommendation, Recommendations};
 use serde::Deserialize;
 use sim_core::{Ratio, SimDuration, Time};
 
-/// In nanoseconds.
+/// The current time, in nanoseconds.
 const NOW: i128 = 4_000_000_000_000_000_000;
 
-/// What holds where a case says nothing.
+/// The settings that apply unless a case overrides them.
 fn defaults() -> Hpa {
     Hpa::up_to(1)
 }

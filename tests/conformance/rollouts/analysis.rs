@@ -60,7 +60,7 @@ fn metric_status(input: Input) -> Result<Status, String> {
     Ok(limits.assess(&counters, input.terminating))
 }
 
-/// A run of several metrics: the phase of each, and whether it only tries.
+/// The status of an analysis run, from the phases of its metrics. Dry-run metrics are ignored.
 fn run_status(input: &Value) -> Result<Status, String> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]

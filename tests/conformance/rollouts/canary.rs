@@ -82,7 +82,7 @@ impl Input {
     }
 
     fn routed(&self, weight: u32, dynamic: bool) -> Counts {
-        // An abort forgets the canary's own size, unless it is to stay for ever.
+        // An abort discards `setCanaryScale`, unless the canary is never scaled down.
         let forgotten = self.promote_full || (self.aborted && self.abort_scale_down_delay_seconds != Some(0));
         let scale = self.set_canary_scale.as_ref().filter(|scale| !scale.match_traffic_weight && !forgotten);
         let scale = scale.and_then(|scale| scale.replicas.map(Scale::Replicas).or(scale.weight.map(Scale::Weight)));
@@ -98,13 +98,13 @@ impl Input {
         routed.counts(self.actual_weights.as_ref().map(|weights| weights.canary))
     }
 
-    /// What the steps ask for, or an abort as long as there are two sets.
+    /// The weight of the current step, or the decreasing weight during an abort while both ReplicaSets exist.
     fn step_weight(&self) -> u32 {
         let steps = &self.set_weight_steps;
         match (self.aborted, self.stable, self.canary) {
             (false, ..) => steps.get(self.current_step).copied().unwrap_or(self.max_weight),
             (true, Some(stable), Some(canary)) => {
-                // With a delay of its own the canary stays whole, and its size says nothing.
+                // With a scale-down delay, the canary keeps its full size, so its size is ignored.
                 let stays = self.abort_scale_down_delay_seconds.is_some_and(|delay| delay > 0);
                 let canary = if stays { 0 } else { SetView::from(canary).available };
                 let stable = SetView::from(stable).available;

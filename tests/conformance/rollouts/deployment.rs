@@ -36,7 +36,7 @@ struct Input {
     old_unsynced: bool,
 }
 
-/// An amount; what is not set is zero.
+/// Parses a count or percentage. A missing value is zero.
 fn amount(value: &Value) -> Result<Amount, String> {
     if value.is_null() { Ok(Amount::Count(0)) } else { read(value) }
 }
@@ -65,7 +65,7 @@ impl Input {
         Ok(if self.is_rolling() { sync::unavailable_max(max_surge, max_unavailable, self.replicas) } else { 0 })
     }
 
-    /// New and old set; ready is available.
+    /// The new and old ReplicaSets. Every ready pod counts as available.
     fn sets(&self) -> (SetView, SetView) {
         let set = |spec, ready, pods, ending: Option<u32>| SetView {
             spec,
@@ -111,13 +111,13 @@ fn fenceposts(value: &Value, expected: &Value) -> Result<(), String> {
 
 fn sizes(rule: &str, input: &Input, expected: &Value) -> Result<(), String> {
     let (new, old) = input.sets();
-    // A size that stays as it is is written as no decision.
+    // The cases represent an unchanged size as null.
     let changed = |size: u32| if size == old.spec { Value::Null } else { json!(size) };
     match rule {
         "new_rs_replicas" => {
             let all = input.new_replicas + input.old_replica_sets.iter().sum::<u32>();
             let room = (input.replicas + input.surge()?).saturating_sub(all);
-            // Above the limit the rule leaves the size to its caller, which cuts it; Recreate knows no limit.
+            // Above the surge limit, the size is unchanged and the caller scales down. Recreate has no limit.
             let size = match input.is_rolling() {
                 true if room == 0 => input.new_replicas,
                 true => sync::grown(input.replicas, input.surge()?, input.new_replicas, all),
@@ -207,7 +207,7 @@ fn progress(rule: &str, value: &Value, expected: &Value) -> Result<(), String> {
         _ => {
             let deadline = input.progress_deadline_seconds.map(SimDuration::from_secs_f64);
             let since = SimDuration::from_secs_f64(input.seconds_since_last_update.unwrap_or(0.0));
-            // Nothing is known of a progress, or it was late already.
+            // The deadline only matters if there is a Progressing condition that has not already timed out.
             let late = match input.progressing_reason.as_deref() {
                 None => false,
                 Some("ProgressDeadlineExceeded") => true,
@@ -225,7 +225,7 @@ struct ScaleInput {
     old_deployment_replicas: u32,
     status_replicas: u32,
     max_surge: Value,
-    /// Where it changed together with the replicas.
+    /// The previous `maxSurge`, if it changed together with the replica count.
     old_max_surge: Option<Value>,
     rs_replicas: u32,
     rs_max_replicas_annotation: Option<u32>,

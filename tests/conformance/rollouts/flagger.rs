@@ -57,7 +57,7 @@ impl Input {
             step_weights: analysis.step_weights.clone(),
             max_weight: analysis.max_weight,
             step_weight_promotion: analysis.step_weight_promotion,
-            // Nothing is the default.
+            // Zero selects the default.
             threshold: if analysis.threshold == 0 { Progressive::default().threshold } else { analysis.threshold },
             iterations: analysis.iterations,
             matches: !analysis.matches.is_null(),
@@ -65,7 +65,7 @@ impl Input {
         }
     }
 
-    /// The ladder after each of so many ticks; the first is the one that notices the new version.
+    /// The rollout's state after each of `ticks` ticks. The first tick detects the new version.
     fn climb(&self, ticks: usize) -> Vec<Ladder> {
         let rungs = self.rungs();
         let mut ladder = Ladder::default();
@@ -124,7 +124,7 @@ pub(crate) fn flagger(file: &str) -> Vec<Case> {
                 expect(expected, "primaryWeights", each(ticks, |ladder| ladder.primary))?;
                 expect(expected, "canaryWeights", each(ticks, |ladder| ladder.canary))?;
                 let last = ladders.last().expect("just looked at");
-                // One file gives the tick by tick, the others how it ends.
+                // One case gives a value per tick, and the others give only the final value.
                 match expected["mirrored"] {
                     Value::Array(_) => expect(expected, "mirrored", each(ticks, |ladder| ladder.mirrored))?,
                     _ => expect(expected, "mirrored", last.mirrored)?,

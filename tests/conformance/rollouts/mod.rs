@@ -13,7 +13,7 @@ pub(crate) use flagger::flagger;
 use models::rollout::SetView;
 use serde::Deserialize;
 
-/// A set as the files give it.
+/// A ReplicaSet as the case files describe it.
 #[derive(Clone, Copy, Default, Deserialize)]
 struct Set {
     spec: u32,

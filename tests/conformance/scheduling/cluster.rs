@@ -8,7 +8,7 @@ use models::schedule::{ClassId, ClassSpec, Cluster, DefaultSpread, Labels, NodeS
 use serde::Deserialize;
 use sim_core::{Bytes, Cores, Time};
 
-/// Amounts by the names of their resources; "pods" is none of them.
+/// Quantities by resource name. The key "pods" is a pod count, not a resource.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(transparent)]
 pub(super) struct Amounts(BTreeMap<String, u64>);
@@ -23,7 +23,7 @@ impl Amounts {
         others.map(|(name, amount)| (name.clone(), *amount)).collect()
     }
 
-    /// All amounts as stated: what is missing is zero, not unsaid.
+    /// The quantities as explicit requests. A missing quantity is zero, not unset.
     pub(super) fn requests(&self) -> Requests {
         Requests {
             cpu: Some(Cores::milli(self.get("cpu").unwrap_or(0))),

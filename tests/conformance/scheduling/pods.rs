@@ -17,7 +17,7 @@ struct Term {
     selector: Option<Vec<Requirement>>,
     topology_key: String,
     namespaces: Option<Vec<String>>,
-    /// Only the empty one, which means all namespaces.
+    /// Only the empty selector is supported, which selects all namespaces.
     namespace_selector: Option<Value>,
     weight: Option<i64>,
 }
@@ -87,7 +87,7 @@ impl Pods {
             .chain(&self.nodes)
             .map(|node| (node.name.clone(), setting.add_node(node.labels.clone().unwrap_or_default())))
             .collect();
-        // Nodes that the case does not ask about, and of which it tells nothing but their pods.
+        // Nodes that are not under test, and that the case mentions only as the location of a pod.
         let mut elsewhere: Vec<Named> = Vec::new();
         for pod in &self.pods {
             let class = setting.cluster.add_class(pod.class());

@@ -15,16 +15,16 @@ use crate::json;
 struct Preemption {
     #[serde(default)]
     priorities: BTreeMap<String, i32>,
-    /// By node, in the order of the file.
+    /// The victims on each node, in file order.
     victims: Map<String, Value>,
     #[serde(default)]
     pdb_violations: BTreeMap<String, u32>,
-    /// By node, one for each victim.
+    /// The start time of each victim, by node.
     #[serde(default, alias = "starts", alias = "start")]
     start_times: BTreeMap<String, Vec<f64>>,
 }
 
-/// A victim: the name of its priority, its priority, or more of it.
+/// A victim, given as a priority name, a priority value, or a priority with a start time.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Entry {

@@ -27,7 +27,7 @@ fn init(amounts: &Amounts) -> InitContainer {
     InitContainer { requests: amounts.requests(), is_sidecar: false }
 }
 
-/// What is short on one node for one pod; the fit filter must say the same.
+/// Compares the resources that a node lacks for a pod, and checks that the fit filter agrees.
 pub(super) fn fit(input: &Value, expected: &Value) -> Result<(), String> {
     let case: Fit = json::parameters(input)?;
     let mut setting = Setting::new();
@@ -74,7 +74,7 @@ struct Allocation {
     shape: Vec<Point>,
 }
 
-/// LeastAllocated and its like.
+/// Compares the scores of LeastAllocated, MostAllocated and RequestedToCapacityRatio.
 pub(super) fn allocated(kind: &str, input: &Value, expected: &Value) -> Result<(), String> {
     let case: Allocation = json::parameters(input)?;
     let strategy = match kind {

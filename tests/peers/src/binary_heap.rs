@@ -29,7 +29,7 @@ impl<E: Ord> Pending<E> {
     }
 }
 
-/// Nanoseconds, as the kernel rounds them.
+/// Converts seconds to nanoseconds, with the kernel's rounding.
 fn nanos(seconds: f64) -> u64 {
     (seconds * 1e9 + 0.5) as u64
 }
@@ -78,7 +78,7 @@ pub(crate) fn phold(objects: u32, horizon_s: f64) -> Tally {
     Tally { units, check: visits_check(&visits) }
 }
 
-/// Cancels lazily: what belongs to a request that has ended is skipped when it comes up.
+/// A response or timeout. Cancellation is lazy: the event is skipped if its request has already ended.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Ending {
     client: u32,

@@ -19,7 +19,7 @@ use worlds::{ARRIVAL_RATE, CLIENTS, Tally};
 
 const ROUNDS: usize = 5;
 
-/// One piece of work and who can do it, this kernel first.
+/// A benchmark and its implementation on each engine. gameday's kernel comes first.
 struct Workload {
     name: &'static str,
     unit: &'static str,
@@ -86,8 +86,8 @@ fn time_ns(entry: &Entry) -> (f64, Tally) {
     (start.elapsed().as_nanos() as f64 / tally.units as f64, tally)
 }
 
-/// Engines may differ by an event at the horizon, and where time is a float by the order of near
-/// ties; anything more would be other work.
+/// Asserts that all engines did the same work. They may differ by an event at the horizon, and by the order of near
+/// ties if they use floating-point time.
 fn assert_same_work(workload: &Workload, tallies: &[Tally]) {
     for (entry, tally) in workload.entries.iter().zip(tallies) {
         let apart = |of: fn(&Tally) -> u64| (of(tally) as f64 / of(&tallies[0]) as f64 - 1.0).abs();
@@ -134,7 +134,7 @@ fn report(workloads: &[Workload], figures: Vec<Vec<Vec<f64>>>) {
     println!("\n{}", Value::Object(summary));
 }
 
-/// The processor, as far as the system tells.
+/// The CPU model, if the operating system reports it, the core count and the OS.
 fn machine() -> String {
     let cpuinfo = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = cpuinfo.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));

@@ -121,7 +121,7 @@ pub(crate) fn phold(objects: u32, horizon_s: f64) -> Tally {
 struct Clients {
     #[serde(skip, default = "Chance::new")]
     chance: Chance,
-    /// Of each client: the response and the timeout of its request.
+    /// The response and timeout events of each client's current request.
     pending: Vec<Option<(EventKey, EventKey)>>,
     ended: u64,
     timed_out: u64,

@@ -120,7 +120,7 @@ struct Timeout {
 struct Clients {
     cx: SimulationContext,
     chance: Chance,
-    /// Of each client: the response and the timeout of its request.
+    /// The response and timeout events of each client's current request.
     pending: Vec<(EventId, EventId)>,
     tally: Tally,
 }

@@ -45,12 +45,12 @@ fn main() -> Outcome<()> {
     }
 }
 
-/// Threads are many here, and none needs much.
+/// Spawns a thread with a small stack, because there are many threads.
 fn spawn(run: impl FnOnce() + Send + 'static) {
     Builder::new().stack_size(64 << 10).spawn(run).expect("the machine has room for another thread");
 }
 
-/// A request's work, and who waits for its end.
+/// A request's service time, and the channel that signals its completion.
 struct Job(Duration, Sender<()>);
 
 fn serve(port: u16, servers: u16, workers: u32, queue: usize, slow: &[&str]) -> Outcome<()> {
@@ -71,7 +71,7 @@ fn serve(port: u16, servers: u16, workers: u32, queue: usize, slow: &[&str]) -> 
         spawn(move || {
             for stream in listener.incoming().flatten() {
                 let line = line.clone();
-                // A connection that breaks is its caller's affair.
+                // Ignore connection errors, which the client reports.
                 spawn(move || _ = answer(stream, &line));
             }
         });
@@ -86,7 +86,7 @@ fn work(jobs: &Mutex<Receiver<Job>>, factor: f64) {
         let next = jobs.lock().expect("no worker panics").recv();
         let Ok(Job(work, done)) = next else { return };
         thread::sleep(work.mul_f64(factor));
-        // Whoever asked may have gone.
+        // The client may have disconnected.
         _ = done.send(());
     }
 }
@@ -117,12 +117,12 @@ fn answer(mut stream: TcpStream, line: &SyncSender<Job>) -> Outcome<()> {
     }
 }
 
-/// How long customers wait, and how often they ask.
+/// The timeout and retry settings of the clients.
 #[derive(Clone, Copy)]
 struct Patience {
     timeout: Duration,
     attempts: u32,
-    /// The most before the second attempt; twice that before the third, and so on.
+    /// The maximum delay before the second attempt. It doubles for each further attempt.
     backoff: Duration,
 }
 
@@ -156,7 +156,7 @@ fn load(system: &str, repetition: u32, plan: &Path, to: SocketAddr, patience: Pa
     add_seconds(system, repetition, &answers)
 }
 
-/// Asks until there is an answer or enough attempts were made.
+/// Sends a request until it succeeds or runs out of attempts. Returns the last status and the number of attempts.
 fn ask(to: SocketAddr, at: u64, work: u64, patience: Patience) -> (String, u32) {
     let mut attempt = 1;
     loop {

@@ -15,7 +15,8 @@ use crate::support::browser::Pointer::Mouse;
 use crate::support::browser::{Browser, DESK, PHONE, key};
 use crate::support::scratch::Scratch;
 
-/// With a warm-up, replications, a slope, a monkey, and people who act on an alert: all that a session could get wrong.
+/// A scenario with the features that a session could get wrong: a warm-up, replications, a load ramp, a chaos monkey
+/// and an operator action triggered by an alert.
 const SHOP: &str = r#"// A comment that stays.
 Scenario(
     name: "A <shop>", duration: "6min", warm_up: "10s", replications: 2,
@@ -38,7 +39,7 @@ fn shop(test: &str) -> Scratch {
     scratch
 }
 
-/// `gameday play`, until this is dropped.
+/// A `gameday play` process, which is killed when this is dropped.
 struct Room {
     program: Child,
     address: String,
@@ -71,7 +72,7 @@ impl Drop for Room {
     }
 }
 
-/// Waits until the page has its answers, none of which may be a refusal.
+/// Waits for the page's pending requests, and asserts that none was rejected.
 fn settle(browser: &Browser) {
     browser.eval("room.queue.then(() => room.queue)");
     assert_eq!(browser.texts("#reason"), [""; 0]);
@@ -189,7 +190,7 @@ fn session(scratch: &Scratch) -> Session {
     Session::open(scratch.0.join("shop.ron").to_str().unwrap(), &[]).unwrap()
 }
 
-/// The view after a command, which is interrupted as often as it can be.
+/// Applies a command, interrupting it as often as possible, and returns the final view.
 fn obey(session: &mut Session, mut command: Value) -> Value {
     loop {
         session.obey(serde_json::from_value(command).unwrap(), &|| true).unwrap();
@@ -237,7 +238,7 @@ fn a_load_is_a_share_of_the_course_and_leaves_the_same_customers_behind() {
         let view = obey(&mut session, json!({ "go_to": 70 }));
         let offered = |future: usize, step: usize| view["charts"][future][step]["offered"].as_f64().unwrap();
         let [new, old] = [0, 1].map(|future| (1..60).map(|step| offered(future, step)).sum::<f64>());
-        // Five thousand lots: a standard deviation is 0.007.
+        // With 5,000 random decisions, the standard deviation is 0.007.
         assert!((new / old - share).abs() < 0.03, "{to}: {new} of {old}");
         assert!((61..70).all(|step| offered(0, step) == offered(1, step)), "{to}");
     }

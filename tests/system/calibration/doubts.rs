@@ -1,4 +1,4 @@
-//! Recordings that cannot validate a scenario, and those that only seem so.
+//! Recordings that cannot validate a scenario, and recordings that look unreliable but are usable.
 
 use measured::Verdict;
 
@@ -12,7 +12,7 @@ fn assert_doubt(base: &str, files: &[&str], reason: &str) {
     assert!(result.verdict != Verdict::Matches && result.summary.contains(reason), "{}", result.summary);
 }
 
-/// A histogram of `front` that two processes answer in turn.
+/// A histogram of `front` whose scrapes alternate between two processes.
 fn erratic() -> Vec<serde_json::Value> {
     let count = |at: f64| 600.0 + 2.5 * at - 3.0 * (at % 30.0);
     let part = |suffix: &str, labels: &str, factor: f64| {

@@ -86,7 +86,7 @@ fn the_transit_of_a_call_is_in_both_columns_of_its_row() {
 
 #[test]
 fn a_steady_latency_refutes_assumed_cpu_time() {
-    // In a third of the seconds, the lines get the even second before, so the arrivals vary as much as random ones.
+    // Move a third of the timestamps down to an even second, so that the arrivals vary as much as random ones.
     let requests = log(10, 120, |number, time| {
         let line = combined(time, "GET /", 200, &format!("0.{}", 100 + number % 9));
         if number / 10 % 3 == 0 {

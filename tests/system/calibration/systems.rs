@@ -1,4 +1,5 @@
-//! Predicts the bad days of the real systems in `tests/reality/systems` from their calm recordings, with no edits.
+//! Predicts how the real systems in `tests/reality/systems` behave under overload and faults, from recordings of their
+//! normal operation and with no manual edits.
 //!
 //! The runs and the targets are those of `predict.py` and `report.py` there.
 

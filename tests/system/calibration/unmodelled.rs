@@ -1,4 +1,4 @@
-//! What the scenario cannot represent is named, and what it does not need is left out.
+//! Calibration reports behaviour that the scenario cannot represent, and omits redundant parts.
 
 use super::generate::{CLIENT, combined, database, histogram, log, reply, span, traces};
 use super::support::{EMPTY, calibrate, node_services};

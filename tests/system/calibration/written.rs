@@ -1,4 +1,4 @@
-//! What calibration keeps of a scenario that someone has written, and what a run then says about its load.
+//! Which parts of an existing scenario calibration keeps, and the warnings that a run then gives about its load.
 
 use scenarios::text::Source;
 use scenarios::validate::calibration_caveats;

@@ -10,7 +10,7 @@ use crate::support::scratch::Scratch;
 
 const FORTY: &str = include_str!("../../../incidents/forty.ron");
 
-/// Opens `scenario` and goes to this time. The room must outlive its use.
+/// Opens `scenario` and advances to `seconds`. Keep the returned server alive while the page is in use.
 fn open(browser: &Browser, name: &str, scenario: &str, seconds: u32) -> (Room, Scratch) {
     let scratch = Scratch::new(&format!("map-{name}"), "shop.ron", scenario);
     let room = Room::start(&scratch);
