@@ -16,7 +16,7 @@ use crate::{cluster, words};
 pub(crate) struct Release<'a> {
     /// The service and the version: "shop v2".
     pub(crate) name: &'a str,
-    /// The metrics, in the order of [`FIGURES`].
+    /// The metrics, in the order of [`METRICS`].
     pub(crate) figures: [Option<&'a MetricValue>; FIGURES.len()],
     promoted: Option<&'a MetricValue>,
     rolled_back: Option<&'a MetricValue>,
@@ -103,7 +103,7 @@ impl Release<'_> {
         }
     }
 
-    /// The metric with the index `at` in [`FIGURES`], formatted.
+    /// Formats the metric with the index `at` in [`METRICS`].
     pub(crate) fn figure(&self, at: usize) -> String {
         let Some(figure) = self.figures[at] else { return words::NOTHING.to_owned() };
         // These metrics leave out slow requests by default, so a zero would contradict an incident that counts them.

@@ -9,7 +9,7 @@ const ENTRIES_MAX: (usize, usize) = (10, 25);
 /// The most details of an entry in a comment.
 const DETAILS_MAX: usize = 4;
 
-/// A review in sentences.
+/// The review of a change, as text that is ready to lay out.
 #[derive(Clone, Debug)]
 pub struct Report {
     verdict: &'static str,
@@ -31,7 +31,7 @@ pub struct Section {
 pub struct Entry {
     place: String,
     text: String,
-    /// Each with the command that reproduces it.
+    /// The details, each with the command that reproduces it.
     details: Vec<(String, Option<String>)>,
 }
 
@@ -53,7 +53,7 @@ impl Entry {
         Entry { place: printable(place).to_string(), text: printable(text).to_string(), details: Vec::new() }
     }
 
-    /// The same with one more detail, if there is one.
+    /// Adds `detail`, if there is one, with the command that reproduces it.
     #[must_use]
     pub fn with(mut self, detail: Option<String>, command: Option<String>) -> Entry {
         self.details.extend(detail.map(|text| (printable(&text).to_string(), command)));
@@ -67,7 +67,7 @@ impl Section {
         Section { title, entries, is_shortened: false }
     }
 
-    /// The same, of which a terminal shows only the first entries.
+    /// Makes a terminal show only the first entries of this section.
     #[must_use]
     pub fn shortened(self) -> Section {
         Section { is_shortened: true, ..self }
@@ -90,7 +90,7 @@ impl Report {
         Report { verdict, summary: printable(summary).to_string(), sections, cases }
     }
 
-    /// The text for a terminal of `width` columns. Unless it `is_whole`, it has one command for each entry.
+    /// The text for a terminal of `width` columns. Unless `is_whole` is set, each entry shows only one command.
     pub fn text(&self, width: usize, is_whole: bool) -> String {
         let mut text = paragraph("", &format!("{}: {}", self.verdict.to_uppercase(), self.summary), width);
         for section in &self.sections {
@@ -115,7 +115,7 @@ impl Report {
         text
     }
 
-    /// The pull request comment. No name of a user's can mention, link or format anything in it.
+    /// The pull request comment. User-supplied names are escaped, so they cannot create mentions, links or formatting.
     pub fn markdown(&self) -> String {
         let (first, rest) = self.summary.split_at(self.summary.chars().next().map_or(0, char::len_utf8));
         let summary = prose(&(first.to_uppercase() + rest));
@@ -138,7 +138,7 @@ impl Report {
         text
     }
 
-    /// The test cases as JUnit XML. An inconclusive one is skipped, or fails if it `is_strict`.
+    /// The test cases as JUnit XML. An inconclusive case is skipped, or fails if `is_strict` is set.
     pub fn junit(&self, is_strict: bool) -> String {
         let element = |outcome: &Outcome| match outcome {
             Outcome::Passed => None,
@@ -171,7 +171,7 @@ fn code(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("`{}`", printable(text).replace('`', "'")) }
 }
 
-/// `text` with each word as code that Markdown or GitHub could read as anything but text.
+/// Wraps in a code span each word of `text` that Markdown or GitHub could interpret as markup.
 fn prose(text: &str) -> String {
     let word = |word: &str| {
         let opened = word.trim_start_matches('(');

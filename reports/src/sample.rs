@@ -7,7 +7,7 @@ use sim_core::results::{
 use sim_core::stats::Histogram;
 use sim_core::why::{Cause, Evidence, Metastable, Why};
 
-/// The end of each ten seconds of half an hour.
+/// The end times of the 10 s intervals of a 30 min run.
 fn instants() -> Vec<f64> {
     (1..=180).map(|at| f64::from(at) * 10.0).collect()
 }
@@ -194,7 +194,7 @@ fn outage_series() -> Vec<Series> {
     ]
 }
 
-/// One workload, one run, no failure, no interval.
+/// One replication of one workload, without failures or confidence intervals.
 pub(crate) fn quiet() -> Results {
     let load = |t: f64| 40.0 + 4.0 * wobble(t, 1);
     let flat = |level: f64, salt| move |t: f64| level + 0.1 * level * wobble(t, salt);

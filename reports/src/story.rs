@@ -1,6 +1,6 @@
 //! Summarises a run in text: failed checks, incidents and their causes, request totals and other findings.
 //!
-//! The submodules turn results into labelled findings. The terminal lays them out in sections; [`story`] joins them
+//! The submodules turn results into labelled findings. The terminal lays them out in sections; [`summarise`] joins them
 //! into sentences for the HTML report, Markdown and search findings. A value that was not measured is left out, never
 //! estimated.
 
@@ -141,7 +141,7 @@ pub(crate) fn guesses(results: &Results) -> Option<String> {
     Some(format!("Warning: {inputs}, marked `// guess` in the scenario file. Replace {them}."))
 }
 
-/// "Metrics exclude a warm-up of 1 min."
+/// The note on the warm-up, if there was one: "Metrics exclude a warm-up of 1 min."
 pub(crate) fn warm_up(results: &Results) -> Option<String> {
     let seconds = results.warm_up_seconds;
     (seconds > 0.0).then(|| format!("Metrics exclude a warm-up of {}.", words::length(seconds)))
@@ -154,7 +154,7 @@ fn violations(results: &Results) -> impl Iterator<Item = String> {
         .map(|check| format!("{}: {}.", words::capitalised(&checks::describe(results, check, false)), check.reason))
 }
 
-/// "1 of 3 checks failed. crowd.latency.p99: 312 ms (target: below 250ms)."
+/// Describes the failed checks: "1 of 3 checks failed. crowd.latency.p99: 312 ms (target: below 250ms)."
 fn failed_checks(results: &Results) -> Option<String> {
     let failed = results.checks.iter().filter(|check| check.verdict == Verdict::Fail && !checks::is_violation(check));
     let failed: Vec<String> = failed.map(|check| checks::describe(results, check, false)).collect();

@@ -225,7 +225,7 @@ mod tests {
     #[test]
     fn points_together_are_averaged_replication_by_replication() {
         let results = balancers();
-        // 50 and 52 with 49 and 51: the means of the replications are 49.5 and 51.5.
+        // The points have the samples (50, 52) and (49, 51), so the replications' means are 49.5 and 51.5.
         let (mean, half) = together(&results, 0, &[0, 1]).unwrap();
         assert_eq!(mean, 50.5);
         assert!((half.unwrap() - 12.706).abs() < 0.01, "Student's quantile for one degree of freedom: {half:?}");

@@ -244,7 +244,7 @@ pub(crate) fn length(seconds: f64) -> String {
     shown.join(" ")
 }
 
-/// A measured duration: like [`length`] from one minute on, with three significant digits below that.
+/// A measured duration: like [`duration`] from one minute on, with three significant digits below that.
 pub(crate) fn lasting(seconds: f64) -> String {
     if seconds.is_nan() || seconds < 59.95 { milliseconds(seconds * 1e3) } else { length(seconds.round()) }
 }

@@ -12,8 +12,8 @@ use scenarios::text::Source;
 
 const RUNS: usize = 5;
 
-/// Twenty services of a thousand pods on a thousand nodes in five zones. A tenth of the nodes are lost for
-/// good after ten minutes; after 50 every service loses a quarter of its pods, which come back after 55.
+/// Twenty services of 1,000 pods on 1,000 nodes in five zones. A tenth of the nodes fail permanently at 10 min. Every
+/// service scales in by a quarter at 50 min, and out again at 55 min.
 fn scenario() -> String {
     let service = |index: u32| {
         format!(

@@ -18,7 +18,7 @@ const HOUR: &str = r#"Scenario(
         file: "azure-llm-conversation.csv", column: "t_ms", tokens: ("context_tokens", "generated_tokens"))) },
 )"#;
 
-/// What this thread has run on a processor, as the kernel counts it, in seconds.
+/// The CPU time of this thread in seconds, as reported by the kernel.
 fn cpu() -> f64 {
     let counted = std::fs::read_to_string("/proc/thread-self/schedstat").expect("the kernel counts CPU time");
     counted.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).expect("nanoseconds come first") / 1e9

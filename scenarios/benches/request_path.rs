@@ -13,14 +13,14 @@ mod paths;
 mod worlds;
 
 const RUNS: usize = 7;
-/// The first six minutes, long enough to forget the start.
+/// The World Cup trace. Its first eight minutes are long enough to amortise the start-up cost.
 const WORLD_CUP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/worldcup98.ron");
 const WORLD_CUP_DURATION: &str = "duration=8min";
 
 struct Path {
     name: &'static str,
     unit: &'static str,
-    /// Answers with the units of work done and what must be the same in each run.
+    /// Returns the units of work done, and a checksum that must be the same in every run.
     run: Box<dyn Fn() -> (u64, u64)>,
     figures: Vec<f64>,
 }

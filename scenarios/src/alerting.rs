@@ -17,7 +17,8 @@ use sim_core::{SimDuration, Time};
 
 use crate::monitor::Alerts;
 
-/// An alert still belongs to an incident for this many seconds after it: a window of 5 min, and as long a `for`.
+/// An alert still belongs to an incident this many seconds after its end, to allow for a 5 min window and a 5 min `for`
+/// clause.
 const LATE_MAX_S: f64 = 600.0;
 
 /// The alerts of a replication, and what is needed to interpret them.
@@ -81,7 +82,7 @@ impl Alerting {
         Control { fired: Firings::of(&self.seen.all), incidents, false_alarms }
     }
 
-    /// From when to when an alert fired, in seconds.
+    /// The start and end of an alert's firing period, in seconds.
     pub(crate) fn span(&self, alert: &Alert) -> (f64, f64) {
         let seconds = |time: Option<Time>| time.unwrap_or(self.end).as_secs_f64();
         (seconds(alert.firing_since), seconds(alert.ended))
@@ -141,7 +142,8 @@ fn is_same(one: &DegradedPeriod, other: &DegradedPeriod) -> bool {
     one.kind == other.kind && one.subject == other.subject && apart <= COINCIDENCE.as_secs_f64()
 }
 
-/// The scenario of the control. `None` if nothing but alerts disturbs `scenario`.
+/// The scenario of the control run. `None` if `scenario` has no faults or releases, and only alerts trigger its
+/// actions.
 ///
 /// Nothing is deleted, so names, indices and random streams stay as they are.
 pub(crate) fn undisturbed(scenario: &Scenario) -> Option<Scenario> {

@@ -12,10 +12,10 @@ use sim_core::sim::{self, Observer};
 
 use crate::monitor::code;
 
-/// More requests than this no file should hold: a gibibyte.
+/// The maximum number of logged requests, which make a file of about 1 GiB.
 const REQUESTS_MAX: usize = 10_000_000;
 
-/// Watches one replication.
+/// An observer that records the access log of one replication.
 pub struct AccessLogObserver<'a> {
     layout: Layout<'a>,
     targets: BTreeMap<EndpointId, u16>,
@@ -23,12 +23,12 @@ pub struct AccessLogObserver<'a> {
 }
 
 impl AccessLogObserver<'_> {
-    /// Prepares to keep the requests of a replication of `scenario`, the first ten million at most.
+    /// Creates an observer for a replication of `scenario`. It records at most the first ten million requests.
     pub fn new(scenario: &Scenario) -> AccessLogObserver<'_> {
         AccessLogObserver { layout: Layout::of(scenario), targets: BTreeMap::new(), log: AccessLog::default() }
     }
 
-    /// What was kept, in the order in which requests ended.
+    /// Returns the log, in the order in which the requests ended.
     pub fn finish(self) -> AccessLog {
         self.log
     }

@@ -160,7 +160,7 @@ fn paint_names(sheet: &Sheet<'_>, axis: &Axis, label: &str, area: Area, canvas: 
     sheet.text(&label, face, Anchor::End, area.right, area.bottom + 6.0 + 2.5 * face.size);
 }
 
-/// All colours, from the least value to the largest.
+/// Paints the colour scale with its minimum and maximum values.
 fn paint_legend(sheet: &Sheet<'_>, scale: &Axis, chart: &HeatChart, place: (f64, f64), canvas: &Canvas) {
     let face = small(canvas);
     let (from, to) = (words::quantity(scale.from, &chart.unit), words::quantity(scale.to, &chart.unit));

@@ -4,15 +4,15 @@
 //! as little as possible in the least-squares sense. This is the pool-adjacent-violators algorithm (Ayer et al., 1955),
 //! applied to each preferred position minus the space that the preceding labels need.
 
-/// Positions for labels that wish to be at `wishes` (ascending), each `height` tall, none
-/// overlapping, all centred between `top` and `bottom`. If they cannot fit they are spaced evenly.
+/// Places labels of the given `height` near their `preferred` positions (ascending), without overlap and with their
+/// centres between `top` and `bottom`. If they cannot fit, they are spaced evenly.
 pub(crate) fn spread(wishes: &[f64], height: f64, top: f64, bottom: f64) -> Vec<f64> {
     if wishes.is_empty() {
         return Vec::new();
     }
     let gaps = (wishes.len() - 1) as f64;
     let height = if gaps * height > bottom - top { (bottom - top) / gaps } else { height };
-    // Blocks of labels that touch: the sum of what they wish for, and how many they are.
+    // Each block of touching labels holds the sum of their adjusted preferred positions, and their number.
     let mut blocks: Vec<(f64, usize)> = Vec::new();
     for (at, wish) in wishes.iter().enumerate() {
         let mut block = (wish - at as f64 * height, 1);

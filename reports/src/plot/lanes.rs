@@ -12,20 +12,20 @@ use super::chart::{Across, LineChart};
 use super::style::Type;
 use super::windows::Window;
 
-/// What has so many stretches has ticks, not lanes.
+/// An event that occurs at least this many times is drawn as ticks, not as lanes.
 const TICKS_MIN: usize = 6;
-/// So many faults and releases have a lane each.
+/// The maximum number of lanes. With more, all periods are drawn as ticks.
 const OWN_LANES: usize = 20;
-/// What is narrower than this many pixels is a line.
+/// A lane narrower than this many pixels is drawn as a line.
 pub(crate) const LANE_MIN: f64 = 3.0;
-/// Neighbours as close as this many pixels are one tick; twice that, if there are still too many.
+/// Ticks within this many pixels are merged. The distance doubles until few enough remain.
 const CLOSE: f64 = 3.0;
-/// The most ticks that neighbours are joined to.
+/// The maximum number of ticks after merging.
 const JOINED_MAX: usize = 60;
-/// Rows of names above the plot; a lane that finds none free is tinted without its name.
+/// The number of rows for lane names above the plot. A lane that finds no free row has no label.
 const LANE_ROWS: usize = 4;
 
-/// A stretch of the horizontal axis, in pixels.
+/// A shaded range of the horizontal axis, in pixels.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Lane {
     pub(crate) name: String,
@@ -39,13 +39,13 @@ pub(crate) struct Lane {
 pub(crate) enum Look {
     /// Tinted, for a fault or a release.
     Tinted,
-    /// A tick above each panel, for one of many.
+    /// A tick above each panel, for a frequent event.
     Tick,
     /// Pale, for the warm-up.
     Pale,
 }
 
-/// Those of `windows` that are ticks, and those that are lanes.
+/// Splits `windows` into those drawn as ticks and those drawn as lanes.
 pub(crate) fn split(windows: &[Window]) -> (Vec<&Window>, Vec<&Window>) {
     let mut times: BTreeMap<&String, usize> = BTreeMap::new();
     windows.iter().for_each(|window| *times.entry(&window.name).or_default() += 1);
@@ -73,7 +73,7 @@ pub(crate) fn lanes(chart: &LineChart, across: &Axis, plot: (f64, f64), face: Ty
     named(warm_up.into_iter().chain(all), plot, face)
 }
 
-/// Neighbours as one tick.
+/// Merges ticks that are close together.
 fn joined(mut ticks: Vec<Lane>) -> Vec<Lane> {
     ticks.order_by(|a, b| a.left.total_cmp(&b.left));
     let mut close = CLOSE;
@@ -92,14 +92,14 @@ fn joined(mut ticks: Vec<Lane>) -> Vec<Lane> {
     }
 }
 
-/// Lanes with the first free row for the name of each.
+/// Assigns each lane's name to the first row that has room for it.
 fn named(lanes: impl Iterator<Item = Lane>, plot: (f64, f64), face: Type) -> Vec<(Lane, Option<usize>)> {
     let mut free_from = [f64::NEG_INFINITY; LANE_ROWS];
     let mut placed = Vec::new();
     for mut lane in lanes {
         lane.name = face.fitted(&lane.name, plot.1 - plot.0);
         let start = name_start(&lane, plot.1, face);
-        // What strikes again and again is named once.
+        // A short fault that repeats is labelled only once.
         let told = |(other, _): &(Lane, Option<usize>)| other.name == lane.name;
         let named = lane.right - lane.left >= LANE_MIN || !placed.iter().any(told);
         let row = free_from.iter().position(|free| named && !lane.name.is_empty() && *free <= start.min(lane.left));
@@ -111,7 +111,7 @@ fn named(lanes: impl Iterator<Item = Lane>, plot: (f64, f64), face: Type) -> Vec
     placed
 }
 
-/// Where a lane's name begins: within it; beside it if it is too narrow; earlier if it would leave the plot.
+/// The x coordinate of a lane's name: inside the lane if it fits, otherwise to its right, but always within the plot.
 pub(crate) fn name_start(lane: &Lane, plot_right: f64, face: Type) -> f64 {
     let width = face.width(&lane.name);
     let inside = width + 8.0 <= lane.right - lane.left;

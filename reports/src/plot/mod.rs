@@ -58,12 +58,12 @@ pub struct Plot {
     pub svg: String,
 }
 
-/// A chart in all the forms that a page has of it.
+/// The versions of one chart that an HTML page embeds.
 pub(crate) struct PagePlot {
-    /// For wide screens and paper.
+    /// The version for wide screens and for printing.
     pub(crate) wide: Plot,
     pub(crate) phone: Plot,
-    /// For the script, if it is over time.
+    /// The data for the interactive version, if the chart has a time axis.
     pub(crate) data: Option<serde_json::Value>,
 }
 
@@ -117,13 +117,13 @@ pub(crate) fn study_plots_for_page(results: &StudyResults, variants: Option<&Ser
     for_page(&charts, drawn(&charts, &WIDE))
 }
 
-/// The chart of a capacity, if it has one.
+/// The chart of a capacity curve, if the curve has any points.
 pub(crate) fn capacity_for_page(curve: &crate::capacity::Curve) -> Vec<PagePlot> {
     let charts = Vec::from_iter(capacity::chart(curve));
     for_page(&charts, drawn(&charts, &WIDE))
 }
 
-/// Adds the other forms to the `wide` pictures of `charts`.
+/// Combines the `wide` plots of `charts` with their phone versions and JSON data.
 fn for_page(charts: &[Chart], wide: Vec<Plot>) -> Vec<PagePlot> {
     let pictures = wide.into_iter().zip(drawn(charts, &PHONE));
     pictures.zip(charts).map(|((wide, phone), chart)| PagePlot { wide, phone, data: data::of(chart) }).collect()

@@ -13,7 +13,7 @@ use super::axis::Axis;
 use super::style::{Anchor, PAPER, SCALE, Type};
 use crate::words;
 
-/// The height of the caps of an interval in pixels.
+/// The height of an error bar's end caps, in pixels.
 const CAP: f64 = 8.0;
 
 /// A box in pixels.
@@ -25,12 +25,12 @@ pub(crate) struct Area {
     pub(crate) bottom: f64,
 }
 
-/// An SVG in the making.
+/// An SVG drawing surface.
 pub(crate) struct Sheet<'a> {
     area: DrawingArea<SVGBackend<'a>, Shift>,
 }
 
-/// An SVG `width` by `height` pixels that `paint` paints, on white.
+/// Renders a `width` by `height` pixel SVG by calling `paint` on a white background.
 pub(crate) fn svg(width: f64, height: f64, paint: impl FnOnce(&Sheet<'_>)) -> String {
     let mut text = String::new();
     {
@@ -49,7 +49,7 @@ pub(crate) fn svg(width: f64, height: f64, paint: impl FnOnce(&Sheet<'_>)) -> St
 }
 
 impl<'a> Sheet<'a> {
-    /// `area` as a plane of values along `x` and `y`.
+    /// A view of `area` that takes data coordinates on the axes `x` and `y`.
     pub(crate) fn plane(&self, area: Area, x: &Axis, y: &Axis) -> Plane<'a> {
         let pixels = (whole(area.left)..whole(area.right), whole(area.bottom)..whole(area.top));
         Plane { area: self.area.apply_coord_spec(Cartesian2d::new(x.clone(), y.clone(), pixels)), floor: y.from }
@@ -59,7 +59,7 @@ impl<'a> Sheet<'a> {
         self.tint(area, color, 1.0);
     }
 
-    /// A rectangle through which is seen what is behind it.
+    /// Draws a translucent rectangle.
     pub(crate) fn tint(&self, area: Area, color: RGBColor, opacity: f64) {
         let corners = [(whole(area.left), whole(area.top)), (whole(area.right), whole(area.bottom))];
         self.area.draw(&Rectangle::new(corners, color.mix(opacity).filled())).expect("a string takes everything");
@@ -70,7 +70,7 @@ impl<'a> Sheet<'a> {
         self.area.draw(&PathElement::new(points, pen(color, 1.0, width))).expect("a string takes everything");
     }
 
-    /// An interval at the height `y`, with caps at its ends.
+    /// Draws a horizontal error bar at the height `y`.
     pub(crate) fn whisker(&self, (low, high): (f64, f64), y: f64, color: RGBColor, width: f64) {
         self.line(&[(low, y), (high, y)], color, width);
         for cap in [low, high] {
@@ -90,7 +90,7 @@ impl<'a> Sheet<'a> {
         self.line(&[(left, top), (right, top), (right, bottom), (left, bottom), (left, top)], color, width);
     }
 
-    /// A filled outline through which is seen what is behind it.
+    /// Draws a translucent polygon.
     pub(crate) fn shape(&self, outline: &[(f64, f64)], color: RGBColor, opacity: f64) {
         let outline: Vec<(i32, i32)> = outline.iter().map(|(x, y)| (whole(*x), whole(*y))).collect();
         self.area.draw(&Polygon::new(outline, color.mix(opacity))).expect("a string takes everything");
@@ -105,7 +105,7 @@ impl<'a> Sheet<'a> {
     }
 }
 
-/// A part of the sheet on which positions are values of two axes.
+/// A part of the sheet that is addressed in data coordinates instead of pixels.
 pub(crate) struct Plane<'a> {
     area: DrawingArea<SVGBackend<'a>, Cartesian2d<Axis, Axis>>,
     /// Where the vertical axis begins.
@@ -139,17 +139,17 @@ impl Plane<'_> {
 }
 
 impl Area {
-    /// Where a value of a horizontal axis is on this part of the sheet.
+    /// Converts a value on a horizontal axis to an x coordinate in pixels.
     pub(crate) fn x(&self, axis: &Axis, value: f64) -> f64 {
         self.left + axis.place(value) * (self.right - self.left)
     }
 
-    /// Where a value of a vertical axis is.
+    /// Converts a value on a vertical axis to a y coordinate in pixels.
     pub(crate) fn y(&self, axis: &Axis, value: f64) -> f64 {
         self.bottom - axis.place(value) * (self.bottom - self.top)
     }
 
-    /// Where the values of two axes are.
+    /// Converts a data point to pixel coordinates.
     pub(crate) fn spot(&self, x: &Axis, y: &Axis, at: (f64, f64)) -> (f64, f64) {
         (self.x(x, at.0), self.y(y, at.1))
     }
@@ -164,7 +164,7 @@ fn pen(color: RGBColor, opacity: f64, width: f64) -> ShapeStyle {
     ShapeStyle { color: color.mix(opacity), filled: false, stroke_width: whole(width) as u32 }
 }
 
-/// Pixels as shown in the units that plotters draws in.
+/// Converts display pixels to plotters' scaled integer coordinates.
 fn whole(pixels: f64) -> i32 {
     (pixels * SCALE).round() as i32
 }

@@ -7,7 +7,7 @@ use resvg::usvg::{Options, Tree};
 use super::Plot;
 use super::style::{REGULAR, SEMI_BOLD};
 
-/// Pixels of the PNG a pixel of the SVG: sharp on dense screens and on paper.
+/// PNG pixels per SVG pixel. Doubling keeps charts sharp on high-density screens and in print.
 const ZOOM: f32 = 2.0;
 
 /// `plot` as a PNG file.
@@ -32,7 +32,7 @@ pub fn png(plot: &Plot) -> Vec<u8> {
     file
 }
 
-/// The SVG as resvg understands it, its texts laid out in the embedded font.
+/// Parses an SVG with resvg, laying out its text in the embedded font.
 pub(crate) fn tree(svg: &str) -> Tree {
     let mut options = Options::default();
     options.fontdb_mut().load_font_data(REGULAR.to_vec());

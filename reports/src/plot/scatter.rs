@@ -8,7 +8,7 @@ use super::frame::{Header, below, levels, small};
 use super::paint::{Area, Sheet};
 use super::style::{AXIS, Anchor, BLUE, Canvas, GRID, INK, PAPER, SKY, Type};
 
-/// The radius of a point in pixels: of one that stands out, and of another.
+/// The radii in pixels of a highlighted point and of an ordinary one.
 const DOT: f64 = 5.0;
 const LESSER: f64 = 3.5;
 
@@ -55,7 +55,7 @@ fn paint_axes(sheet: &Sheet<'_>, chart: &ScatterChart, area: Area, canvas: &Canv
     sheet.text(&label, face, Anchor::End, area.right, area.bottom + 6.0 + 2.5 * face.size);
 }
 
-/// From each of the first to the next, as by stairs: what lies between is no choice.
+/// Joins the frontier's points with steps. A diagonal would suggest configurations that do not exist.
 fn paint_front(sheet: &Sheet<'_>, first: &[&Mark], spot: &dyn Fn(&Mark) -> (f64, f64)) {
     let mut spots: Vec<(f64, f64)> = first.iter().map(|mark| spot(mark)).collect();
     spots.order_by(|a, b| a.0.total_cmp(&b.0));
@@ -81,8 +81,8 @@ fn paint_whiskers(sheet: &Sheet<'_>, mark: &Mark, chart: &ScatterChart, area: Ar
     sheet.line(&[spot(x, low), spot(x, high)], SKY, 1.5);
 }
 
-/// Names of the first where there is room: right of the point, left of it, above or below. One that finds
-/// none is left to the table.
+/// Labels each highlighted point on the first side that has room: right, left, above or below. A point without room is
+/// named only in the table.
 fn paint_labels(
     sheet: &Sheet<'_>,
     first: &[&Mark],
@@ -117,7 +117,7 @@ fn paint_labels(
                 && !taken.iter().any(|other| place.meets(other))
         };
         if let Some(place) = places.iter().find(free).copied() {
-            // Whiskers may run there.
+            // The background keeps the label legible over error bars.
             sheet.tint(place, PAPER, 0.8);
             sheet.text(&label, face, Anchor::Start, place.left, place.bottom - 0.3 * face.size);
             taken.push(place);

@@ -23,15 +23,15 @@ use super::chart::{Across, Caption, Chart, LineChart};
 use super::choose::overlay;
 use crate::{placeholder, study, words};
 
-/// How many charts a reader can be asked to look at, and a page may weigh.
+/// The maximum number of charts in a report, which limits its length and file size.
 const CHARTS: usize = 20;
-/// Figures that have charts of their own.
+/// The maximum number of metrics that are charted.
 const METRICS: usize = 4;
-/// How many ticks a vertical axis has, about.
+/// The approximate number of ticks on a vertical axis.
 const TICKS: usize = 5;
-/// Values that span more than this are drawn by magnitude.
+/// An axis is logarithmic if its values span more than this factor.
 const WIDE_SPAN: f64 = 8.0;
-/// From this share of the largest value on, the least stands high enough for an axis that begins near it.
+/// If the minimum exceeds this fraction of the maximum, the axis starts near the minimum instead of at zero.
 const HIGH: f64 = 0.7;
 
 /// The charts of `results`, the most important first.
@@ -75,7 +75,7 @@ struct Chooser<'a> {
 }
 
 impl Chooser<'_> {
-    /// The figures to draw, that which decides first; those that never change are left out.
+    /// The metrics to chart, starting with the one that ranks the study. Constant metrics are left out.
     fn metrics(&self) -> Vec<usize> {
         let deciding = self.results.winners.first().map_or(0, |winner| winner.metric);
         let mut metrics: Vec<usize> = (0..self.results.metrics.len()).collect();
@@ -125,7 +125,7 @@ impl Chooser<'_> {
         placeholder::text(&self.results.metrics[metric].name).filter(|_| is_included())
     }
 
-    /// Like [`study::together`], but `None` if the mean would include a placeholder.
+    /// Like [`study::mean_over`], but `None` if the mean would include a placeholder.
     fn measured(&self, metric: usize, points: &[usize]) -> Option<(f64, Option<f64>)> {
         study::together(self.results, metric, points).filter(|_| self.placeholder(metric, points).is_none())
     }
@@ -138,7 +138,7 @@ impl Chooser<'_> {
         texts.first().map_or_else(String::new, |text| format!("{text} for {count}"))
     }
 
-    /// Whether most combinations of settings were run, so that averages over the others are fair.
+    /// Whether most combinations of parameter values were run, so that averaging over a parameter is fair.
     fn is_grid(&self) -> bool {
         let all: f64 = self.results.factors.iter().map(|factor| factor.levels.len() as f64).product();
         let few = |factor: &Factor| factor.levels.len() < self.results.points.len().max(3);
@@ -155,7 +155,7 @@ impl Chooser<'_> {
         self.results.factors.len() > 1 && points.len() > 2 && points.iter().all(|point| differ(&point.levels) <= 1)
     }
 
-    /// The points with these settings, of factors by number.
+    /// The indices of the points that match all `settings`, given as pairs of factor and level indices.
     fn points_at(&self, settings: &[(usize, usize)]) -> Vec<usize> {
         let has = |levels: &[usize]| settings.iter().all(|&(factor, level)| levels[factor] == level);
         let points = self.results.points.iter().enumerate();
@@ -163,13 +163,13 @@ impl Chooser<'_> {
     }
 }
 
-/// Whether a factor's settings are quantities.
+/// Whether all levels of a factor are numeric.
 fn is_numeric(factor: &Factor) -> bool {
     factor.levels.iter().all(|level| level.magnitude.is_some())
 }
 
-/// A vertical axis for points rather than bars: by magnitude if the values span much, near the values if they
-/// are close to each other, else from zero.
+/// An axis for points rather than bars. It is logarithmic if the values span a wide range, starts near them if they are
+/// close together, and otherwise starts at zero.
 fn fitting(values: impl Iterator<Item = f64>, count: usize) -> Option<Axis> {
     let known = values.filter(|value| value.is_finite());
     let (min, max) = known.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), value| (a.min(value), b.max(value)));
@@ -184,7 +184,7 @@ fn fitting(values: impl Iterator<Item = f64>, count: usize) -> Option<Axis> {
     })
 }
 
-/// The horizontal axis of a quantity that was varied.
+/// The horizontal axis of a numeric parameter.
 fn along(from: f64, to: f64) -> Axis {
     match from > 0.0 && to > WIDE_SPAN * from {
         true => Axis::logarithmic(from, to, TICKS, words::plain),

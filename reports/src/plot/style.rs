@@ -10,8 +10,7 @@ use std::sync::Once;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use plotters::style::{Color, FontStyle, IntoFont, RGBColor, TextStyle, register_font};
 
-/// What plotters draws, per pixel that is shown: its coordinates are integers, and lines drawn on
-/// whole pixels climb like stairs.
+/// plotters units per display pixel. Its coordinates are integers, and lines snapped to whole pixels look jagged.
 pub(crate) const SCALE: f64 = 8.0;
 
 pub(crate) const PAPER: RGBColor = RGBColor(0xFF, 0xFF, 0xFF);
@@ -19,12 +18,12 @@ pub(crate) const INK: RGBColor = RGBColor(0x1B, 0x1F, 0x24);
 pub(crate) const MUTED: RGBColor = RGBColor(0x57, 0x60, 0x6A);
 pub(crate) const GRID: RGBColor = RGBColor(0xE3, 0xE6, 0xEA);
 pub(crate) const AXIS: RGBColor = RGBColor(0x8C, 0x95, 0x9F);
-/// Behind the time in which a fault was active, and how much of it: where faults overlap, more.
+/// The colour and opacity of the shading behind an active fault. Overlapping faults look darker.
 pub(crate) const FAULT_LANE: RGBColor = RGBColor(0xFF, 0xD4, 0x54);
 pub(crate) const FAULT_TINT: f64 = 0.28;
-/// Where a fault began and ended.
+/// The colour of the lines that mark a fault's start and end.
 pub(crate) const FAULT_EDGE: RGBColor = RGBColor(0xE3, 0xC1, 0x66);
-/// Behind the warm-up.
+/// The colour of the shading behind the warm-up.
 pub(crate) const QUIET_LANE: RGBColor = RGBColor(0xF1, 0xF3, 0xF5);
 
 pub(crate) const BLUE: RGBColor = RGBColor(0x00, 0x72, 0xB2);
@@ -34,7 +33,7 @@ pub(crate) const SKY: RGBColor = RGBColor(0x56, 0xB4, 0xE9);
 pub(crate) const ORANGE: RGBColor = RGBColor(0xE6, 0x9F, 0x00);
 pub(crate) const PURPLE: RGBColor = RGBColor(0xCC, 0x79, 0xA7);
 
-/// Nine steps of one hue, from little to much; the same in both schemes of a page.
+/// The heat map's scale from low to high: nine steps of one hue, the same in light and dark mode.
 pub(crate) const HEAT: [RGBColor; 9] = [
     RGBColor(0xF7, 0xFB, 0xFF),
     RGBColor(0xDE, 0xEB, 0xF7),
@@ -46,14 +45,14 @@ pub(crate) const HEAT: [RGBColor; 9] = [
     RGBColor(0x08, 0x51, 0x9C),
     RGBColor(0x08, 0x30, 0x6B),
 ];
-/// Text on pale and on dark steps of [`HEAT`], whatever the scheme of the page.
+/// The text colours on pale and dark steps of [`HEAT`], in both light and dark mode.
 pub(crate) const ON_PALE: RGBColor = RGBColor(0x10, 0x15, 0x1A);
 pub(crate) const ON_DARK: RGBColor = RGBColor(0xFE, 0xFE, 0xFE);
 
-/// Around the best cells: it stands out from pale and dark steps alike.
+/// The outline of a heat map's best cells, which is visible on both pale and dark steps.
 pub(crate) const FRAME: RGBColor = RGBColor(0xD4, 0x5D, 0x01);
 
-/// One colour a line, the most important first.
+/// The line colours, starting with that of the most important line.
 pub(crate) const LINES: [RGBColor; 8] = [BLUE, VERMILION, GREEN, PURPLE, SKY, ORANGE, INK, AXIS];
 
 /// Every colour that a chart may use with its counterpart on a dark page.
@@ -74,12 +73,12 @@ pub(crate) const DARK: [(RGBColor, &str); 14] = [
     (PURPLE, "#E3A0C5"),
 ];
 
-/// A colour as an SVG has it.
+/// Formats a colour as `#RRGGBB`.
 pub(crate) fn hex(RGBColor(red, green, blue): RGBColor) -> String {
     format!("#{red:02X}{green:02X}{blue:02X}")
 }
 
-/// The font's name in an SVG, with what a browser that lacks it takes instead.
+/// The SVG font family, with fallbacks for browsers that lack the font.
 pub(crate) const FAMILY: &str = "Inter, system-ui, sans-serif";
 pub(crate) const REGULAR: &[u8] = include_bytes!("../../fonts/Inter-Regular.ttf");
 pub(crate) const SEMI_BOLD: &[u8] = include_bytes!("../../fonts/Inter-SemiBold.ttf");
@@ -91,7 +90,7 @@ const INTER_HEIGHT: f64 = 1.21;
 /// How much wider than Inter a browser's substitute may be.
 const SUBSTITUTE: f64 = 1.12;
 
-/// How large a chart is drawn; everything in pixels as shown.
+/// The dimensions of a chart, in display pixels.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Canvas {
     pub(crate) width: f64,
@@ -101,11 +100,11 @@ pub(crate) struct Canvas {
     pub(crate) text: f64,
     /// The widest that a label beside the plot may be.
     pub(crate) label_width: f64,
-    /// At most this many points a chart, over all its lines.
+    /// The maximum number of points in a chart, summed over its lines.
     pub(crate) points: usize,
 }
 
-/// For files, desktop pages and paper.
+/// The dimensions for files, desktop pages and printing.
 pub(crate) const WIDE: Canvas = Canvas {
     width: 1040.0,
     panel_height: 340.0,
@@ -116,7 +115,7 @@ pub(crate) const WIDE: Canvas = Canvas {
     points: 3_200,
 };
 
-/// For phones.
+/// The dimensions for phones.
 pub(crate) const PHONE: Canvas = Canvas {
     width: 360.0,
     panel_height: 230.0,
@@ -127,7 +126,7 @@ pub(crate) const PHONE: Canvas = Canvas {
     points: 1_000,
 };
 
-/// A face of the font at a size in pixels.
+/// A font size in pixels, with a weight and a colour.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Type {
     pub(crate) size: f64,
@@ -135,7 +134,7 @@ pub(crate) struct Type {
     pub(crate) color: RGBColor,
 }
 
-/// Which point of a text its position names.
+/// The horizontal alignment of text relative to its position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Anchor {
     Start,
@@ -151,7 +150,7 @@ impl Type {
         f64::from(box_.1.0) / SCALE * (INTER_HEIGHT / PLOTTERS_EM) * SUBSTITUTE
     }
 
-    /// This type as plotters wants it, with texts positioned by the top of their em box.
+    /// Converts to a plotters text style, which positions text by the top of its em box.
     pub(crate) fn font(self, anchor: Anchor) -> TextStyle<'static> {
         register();
         let style = if self.bold { FontStyle::Bold } else { FontStyle::Normal };
@@ -179,7 +178,7 @@ impl Type {
         String::new()
     }
 
-    /// Like [`Type::fitted`], for a label that may contain `name=value` pairs. The values distinguish such labels, so
+    /// Like [`Font::fitted`], for a label that may contain `name=value` pairs. The values distinguish such labels, so
     /// the names are shortened first, and then dropped.
     pub(crate) fn fitted_label(self, label: &str, width: f64) -> String {
         let shortened = |most: usize| {
@@ -210,7 +209,7 @@ impl Type {
     }
 }
 
-/// Makes the embedded font known to plotters, once a process.
+/// Registers the embedded font with plotters, once per process.
 fn register() {
     static DONE: Once = Once::new();
     DONE.call_once(|| {

@@ -8,7 +8,7 @@ use sim_core::study::StudyResults;
 use super::*;
 use crate::{sample, sample_study};
 
-/// The boxes around the ink of all texts in the embedded font, in pixels as shown.
+/// Collects each text with its bounding box in display pixels, as rendered in the embedded font.
 fn texts(group: &Group, found: &mut Vec<(String, resvg::tiny_skia::Rect)>) {
     for node in group.children() {
         match node {
@@ -23,7 +23,7 @@ fn texts(group: &Group, found: &mut Vec<(String, resvg::tiny_skia::Rect)>) {
     }
 }
 
-/// `results` with faults that overlap, strike at once, and last beyond the end.
+/// Adds faults to `results` that overlap, are instantaneous, or last beyond the end of the run.
 fn faulty(mut results: Results) -> Results {
     results.tables = vec![sample::faults(&[
         ("stock: a third of the workers die", "600", "900"),
@@ -141,7 +141,8 @@ fn no_text_leaves_its_chart_nor_touches_another() {
     }
 }
 
-/// Studies of every shape: small, large, of a quantity alone, of names alone, scattered, one at a time.
+/// Studies of every design: a small grid, a large grid, one numeric factor, one categorical factor, scattered points,
+/// and one factor at a time.
 fn studies() -> [StudyResults; 6] {
     let scattered = {
         let mut results = sample_study::grown(12, 12);
@@ -202,7 +203,7 @@ fn charts_of_studies_are_chosen_by_their_design() {
     ");
 }
 
-/// All of its texts are inside, and none is over another.
+/// Asserts that all text is inside the chart and that no two texts overlap.
 pub(super) fn legible(plot: &Plot) {
     roxmltree::Document::parse(&plot.svg).expect("well-formed");
     let tree = png::tree(&plot.svg);
@@ -222,7 +223,7 @@ pub(super) fn legible(plot: &Plot) {
     }
 }
 
-/// What an SVG draws with the edge of a fault: the stroke's horizontal and vertical extent.
+/// The x coordinate, top and bottom of each line that marks a fault's start or end.
 fn fault_edges(svg: &str) -> Vec<(f64, f64, f64)> {
     let tree = roxmltree::Document::parse(svg).expect("well-formed");
     let edge = format!("#{:02X}{:02X}{:02X}", style::FAULT_EDGE.0, style::FAULT_EDGE.1, style::FAULT_EDGE.2);
@@ -238,7 +239,7 @@ fn fault_edges(svg: &str) -> Vec<(f64, f64, f64)> {
 #[test]
 fn no_fault_runs_through_the_title_of_a_panel() {
     let mut results = sample::cluster();
-    // Titles of panels stand at the left, where the run begins.
+    // Panel titles are on the left, so early faults could cross them.
     results.tables = vec![sample::faults(&[("Crash 1 of shop", "20", "20"), ("Drain", "70", "70")])];
     let plots = plots(&results);
     let plot = plots.iter().find(|plot| plot.name == "cluster").expect("a chart of panels");
@@ -257,7 +258,7 @@ fn nothing_is_drawn_where_a_line_that_ended_early_has_no_data() {
     let mut results = sample::quiet();
     for group in results.series.iter_mut().flat_map(|series| &mut series.groups) {
         let half = group.t_s.len() / 2;
-        // The others go on, so the chart does.
+        // Only one line ends early, so the time axis keeps its length.
         group.values[0][half..].fill(f64::NAN);
     }
     let plots = plots(&results);
@@ -279,7 +280,7 @@ fn nothing_is_drawn_where_a_line_that_ended_early_has_no_data() {
 fn every_colour_has_its_counterpart_on_a_dark_page() {
     let written = |color: RGBColor| format!("#{:02X}{:02X}{:02X}", color.0, color.1, color.2);
     let mut dark: Vec<String> = style::DARK.map(|(color, _)| written(color)).to_vec();
-    // These are read on any page.
+    // These colours are the same in light and dark mode.
     dark.extend(style::HEAT.into_iter().chain([style::ON_PALE, style::ON_DARK, style::FRAME]).map(written));
     let of_runs =
         [crowded(), sample::cluster(), sample::meshed()].into_iter().flat_map(|results| plots(&faulty(results)));
@@ -325,7 +326,7 @@ fn gaps_extremes_and_lone_values_are_drawn() {
     }
 }
 
-/// A run in which so many versions each took over a service for a while.
+/// A run with `versions` releases, each of which takes over all traffic of its service.
 fn releasing(versions: usize) -> Results {
     let column = |name: &str, unit: &str| Column { name: name.to_owned(), unit: unit.to_owned() };
     let group = |at: usize| {
@@ -367,7 +368,7 @@ fn a_share_that_jumps_is_drawn_upright() {
         let numbers = points.split([',', ' ']).filter(|part| !part.is_empty());
         let numbers: Vec<f64> = numbers.map(|part| part.parse::<f64>().expect("a number") / style::SCALE).collect();
         let spots: Vec<(f64, f64)> = numbers.chunks(2).map(|pair| (pair[0], pair[1])).collect();
-        // Beside the plot a line leans towards its name.
+        // Ignore the sloped connector between the line and its label.
         let in_plot = |pair: &[(f64, f64)]| pair[1].0 < 800.0 && (pair[1].1 - pair[0].1).abs() > 20.0;
         spots.windows(2).filter(|pair| in_plot(pair)).map(|pair| pair[1].0 - pair[0].0).collect::<Vec<_>>()
     });

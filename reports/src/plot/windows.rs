@@ -9,36 +9,36 @@ use sim_core::alert::AlertOutcome;
 use sim_core::order::Order;
 use sim_core::results::Results;
 
-/// A stretch of time worth marking in every chart over time.
+/// A period that is marked in every time series chart.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Window {
-    /// What happened, as the scenario names it.
+    /// The name of the fault, action, release or alert.
     pub(crate) name: String,
-    /// What it is one of: one of [`KINDS`].
+    /// One of [`KINDS`].
     pub(crate) kind: &'static str,
-    /// The service that is released; none for all else.
+    /// The released service, or `None` if this is not a release.
     pub(crate) service: Option<String>,
-    /// When it began, in virtual seconds.
+    /// The start, in simulated seconds.
     pub(crate) from_s: f64,
-    /// When it ended, in virtual seconds; the same for what took no time.
+    /// The end, in simulated seconds. It equals the start for an instantaneous event.
     pub(crate) to_s: f64,
 }
 
-/// What is marked in charts over time.
+/// The kinds of periods that time series charts mark.
 pub(crate) const KINDS: [&str; 4] = ["faults", "actions", "releases", "alerts"];
 
-/// "faults", "releases", "faults and releases"; empty if there are none.
+/// The kinds of `windows` as text, such as "faults and releases". Empty if there are none.
 pub(crate) fn kinds<'a>(windows: impl IntoIterator<Item = &'a Window>) -> String {
     let windows: Vec<&Window> = windows.into_iter().collect();
     let there = KINDS.into_iter().filter(|kind| windows.iter().any(|window| window.kind == *kind));
     there.collect::<Vec<_>>().join(" and ")
 }
 
-/// When faults were active, people acted, releases were under way and alerts rang, in the order in which they began.
+/// The periods of all faults, operator actions, releases and firing alerts, ordered by start time.
 pub(crate) fn windows(results: &Results) -> Vec<Window> {
     let mut all = stretches(results, "faults", ["fault", "begun_s", "ended_s"]);
     all.extend(stretches(results, "actions", ["action", "done_s", "ended_s"]));
-    // What a pipeline brings may come again and again.
+    // A pipeline may deploy the same release several times.
     let deployments = stretches(results, "pushes", ["change", "deploying_s", "deployed_s"]);
     for release in releases(results) {
         let times = deployments.iter().filter(|deployment| deployment.name == release.name);
@@ -51,7 +51,7 @@ pub(crate) fn windows(results: &Results) -> Vec<Window> {
     all
 }
 
-/// When releases were under way: from the first entry of each to the last.
+/// The period of each release, from its first log entry to its last.
 fn releases(results: &Results) -> Vec<Window> {
     let mut windows: Vec<Window> = Vec::new();
     let mut places = BTreeMap::new();
@@ -97,7 +97,7 @@ fn alerts(results: &Results) -> Vec<Window> {
     windows
 }
 
-/// What is in a log with these columns for its name, its beginning and its end.
+/// Reads periods from the table `kind`. `columns` names the columns with the name, start and end.
 fn stretches(results: &Results, kind: &'static str, columns: [&str; 3]) -> Vec<Window> {
     let window = |[name, begun, ended]: [&str; 3]| {
         let from_s = begun.parse::<f64>().ok()?;

@@ -8,8 +8,8 @@ use sim_core::results::{DegradedPeriod, Results};
 use super::{LISTED_MAX, on_average};
 use crate::words;
 
-/// Counters that are worth a sentence even at a rate that is no incident: the metric, its kind of harm, and the words
-/// before and after the component's name.
+/// Counters that are reported even if their rate is too low for an incident: the metric, its kind of harm, and the
+/// words before and after the component's name.
 const TOLERATED: [(&str, Harm, &str, &str); 2] = [
     (metric::STALE, Harm::StaleReads, "reads from", "were stale (missed an acknowledged write)"),
     (metric::HANDLED_AGAIN, Harm::Redelivery, "records in", "were processed more than once"),

@@ -18,7 +18,7 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
     outcomes(results, &rules).into_iter().chain(gaps.into_iter().flatten()).collect()
 }
 
-/// The words for an outcome.
+/// The display label of an outcome.
 pub(crate) fn label(outcome: AlertOutcome) -> &'static str {
     match outcome {
         AlertOutcome::Fired => "fired",

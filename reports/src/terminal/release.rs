@@ -6,7 +6,7 @@ use super::Pen;
 use super::table::{self, Column};
 use crate::release::{self, FIGURES, Release};
 
-/// The importance of each column, in the order of [`FIGURES`].
+/// The importance of each column, in the order of [`METRICS`].
 const IMPORTANCE: [u8; FIGURES.len()] = [7, 4, 6, 5, 3, 2];
 
 /// One row for each release. Empty if there are none.

@@ -11,9 +11,9 @@ use crate::words;
 
 /// The most columns that the name of a component or policy takes.
 const OWN_NAME_MAX: usize = 44;
-/// The columns of a name that the mark of a root cause never displaces.
+/// The minimum width of a name that is truncated to make room for the root cause mark.
 const NAME_MIN: usize = 8;
-/// The columns that a name leaves for values, at least.
+/// The minimum width that names leave for the value columns.
 const VALUES_MIN: usize = 12;
 /// The heading of the column with each subject's most frequent error.
 const MAIN_ERROR: &str = "main error";

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use scenarios::Loaded;
 use scenarios::text::Source;
 
-/// A thousand replicas at 70 %, power of two choices, a timeout that is hardly ever due.
+/// 1,000 replicas at 70% utilisation, with a power-of-two-choices balancer and a timeout that rarely fires.
 const FLEET: &str = r#"Scenario(
     name: "Request path",
     duration: "4s",
@@ -30,13 +30,13 @@ pub(crate) fn fleet() -> Loaded {
     parse(FLEET)
 }
 
-/// The same through a network that takes half a millisecond each way: four events a request.
+/// Like [`fleet`], with a network delay of 0.5 ms each way, which makes four events per request.
 pub(crate) fn fleet_apart() -> Loaded {
     let region = r#"regions: { "here": (zones: 3) }, services: {"#;
     parse(&FLEET.replacen("services: {", region, 1))
 }
 
-/// The same with a stack of five policies around each call, all of which learn from how calls end.
+/// Like [`fleet`], with five policies around each call, all of which track call outcomes.
 pub(crate) fn fleet_guarded() -> Loaded {
     let stack = r#"policies: [
         CircuitBreaker(), Bulkhead(at_once: 4000), Retry(budget: Share("20%")),
@@ -45,7 +45,7 @@ pub(crate) fn fleet_guarded() -> Loaded {
     parse(&FLEET.replacen(r#"policies: [Timeout("1s")]"#, stack, 1))
 }
 
-/// The same with CPU limits, and four pods on each node.
+/// Like [`fleet`], with CPU limits and four pods per node.
 pub(crate) fn fleet_limited() -> Loaded {
     let nodes = r#"nodes: { "pool": (count: 250, cpu: "16", memory: "64GiB") }, services: {"#;
     let pod = r#"workers: 4, pod: (cpu: "3500m", cpu_limit: "3500m"),"#;
@@ -56,7 +56,7 @@ fn parse(text: &str) -> Loaded {
     scenarios::parse(&Source::new("request path", text), Path::new("")).expect("the scenario is valid")
 }
 
-/// Runs it: how many requests there were, and the digest.
+/// Runs a scenario, and returns the number of requests and the digest.
 pub(crate) fn run(loaded: &Loaded) -> (u64, u64) {
     let run = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &AtomicBool::new(false));
     (run.results.requests, run.results.digest)

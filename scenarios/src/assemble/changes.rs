@@ -12,7 +12,7 @@ use sim_core::SimDuration;
 use super::Assembly;
 
 impl Assembly<'_> {
-    /// What each list of new values changes.
+    /// For each list of settings that an action sets, the changes that apply it and those that revert it.
     pub(super) fn changes(&self, distances: &[Vec<SimDuration>]) -> Changes {
         let change = |strike: InjectionSpec<'_>| {
             let Named::Values(set) = strike.what.names() else { return None };
@@ -24,7 +24,7 @@ impl Assembly<'_> {
         self.scenario.strikes().filter_map(change).collect()
     }
 
-    /// What makes a system that is set as one scenario says behave as the other says.
+    /// The changes that turn a running system configured as `before` into one configured as `after`.
     fn between(&self, now: &Scenario, then: &Scenario, distances: &[Vec<SimDuration>]) -> Vec<Change> {
         let mut changes = Vec::new();
         for (index, (old, new)) in now.services.values().zip(then.services.values()).enumerate() {
@@ -58,7 +58,7 @@ impl Assembly<'_> {
     }
 }
 
-/// What surrounds the calls of each site.
+/// The policies of each call site.
 fn policies(scenario: &Scenario) -> Vec<Vec<CallPolicy>> {
     let mut all = Vec::new();
     each_call(scenario, &mut |_, _, policies| all.push(policies.to_vec()));

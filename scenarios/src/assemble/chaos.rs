@@ -16,7 +16,7 @@ impl Assembly<'_> {
         let changes = self.changes(distances);
         let surroundings = BuildContext { changes, ..self.layout.chaos_surroundings(self.inputs) };
         for (index, (strike, title)) in self.scenario.strikes().zip(&self.layout.faults).enumerate() {
-            // By what it is, not by where it stands: another fault before it changes nothing.
+            // A fault's random stream depends on its title, not its index, so adding another fault does not change it.
             let mut fault = chaos::Fault::new(title, strike.what, strike.when, &surroundings, self.seed);
             (fault.target, fault.from) = (self.target(strike.target), self.target(strike.from));
             fault.lasts = strike.lasts;

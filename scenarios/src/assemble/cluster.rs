@@ -22,7 +22,7 @@ use super::Assembly;
 pub(super) type ProbeSites = Vec<Option<SiteId>>;
 
 impl Assembly<'_> {
-    /// How the cluster works, where regions are so far from each other.
+    /// Builds the cluster's settings. `distances` holds the network delays between regions.
     pub(super) fn cluster_settings(&self, distances: &[Vec<SimDuration>]) -> ClusterSettings {
         let cluster = self.scenario.cluster();
         ClusterSettings {
@@ -30,7 +30,7 @@ impl Assembly<'_> {
                 ControlPlane::Instant => cluster::ControlPlane::After(SimDuration::ZERO),
                 ControlPlane::Delay(delay) => cluster::ControlPlane::After(*delay),
                 ControlPlane::Raft(group) => {
-                    // It has so little to decide that watching it costs nothing.
+                    // The control plane commits so few entries that checking Raft's guarantees costs almost nothing.
                     let settings = CouncilSettings { checked: true, ..self.council(group, distances) };
                     cluster::ControlPlane::Agreed(Box::new(settings))
                 }
@@ -54,7 +54,7 @@ impl Assembly<'_> {
         }
     }
 
-    /// Members that agree, each in its place.
+    /// Builds the settings of a consensus group, including the locations of its members.
     pub(super) fn council(&self, group: &RaftGroup, distances: &[Vec<SimDuration>]) -> CouncilSettings {
         let seats = self.layout.seats(group);
         let count = seats.len();
@@ -62,7 +62,7 @@ impl Assembly<'_> {
             (Some(one), Some(other)) if one != other => distances[usize::from(one.0.0)][usize::from(other.0.0)],
             _ => SimDuration::ZERO,
         };
-        // Without regions, in a zone that nothing else is in, and that is never lost.
+        // Without regions, members are placed in a zone of their own, which never fails.
         let nowhere = (RegionId(0), ZoneId(u16::MAX));
         let places = seats.iter().map(|seat| seat.unwrap_or(nowhere));
         CouncilSettings {
@@ -79,7 +79,7 @@ impl Assembly<'_> {
         }
     }
 
-    /// Adds what runs a service: a replica set for each of its groups.
+    /// Adds one replica set for each of a service's groups.
     pub(super) fn add_replica_sets(
         &self,
         world: &mut World,

@@ -10,15 +10,15 @@ use crate::plot::style::{AXIS, BLUE, GREEN, VERMILION};
 use crate::study;
 use crate::words;
 
-/// Rows that a chart can have.
+/// The maximum number of rows in a chart.
 const ROWS_MAX: usize = 40;
-/// Where intervals end that reach to nothing or below, as a share of what is compared with.
+/// The smallest plotted ratio to the baseline. Intervals that extend below it are clipped.
 const LEAST: f64 = 0.05;
-/// Ratios that span more than this are drawn by magnitude.
+/// The axis is logarithmic if the ratios span more than this factor.
 const WIDE: f64 = 4.0;
 
 impl Chooser<'_> {
-    /// Everything that a figure was compared in.
+    /// A forest plot of all comparisons of one metric.
     pub(super) fn differences(&self, metric: usize) -> Option<Chart> {
         let results = self.results;
         let of = &results.metrics[metric];
@@ -96,7 +96,7 @@ impl Chooser<'_> {
     }
 }
 
-/// How differences are placed.
+/// The horizontal axis of the plot, for relative or absolute differences.
 struct Scale {
     axis: Axis,
     label: String,
@@ -105,7 +105,7 @@ struct Scale {
 }
 
 impl Scale {
-    /// By what factor the figure is larger or smaller.
+    /// An axis of ratios to the baseline, labelled as percentage changes.
     fn of_shares(all: &[&Comparison]) -> Scale {
         let ends = all.iter().filter_map(|one| one.relative).flat_map(|(value, low, high)| [value, low, high]);
         let ratios = ends.map(|share| (1.0 + share).max(LEAST));
@@ -146,7 +146,7 @@ impl Scale {
     }
 }
 
-/// "+20", "0", "−50".
+/// Formats a value with its sign: "+20", "0", "−50".
 fn signed(value: f64) -> String {
     format!("{}{}", if value > 0.0 { "+" } else { "" }, words::plain(value.round()))
 }

@@ -14,18 +14,18 @@ use crate::plot::style::BLUE;
 use crate::study;
 use crate::words;
 
-/// Settings of all factors together that a chart can show.
+/// The maximum number of rows in a chart, with one row per level of each factor.
 const ROWS_MAX: usize = 40;
-/// Factors that have a chart of their own.
+/// The maximum number of factors that get a scatter plot.
 const FACTORS_MAX: usize = 6;
 
 impl Chooser<'_> {
-    /// What each factor does on average.
+    /// A chart of the main effect of each factor on a metric.
     pub(super) fn effects(&self, metric: usize) -> Option<Chart> {
         let (results, of) = (self.results, &self.results.metrics[metric]);
         let varied = results.factors.iter().filter(|factor| factor.levels.len() > 1);
         let settings: usize = varied.clone().map(|factor| factor.levels.len()).sum();
-        // One quantity alone is drawn as a line.
+        // A single numeric factor already has a line chart.
         let known = varied.clone().count() == 1 && varied.clone().all(is_numeric);
         if settings == 0 || settings > ROWS_MAX || known || !(self.is_grid() || self.is_one_at_a_time()) {
             return None;
@@ -83,7 +83,7 @@ impl Chooser<'_> {
         )
     }
 
-    /// The points that tell of a setting.
+    /// The points from which the mean at one level of a factor is computed.
     fn points_of(&self, factor: usize, level: usize) -> Vec<usize> {
         let mut points = self.points_at(&[(factor, level)]);
         if !self.is_grid() {
@@ -94,7 +94,7 @@ impl Chooser<'_> {
         points
     }
 
-    /// Every point by each quantity that was varied, where points are scattered.
+    /// One scatter plot per numeric factor, for designs that are neither a grid nor one-at-a-time.
     pub(super) fn by_factor(&self, metric: usize) -> Vec<Chart> {
         if self.is_grid() || self.is_one_at_a_time() {
             return Vec::new();

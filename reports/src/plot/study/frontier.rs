@@ -7,7 +7,7 @@ use crate::plot::chart::{Chart, Mark, Measure, ScatterChart};
 use crate::{study, words};
 
 impl Chooser<'_> {
-    /// The first of the frontier's figures, which is the cost where there is one, against each other.
+    /// Plots each of the frontier's metrics against its first metric, which is the cost if there is one.
     pub(super) fn frontiers(&self) -> Vec<Chart> {
         let over = &self.results.frontier_metrics;
         let Some((&x, others)) = over.split_first() else { return Vec::new() };

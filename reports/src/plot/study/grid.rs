@@ -15,11 +15,11 @@ use crate::plot::chart::{Across, Band, Cell, Chart, HeatChart, HeatColumns, Line
 use crate::plot::style::LINES;
 use crate::study;
 
-/// Settings that are written below an axis, each at its place.
+/// The maximum number of parameter values that are labelled individually on an axis.
 const SETTINGS_MAX: usize = 12;
-/// The largest field of cells.
+/// The maximum number of rows in a heat map.
 const ROWS_MAX: usize = 16;
-/// Pairs of factors that have a chart.
+/// The maximum number of factor pairs that are charted.
 const PAIRS_MAX: usize = 3;
 /// Values that differ by less than this fraction are tied.
 const ROUNDING: f64 = 1e-9;
@@ -27,15 +27,15 @@ const ROUNDING: f64 = 1e-9;
 const AVERAGED: &str = "averaged over the other parameters";
 
 impl Chooser<'_> {
-    /// How a figure answers to each factor that is a quantity, with a line a setting of another; if no factor
-    /// is one, the lines of two factors.
+    /// Charts a metric against each numeric factor, with one line per level of another factor. Pairs of non-numeric
+    /// factors are charted too.
     pub(super) fn responses(&self, metric: usize) -> Vec<Chart> {
         if !self.is_grid() {
             return Vec::new();
         }
         let factors = &self.results.factors;
         let varied: Vec<usize> = (0..factors.len()).filter(|at| factors[*at].levels.len() > 1).collect();
-        // Whoever is compared has the lines; what is a quantity goes below.
+        // The compared factor gets the lines, and a numeric factor gets the horizontal axis.
         let compared = self.compared();
         let mut pairs = Vec::new();
         for &across in &varied {
@@ -57,7 +57,7 @@ impl Chooser<'_> {
         pairs.into_iter().take(PAIRS_MAX).filter_map(|(across, lines)| self.response(metric, across, lines)).collect()
     }
 
-    /// The factor whose settings are held against each other.
+    /// The factor whose levels the study compares.
     fn compared(&self) -> Option<usize> {
         let of_winners = self.results.winners.first().and_then(|winner| winner.shared.iter().position(Option::is_none));
         of_winners.or_else(|| self.results.factors.iter().position(|factor| !is_numeric(factor)))
@@ -76,7 +76,7 @@ impl Chooser<'_> {
         let ends = drawn.iter().flat_map(|line| &line.bands).flat_map(|band| &band.points);
         let ends = ends.flat_map(|point| [point.1, point.2]);
         let values = drawn.iter().flat_map(|line| &line.points).map(|point| point.1);
-        // Where an interval reaches below zero, the axis of what cannot be negative need not.
+        // Ignore interval ends below zero, because the metric cannot be negative.
         let axis = fitting(values.chain(ends.filter(|end| *end > 0.0)), TICKS)?;
         let label = with_unit(of);
         let label = if axis.logarithmic { format!("{label}, log scale") } else { label };
@@ -108,7 +108,7 @@ impl Chooser<'_> {
         )
     }
 
-    /// The figure along a factor, at one setting of another if one is given.
+    /// The line of a metric along a factor, at one level of another factor if `at` is given.
     fn line(&self, metric: usize, across: usize, at: Option<(usize, usize)>, color: RGBColor) -> Line {
         let factor = &self.results.factors[across];
         let (mut points, mut band) = (Vec::new(), Vec::new());
@@ -210,7 +210,7 @@ fn best_of_each_column(candidates: &[Cell], values: &[Vec<f64>], better: Better)
     candidates.iter().filter(is_best).copied().collect()
 }
 
-/// The horizontal axis of a factor: its settings, at scale if they are quantities.
+/// The horizontal axis of a factor: to scale if its levels are numeric, otherwise categorical.
 fn across_of(factor: &Factor) -> Across {
     let name = factor.name.clone();
     let known: Vec<(f64, &str)> =
