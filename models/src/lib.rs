@@ -12,13 +12,13 @@
 //! | Simulation state, events and invariants | [`world`], [`check`] |
 //! | Request path | [`traffic`], [`requests`], [`policy`], [`balance`], [`connection`], [`network`], [`service`] |
 //! | Caches, queues, databases and other components | [`component`] |
-//! | Kubernetes | [`cluster`], [`pod`], [`node`], [`schedule`], [`api`], [`incident`], [`amount`] |
+//! | Kubernetes | [`cluster`], [`pod`], [`node`], [`schedule`], [`api`], [`self_healing`], [`amount`] |
 //! | Autoscaling | [`scale`], [`cluster_autoscaler`] |
 //! | Releases and CI/CD | [`rollout`], [`pipeline`], [`gitops`] |
-//! | Consensus | [`raft`], [`council`] |
+//! | Consensus | [`raft`], [`consensus`] |
 //! | Faults and operator actions | [`chaos`] |
 //! | Strategies from other crates, and from scripts | [`plugin`], [`script`] |
-//! | Shared types | [`outcome`], [`place`], [`reading`], [`slots`] |
+//! | Shared types | [`outcome`], [`place`], [`metric_spec`], [`slots`] |
 //!
 //! # Extension traits
 //!

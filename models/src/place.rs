@@ -12,24 +12,24 @@ pub struct ZoneId(pub u16);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u32);
 
-/// A place that can send and receive.
+/// The network location of a sender or receiver.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Place {
     /// The region.
     pub region: RegionId,
-    /// The zone, of that region.
+    /// The zone, which is in `region`.
     pub zone: ZoneId,
-    /// The node, of that zone.
+    /// The node, which is in `zone`.
     pub node: NodeId,
 }
 
-/// What a message finds that reaches a replica.
+/// How a replica responds to an incoming message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reachability {
-    /// Somebody who listens.
+    /// A process is listening.
     Listening,
-    /// A machine on which nobody listens: connections are refused.
+    /// The node is up but no process is listening, so connections are refused.
     Refusing,
-    /// Nothing at all: its machine is dead, and messages get lost.
+    /// The node is down, so messages are lost.
     Unreachable,
 }

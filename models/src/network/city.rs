@@ -20,7 +20,7 @@ use sim_core::SimDuration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct City(u8);
 
-/// So many cities at the head of the table are measured.
+/// The number of cities at the start of `CITIES` that have a row in the latency table.
 const MEASURED: usize = 14;
 
 /// Name, latitude, longitude, and other names, among them those of the clouds' regions.
@@ -113,7 +113,7 @@ const CITIES: [(&str, f64, f64, &str); 82] = [
 /// Cities with the latencies of a measured neighbour.
 const BESIDE: [(&str, &str); 2] = [("new-york", "ashburn"), ("toronto", "montreal")];
 
-/// From each measured city to those before it, in microseconds.
+/// The one-way latency from each measured city to those listed before it, in microseconds.
 #[rustfmt::skip]
 const ONE_WAY_MICROS: [&[u64]; MEASURED] = [
     &[], // tokyo
@@ -143,7 +143,7 @@ impl City {
         CITIES[usize::from(self.0)].0
     }
 
-    /// The city of that name, or with that region of a cloud; "São Paulo" is "sao-paulo".
+    /// Finds a city by its name or by a cloud region name. Names are normalised, so "São Paulo" matches "sao-paulo".
     pub fn named(name: &str) -> Option<City> {
         let wanted: String = name.trim().to_lowercase().chars().map(plain).collect();
         City::all().find(|city| {
@@ -162,7 +162,7 @@ impl City {
         Some(SimDuration::from_micros(micros.round() as u64))
     }
 
-    /// Its row among the measured ones, if it has one.
+    /// The city's row in the latency table, if it has one.
     fn row(self) -> Option<usize> {
         let beside = BESIDE.iter().find(|(name, _)| *name == self.name()).map(|(_, measured)| *measured);
         (0..MEASURED).find(|&row| CITIES[row].0 == beside.unwrap_or(self.name()))
@@ -177,16 +177,16 @@ impl City {
     }
 }
 
-/// What a kilometre takes where nothing is measured: half the speed of light in glass.
+/// The latency per kilometre of unmeasured routes, which corresponds to half the speed of light in fibre.
 const MICROS_PER_KM: f64 = 10.0;
 
-/// What the table says of two rows, if they are two.
+/// The latency between two rows of the table in microseconds. `None` if either is missing or they are the same.
 fn measured(one: Option<usize>, other: Option<usize>) -> Option<u64> {
     let (one, other) = (one?, other?);
     ONE_WAY_MICROS[one.max(other)].get(one.min(other)).copied()
 }
 
-/// The microseconds between two cities, at the pace of the way between two measured ones.
+/// Estimates the latency between two cities in microseconds, from the speed between two nearby measured cities.
 fn estimated(from: City, to: City, near_from: usize, near_to: usize) -> f64 {
     let pace = measured(Some(near_from), Some(near_to))
         .map_or(MICROS_PER_KM, |micros| micros as f64 / kilometres(City(near_from as u8), City(near_to as u8)));
@@ -204,7 +204,7 @@ fn kilometres(from: City, to: City) -> f64 {
     2.0 * 6371.0 * libm::asin(haversine.sqrt())
 }
 
-/// A letter without its accent; spaces are hyphens.
+/// Removes a letter's accent, and turns spaces and underscores into hyphens.
 fn plain(letter: char) -> char {
     match letter {
         ' ' | '_' => '-',
@@ -231,7 +231,7 @@ mod tests {
         City::named(name).unwrap_or_else(|| panic!("no city {name}"))
     }
 
-    /// Milliseconds from each city (row) to each.
+    /// The matrix of one-way latencies between all cities, in milliseconds.
     fn ways() -> Vec<Vec<f64>> {
         let way = |from: City, to: City| from.one_way(to).map_or(0.0, SimDuration::as_millis_f64);
         City::all().map(|from| City::all().map(|to| way(from, to)).collect()).collect()
@@ -264,7 +264,7 @@ mod tests {
 
     #[test]
     fn estimates_come_near_what_is_measured() {
-        // As if each of the thirteen cities with a region had not been measured itself.
+        // Leave-one-out check: estimate each of the thirteen measured cities from its nearest neighbour.
         let mut ratios = Vec::new();
         for from in 0..MEASURED - 1 {
             let others = (0..MEASURED - 1).filter(|&other| other != from);

@@ -2,8 +2,7 @@
 //!
 //! There are four distance classes: same node, same zone, same region and different regions. A pair of locations maps
 //! to a [`Route`]. A message takes the route's latency, plus jitter, plus retransmission timeouts if it is lost. A
-//! route without randomness has a constant latency . A route with zero latency needs no
-//! event.
+//! route without randomness has a constant latency. A route with zero latency needs no event.
 //!
 //! Not modelled: bandwidth and congestion (messages do not delay each other), and message order within a connection.
 
@@ -22,29 +21,29 @@ pub use city::City;
 pub use settings::{Link, NetworkSettings, Region};
 pub(crate) use transport::{hold_up, transmission_after};
 
-/// A class of equally distant pairs of places, directed.
+/// A distance class: the same node, zone or region, or an ordered pair of regions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Route(u32);
 
 const SAME_NODE: u32 = 0;
 const SAME_ZONE: u32 = 1;
 const SAME_REGION: u32 = 2;
-/// Routes between regions follow, by sender and receiver.
+/// The first index of the routes between regions, which are ordered by sender and then receiver.
 const BETWEEN_REGIONS: u32 = 3;
 
-/// Latencies ready to draw from.
+/// The network, with a latency sampler for each route.
 #[derive(Clone, Debug)]
 pub struct Network {
-    /// By [`Route`].
+    /// The latency of each route, indexed by [`Route`].
     paths: Vec<Path>,
     regions: u32,
-    /// What the chance of regions goes by: hashes of their names.
+    /// The hash of each region's name, which seeds its random streams.
     identities: Vec<u64>,
     jitter: f64,
     loss: f64,
 }
 
-/// What is known of one route.
+/// The latency of one route.
 #[derive(Clone, Debug)]
 struct Path {
     latency: Sampler,
@@ -55,7 +54,7 @@ struct Path {
 
 impl Path {
     fn new(latency: &Distribution, settings: &NetworkSettings, recordings: &Recordings) -> Path {
-        // An infinite mean cannot be waited for; it only serves as a round-trip estimate here.
+        // The mean only serves as a round-trip estimate, so an infinite mean is capped.
         let mean = latency.mean(recordings).map_or(SimDuration::MAX, SimDuration::from_secs_f64);
         let fixed = match latency {
             Distribution::Constant(span) if settings.loss == Ratio::ZERO => {
@@ -80,7 +79,7 @@ impl Network {
         Network::new(&settings, &[], &Recordings::default())
     }
 
-    /// The network between `regions`, in the scenario's order, by name; without any it is one region.
+    /// Creates the network between the named `regions`, given in scenario order. An empty list means a single region.
     ///
     /// Panics if the settings do not pass [`NetworkSettings::validate`] or a recording is missing.
     pub fn new(settings: &NetworkSettings, regions: &[(String, Region)], recordings: &Recordings) -> Network {
@@ -110,7 +109,7 @@ impl Network {
         }
     }
 
-    /// What a region's chance goes by, whichever number it has.
+    /// The key of a region's random streams, which does not depend on the region's index.
     pub(crate) fn identity(&self, region: RegionId) -> u64 {
         self.identities.get(usize::from(region.0)).copied().unwrap_or_default()
     }
@@ -126,8 +125,8 @@ impl Network {
         self.path(route).fixed
     }
 
-    /// How long this message takes; `None` if it is lost more often than the transport tries, of
-    /// which the sender hears after [`Network::patience`].
+    /// Samples the delay of one message. Returns `None` if all its retransmissions are lost, which the sender detects
+    /// after [`Network::transport_timeout`].
     pub fn delay(&self, route: Route, draws: &mut RequestRng) -> Option<SimDuration> {
         let path = self.path(route);
         if path.fixed.is_some() {
@@ -140,7 +139,7 @@ impl Network {
         Some(latency + transport::hold_up(self.loss, path.mean * 2, draws)?)
     }
 
-    /// The mean time there and back.
+    /// The mean round-trip time.
     pub(crate) fn round_trip(&self, route: Route) -> SimDuration {
         self.path(route).mean * 2
     }
@@ -175,7 +174,7 @@ impl Route {
     }
 }
 
-/// The latency from one region to another: as a link says, or from their cities.
+/// The latency between two regions, from an explicit link or else from their cities.
 fn between(settings: &NetworkSettings, one: &(String, Region), other: &(String, Region)) -> Distribution {
     if let Some(latency) = settings.between(&one.0, &other.0) {
         return latency.clone();

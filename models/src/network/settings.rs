@@ -79,8 +79,7 @@ impl Default for NetworkSettings {
 }
 
 impl NetworkSettings {
-    /// Says what is wrong with the settings or the regions, if anything: the place, then the
-    /// complaint. Regions come in the scenario's order, with their names.
+    /// Validates the settings and the named `regions`, which are given in scenario order.
     pub fn validate(&self, regions: &[(String, Region)]) -> Result<(), SettingsError> {
         regions.iter().try_for_each(check_region)?;
         let distances =

@@ -84,7 +84,7 @@ fn a_lost_message_costs_a_round_trip_and_the_least_timeout() {
     let mut counts = [0; 3];
     for _ in 0..10_000 {
         let delay = network.delay(route, &mut RequestRng::new(sim_core::Draw::next_u64(&mut draws))).unwrap();
-        // 216 ms, then 432 ms, then 864 ms on top of the 8 ms that got through.
+        // The retransmission timeouts of 216 ms, 432 ms and 864 ms add to the 8 ms latency.
         match delay.as_nanos() / 1_000_000 {
             8 => counts[0] += 1,
             224 => counts[1] += 1,

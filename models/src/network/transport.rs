@@ -33,14 +33,14 @@ pub(crate) fn hold_up(loss: f64, round_trip: SimDuration, draws: &mut impl Draw)
     None
 }
 
-/// When a message that is sent at `sent` is transmitted, again and again, until the sender gives up.
+/// The times of all transmissions of a message first sent at `sent`, until the sender gives up.
 fn transmissions(round_trip: SimDuration, sent: Time) -> impl Iterator<Item = Time> {
     let pauses = std::iter::successors(Some(pause_first(round_trip)), |pause| Some((*pause * 2).min(RTO_MAX)));
     let times = pauses.scan(sent, |at, pause| Some(std::mem::replace(at, *at + pause)));
     times.take(RETRANSMISSIONS as usize + 1)
 }
 
-/// The first transmission after `now` of what was sent first at `sent`, if there is one.
+/// The first transmission after `now` of a message first sent at `sent`, if any remains.
 pub(crate) fn transmission_after(round_trip: SimDuration, sent: Time, now: Time) -> Option<Time> {
     transmissions(round_trip, sent).find(|at| *at > now)
 }

@@ -1,4 +1,4 @@
-//! The settings of a custom strategy, without their type.
+//! The type-erased settings of a custom strategy.
 
 use std::any::Any;
 use std::fmt;

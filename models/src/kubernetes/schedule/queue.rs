@@ -114,12 +114,12 @@ impl Queue {
         Some((pod, waiting.class))
     }
 
-    /// Whether a pod waits.
+    /// Whether a pod is pending.
     pub(super) fn contains(&self, pod: PodKey) -> bool {
         self.waiting.contains_key(&pod)
     }
 
-    /// A pod no longer waits; answers whether it did.
+    /// Removes a pod from the queue, and returns whether it was pending.
     pub(super) fn done(&mut self, pod: PodKey) -> bool {
         let Some(waiting) = self.waiting.get(&pod).copied() else { return false };
         self.leave(pod, &waiting);
@@ -127,7 +127,7 @@ impl Queue {
         true
     }
 
-    /// The attempt failed; `refused_by` are the filters that said no.
+    /// Parks a pod after a failed attempt. `refused_by` is the bit set of the filters that rejected it.
     pub(super) fn park(&mut self, pod: PodKey, now: Time, refused_by: u32) {
         let arrival = self.arrive();
         let flush_at = now + self.flush;
@@ -146,13 +146,13 @@ impl Queue {
         self.parked.iter().map(|(&class, parked)| (class, parked.refused_by))
     }
 
-    /// The pods that were tried in vain, by key.
+    /// The pods with at least one failed scheduling attempt, in key order.
     pub(super) fn tried(&self) -> impl Iterator<Item = Unplaced> + '_ {
         let tried = self.waiting.iter().filter(|(_, waiting)| waiting.attempts > 0);
         tried.map(|(&pod, waiting)| Unplaced { pod, class: waiting.class, since: waiting.since })
     }
 
-    /// Something may help the pods of a class.
+    /// Requeues the parked pods of a class, after an event that may make them schedulable.
     pub(super) fn wake_class(&mut self, class: ClassId, now: Time) {
         let parked: Option<Vec<PodKey>> = self.parked.get(&class).map(|parked| parked.pods.iter().copied().collect());
         for pod in parked.unwrap_or_default() {
@@ -160,7 +160,7 @@ impl Queue {
         }
     }
 
-    /// Something may help a pod, if it is parked.
+    /// Moves a parked pod to the active queue, or to the backoff queue if its backoff has not expired.
     pub(super) fn wake_pod(&mut self, pod: PodKey, now: Time) {
         let Some(waiting) = self.waiting.get(&pod).copied() else { return };
         if !matches!(waiting.state, State::Parked { .. }) {
@@ -177,7 +177,7 @@ impl Queue {
         }
     }
 
-    /// Moves pods whose back-off is over, or that have been parked for long.
+    /// Requeues the pods whose backoff has expired, or that have been parked for the flush interval.
     pub(super) fn wake(&mut self, now: Time) {
         while let Some((_, &Reverse((ready_at, _)))) = self.backoff.peek()
             && ready_at <= now
@@ -235,7 +235,7 @@ impl Queue {
     }
 }
 
-/// What a pod waits after `attempts` failed attempts: doubled from the first to the longest.
+/// The backoff after `attempts` failed attempts, which doubles from `initial` up to `max`.
 fn backoff(initial: SimDuration, max: SimDuration, attempts: u32) -> SimDuration {
     let doublings = attempts.saturating_sub(1).min(32);
     SimDuration::from_nanos(initial.as_nanos().saturating_mul(1 << doublings)).min(max)

@@ -9,7 +9,7 @@ use super::plugin::Score;
 use super::settings::WeightedScore;
 use crate::place::NodeId;
 
-/// A sum of local scores, and how often the node had changed then.
+/// A cached sum of node-local scores, and the node's change count when it was computed.
 #[derive(Clone, Copy)]
 struct Remembered {
     changes: u32,
@@ -20,7 +20,7 @@ struct Remembered {
 #[derive(Clone, Default)]
 pub(super) struct Ranking {
     plugins: Vec<(Box<dyn Score>, i64)>,
-    /// By class, then by node.
+    /// The cached scores, indexed by class and then by node.
     remembered: Vec<Vec<Option<Remembered>>>,
     totals: Vec<i64>,
     scores: Vec<i64>,
@@ -46,7 +46,7 @@ impl Ranking {
         &self.totals
     }
 
-    /// Scores anew, by what is local, the nodes that have changed.
+    /// Recomputes the node-local scores of the nodes that have changed.
     fn refresh(&mut self, cluster: &Cluster, class: ClassId, nodes: &[NodeId]) {
         if class.index() >= self.remembered.len() {
             self.remembered.resize_with(class.index() + 1, Vec::new);

@@ -35,7 +35,7 @@ pub enum Reason {
 pub struct Resourceless(u64);
 
 impl Resourceless {
-    /// The places for pods.
+    /// The node has no free pod slot.
     pub(super) const PODS: Resourceless = Resourceless(1);
 
     pub(super) fn resource(index: usize) -> Resourceless {
@@ -76,10 +76,10 @@ impl Rejection {
     }
 }
 
-/// Why no node will do: how many nodes were refused for each reason.
+/// The reasons why a pod fits on no node, with the number of nodes rejected for each.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unfit {
-    /// All nodes there are.
+    /// The total number of nodes.
     pub nodes: usize,
     /// Reasons and how many nodes each applies to; a node short of two resources is in both.
     pub reasons: Vec<(Reason, u32)>,

@@ -20,36 +20,36 @@ use super::volumes::Pin;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Class {
     pub(super) spec: ClassSpec,
-    /// What its pods ask for, by resource; none is zero.
+    /// Each pod's non-zero requests, as pairs of resource index and amount.
     pub(super) requests: Vec<(usize, i64)>,
-    /// Processor and memory that they count where nodes are scored.
+    /// The CPU and memory requests used for scoring.
     pub(super) scored: [i64; 2],
-    /// By list of taints.
+    /// How the class tolerates each taint list, indexed by `TaintsId`.
     pub(super) tolerances: Vec<Tolerance>,
     pub(super) tolerates_cordon: bool,
-    /// By node, if the node affinity could refuse any.
+    /// Whether the node affinity allows each node. `None` if it has no requirements.
     pub(super) allowed: Option<Vec<bool>>,
     /// The nodes that can use the volumes of its pods, if not all can.
     pub(super) pin: Option<Pin>,
-    /// By node, if the node affinity prefers any.
+    /// The node affinity score of each node. `None` if it has no preferred terms.
     pub(super) preference: Option<Vec<i64>>,
     pub(super) hard_spread: Vec<Spread>,
     pub(super) soft_spread: Vec<Spread>,
     /// Whether only nodes with the labels of all soft constraints are scored by them.
     pub(super) spread_needs_all: bool,
-    /// What its required affinity counts, and whether it matches itself.
+    /// The tallies of the class's required pod affinity terms.
     pub(super) near: Vec<(KeyId, TallyId)>,
     pub(super) is_near_itself: bool,
-    /// Domains with pods here are refused: by its own terms, and by those of others.
+    /// The tallies of required anti-affinity terms: first the class's own, then those that match it from other pods.
     pub(super) far: Vec<(KeyId, TallyId)>,
     pub(super) shunned: Vec<(KeyId, TallyId)>,
     pub(super) pulls: Vec<Pull>,
     pub(super) images: Vec<usize>,
     pub(super) counted_in: Vec<TallyId>,
-    /// Pods by node, and how many of them are ending.
+    /// The number of pods on each node, and how many of them are terminating.
     pub(super) placed: Vec<u32>,
     pub(super) ending: Vec<u32>,
-    /// Pods in all.
+    /// The total number of pods.
     pub(super) pods: u64,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct Spread {
     pub(super) min_domains: u32,
     /// Whether the class counts its own pods.
     pub(super) counts_itself: bool,
-    /// Whether it is soft and counts each node for itself.
+    /// Whether this is a soft constraint in which each node is its own domain.
     pub(super) by_node: bool,
 }
 
@@ -71,13 +71,13 @@ pub(super) struct Spread {
 pub(super) struct Pull {
     pub(super) key: KeyId,
     pub(super) tally: TallyId,
-    /// `None` for another's required affinity, whose weight is the plug-in's setting.
+    /// The term's weight. `None` for an existing pod's required affinity, which uses `hard_pod_affinity_weight`.
     pub(super) weight: Option<i64>,
     /// Whether the term is the class's own.
     pub(super) own: bool,
 }
 
-/// A term of a class that bears on pods of others.
+/// An affinity term of one class, which also affects the scheduling of the classes that it matches.
 #[derive(Clone, Debug)]
 pub(super) struct OwnedTerm {
     wanted: Match,
@@ -94,7 +94,7 @@ enum Bearing {
 }
 
 impl Class {
-    /// Learns of one more node.
+    /// Adds the entries for a new node.
     pub(super) fn push_node(&mut self, labels: &Labels) {
         let affinity = &self.spec.node_affinity;
         if let Some(allowed) = &mut self.allowed {
@@ -120,7 +120,7 @@ impl Cluster {
         id
     }
 
-    /// What needs no other class.
+    /// Resolves the parts of a class that do not depend on other classes.
     fn resolve(&mut self, spec: ClassSpec) -> Class {
         let cordon = Taint::new(UNSCHEDULABLE_TAINT, Effect::NoSchedule);
         let affinity = &spec.node_affinity;
@@ -157,7 +157,7 @@ impl Cluster {
         amounts
     }
 
-    /// A new class is counted where the selectors of others mean it, and felt where their terms do.
+    /// Adds a new class to the tallies whose selectors match it, and applies the existing affinity terms to it.
     fn join_tallies(&mut self, id: ClassId) {
         for index in 0..self.tallies.len() {
             if self.is_member(&self.tallies[index].members, id) {
@@ -228,7 +228,7 @@ impl Cluster {
                 Namespaces::All => None,
             },
         };
-        // A pod near which another must run has to satisfy all of its terms.
+        // An existing pod counts for required affinity only if it matches all the terms.
         let all: Vec<Match> = spec.pod_affinity.required.iter().map(matched).collect();
         self.classes[id.index()].is_near_itself = all.iter().all(|term| term.holds(&spec.namespace, &spec.labels));
         for term in &spec.pod_affinity.required {
@@ -255,7 +255,7 @@ impl Cluster {
         (key, self.new_tally(members, false, Domains::Values(key, None)))
     }
 
-    /// Makes a term bear on all classes that it means, and on those still to come.
+    /// Registers a term of class `id`, and applies it to all matching classes, including those added later.
     fn own(&mut self, id: ClassId, wanted: Match, term: &PodTerm, bearing: Bearing) {
         let (key, tally) = self.term_tally(Members::Class(id), term);
         self.terms.push(OwnedTerm { wanted, key, tally, bearing });
@@ -275,7 +275,7 @@ impl Cluster {
         }
     }
 
-    /// The tally of these members by these domains; the same one serves all who ask for the same.
+    /// Returns the tally of these members over these domains, reusing an identical one if it exists.
     fn new_tally(&mut self, members: Members, living: bool, domains: Domains) -> TallyId {
         let same = |tally: &Tally| tally.living == living && tally.domains == domains && tally.members == members;
         if let Some(index) = self.tallies.iter().position(same) {
@@ -305,9 +305,8 @@ impl Cluster {
     }
 }
 
-/// What a pod asks for of a resource: for its containers and sidecars together, or for an init container and
-/// the sidecars before it, whichever is more (`resourcehelper.PodRequests`). What is `unstated` counts so
-/// much for a container.
+/// A pod's effective request for a resource (`resourcehelper.PodRequests`): the sum over its containers and sidecars,
+/// or an init container plus the sidecars before it, whichever is more. An unset request counts as `unset`.
 fn asked(spec: &ClassSpec, of: impl Fn(&Requests) -> Option<u64>, unstated: u64) -> i64 {
     let (mut sidecars, mut most) = (0, 0);
     for init in &spec.init_containers {
@@ -329,7 +328,7 @@ fn memory(requests: &Requests) -> Option<u64> {
     requests.memory.map(Bytes::count)
 }
 
-/// As what a pod counts where nodes are scored.
+/// The CPU and memory requests of a pod for scoring, with defaults for unset requests.
 fn scored(spec: &ClassSpec) -> [i64; 2] {
     [asked(spec, cpu, UNSTATED_CPU.as_milli()), asked(spec, memory, UNSTATED_MEMORY.count())]
 }

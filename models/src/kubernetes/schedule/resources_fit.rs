@@ -28,7 +28,7 @@ pub struct WeightedResource {
     pub weight: i64,
 }
 
-/// Processor and memory alike.
+/// CPU and memory, with equal weights.
 pub(super) fn cpu_and_memory() -> Vec<WeightedResource> {
     ["cpu", "memory"].map(|name| WeightedResource { name: name.to_owned(), weight: 1 }).into()
 }
@@ -68,18 +68,18 @@ impl Default for NodeResourcesFit {
 /// A resource that is short on a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Insufficient {
-    /// Its name; "pods" for places.
+    /// The name of the resource, or "pods" for pod slots.
     pub resource: String,
-    /// What the pod asks for.
+    /// The amount that the pod requests.
     pub requested: i64,
-    /// What others have.
+    /// The amount that the pods already on the node request.
     pub used: i64,
-    /// What there is.
+    /// The node's allocatable amount.
     pub capacity: i64,
 }
 
 impl NodeResourcesFit {
-    /// Whether the parameters make sense; the error says which does not, and why.
+    /// Returns an error that names the first invalid setting.
     pub fn validate(&self) -> Result<(), SettingsError> {
         let wrong = |resource: &WeightedResource| !(1..=MAX_NODE_SCORE).contains(&resource.weight);
         if let Some(index) = self.resources.iter().position(wrong) {
@@ -97,7 +97,7 @@ impl NodeResourcesFit {
 
     forward_check!(pub fn check(&self));
 
-    /// What is short on a node for a pod of a class.
+    /// Returns the resources of which a node has too little for a pod of `class`.
     pub fn insufficient(cluster: &Cluster, class: ClassId, node: NodeId) -> Vec<Insufficient> {
         let index = node.0 as usize;
         let mut short = Vec::new();
@@ -147,7 +147,7 @@ impl Filter for NodeResourcesFit {
         Err(shortage(cluster, requests, node))
     }
 
-    /// Resource after resource: a column at a time is read faster than a node at a time.
+    /// Filters by one resource at a time, because reading by column is faster than reading by node.
     fn retain(&self, cluster: &Cluster, class: ClassId, nodes: &mut Vec<NodeId>) {
         nodes.retain(|node| has_place(cluster, node.0 as usize));
         for &(resource, amount) in &cluster.classes[class.index()].requests {
@@ -161,7 +161,7 @@ fn has_place(cluster: &Cluster, node: usize) -> bool {
     cluster.nodes.pods[node].len() < cluster.nodes.slots[node] as usize
 }
 
-/// All that is short; no leaving pod helps where the whole node would be too small.
+/// Builds a rejection that lists all insufficient resources. It is unresolvable if even the empty node is too small.
 #[cold]
 fn shortage(cluster: &Cluster, requests: &[(usize, i64)], node: usize) -> Rejection {
     let mut short = if has_place(cluster, node) { Resourceless::default() } else { Resourceless::PODS };
@@ -177,7 +177,7 @@ fn shortage(cluster: &Cluster, requests: &[(usize, i64)], node: usize) -> Reject
     Rejection { reason: Reason::Insufficient(short), unresolvable }
 }
 
-/// A scored resource: what nodes have and have given of it, what the pod adds, and its weight.
+/// A scored resource: the allocatable and requested amounts per node, the pod's request, and the weight.
 struct Scored<'a> {
     allocatable: &'a [i64],
     requested: &'a [i64],
@@ -194,7 +194,7 @@ impl NodeResourcesFit {
             let asked = class.requests.iter().find(|(known, _)| *known == resource).map(|(_, amount)| *amount);
             let (requested, added) = match resource {
                 CPU | MEMORY => (&cluster.scored[resource], class.scored[resource]),
-                // An extended resource that is not asked for does not count.
+                // An extended resource that the pod does not request is ignored.
                 _ => (&amounts.requested, asked?),
             };
             Some(Scored { allocatable: &amounts.allocatable, requested, added, weight: *weight })
@@ -249,7 +249,7 @@ fn most_allocated(requested: i64, capacity: i64) -> i64 {
     requested.min(capacity) * MAX_NODE_SCORE / capacity
 }
 
-/// The weighted mean of what the curve gives, to the nearest; resources that score nothing do not count.
+/// The weighted mean of the curve's scores, rounded to the nearest integer. Resources that score 0 are ignored.
 fn along(curve: &[(i64, i64)], scored: &[Scored<'_>], node: usize) -> i64 {
     let (mut sum, mut weights) = (0, 0);
     for resource in scored {

@@ -25,16 +25,16 @@ use super::settings::SchedulerSettings;
 use super::taints::Taint;
 use crate::place::NodeId;
 
-/// What came of trying to place a pod.
+/// The result of one scheduling attempt.
 #[derive(Clone, Debug, PartialEq)]
 #[expect(missing_docs, reason = "the pod, and the node that it gets")]
 pub enum Attempt {
-    /// The pod runs there; the scheduler counts it already.
+    /// The pod is bound to the node, and the scheduler's state already includes it.
     Bind { pod: PodKey, class: ClassId, node: NodeId },
-    /// The pod would run there if the victims left: end them. It waits for that, and its place is kept
-    /// from weaker pods.
+    /// The pod fits on the node once the caller has evicted the victims. Until then it stays pending, and its room is
+    /// reserved against lower-priority pods.
     Preempt { pod: PodKey, node: NodeId, victims: Vec<PodKey> },
-    /// The pod fits nowhere, for these reasons; it waits.
+    /// The pod fits on no node for the given reasons, and stays pending.
     Unschedulable { pod: PodKey, unfit: Unfit },
 }
 
@@ -47,7 +47,7 @@ pub struct Scheduler {
     pub(super) filters: FilterChain,
     pub(super) ranking: Ranking,
     queue: Queue,
-    /// Pods for which others were asked to leave, and where.
+    /// The class and nominated node of each pod that is waiting for its preemption victims to terminate.
     pub(super) nominations: BTreeMap<PodKey, (ClassId, NodeId)>,
     pub(super) next_start: usize,
     pub(super) feasible: Vec<NodeId>,
@@ -78,7 +78,7 @@ impl Scheduler {
         &self.settings.filters
     }
 
-    /// What is known of the cluster; clone it to try things out.
+    /// Returns the scheduler's view of the cluster. Clone it to simulate changes.
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
     }
@@ -88,25 +88,25 @@ impl Scheduler {
         self.cluster.add_class(class)
     }
 
-    /// The cluster, to register budgets and images. Nodes and pods come and go through the scheduler,
-    /// which wakes those that wait.
+    /// Returns the cluster, for registering budgets and images. Add and remove nodes and pods through the scheduler
+    /// instead, so that pending pods are retried.
     pub fn cluster_mut(&mut self) -> &mut Cluster {
         &mut self.cluster
     }
 
-    /// Adds a node; ids count up from 0 and are never given twice.
+    /// Adds a node. IDs count up from 0 and are never reused.
     pub fn add_node(&mut self, now: Time, node: &NodeSpec) -> NodeId {
         let id = self.cluster.add_node(node);
         self.node_changed(now, id);
         id
     }
 
-    /// Takes a node away and answers with the pods that were on it, which are gone with it.
+    /// Removes a node and its pods, and returns those pods.
     pub fn remove_node(&mut self, now: Time, node: NodeId) -> Vec<Placed> {
         let pods = self.cluster.remove_node(node);
         self.nominations.retain(|_, (_, nominated)| *nominated != node);
         self.wake_where(now, |scheduler, class, refused_by| {
-            // Where the emptiest domain was, there may be none now.
+            // The emptiest topology domain may have gone with the node, which reduces the skew.
             let beyond = scheduler.filters.any_looks_beyond(refused_by);
             beyond && !scheduler.cluster.classes[class.index()].hard_spread.is_empty()
                 || pods.iter().any(|placed| scheduler.cluster.concerns(class, placed.class))
@@ -114,36 +114,36 @@ impl Scheduler {
         pods
     }
 
-    /// Closes a node to new pods, or opens it again.
+    /// Cordons or uncordons a node.
     pub fn set_cordoned(&mut self, now: Time, node: NodeId, cordoned: bool) {
         self.cluster.set_cordoned(node, cordoned);
         self.node_changed(now, node);
     }
 
-    /// Says whether a node is well; one that is not has the taint node.kubernetes.io/not-ready.
+    /// Sets whether a node is ready. An unready node has the taint `node.kubernetes.io/not-ready`.
     pub fn set_ready(&mut self, now: Time, node: NodeId, ready: bool) {
         self.cluster.set_ready(node, ready);
         self.node_changed(now, node);
     }
 
-    /// Gives a node other taints.
+    /// Replaces the taints of a node.
     pub fn set_taints(&mut self, now: Time, node: NodeId, taints: Vec<Taint>) {
         self.cluster.set_taints(node, taints);
         self.node_changed(now, node);
     }
 
-    /// A pod waits for a node. Panics if it does already.
+    /// Queues a pod for scheduling. Panics if it is already pending.
     pub fn push(&mut self, now: Time, pod: PodKey, class: ClassId) {
         self.queue.push(pod, class, self.cluster.class(class).priority, now);
     }
 
-    /// A waiting pod is wanted no more; answers whether it was waiting.
+    /// Removes a pod from the queue, and returns whether it was pending.
     pub fn remove_pending(&mut self, pod: PodKey) -> bool {
         self.nominations.remove(&pod);
         self.queue.done(pod)
     }
 
-    /// A pod is gone from its node, which may help those that wait; answers whether it was there.
+    /// Removes a pod from its node and requeues the pods that may now fit. Returns whether it was on the node.
     pub fn release(&mut self, now: Time, pod: PodKey, node: NodeId) -> bool {
         if !self.cluster.has_node(node) {
             return false;
@@ -153,7 +153,7 @@ impl Scheduler {
         true
     }
 
-    /// A pod has begun to end: it keeps what it holds, but no longer counts for spreading.
+    /// Marks a pod as terminating: it keeps its resources, but no longer counts for topology spread.
     pub fn set_terminating(&mut self, now: Time, pod: PodKey, node: NodeId) {
         if self.cluster.has_node(node) && self.cluster.set_terminating(pod, node, now) {
             self.wake_where(now, |scheduler, class, refused_by| {
@@ -168,14 +168,14 @@ impl Scheduler {
         self.queue.len()
     }
 
-    /// The pods that were tried in vain, by key: what a cluster autoscaler adds nodes for. Pods for
-    /// which victims are leaving have a place in view and are not among them.
+    /// Returns the unschedulable pods in key order, for the cluster autoscaler. Pods with a nominated node are
+    /// excluded.
     pub fn unplaced(&self) -> impl Iterator<Item = Unplaced> + '_ {
         self.queue.tried().filter(|unplaced| !self.nominations.contains_key(&unplaced.pod))
     }
 
-    /// Why those are unplaced, as things are now: for each class, how many pods, and what is wrong with
-    /// the nodes.
+    /// Returns, for each class with unschedulable pods, their number and the reasons why the nodes currently reject
+    /// them.
     pub fn misfits(&mut self) -> Vec<(ClassId, u32, Unfit)> {
         let mut classes: Vec<(ClassId, PodKey, u32)> = Vec::new();
         for Unplaced { pod, class, .. } in self.unplaced() {
@@ -197,8 +197,8 @@ impl Scheduler {
         self.queue.has_active()
     }
 
-    /// When a pod will be tried again even if nothing changes: its back-off is over, or it has waited
-    /// for long.
+    /// Returns the next time at which a pod is retried without a cluster event, because its backoff or the flush
+    /// interval expires.
     pub fn wake_at(&self) -> Option<Time> {
         self.queue.wake_at()
     }
@@ -230,7 +230,7 @@ impl Scheduler {
         Attempt::Bind { pod, class, node }
     }
 
-    /// Keeps a place for a pod; weaker ones for which it had been kept look elsewhere.
+    /// Nominates a node for a pod. Lower-priority pods lose their nominations for that node and are requeued.
     fn nominate(&mut self, now: Time, pod: PodKey, class: ClassId, node: NodeId) {
         let priority = self.cluster.class(class).priority;
         let is_weaker = |&(other, at): &(ClassId, NodeId)| at == node && self.cluster.class(other).priority < priority;
@@ -247,7 +247,7 @@ impl Scheduler {
         self.nominations.get(&pod).map(|&(_, node)| node)
     }
 
-    /// A node has come, or takes pods that it did not take before.
+    /// Requeues the pods that may fit after a node is added or updated.
     fn node_changed(&mut self, now: Time, node: NodeId) {
         self.wake_where(now, |scheduler, class, refused_by| {
             scheduler.filters.any_looks_beyond(refused_by)
@@ -261,7 +261,7 @@ impl Scheduler {
         });
     }
 
-    /// Wakes the parked pods of the classes for which something may help.
+    /// Requeues the parked pods of the classes for which `helps` returns true.
     fn wake_where(&mut self, now: Time, helps: impl Fn(&mut Scheduler, ClassId, u32) -> bool) {
         let parked: Vec<(ClassId, u32)> = self.queue.parked().collect();
         for (class, refused_by) in parked {

@@ -12,14 +12,14 @@ use super::scheduler::Scheduler;
 use super::settings::Ties;
 use crate::place::NodeId;
 
-/// At least so many nodes are filtered together.
+/// The minimum number of nodes filtered in one batch.
 const CHUNK: usize = 32;
 
-/// Why a pod fits nowhere, and what could be done.
+/// The reasons why a pod fits on no node, and the nodes where preemption could help.
 pub(super) struct Misfit {
     pub(super) unfit: Unfit,
     pub(super) refused_by: u32,
-    /// Nodes that would do if enough pods left.
+    /// The nodes on which the pod could fit after evictions.
     pub(super) potential: Vec<NodeId>,
 }
 
@@ -46,7 +46,7 @@ impl Scheduler {
         }
     }
 
-    /// Filters the next few nodes for at most `missing` more; answers with how many were looked at.
+    /// Filters the next batch, adding at most `missing` feasible nodes. Returns the number of nodes examined.
     fn find_some(&mut self, pod: PodKey, class: ClassId, looked: usize, missing: usize) -> usize {
         let order = self.cluster.nodes();
         let size = missing.max(CHUNK).min(order.len() - looked);
@@ -74,13 +74,12 @@ impl Scheduler {
         seen
     }
 
-    /// Whether a place is kept there for any pod.
+    /// Whether any pod is nominated for the node.
     fn is_nominated(&self, node: NodeId) -> bool {
         self.nominations.values().any(|&(_, nominated)| nominated == node)
     }
 
-    /// Whether a pod fits even if all pods no weaker than it that wait for a place there get it, and
-    /// also if they do not.
+    /// Checks that a pod fits on a node both with and without the nominated pods of equal or higher priority.
     pub(super) fn fits_beside_nominated(
         &mut self,
         pod: PodKey,
@@ -124,7 +123,8 @@ impl Scheduler {
         }
     }
 
-    /// Asks all nodes why they refuse. One that has room by now, before the pod is tried again, says nothing.
+    /// Collects the reason why each node rejects the pod. Nodes that have become feasible since the attempt are
+    /// skipped.
     pub(super) fn explain(&mut self, pod: PodKey, class: ClassId) -> Misfit {
         let order = self.cluster.nodes().to_vec();
         let unfit = Unfit::new(order.len(), self.cluster.resource_names.clone());

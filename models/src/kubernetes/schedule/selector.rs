@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What a pod or a node is called by: keys and values.
+/// The labels of a pod or node, as keys and values.
 pub type Labels = BTreeMap<String, String>;
 
 /// The operator of a label selector requirement.
@@ -84,7 +84,7 @@ impl Selector {
         Selector::Where(labels.into_iter().map(|(key, value)| Requirement::equal(key, value)).collect())
     }
 
-    /// Whether a pod with these labels is meant.
+    /// Whether the selector matches a pod with these labels.
     pub fn matches(&self, labels: &Labels) -> bool {
         match self {
             Selector::Nothing => false,

@@ -165,7 +165,7 @@ fn default_scores() -> Vec<WeightedScore> {
 }
 
 impl SchedulerSettings {
-    /// Whether the parameters make sense; the error says which does not, and why.
+    /// Returns an error that names the first invalid setting.
     pub fn validate(&self) -> Result<(), SettingsError> {
         for (index, WeightedScore { plugin, weight }) in self.scores.iter().enumerate() {
             refuse!(
@@ -204,7 +204,7 @@ impl SchedulerSettings {
 
     forward_check!(pub fn check(&self));
 
-    /// How many nodes that will do are looked for in a cluster of `nodes`.
+    /// Returns the number of feasible nodes at which the search stops, in a cluster of `nodes` nodes.
     pub fn nodes_to_find(&self, nodes: usize) -> usize {
         if nodes < MIN_FEASIBLE_NODES {
             return nodes;

@@ -33,7 +33,7 @@ pub struct Taint {
 }
 
 impl Taint {
-    /// A taint with a key and an effect alone.
+    /// Creates a taint with an empty value.
     pub fn new(key: &str, effect: Effect) -> Taint {
         Taint { key: key.to_owned(), value: String::new(), effect }
     }
@@ -53,7 +53,7 @@ pub struct Toleration {
 }
 
 impl Toleration {
-    /// Whether `taint` is one of those.
+    /// Whether this toleration matches `taint`.
     pub fn tolerates(&self, taint: &Taint) -> bool {
         self.effect.is_none_or(|effect| effect == taint.effect)
             && (self.key.is_empty() || self.key == taint.key)
@@ -106,12 +106,12 @@ impl TaintLists {
     }
 }
 
-/// What one list of taints is to one class of pods.
+/// The result of matching one class's tolerations against one taint list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Tolerance {
-    /// The first of the taints that keeps the class off.
+    /// The index of the first hard taint that the class does not tolerate.
     pub(super) refused_by: Option<u32>,
-    /// The soft taints that it does not tolerate.
+    /// The number of `PreferNoSchedule` taints that the class does not tolerate.
     pub(super) disliked: u32,
 }
 

@@ -17,11 +17,11 @@ impl TallyId {
     }
 }
 
-/// Pods by their labels and namespaces.
+/// Selects pods by their labels and namespace.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Match {
     pub(super) selector: Selector,
-    /// All of them, if there is no list.
+    /// The namespaces to match, or `None` for all.
     pub(super) namespaces: Option<Vec<String>>,
 }
 
@@ -32,29 +32,29 @@ impl Match {
     }
 }
 
-/// Whose pods are counted.
+/// The pods that a tally counts.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Members {
-    /// Those of one class.
+    /// The pods of one class.
     Class(ClassId),
-    /// Those that satisfy all of these.
+    /// The pods that match all of these selectors.
     Matching(Vec<Match>),
 }
 
-/// For whom and why a node's pods may not count.
+/// The conditions that a node must meet to count for a class's spread constraint.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Eligibility {
     pub(super) class: ClassId,
-    /// Labels that a node must have, all of them.
+    /// The label keys that the node must have.
     pub(super) keys: Vec<KeyId>,
     pub(super) by_affinity: bool,
     pub(super) by_taints: bool,
 }
 
-/// What pods are counted by.
+/// The topology domains over which pods are counted.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Domains {
-    /// Each node for itself.
+    /// Each node is its own domain.
     Nodes,
     /// The values of a label, over all nodes or the eligible ones.
     Values(KeyId, Option<Eligibility>),
@@ -64,7 +64,7 @@ pub(super) enum Domains {
 #[derive(Clone, Debug)]
 pub(super) struct Tally {
     pub(super) members: Members,
-    /// Whether pods that are ending no longer count.
+    /// Whether terminating pods are excluded.
     pub(super) living: bool,
     pub(super) domains: Domains,
     domain: Vec<u32>,
@@ -78,7 +78,7 @@ impl Tally {
         Tally { members, living, domains, domain: Vec::new(), counts: Vec::new(), nodes: Vec::new(), sum: 0 }
     }
 
-    /// Puts node number `node` with its `pods` into `domain`, or out of all with [`NONE`].
+    /// Moves `node` and its `pods` to `domain`. [`NONE`] excludes the node from the tally.
     pub(super) fn settle(&mut self, node: usize, domain: u32, pods: u32) {
         if node >= self.domain.len() {
             self.domain.resize(node + 1, NONE);

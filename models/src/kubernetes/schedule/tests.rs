@@ -39,7 +39,7 @@ fn at(seconds: u64) -> Time {
     Time::ZERO + SimDuration::from_secs(seconds)
 }
 
-/// Tries all pods that are due, and tells what came of it.
+/// Tries to schedule all pods that are due, and returns one line per attempt.
 fn run(scheduler: &mut Scheduler, now: Time) -> Vec<String> {
     let mut told = Vec::new();
     while let Some(attempt) = scheduler.next(now) {
@@ -199,7 +199,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     proptest::collection::vec(step, 1..120)
 }
 
-/// One class of each kind: spread by default, spread strictly, near others, far from its like, strong.
+/// Registers five classes: default spread, hard spread, pod affinity, anti-affinity to itself, and high priority.
 fn all_kinds(scheduler: &mut Scheduler) -> Vec<ClassId> {
     let web = class("web", 150);
     let term = |app: &str, key: &str| PodTerm {
@@ -226,7 +226,7 @@ fn all_kinds(scheduler: &mut Scheduler) -> Vec<ClassId> {
     kinds.into_iter().map(|kind| scheduler.add_class(kind)).collect()
 }
 
-/// All pods there are, with their nodes.
+/// All bound pods, with their nodes.
 fn placed(scheduler: &Scheduler) -> Vec<(Placed, NodeId)> {
     let cluster = scheduler.cluster();
     let on = |&node: &NodeId| cluster.pods(node).iter().map(move |placed| (*placed, node));
@@ -260,7 +260,7 @@ fn take(scheduler: &mut Scheduler, step: &Step, classes: &[ClassId], now: Time, 
     }
 }
 
-/// Recounts all that is kept, pod by pod.
+/// Asserts that the incremental counts match a recount of all pods.
 fn recount(cluster: &Cluster) {
     for &node in cluster.nodes() {
         let index = node.0 as usize;

@@ -97,7 +97,7 @@ impl PodTopologySpread {
         self.seen.iter().filter(|&&seen| seen).count()
     }
 
-    /// Adds what one constraint makes of each node; nothing to a node without its label.
+    /// Adds one constraint's raw score to each node that has its label.
     fn add(&mut self, cluster: &Cluster, spread: &Spread, nodes: &[NodeId], weight: f64) {
         let tally = cluster.tally(spread.tally);
         let values = cluster.values(spread.key);
@@ -112,7 +112,7 @@ impl PodTopologySpread {
     }
 }
 
-/// The fewest pods score 100, the most as far below as they lie above; ignored nodes 0.
+/// Inverts the raw scores as `100 * (max + min - score) / max`, so the fewest pods score 100. Ignored nodes score 0.
 fn normalize(nodes: &[NodeId], scores: &mut [i64], ignored: impl Fn(NodeId) -> bool) {
     let counted = || nodes.iter().zip(&*scores).filter(|(node, _)| !ignored(**node)).map(|(_, score)| *score);
     let (least, most) = counted().fold((i64::MAX, 0), |(least, most), score| (least.min(score), most.max(score)));

@@ -16,7 +16,7 @@ pub(crate) struct Spec {
     pub(crate) current: ReplicaSetId,
     /// The revision of all other ordinals.
     pub(crate) update: ReplicaSetId,
-    /// At least 1.
+    /// The number of pods that can be unavailable during an update. At least 1.
     pub(crate) max_unavailable: u32,
 }
 

@@ -23,7 +23,7 @@ enum State {
     Abandoned(NodeId, Time),
 }
 
-/// What a pod that has a node waits for.
+/// The volume operation that a scheduled pod is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wait {
     /// The forced detachment from a lost node, at this time.
@@ -83,7 +83,7 @@ impl Claim {
         }
     }
 
-    /// The ordinal has no pod.
+    /// Records that the ordinal's pod is gone, which detaches the volume or starts the force-detach timeout.
     pub(crate) fn vacate(&mut self, now: Time) {
         self.state = match self.state {
             State::Stranded(node) => State::Abandoned(node, now + FORCE_DETACH_TIMEOUT),
