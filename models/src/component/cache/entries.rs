@@ -230,7 +230,7 @@ impl Entries {
         }
     }
 
-    /// An entry goes that is not driven out by others.
+    /// Removes an entry without counting it as an eviction.
     pub(super) fn remove(&mut self, id: EntryId) {
         self.take_out(id);
         let place = self.place(self.key(id)).expect("what is in a list is found");
@@ -239,27 +239,27 @@ impl Entries {
         self.unused = id;
     }
 
-    /// How many had to go since this was asked last.
+    /// Returns the number of evictions since the last call.
     pub(super) fn take_evicted(&mut self) -> u64 {
         std::mem::take(&mut self.evicted)
     }
 
-    /// The entry of a key, whatever list it is in.
+    /// Returns the entry for a key, which may be a ghost.
     pub(super) fn find(&self, key: u64) -> Option<EntryId> {
         self.place(key).map(|place| self.at(place))
     }
 
-    /// Whether the cache has an entry, rather than remembering its key.
+    /// Whether the entry is cached, as opposed to being a ghost.
     pub(super) fn is_held(&self, id: EntryId) -> bool {
         self.list(id).is_held()
     }
 
-    /// Until when an entry is good.
+    /// Returns the expiry time of an entry.
     pub(super) fn good_until(&self, id: EntryId) -> Time {
         self.good_until.get(id.index()).copied().unwrap_or(Time::MAX)
     }
 
-    /// Sets until when an entry is good.
+    /// Sets the expiry time of an entry.
     pub(super) fn set_good_until(&mut self, id: EntryId, time: Time) {
         if self.good_until.is_empty() && time < Time::MAX {
             self.good_until = vec![Time::MAX; self.slots.len()];
@@ -269,7 +269,7 @@ impl Entries {
         }
     }
 
-    /// What an entry says of its key.
+    /// Returns the kind of result that an entry caches.
     pub(super) fn says(&self, id: EntryId) -> EntryState {
         match (self.marks[id.index()] & SAYS) >> SAYS_SHIFT {
             1 => EntryState::Nothing,
@@ -278,17 +278,17 @@ impl Entries {
         }
     }
 
-    /// Sets what a new entry says of its key.
+    /// Sets the kind of result that a new entry caches.
     pub(super) fn set_says(&mut self, id: EntryId, says: EntryState) {
         self.marks[id.index()] |= (says as u8) << SAYS_SHIFT;
     }
 
-    /// Whether an answer is wrong, which it does not [say](Entries::says).
+    /// Whether the cached response is incorrect. Its [state](Entries::state) is still that of a successful response.
     pub(super) fn is_wrong(&self, id: EntryId) -> bool {
         self.marks[id.index()] & SAYS == SAYS
     }
 
-    /// A new answer is wrong.
+    /// Marks the response in a new entry as incorrect.
     pub(super) fn set_wrong(&mut self, id: EntryId) {
         self.marks[id.index()] |= SAYS;
     }
@@ -318,7 +318,7 @@ impl Entries {
         self.unlink(id, list);
     }
 
-    /// Puts an entry that is in no list into one: behind another, or in front.
+    /// Inserts an unlinked entry into a list, behind `ahead`, or at the front if `ahead` is `NONE`.
     fn put_in(&mut self, id: EntryId, list: List, ahead: EntryId) {
         let size = self.size(id);
         self.lists[usize::from(list.0)].size += size;
@@ -344,12 +344,12 @@ impl Entries {
         (slot.ahead, slot.behind) = (ahead, behind);
     }
 
-    /// Adds a place, and makes the index longer as the vectors are.
+    /// Adds a slot, and rebuilds the index if the vectors had to be reallocated.
     fn grow(&mut self) -> EntryId {
         let id = EntryId(u32::try_from(self.slots.len()).expect("fewer entries than an index has numbers"));
         let has_room = self.slots.len() < self.slots.capacity();
         if !has_room {
-            // Twice as many, but no more than can be held: most caches are full.
+            // Double the allocation, but stop at the cache's capacity, because most caches end up full.
             let more = self.slots.len().max(8);
             let fits = usize::try_from(self.capacity).unwrap_or(usize::MAX).saturating_sub(self.slots.len());
             self.slots.reserve_exact(if fits == 0 { more } else { more.min(fits) });
@@ -371,7 +371,7 @@ impl Entries {
         id
     }
 
-    /// The index has seven places for four entries, so that a key is found after a step or two.
+    /// Rebuilds the index with a load factor of at most 4/7, so that a lookup takes one or two probes.
     fn rebuild_index(&mut self) {
         let places = self.slots.capacity();
         let old = std::mem::replace(&mut self.index, vec![VACANT; places * 7 / 4 + 1]);
@@ -386,7 +386,7 @@ impl Entries {
         EntryId(self.index[place] & ((1 << self.id_bits) - 1))
     }
 
-    /// Where a key is looked for first, and what its places in the index look like.
+    /// Returns the first index position to probe for a key, and the hash bits that tag its index word.
     fn home(&self, key: u64) -> (usize, u32) {
         let hash = mix(key);
         let home = ((hash >> 32) * self.index.len() as u64) >> 32;
@@ -422,7 +422,7 @@ impl Entries {
         self.index[place] = look | id.0;
     }
 
-    /// Frees a place, and moves up those behind it that would no longer be found.
+    /// Frees an index position, and shifts back later entries that linear probing would otherwise no longer reach.
     fn vacate(&mut self, mut gap: usize) {
         let mut place = self.next(gap);
         while self.index[place] != VACANT {

@@ -151,7 +151,7 @@ impl Size {
         }
     }
 
-    /// The same with a nanosecond for each byte.
+    /// The size distribution, encoded as durations of one nanosecond per byte.
     fn distribution(self) -> Distribution {
         let span = |bytes: Bytes| SimDuration::from_nanos(bytes.count());
         match self {
@@ -191,16 +191,16 @@ const READINGS: [Reading; 6] = [
     Reading { name: "unwritten", kind: Kind::Level("writes"), better: Better::Neither },
     Reading { name: metric::LOST, kind: Kind::Loss("writes"), better: Better::Lower },
 ];
-/// Those of a cache that does nothing but keep and forget.
+/// The number of `READINGS` that a cache without coalescing, stale responses or write-behind reports.
 const PLAIN: usize = 2;
 
 const ENTRIES: u64 = 10_000;
-/// The most entries that `warm` and `preloaded` may create in a scenario. Each takes about 30 bytes.
+/// The maximum number of entries that `warm` and `preloaded` may create in a scenario. Each takes about 30 bytes.
 pub const FILLED_MAX: u64 = 20_000_000;
 const TIMEOUT: SimDuration = SimDuration::from_secs(1);
 
 impl Cache {
-    /// How much room it has, and how many entries that is enough for.
+    /// The capacity in bytes or entries, and the number of entries of mean size that fit.
     pub(crate) fn capacity(&self) -> (u64, u64) {
         match self.bytes {
             Some(bytes) => (bytes.count(), (bytes.count() / self.entry.mean()).max(1)),
@@ -362,20 +362,20 @@ impl Settings for Cache {
 #[derive(Clone)]
 struct Caches {
     settings: Cache,
-    /// What sizes are drawn from, if they count.
+    /// The sampler of entry sizes, if capacity is counted in bytes.
     size: Option<Sampler>,
     sizes: RequestRng,
-    /// By replica; the one that all share is nobody's.
+    /// The cache of each replica. A shared cache has the key `None`.
     stores: BTreeMap<Option<ReplicaId>, Store>,
     /// The keys of `stores` that have existed since the start, and whether each has been neither used nor emptied yet.
     to_preload: BTreeMap<Option<ReplicaId>, bool>,
-    /// Who looks again later, by the number of its task.
+    /// The requests that are polling a cache lock, by task number.
     waiting: BTreeMap<u64, Waiting>,
-    /// Writes that are to be passed on, by the program that has them and by key.
+    /// The buffered write-behind writes, by replica and key.
     unwritten: BTreeMap<(ReplicaId, u64), AccessContext>,
-    /// Those that are passed on just now, by the number of the task that does it.
+    /// The buffered writes that are being sent to the origin, by the number of the sending task.
     being_written: BTreeMap<u64, AccessContext>,
-    /// Whether this component will be woken to pass them on.
+    /// Whether the write-behind timer is scheduled.
     is_timed: bool,
     /// Whether the servers of a shared cache are down.
     is_down: bool,
@@ -392,7 +392,7 @@ struct Waiting {
     ticket: EventHandle,
 }
 
-/// The number that wakes this component when writes are to be passed on; no task has it.
+/// The wake-up number of the write-behind timer. It differs from every task number.
 const PASS_ON: u64 = u64::MAX;
 
 impl Caches {
@@ -404,7 +404,7 @@ impl Caches {
         self.settings.ttl.map_or(Time::MAX, |ttl| now + ttl)
     }
 
-    /// Whose cache a replica uses: its own, or that of all copies of its shard.
+    /// The key in `stores` of the cache that a replica uses. The replicas of a database shard share one cache.
     fn owner(&self, env: &Env<'_, '_>, replica: ReplicaId) -> Option<ReplicaId> {
         (!self.settings.shared).then(|| env.first_copy(replica))
     }
@@ -431,7 +431,8 @@ impl Caches {
         }
     }
 
-    /// The most popular keys are the lowest, and used last.
+    /// Loads the most popular keys, which have the lowest numbers. The most popular is inserted last, as the most
+    /// recently used.
     fn warm(&self, now: Time, store: &mut Store) {
         for key in (1..=self.settings.warm).rev() {
             store.keep(now, key, self.size(key), self.good_until(now));
@@ -439,7 +440,7 @@ impl Caches {
         store.take_evicted();
     }
 
-    /// Somebody has found this.
+    /// Acts on the result of a lookup, and returns how the request continues.
     fn found(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, found: Found) -> Admission {
         if found == (Found::Stale { fetch: true }) {
             let task = env.send(user);
@@ -454,7 +455,7 @@ impl Caches {
         go_on(env, user.task, found, is_wrong)
     }
 
-    /// Those who waited go on with what there is now.
+    /// Resumes the requests that were waiting for a coalesced fetch.
     fn tell(env: &mut Env<'_, '_>, WokenWaiter { who, found }: WokenWaiter, is_wrong: bool) {
         for task in who.into_iter().map(TaskId::from_word) {
             let answer = go_on(env, task, found, is_wrong);
@@ -488,7 +489,7 @@ impl Caches {
         Caches::tell(env, told, user.is_wrong);
     }
 
-    /// A write waits until it is passed on; a later one of the same key takes its place.
+    /// Buffers a write for write-behind. It replaces the replica's earlier buffered write to the same key.
     fn write_later(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, after: SimDuration) {
         self.unwritten.insert((user.replica, user.key), *user);
         self.tell_unwritten(env);
@@ -498,7 +499,7 @@ impl Caches {
         }
     }
 
-    /// Those of these programs that have free workers pass on what they have.
+    /// Sends the buffered writes of the replicas that satisfy `is_due` to the origin, as far as they have free workers.
     fn pass_on(&mut self, env: &mut Env<'_, '_>, is_due: impl Fn(ReplicaId) -> bool) {
         if self.unwritten.is_empty() {
             return;
@@ -517,7 +518,7 @@ impl Caches {
     }
 }
 
-/// What somebody does who has found this.
+/// Converts a lookup result to an admission, and downgrades the task's outcome if the response is stale or incorrect.
 fn go_on(env: &mut Env<'_, '_>, task: TaskId, found: Found, is_wrong: bool) -> Admission {
     if is_wrong && matches!(found, Found::Fresh(_) | Found::Stale { .. }) {
         env.lower(task, Outcome::Wrong);
@@ -585,7 +586,7 @@ impl ComponentModel for Caches {
 
     fn fail(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, outcome: Outcome) -> bool {
         if let Some(write) = self.being_written.remove(&user.task.word()) {
-            // Once more, unless there is a later one.
+            // Retry the write later, unless a newer write to the key is buffered.
             if !self.unwritten.contains_key(&(write.replica, write.key)) {
                 self.write_later(env, &write, self.settings.write_behind.expect("it was left for later"));
             }

@@ -12,30 +12,30 @@ use super::Cache;
 use super::entries::{Entries, EntryId, EntryState};
 use super::evict::{Evict, IncomingEntry};
 
-/// What becomes of somebody who has asked for a key.
+/// The result of a cache lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// It is there, and says this.
+    /// A fresh entry exists, with this kind of result.
     Fresh(EntryState),
-    /// It is too old, and will do. If `fetch`, nobody sees to a new one yet: this one has to, without waiting for it.
+    /// The entry has expired, but may still be served.
     Stale {
-        /// Whether to fetch it.
+        /// Whether this request must start a background refresh, because none is in flight.
         fetch: bool,
     },
-    /// It is not there: fetch it.
+    /// A cache miss: the request must fetch the response.
     Missing,
     /// A fetch is already in flight. Wait until a [`WokenWaiter`] names this request.
     Coming,
-    /// Somebody fetches it already: ask [again](Store::ask_again) after this.
+    /// Another request holds the cache lock. [Poll again](Store::ask_again) after this delay.
     Later(SimDuration),
 }
 
-/// Who waited, and what they find now.
+/// The requests that were waiting for a fetch that has ended, and their lookup result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WokenWaiter {
-    /// The numbers of those who waited, in their order.
+    /// The ids of the waiting requests, in order of arrival.
     pub who: Vec<u64>,
-    /// What they find.
+    /// The lookup result for all of these requests.
     pub found: Found,
 }
 
@@ -60,25 +60,25 @@ fn five_seconds() -> SimDuration {
     SimDuration::from_secs(5)
 }
 
-/// How often those who wait by [`Coalesce::Lock`] look again.
+/// The polling interval of requests that wait for a [`Coalesce::Lock`].
 const LOOKS_EVERY: SimDuration = SimDuration::from_millis(500);
 
-/// Answers by key.
+/// One cache: responses by key, and the fetches in flight.
 #[derive(Clone)]
 pub struct Store {
     settings: Cache,
     entries: Entries,
     policy: Box<dyn Evict>,
-    /// Of keys that somebody fetches on behalf of others: who, and who waits.
+    /// The fetches in flight by key: the fetching request, and the requests that wait for it.
     fetches: BTreeMap<u64, (u64, Vec<u64>)>,
-    /// Keys for which nobody waits, as what was fetched could not be kept.
+    /// The keys that are not coalesced, because their last fetch could not be cached.
     apart: BTreeSet<u64>,
-    /// Keys by the time at which they may expire, if they make room then.
+    /// The keys ordered by earliest possible expiry. Only used with `purge_expired`.
     expiring: BTreeSet<(Time, u64)>,
 }
 
 impl Store {
-    /// An empty one. The settings have been checked.
+    /// Creates an empty cache from validated settings.
     pub fn new(settings: &Cache) -> Store {
         let (capacity, entries) = settings.capacity();
         Store::with_policy(settings, settings.eviction.build(capacity, entries))
@@ -96,7 +96,7 @@ impl Store {
         }
     }
 
-    /// Somebody asks for a key.
+    /// Looks up a key for a request.
     pub fn ask(&mut self, now: Time, key: u64, who: u64) -> Found {
         let Some(id) = self.entry(key) else { return self.miss(key, who) };
         let (good_until, says) = (self.entries.good_until(id), self.entries.says(id));
@@ -126,7 +126,7 @@ impl Store {
         self.miss(key, who)
     }
 
-    /// Somebody who was to ask [later](Found::Later) does, having waited so long.
+    /// Repeats a lookup that returned [`Found::Later`]. `waited` is the request's total waiting time so far.
     pub fn ask_again(&mut self, now: Time, key: u64, who: u64, waited: SimDuration) -> Found {
         match (self.ask(now, key, who), self.settings.coalesce) {
             (Found::Later(_), Some(Coalesce::Lock { timeout })) if waited >= timeout => Found::Missing,
@@ -146,7 +146,7 @@ impl Store {
                 self.fetches.insert(key, (who, Vec::new()));
                 Found::Missing
             }
-            // It fetches this for a step around this one, and would wait for itself.
+            // This request is already fetching the key in an enclosing step, and must not wait for itself.
             (Some((by, _)), _) if *by == who => Found::Missing,
             (Some((_, waiting)), Coalesce::Collapse) => {
                 waiting.push(who);
@@ -156,7 +156,7 @@ impl Store {
         }
     }
 
-    /// Somebody else fetches what one [was to](Found::Stale), or nobody.
+    /// Assigns the refresh of a [stale](Found::Stale) entry to another request, or cancels it with `None`.
     pub fn hand_over(&mut self, key: u64, who: Option<u64>) {
         match (self.fetches.get_mut(&key), who) {
             (Some((by, _)), Some(who)) => *by = who,
@@ -164,18 +164,19 @@ impl Store {
         }
     }
 
-    /// Keeps an answer until then that nobody has asked for.
+    /// Inserts a response without a preceding lookup, as for cache warming.
     pub fn keep(&mut self, now: Time, key: u64, size: u64, good_until: Time) {
         self.put(now, key, size, good_until, EntryState::Answer);
     }
 
-    /// All entries are gone. Who fetches goes on, and who waits for that.
+    /// Removes all entries. Fetches in flight and their waiting requests are unaffected.
     pub fn flush(&mut self) {
         let empty = Store::new(&self.settings);
         (self.entries, self.policy, self.expiring) = (empty.entries, empty.policy, empty.expiring);
     }
 
-    /// Somebody has fetched the answer for a key, which is kept until then. What has no room at all is not kept.
+    /// Completes a fetch: caches the response, unless it is larger than the whole cache, and returns the waiting
+    /// requests.
     pub fn fetched(&mut self, now: Time, key: u64, who: u64, size: u64, good_until: Time) -> WokenWaiter {
         if !self.put(now, key, size, good_until, EntryState::Answer) {
             return self.release(key, who);
@@ -185,19 +186,19 @@ impl Store {
         WokenWaiter { who, found: Found::Fresh(EntryState::Answer) }
     }
 
-    /// What was just fetched for a key is wrong, and nobody who finds it can tell.
+    /// Marks the response just fetched for a key as incorrect. Lookups still treat it as a normal hit.
     pub fn spoil(&mut self, key: u64) {
         if let Some(id) = self.entry(key) {
             self.entries.set_wrong(id);
         }
     }
 
-    /// Whether a key has a wrong answer.
+    /// Whether the cached response for a key is incorrect.
     pub fn is_wrong(&self, key: u64) -> bool {
         self.entry(key).is_some_and(|id| self.entries.is_wrong(id))
     }
 
-    /// Somebody has failed to fetch the answer for a key.
+    /// Records a failed fetch, and returns the waiting requests.
     pub fn failed(&mut self, now: Time, key: u64, who: u64, says: EntryState) -> WokenWaiter {
         if self.has_old(now, key) {
             return WokenWaiter { found: Found::Stale { fetch: false }, ..self.release(key, who) };
@@ -213,13 +214,13 @@ impl Store {
         self.release(key, who)
     }
 
-    /// Whether there is an answer that will do as no new one is to be had.
+    /// Whether the key has a response that may be served under `stale_if_error`.
     pub fn has_old(&self, now: Time, key: u64) -> bool {
         let is_old = |id: EntryId| now.since(self.entries.good_until(id)) < self.settings.stale_if_error;
         self.entry(key).is_some_and(|id| self.entries.says(id) == EntryState::Answer && is_old(id))
     }
 
-    /// Somebody has fetched what cannot be kept, or will fetch nothing.
+    /// Ends a fetch that was abandoned or whose result cannot be cached. The waiting requests get a miss.
     pub fn release(&mut self, key: u64, who: u64) -> WokenWaiter {
         let found = Found::Missing;
         if self.fetches.get(&key).is_none_or(|(by, _)| *by != who) {
@@ -232,14 +233,14 @@ impl Store {
         WokenWaiter { who, found }
     }
 
-    /// Somebody who waits to be told does so no longer.
+    /// Removes a request from those that wait for the fetch of a key.
     pub fn give_up(&mut self, key: u64, who: u64) {
         if let Some((_, waiting)) = self.fetches.get_mut(&key) {
             waiting.retain(|one| *one != who);
         }
     }
 
-    /// A key's entry is not true any more.
+    /// Invalidates the entry for a key.
     pub fn remove(&mut self, key: u64) {
         if let Some(id) = self.entry(key) {
             self.policy.leaves(&self.entries, id);
@@ -247,12 +248,12 @@ impl Store {
         }
     }
 
-    /// The size of all that it holds.
+    /// Returns the total size of the cached entries.
     pub fn held(&self) -> u64 {
         self.entries.held()
     }
 
-    /// How many had to go for others since this was asked last.
+    /// Returns the number of evictions since the last call.
     pub fn take_evicted(&mut self) -> u64 {
         self.entries.take_evicted()
     }
@@ -261,7 +262,7 @@ impl Store {
         self.entries.find(key).filter(|id| self.entries.is_held(*id))
     }
 
-    /// An entry comes instead of what the key had. False if it has no room at all.
+    /// Inserts or replaces the entry for a key. Returns false if it is larger than the whole cache.
     fn put(&mut self, now: Time, key: u64, size: u64, good_until: Time, says: EntryState) -> bool {
         let mut comes = IncomingEntry { key, size, ghost: None };
         if let Some(old) = self.entries.find(key) {
@@ -292,7 +293,7 @@ impl Store {
         true
     }
 
-    /// What has expired goes. An entry may have been good for longer since it was noted.
+    /// Removes expired entries. An entry whose expiry has been extended in the meantime is queued again.
     fn purge(&mut self, now: Time) {
         while let Some(&(time, key)) = self.expiring.first().filter(|(time, _)| *time <= now) {
             self.expiring.remove(&(time, key));

@@ -20,7 +20,7 @@ fn at(seconds: u64) -> Time {
 
 const HIT: Found = Found::Fresh(EntryState::Answer);
 
-/// What happens to a cache.
+/// An operation on a cache.
 #[derive(Clone, Copy, Debug)]
 enum Deed {
     Ask(u64),
@@ -34,8 +34,8 @@ fn deeds() -> impl Strategy<Value = Vec<Deed>> {
 }
 
 proptest! {
-    /// A cache finds what it was given and has not been told to forget, and never holds more than it has room for. What is evicted is
-    /// counted: nothing else gets lost.
+    /// Only keys that were inserted and not removed can hit, the cache never exceeds its capacity, and every entry that
+    /// disappears otherwise is counted as an eviction.
     #[test]
     fn every_policy_keeps_what_it_can(deeds in deeds(), room in 1..80u64, in_bytes: bool) {
         for listing in Eviction::LIST {
@@ -59,7 +59,7 @@ proptest! {
                     },
                     Deed::Remove(key) => {
                         store.remove(key);
-                        // It may have gone before.
+                        // The key may already have been evicted.
                         there.remove(&key);
                     }
                     Deed::Flush => {
@@ -75,7 +75,7 @@ proptest! {
         }
     }
 
-    /// The entries' index and lists against a plain list of keys, the last used first.
+    /// Compares the LRU cache with a plain list of keys, most recently used first.
     #[test]
     fn lru_is_a_list_by_use(keys in vec(0..200u64, 0..2_000), room in 1..150usize) {
         let mut store = Store::new(&cache(&format!("(entries: {room})")));
@@ -93,8 +93,8 @@ proptest! {
     }
 }
 
-/// The same policies miss exactly as often as libCacheSim's on recorded keys (the conformance family cache-miss-ratios). Those keys are
-/// not everywhere; this tells everywhere if a policy has changed.
+/// The conformance family cache-miss-ratios checks the miss counts against libCacheSim's on recorded keys. Those
+/// recordings are not always available, so this snapshot detects a change in any policy without them.
 #[test]
 fn misses_of_each_policy() {
     let (sampler, mut rng) = (Keys::Zipf { keys: 5_000, exponent: 0.9 }.sampler(), Seed::new(1).stream("keys"));
@@ -134,7 +134,7 @@ fn those_who_miss_the_same_wait_for_one() {
     );
     store.give_up(7, 2);
     assert_eq!(store.fetched(at(1), 7, 1, 1, Time::MAX), WokenWaiter { who: vec![3], found: HIT });
-    // Nothing comes of it: all fetch it by themselves, until one has it.
+    // After a failed fetch, each request fetches for itself until one succeeds.
     store.remove(7);
     assert_eq!((store.ask(at(2), 7, 5), store.ask(at(2), 7, 6)), (Found::Missing, Found::Coming));
     assert_eq!(store.failed(at(3), 7, 5, EntryState::Failure), WokenWaiter { who: vec![6], found: Found::Missing });
@@ -163,7 +163,8 @@ fn an_old_answer_is_given_out_as_long_as_it_may_be() {
     store.fetched(at(0), 7, 0, 1, at(10));
     assert_eq!((store.ask(at(9), 7, 1), store.ask(at(10), 7, 2)), (HIT, Found::Stale { fetch: true }));
     assert_eq!(store.ask(at(11), 7, 3), Found::Stale { fetch: false });
-    // It cannot be had: the next one tries again, and later on each has to, but need not go without.
+    // The refresh fails, so the next request retries it. Later, every request must fetch, but can fall back to the
+    // stale response.
     store.failed(at(12), 7, 2, EntryState::Failure);
     assert_eq!((store.ask(at(12), 7, 4), store.ask(at(15), 7, 5)), (Found::Stale { fetch: true }, Found::Missing));
     assert!(store.has_old(at(69), 7) && !store.has_old(at(70), 7));

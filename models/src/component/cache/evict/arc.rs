@@ -29,12 +29,12 @@ const OFTEN_GONE: List = List::ghosts(1);
 
 #[derive(Clone)]
 struct Adaptive {
-    /// The room that those asked for once should have: the paper's p.
+    /// The target size of the list of entries that were requested once: the paper's p.
     once_room: f64,
 }
 
 impl Adaptive {
-    /// The paper's REPLACE: the last of the list that is longer than it should be, whose key is remembered.
+    /// The paper's REPLACE: moves the last entry of the list that exceeds its target size to that list's ghost list.
     fn replace(&self, entries: &mut Entries, comes: &IncomingEntry) {
         let once = entries.size_of_list(ONCE) as f64;
         let is_long = once > self.once_room || (once == self.once_room && comes.ghost == Some(OFTEN_GONE));

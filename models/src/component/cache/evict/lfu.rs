@@ -26,14 +26,14 @@ impl Settings for Lfu {
 
 #[derive(Clone)]
 struct ByCount {
-    /// By entry.
+    /// The access count of each entry, indexed by slot.
     counts: Vec<u32>,
     /// The last entry with each count.
     last: BTreeMap<u32, EntryId>,
 }
 
 impl ByCount {
-    /// An entry does not have its count any more.
+    /// Updates `last` before an entry is removed or its count changes.
     fn lose(&mut self, entries: &Entries, id: EntryId) {
         let count = self.counts[id.index()];
         if self.last[&count] == id {

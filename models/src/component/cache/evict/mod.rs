@@ -117,7 +117,7 @@ pub struct IncomingEntry {
     pub ghost: Option<List>,
 }
 
-/// A part of a cache's room; what is kept has some.
+/// The fraction `share` of a capacity, but at least 1.
 fn part(capacity: u64, share: Ratio) -> u64 {
     ((capacity as f64 * share.fraction()) as u64).max(1)
 }

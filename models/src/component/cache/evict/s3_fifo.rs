@@ -27,7 +27,7 @@ impl Default for S3Fifo {
     }
 }
 
-/// How often something new must be asked for again to go on into the main queue.
+/// The number of hits that an entry in the small queue needs to move to the main queue.
 const GOES_ON: u8 = 2;
 const COUNT_MAX: u8 = 3;
 const REMEMBERED: f64 = 0.9;
@@ -60,7 +60,7 @@ struct Queues {
 }
 
 impl Queues {
-    /// True if one has gone; false if all went on.
+    /// Evicts one entry from the small queue. Returns false if all its entries were promoted instead.
     fn evict_small(&self, entries: &mut Entries) -> bool {
         while let Some(id) = entries.back(SMALL) {
             if entries.note(id) < GOES_ON {

@@ -23,7 +23,7 @@ impl Settings for Sieve {
 
 #[derive(Clone)]
 struct Hand {
-    /// Whom it looks at next; the oldest if nobody.
+    /// The next entry to examine, or `None` to start from the oldest.
     at: Option<EntryId>,
 }
 

@@ -47,12 +47,12 @@ impl Settings for Slru {
     }
 }
 
-/// Lists on top of each other.
+/// A stack of LRU segments.
 #[derive(Clone)]
 pub(super) struct Segments {
-    /// The list of the lowest.
+    /// The list number of the lowest segment.
     pub(super) lowest: u8,
-    /// How much each has room for.
+    /// The capacity of each segment.
     pub(super) room: Vec<u64>,
 }
 
@@ -61,23 +61,23 @@ impl Segments {
         List::held(self.lowest + segment as u8)
     }
 
-    /// The size of all in them.
+    /// The total size of the entries in all segments.
     pub(super) fn held(&self, entries: &Entries) -> u64 {
         (0..self.room.len()).map(|segment| entries.size_of_list(self.list(segment))).sum()
     }
 
-    /// Who would go next.
+    /// The next entry to evict.
     pub(super) fn last(&self, entries: &Entries) -> Option<EntryId> {
         (0..self.room.len()).find_map(|segment| entries.back(self.list(segment)))
     }
 
-    /// The lowest segment that has room for something of this size, or else the lowest.
+    /// The lowest segment with space for an entry of this size, or else the bottom segment.
     pub(super) fn entrance(&self, entries: &Entries, size: u64) -> List {
         let has_room = |segment: &usize| entries.size_of_list(self.list(*segment)) + size <= self.room[*segment];
         self.list((0..self.room.len()).find(has_room).unwrap_or(0))
     }
 
-    /// Lets those go down that a segment has no room for.
+    /// Demotes the entries that exceed a segment's capacity. The bottom segment evicts them.
     fn push_down(&self, entries: &mut Entries, segment: usize) {
         while entries.size_of_list(self.list(segment)) > self.room[segment] {
             let Some(last) = entries.back(self.list(segment)) else { return };

@@ -35,7 +35,7 @@ impl Default for WTinyLfu {
 }
 
 const WINDOW: List = List::held(0);
-/// The parts of the two segments of the main part: from the upper none has to go at once.
+/// The fractions of the main area for its probation and protected segments. Eviction starts with the probation segment.
 const SEGMENTS: [f64; 2] = [0.2, 0.8];
 
 impl Settings for WTinyLfu {
@@ -98,12 +98,13 @@ impl Evict for Tiny {
     }
 }
 
-/// How often keys were asked for, more or less: never too low.
+/// A count-min sketch of the request frequency of keys. It may overestimate, but never underestimates.
 #[derive(Clone)]
 struct Sketch {
     /// The number of counters.
     length: usize,
-    /// All counters, or none while few are in use: memory then follows the keys, and not the capacity.
+    /// All counters. It stays empty while few are in use, so that memory depends on the keys seen and not on the
+    /// capacity.
     dense: Vec<u16>,
     /// The counters that have been used, until `dense` takes over.
     sparse: BTreeMap<usize, u16>,
@@ -112,10 +113,11 @@ struct Sketch {
     lasts: u64,
 }
 
-/// Counters for each entry, and for each key: with them one count in a thousand is too high when all entries have been counted.
+/// The sketch's counters per cache entry and per key. With all entries counted, about one estimate in 1,000 is too
+/// high.
 const COUNTERS_PER_ENTRY: f64 = 14.377_587_566_051;
 const COUNTERS_PER_KEY: u32 = 10;
-/// Hits for each entry until all counts are halved.
+/// The number of hits per cache entry after which all counts are halved.
 const HITS_PER_ENTRY: u64 = 32;
 /// The counters are sparse until one in this many is in use.
 const SPARSE_RATIO: usize = 64;
