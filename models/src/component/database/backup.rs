@@ -51,7 +51,7 @@ pub struct Backup {
 
 const DAY: SimDuration = SimDuration::from_secs(86_400);
 
-/// Nobody makes backups more often than this.
+/// The minimum interval between backups, and between drills.
 const EVERY_MIN: SimDuration = SimDuration::from_secs(60);
 
 impl Default for Backup {
@@ -69,7 +69,7 @@ impl Default for Backup {
 }
 
 impl Backup {
-    /// Changes worth trying.
+    /// Returns candidate changes to the backup settings.
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::new();
         if self.log_every.is_none() {
@@ -86,7 +86,7 @@ impl Backup {
         levers
     }
 
-    /// When the first one of the run begins.
+    /// The start time of the first backup in the run.
     pub(super) fn first(&self) -> SimDuration {
         SimDuration::from_nanos(self.at.as_nanos() % self.every.as_nanos())
     }
@@ -107,46 +107,46 @@ impl Backup {
     }
 }
 
-/// A moment, and how many writes were acknowledged by then.
+/// A point in the database's history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Moment {
-    /// When.
+    /// The simulated time.
     pub at: Time,
-    /// How many.
+    /// The number of writes acknowledged by that time.
     pub writes: u64,
 }
 
-/// Data are gone, or wrong.
+/// A loss or corruption of the data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Loss {
-    /// Since when.
+    /// The time of the loss.
     pub at: Time,
-    /// Up to where a log could bring them back.
+    /// The latest point to which the write-ahead log could recover the data.
     pub until: Moment,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Saved {
-    /// What it has.
+    /// The point in the database's history that the backup contains.
     of: Moment,
-    /// How long before the run that was, if it was.
+    /// The backup's age at the start of the run, or zero if it was taken during the run.
     earlier: SimDuration,
     whole_at: Time,
     is_broken: bool,
 }
 
-/// What would come back, and how.
+/// The result that restoring a backup would have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restoration {
-    /// When the backup began: no other did then.
+    /// The start time of the backup, which identifies it.
     pub began: Time,
-    /// The moment to which the data go back.
+    /// The point to which the data is restored.
     pub to: Moment,
-    /// What was written in this time is lost.
+    /// The length of the period whose writes are lost (the achieved RPO).
     pub loses: SimDuration,
-    /// How many writes of the log have to be done again.
+    /// The number of writes that must be replayed from the log.
     pub replayed: u64,
-    /// Whether it will fail; nobody knows before it is done.
+    /// Whether the restore will fail. The operator finds out only when it ends.
     pub is_broken: bool,
 }
 
@@ -155,19 +155,19 @@ pub struct Restoration {
 pub struct Backups {
     settings: Backup,
     draws: RequestRng,
-    /// Those that are whole, oldest first.
+    /// The completed backups, oldest first.
     saved: Vec<Saved>,
     begun: Option<Moment>,
-    /// How many writes the data have.
+    /// The number of acknowledged writes in the current data.
     writes: u64,
-    /// How far the log is saved.
+    /// The point up to which the log is archived.
     logged: Moment,
-    /// Whether somebody has found a broken one: later ones are not.
+    /// Whether a broken backup has been discovered, after which new backups always work.
     is_mended: bool,
 }
 
 impl Backups {
-    /// With the last one before the run. The settings have been checked.
+    /// Creates the state from validated settings. It starts with the last backup taken before the run.
     pub fn new(settings: Backup, draws: RequestRng) -> Backups {
         let earlier = settings.every.saturating_sub(settings.first());
         let (saved, logged) = (Vec::new(), Moment::default());
@@ -181,13 +181,13 @@ impl Backups {
         self.saved.push(Saved { of, earlier, whole_at, is_broken });
     }
 
-    /// So many more writes are acknowledged.
+    /// Records `count` newly acknowledged writes.
     pub fn wrote(&mut self, now: Time, count: u64) {
         self.save_log(now);
         self.writes += count;
     }
 
-    /// The log is saved as far as it is by now.
+    /// Advances the log archive to the last archiving time up to `now`.
     fn save_log(&mut self, now: Time) {
         let Some(every) = self.settings.log_every else { return };
         let at = Time::from_nanos(now.as_nanos() - now.as_nanos() % every.as_nanos());
@@ -196,19 +196,20 @@ impl Backups {
         }
     }
 
-    /// How much there is now.
+    /// Returns the current point in the database's history.
     pub fn present(&self, now: Time) -> Moment {
         Moment { at: now, writes: self.writes }
     }
 
-    /// One begins. False if the last one is still being made.
+    /// Starts a backup. Returns false if the previous one is still running.
     pub fn begin(&mut self, now: Time) -> bool {
         let is_free = self.begun.is_none();
         self.begun.get_or_insert(Moment { at: now, writes: self.writes });
         is_free
     }
 
-    /// The one that began then is whole, unless it was given up. Those that are too old are deleted. Whether there is one more.
+    /// Completes the backup that started at `began`, and deletes expired backups. Returns false if that backup was
+    /// abandoned.
     pub fn end(&mut self, now: Time, began: Time) -> bool {
         let Some(of) = self.begun.take_if(|of| of.at == began) else { return false };
         self.add(of, SimDuration::ZERO, now);
@@ -216,19 +217,20 @@ impl Backups {
         true
     }
 
-    /// The one that is being made is given up.
+    /// Abandons the running backup.
     pub fn give_up(&mut self) {
         self.begun = None;
     }
 
-    /// All that are older than one is kept, but for the newest: nobody deletes his last backup.
+    /// Deletes the backups that are older than the retention period, except the newest.
     fn delete_old(&mut self, now: Time) {
         let newest = self.saved.last().map(|one| one.whole_at);
         let is_kept = |one: &Saved| now.since(one.of.at) + one.earlier <= self.settings.keep;
         self.saved.retain(|one| Some(one.whole_at) == newest || is_kept(one));
     }
 
-    /// All is lost now: by a mistake, which leaves the log to its last write, or with all disks, on which the piece was that is not saved.
+    /// Describes a loss of all data at `now`. After a mistake, such as a dropped table, the log is intact up to the
+    /// last write. If all disks are lost instead, so is the unarchived part of the log.
     pub fn loss(&mut self, now: Time, by_mistake: bool) -> Loss {
         self.save_log(now);
         let present = self.present(now);
@@ -238,7 +240,7 @@ impl Backups {
         Loss { at: now, until: if is_logged { logged } else { present } }
     }
 
-    /// What the newest backup from before a loss would bring back, if there is one.
+    /// Returns the result of restoring the newest backup from before `loss`, if there is one.
     pub fn newest(&mut self, now: Time, loss: &Loss) -> Option<Restoration> {
         self.delete_old(now);
         let is_from_before = |one: &&Saved| one.whole_at <= loss.at && one.of.at <= loss.until.at;
@@ -249,13 +251,13 @@ impl Backups {
         Some(Restoration { began: of.at, to, loses, replayed: to.writes - of.writes, is_broken })
     }
 
-    /// One was found broken: nobody will try it again, and why it is so is mended.
+    /// Discards a backup that turned out to be broken, and fixes the cause for later backups.
     pub fn found_broken(&mut self, one: &Restoration) {
         self.saved.retain(|saved| saved.of.at != one.began);
         self.is_mended = true;
     }
 
-    /// The data are what they were at an earlier moment. How many writes are lost by that.
+    /// Rewinds the data to an earlier point. Returns the number of writes that are lost.
     pub fn go_back(&mut self, now: Time, to: Moment) -> u64 {
         self.saved.retain(|one| one.of.at <= to.at);
         self.logged = Moment { at: now, ..to };
@@ -275,7 +277,7 @@ mod tests {
         Time::ZERO + HOUR * hour
     }
 
-    /// A day with a backup that begins at two and takes an hour, and a write an hour.
+    /// Simulates 20 hours with one write per hour, and a backup that runs from 02:00 to 03:00.
     fn day(settings: Backup) -> Backups {
         let mut backups = Backups::new(Backup { at: HOUR * 26, ..settings }, RequestRng::new(7));
         for hour in 0..20 {
@@ -300,7 +302,7 @@ mod tests {
         let loss = backups.loss(at(20), true);
         assert_eq!(restored(&mut backups, &loss), Some((2, HOUR * 18)));
         assert_eq!(backups.go_back(at(21), Moment { at: at(2), writes: 2 }), 18);
-        // What is lost is lost once.
+        // Lost writes are counted only once.
         assert_eq!(backups.go_back(at(22), Moment { at: at(2), writes: 2 }), 0);
     }
 
@@ -328,7 +330,7 @@ mod tests {
         for log_every in [None, Some(HOUR)] {
             let mut backups = Backups::new(Backup { log_every, ..Backup::default() }, RequestRng::new(7));
             assert!(backups.begin(at(0)) && backups.end(at(3), at(0)) && backups.begin(at(24)));
-            // If all disks are lost at any moment until the next one is whole.
+            // Lose all disks at each minute until the next backup completes.
             let mut loses = |minute| {
                 let now = at(3) + MINUTE * minute;
                 let loss = backups.loss(now, false);

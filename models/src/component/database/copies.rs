@@ -57,7 +57,7 @@ pub enum Synchronous {
 }
 
 impl Synchronous {
-    /// How many of them there are, where there are so many copies.
+    /// Returns the number of followers that a write waits for, in a shard with `copies` replicas.
     pub fn count(self, copies: usize) -> usize {
         match self {
             Synchronous::Nobody => 0,
@@ -67,46 +67,48 @@ impl Synchronous {
     }
 }
 
-/// How copies follow.
+/// The settings of log replication.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Following {
-    /// What a write waits for.
+    /// The commit level that a write must reach before it is acknowledged.
     pub commit: Commit,
-    /// On which of them.
+    /// The followers that a write waits for.
     pub synchronous: Synchronous,
-    /// How long a write waits at most for them; then the leader goes on alone until they have caught up.
+    /// The maximum time that a write waits for followers. The leader then replicates asynchronously until they catch
+    /// up.
     pub patience: Option<SimDuration>,
-    /// How long a copy takes to apply a write; it applies one after the other.
+    /// The time that a follower takes to apply one write. Writes are applied serially.
     pub apply: SimDuration,
 }
 
-/// How a copy is.
+/// The state of a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// It follows, or leads.
+    /// The replica is running and connected, as a follower or as the leader.
     Up,
-    /// Nothing gets through to it, and it applies what it has.
+    /// The replica is partitioned from the leader. It still applies the writes that it has received.
     Cut,
-    /// Its program stands still.
+    /// The replica's process is paused.
     Frozen,
-    /// Its program has ended; its disk is there.
+    /// The replica's process has exited, but its disk is intact.
     Down,
 }
 
-/// How often a leader writes to its disk what nobody waits for (`wal_writer_delay`).
+/// The interval at which the leader flushes asynchronous commits to disk (`wal_writer_delay`).
 const FLUSH: SimDuration = SimDuration::from_millis(200);
 
-/// How long a leader takes one that is silent for connected (`wal_sender_timeout`).
+/// How long the leader treats an unresponsive follower as connected (`wal_sender_timeout`).
 const SILENCE_MAX: SimDuration = SimDuration::from_secs(60);
 
-/// So many writes are kept for copies that are behind; who needs older ones has to copy everything.
+/// The maximum number of writes retained for lagging followers. A follower that needs older writes requires a full
+/// sync.
 const KEPT_MAX: usize = 1_000_000;
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     key: u64,
     writer: u64,
-    /// When it can be sent.
+    /// The earliest time at which the write can be sent to followers.
     at: Time,
     is_acknowledged: bool,
 }
@@ -114,17 +116,17 @@ struct Entry {
 #[derive(Clone, Debug)]
 struct Copy {
     state: State,
-    /// When it was heard of last, if it is silent.
+    /// When the replica stopped responding, if it is not up.
     silent_since: Time,
-    /// How long a message from the leader takes.
+    /// The one-way network delay from the leader.
     way: SimDuration,
-    /// How many times as long as usual it takes to apply a write.
+    /// The factor by which applying a write is slower than usual.
     slowness: f64,
-    /// Up to where it has all, and has applied it long ago.
+    /// The position up to which all writes are received and applied, and are no longer tracked individually.
     settled: Position,
-    /// When it has received and applied each write after that.
+    /// The times at which each write after `settled` is received and applied.
     coming: VecDeque<(Time, Time)>,
-    /// When it has all that there was when it began to copy, if it does.
+    /// The time at which the initial sync completes.
     whole_at: Time,
 }
 
@@ -137,12 +139,12 @@ impl Copy {
         self.settled + self.coming.partition_point(|(_, applied)| *applied <= now) as Position
     }
 
-    /// The last write that was sent to it.
+    /// The position of the last write that was sent to the replica.
     fn sent(&self) -> Position {
         self.settled + self.coming.len() as Position
     }
 
-    /// It gets the next write, which sets out at this time.
+    /// Sends the next write to the replica, leaving the leader at time `at`.
     fn send(&mut self, at: Time, apply: SimDuration) {
         let (last_received, last_applied) = self.coming.back().copied().unwrap_or_default();
         let received = (at + self.way).max(last_received).max(self.whole_at);
@@ -150,49 +152,50 @@ impl Copy {
         self.coming.push_back((received, applied));
     }
 
-    /// When the leader knows that it has a write. `None` if nobody can say.
+    /// The time at which the replica's acknowledgement of a write reaches the leader, or `None` if that is not known
+    /// yet.
     fn acknowledges(&self, position: Position, commit: Commit) -> Option<Time> {
         let Some(index) = position.checked_sub(self.settled + 1) else { return Some(Time::ZERO) };
         let &(received, applied) = self.coming.get(index as usize)?;
         let has = if commit == Commit::Applied { applied } else { received };
-        // What it says while it is silent is not heard.
+        // An acknowledgement that would arrive after the replica became unresponsive is lost.
         let heard = if self.state == State::Up { Time::MAX } else { self.silent_since };
         (has < Time::MAX).then(|| has + self.way).filter(|at| *at <= heard)
     }
 }
 
-/// The copies of one shard.
+/// The replicas of one shard, and their positions in the leader's log.
 #[derive(Clone, Debug)]
 pub struct ShardReplicas {
     following: Following,
-    /// Those that are gone for good are `None`.
+    /// The replicas by id. Permanently removed replicas are `None`.
     copies: Vec<Option<Copy>>,
     leader: Option<CopyId>,
-    /// Up to where all copies have applied all.
+    /// The position up to which the log has been discarded, normally because all replicas have applied it.
     settled: Position,
     log: VecDeque<Entry>,
     /// The last acknowledged write to each key in the log.
     acknowledged: BTreeMap<u64, Position>,
     /// The last write to each key by a transaction that has not ended.
     undecided: BTreeMap<u64, Position>,
-    /// Who waits for which write, in its order, and since when.
+    /// The writes that await acknowledgement, in log order: position, writer and start time.
     waiting: VecDeque<(Position, u64, Time)>,
     first_lost: Option<u64>,
-    /// Whether the leader has lost patience with them.
+    /// Whether the wait for synchronous followers timed out, so that the leader replicates asynchronously.
     is_alone: bool,
 }
 
-/// What it costs that another copy leads.
+/// The result of promoting a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Promoted {
-    /// When it has applied what it has received, and can begin.
+    /// The time at which the new leader has applied all writes that it received, and can serve requests.
     pub at: Time,
-    /// Writes that somebody was told of and that it has not.
+    /// The number of acknowledged writes that the new leader never received.
     pub lost: u64,
 }
 
 impl ShardReplicas {
-    /// A shard without copies.
+    /// Creates a shard without replicas.
     pub fn new(following: Following) -> ShardReplicas {
         let (copies, log, acknowledged, undecided, waiting) = Default::default();
         ShardReplicas {
@@ -214,22 +217,22 @@ impl ShardReplicas {
         self.settled + self.log.len() as Position
     }
 
-    /// Who leads, whether it is up or not.
+    /// Returns the leader, even if it is down.
     pub fn leader(&self) -> Option<CopyId> {
         self.leader
     }
 
-    /// How a copy is.
+    /// Returns the state of a replica.
     pub fn state(&self, id: CopyId) -> State {
         self.copies[id.index()].as_ref().map_or(State::Down, |copy| copy.state)
     }
 
-    /// Those that are there.
+    /// Returns the ids of the replicas that have not been removed.
     pub fn ids(&self) -> impl Iterator<Item = CopyId> {
         (0..self.copies.len()).map(CopyId::of).filter(|id| self.copies[id.index()].is_some())
     }
 
-    /// Adds a copy that has everything at `whole_at`. The first one leads.
+    /// Adds a replica whose initial sync completes at `synced_at`. The first replica becomes the leader.
     pub fn add(&mut self, whole_at: Time) -> CopyId {
         let copy = Copy {
             state: State::Up,
@@ -251,7 +254,7 @@ impl ShardReplicas {
         id
     }
 
-    /// A copy's disk is gone for good.
+    /// Permanently removes a replica and its disk.
     pub fn remove(&mut self, now: Time, id: CopyId) {
         self.copies[id.index()] = None;
         if self.leader == Some(id) {
@@ -260,24 +263,26 @@ impl ShardReplicas {
         self.forget(now);
     }
 
-    /// How far a copy is from the leader, and how much slower than usual it applies what it gets.
+    /// Sets a replica's network delay from the leader, and the factor by which it applies writes more slowly than
+    /// usual.
     pub fn place(&mut self, id: CopyId, way: SimDuration, slowness: f64) {
         if let Some(copy) = &mut self.copies[id.index()] {
             (copy.way, copy.slowness) = (way, slowness);
         }
     }
 
-    /// Whether a copy has everything that there was when it came.
+    /// Whether a replica has completed its initial sync.
     pub fn is_whole(&self, now: Time, id: CopyId) -> bool {
         self.copies[id.index()].as_ref().is_some_and(|copy| copy.whole_at <= now)
     }
 
-    /// All data are lost: copies that were to get them have as much as there is.
+    /// Completes all initial syncs immediately, because the data is lost and there is nothing left to copy.
     pub fn begin_anew(&mut self, now: Time) {
         self.copies.iter_mut().flatten().for_each(|copy| copy.whole_at = now.min(copy.whole_at));
     }
 
-    /// How long ago the first write was made that a copy has not applied; the leader has applied them all.
+    /// Returns a replica's replication lag: the age of the oldest write that it has not applied. It is zero for the
+    /// leader.
     pub fn lag(&self, now: Time, id: CopyId) -> SimDuration {
         let Some(copy) = self.copies[id.index()].as_ref().filter(|_| self.leader != Some(id)) else {
             return SimDuration::ZERO;
@@ -286,7 +291,7 @@ impl ShardReplicas {
         self.log.get(next as usize).map_or(SimDuration::ZERO, |entry| now.since(entry.at.min(now)))
     }
 
-    /// Whether who reads a key there misses a write that was acknowledged.
+    /// Whether a read of `key` on this replica would miss an acknowledged write.
     pub fn is_stale(&self, now: Time, id: CopyId, key: u64) -> bool {
         let last = self.acknowledged.get(&key);
         last.is_some_and(|last| {
@@ -294,9 +299,10 @@ impl ShardReplicas {
         })
     }
 
-    /// The leader writes. True if that is acknowledged at once; otherwise `writer` is named by [`ShardReplicas::committed`] later.
+    /// Appends a write on the leader. Returns true if it is acknowledged immediately. Otherwise
+    /// [`ShardReplicas::committed`] returns `writer` later.
     ///
-    /// Panics if nobody leads.
+    /// Panics if there is no leader.
     pub fn write(&mut self, now: Time, key: u64, writer: u64) -> bool {
         let leader = self.leader.expect("who writes has found a leader");
         let Following { commit, apply, .. } = self.following;
@@ -325,12 +331,12 @@ impl ShardReplicas {
         !waits
     }
 
-    /// How many copies a write waits for.
+    /// The number of followers that a write waits for.
     fn needed(&self) -> usize {
         self.following.synchronous.count(self.ids().count())
     }
 
-    /// Whether so many copies have all but the last write as there have to be.
+    /// Whether enough followers for synchronous replication are at most one write behind.
     fn has_caught_up(&self, now: Time) -> bool {
         let has = |id: &CopyId| self.leader != Some(*id) && self.missing(now, *id) <= 1;
         self.ids().filter(has).count() >= self.needed()
@@ -344,7 +350,7 @@ impl ShardReplicas {
         }
     }
 
-    /// What was just written to a key is part of a transaction, and nobody is told of it before that is committed.
+    /// Marks the latest write to `key` as part of a transaction. It does not count as acknowledged until that commits.
     pub fn hold(&mut self, key: u64) {
         let Some(position) = self.acknowledged.remove(&key) else { return };
         if let Some(entry) = self.log.get_mut((position - self.settled - 1) as usize) {
@@ -353,21 +359,22 @@ impl ShardReplicas {
         self.undecided.insert(key, position);
     }
 
-    /// The transaction has ended that has written a key.
+    /// Records the commit or abort of the transaction that wrote `key`.
     pub fn decide(&mut self, key: u64, is_committed: bool) {
         if let Some(position) = self.undecided.remove(&key).filter(|_| is_committed) {
             self.acknowledge(position);
         }
     }
 
-    /// When the next write is acknowledged, or may be; `None` while that depends on what happens.
+    /// Returns the time at which the oldest pending write may be acknowledged, or `None` if that depends on future
+    /// events.
     pub fn next(&self, now: Time) -> Option<Time> {
         let &(position, _, since) = self.waiting.front()?;
         let patience = self.following.patience.map(|patience| since + patience);
         [self.next_heard(now, position), patience].into_iter().flatten().min()
     }
 
-    /// When the synchronous copies have a write, or the leader takes one of them for gone.
+    /// The time at which the synchronous followers have acknowledged a write, or at which one of them times out.
     fn next_heard(&self, now: Time, position: Position) -> Option<Time> {
         let Following { commit, synchronous, .. } = self.following;
         let others = self.ids().filter(|id| self.leader != Some(*id));
@@ -378,7 +385,7 @@ impl ShardReplicas {
             times.sort_unstable();
             return times.get(count - 1).copied();
         }
-        // Who is silent is waited for until he is taken for gone.
+        // The leader waits for an unresponsive follower until its connection times out.
         let gone_at = |copy: &Copy| match copy.state {
             State::Up => Time::MAX,
             State::Cut | State::Frozen => copy.silent_since + SILENCE_MAX,
@@ -396,7 +403,7 @@ impl ShardReplicas {
         }
     }
 
-    /// Whose writes are acknowledged by now, one after the other.
+    /// Acknowledges the oldest pending write if it is due, and returns its writer. Call this until it returns `None`.
     pub fn committed(&mut self, now: Time) -> Option<u64> {
         let &(position, writer, _) = self.waiting.front()?;
         if !self.is_alone && self.next(now)? > now {
@@ -408,23 +415,24 @@ impl ShardReplicas {
         Some(writer)
     }
 
-    /// Somebody waits no longer; the write stays in the log.
+    /// Removes a writer that has stopped waiting. Its write stays in the log.
     pub fn give_up(&mut self, writer: u64) {
         self.waiting.retain(|(_, other, _)| *other != writer);
     }
 
-    /// All who wait for the leader to acknowledge a write do so no longer.
+    /// Removes and returns all writers that are waiting for an acknowledgement.
     pub fn take_waiting(&mut self) -> impl Iterator<Item = u64> + '_ {
         self.waiting.drain(..).map(|(_, writer, _)| writer)
     }
 
-    /// The leader has waited until all that it has sent is there.
+    /// Delivers all writes in transit, as when a leader waits for its followers before it shuts down.
     pub fn deliver(&mut self, now: Time) {
         let coming = self.copies.iter_mut().flatten().flat_map(|copy| &mut copy.coming);
         coming.for_each(|(received, _)| *received = now.min(*received));
     }
 
-    /// A copy is in another state. How many acknowledged writes are lost with what its program had not written to its disk.
+    /// Sets the state of a replica. Returns the number of acknowledged writes lost because a crashed leader had not
+    /// flushed them.
     pub fn set_state(&mut self, now: Time, id: CopyId, state: State) -> u64 {
         let (is_leader, last) = (self.leader == Some(id), self.last());
         let Some(copy) = self.copies[id.index()].as_mut().filter(|copy| copy.state != state) else { return 0 };
@@ -442,7 +450,7 @@ impl ShardReplicas {
             copy.coming.truncate(received as usize);
         }
         if matches!(state, State::Frozen | State::Down) {
-            // What it has received it will apply when it goes on.
+            // Writes that were received but not applied are applied when the replica resumes.
             copy.coming.iter_mut().filter(|(_, applied)| *applied > now).for_each(|(_, applied)| *applied = Time::MAX);
         }
         if matches!(was, State::Frozen | State::Down) && state != State::Down {
@@ -464,14 +472,14 @@ impl ShardReplicas {
         others.into_iter().for_each(|id| self.catch_up(now, id));
     }
 
-    /// A copy is sent what it has missed, if there is a leader that can.
+    /// Sends a follower the writes that it has missed, if the leader is up.
     fn catch_up(&mut self, now: Time, id: CopyId) {
         if self.leader.is_none_or(|leader| self.state(leader) != State::Up) {
             return;
         }
         let Some(copy) = &mut self.copies[id.index()] else { return };
         if copy.sent() < self.settled {
-            // What it misses is kept no longer.
+            // The missing writes are no longer in the log, so the follower skips to its start.
             (copy.settled, copy.coming) = (self.settled, VecDeque::new());
         }
         for index in copy.sent() - self.settled..self.log.len() as Position {
@@ -479,17 +487,17 @@ impl ShardReplicas {
         }
     }
 
-    /// The leader's program ends: what it had not written to its disk is lost.
+    /// Discards the writes that a crashed leader had not flushed. Returns how many of them were acknowledged.
     fn crash(&mut self, now: Time) -> u64 {
         let is_written = |entry: &Entry| entry.at <= now;
         let kept = self.log.partition_point(is_written);
         self.cut_off(self.settled + kept as Position)
     }
 
-    /// The log ends here. How many acknowledged writes came after that.
+    /// Truncates the log after `last`. Returns the number of acknowledged writes that are lost.
     fn cut_off(&mut self, last: Position) -> u64 {
         let kept = last.saturating_sub(self.settled) as usize;
-        // Those that are kept no longer were all acknowledged.
+        // Writes that were already discarded from the log had all been acknowledged.
         let older = self.settled.saturating_sub(last);
         self.first_lost = self.log.iter().skip(kept).find(|entry| entry.is_acknowledged).map(|entry| entry.writer);
         let lost =
@@ -505,7 +513,7 @@ impl ShardReplicas {
         lost
     }
 
-    /// How many writes a copy has not received.
+    /// Returns the number of writes that a replica has not received.
     pub fn missing(&self, now: Time, id: CopyId) -> u64 {
         let Some(copy) = &self.copies[id.index()] else { return self.last() };
         if self.leader == Some(id) { 0 } else { self.last() - copy.received(now) }
@@ -528,7 +536,7 @@ impl ShardReplicas {
         0
     }
 
-    /// Who wrote the oldest of the acknowledged writes that were lost last, if that is still known.
+    /// Returns the writer of the oldest acknowledged write lost in the last truncation, if it was still in the log.
     pub fn first_lost(&self) -> Option<u64> {
         self.first_lost
     }
@@ -544,7 +552,7 @@ impl ShardReplicas {
         let at = copy.coming.iter().take((received - copy.settled) as usize).map(|(_, applied)| *applied).max();
         let lost = self.cut_off(received);
         if let Some(before) = self.leader.and_then(|leader| self.copies[leader.index()].as_mut()) {
-            // It has all, and goes back to where its successor begins.
+            // The former leader has the whole log, and rewinds to its successor's position.
             (before.settled, before.coming) = (received, VecDeque::new());
         }
         self.leader = Some(id);
@@ -555,7 +563,7 @@ impl ShardReplicas {
         Promoted { at: at.unwrap_or(now).max(now), lost }
     }
 
-    /// Panics unless all copies that are up have received what was written this long ago; for tests.
+    /// Panics unless all replicas that are up have received every write that is at least `long` old. For tests.
     pub(super) fn check_recovered(&self, now: Time, long: SimDuration) {
         for id in self.ids().filter(|id| self.state(*id) == State::Up) {
             let next = (self.last() - self.missing(now, id)).saturating_sub(self.settled);
@@ -564,7 +572,7 @@ impl ShardReplicas {
         }
     }
 
-    /// What all copies have applied, and know to be safe, is needed no longer.
+    /// Discards the log entries that all followers have applied and acknowledged, and those beyond `KEPT_MAX`.
     fn forget(&mut self, now: Time) {
         let leader = self.leader;
         let mut all = self.last();
@@ -588,7 +596,7 @@ impl ShardReplicas {
     }
 }
 
-/// When the leader's disk has what is written now and waited for by nobody.
+/// The time of the next periodic flush, at which an asynchronous commit reaches the leader's disk.
 fn next_flush(now: Time) -> Time {
     let flush = FLUSH.as_nanos();
     Time::from_nanos(now.as_nanos().div_ceil(flush) * flush)
@@ -608,7 +616,7 @@ mod tests {
         Time::ZERO + MS * ms
     }
 
-    /// A leader and two copies that are a millisecond away and apply a write in ten.
+    /// A leader and two followers that are 1 ms and 2 ms away, and take 10 ms to apply a write.
     fn three(commit: Commit, synchronous: Synchronous) -> ShardReplicas {
         let mut copies = ShardReplicas::new(Following { commit, synchronous, patience: None, apply: MS * 10 });
         (0..3).for_each(|id| {
@@ -624,7 +632,7 @@ mod tests {
         for write in 0..100 {
             assert!(copies.write(at(5 * write), write, write));
         }
-        // 100 writes in 495 ms, each of which takes 10 ms there.
+        // The leader makes 100 writes in 495 ms, and each takes a follower 10 ms to apply.
         assert_eq!(copies.missing(at(497), CopyId(2)), 0);
         assert!(
             copies.is_stale(at(1000), CopyId(1), 99)
@@ -653,7 +661,7 @@ mod tests {
         copies.write(at(10), 7, 42);
         assert_eq!(copies.next(at(10)), Some(at(60_000)));
         assert_eq!((copies.committed(at(59_999)), copies.committed(at(60_000))), (None, Some(42)));
-        // Who has left is not.
+        // The leader does not wait for a follower that is down.
         copies.set_state(at(70_000), CopyId(1), State::Down);
         copies.write(at(70_000), 7, 43);
         assert_eq!(copies.next(at(70_000)), Some(at(70_004)));
@@ -679,7 +687,7 @@ mod tests {
         for write in 0..50 {
             copies.write(at(write), write, write);
         }
-        // What was on its way when the leader died arrives; what was when a link broke does not.
+        // Writes in transit still arrive after the leader dies, but not after a partition.
         copies.set_state(at(49), CopyId(0), State::Down);
         assert_eq!(
             (copies.missing(at(49), CopyId(1)), copies.missing(at(49), CopyId(2)), copies.missing(at(51), CopyId(2))),
@@ -688,7 +696,7 @@ mod tests {
         copies.set_state(at(49), CopyId(1), State::Cut);
         copies.set_state(at(49), CopyId(2), State::Cut);
         assert_eq!(copies.promote(at(1000), CopyId(2)), Promoted { at: at(1000), lost: 2 });
-        // The others go back to where it begins, and follow.
+        // The other replicas rewind to the new leader's position, and follow it.
         copies.set_state(at(1000), CopyId(0), State::Up);
         copies.write(at(1000), 7, 1);
         assert_eq!((copies.leader(), copies.missing(at(1002), CopyId(0))), (Some(CopyId(2)), 0));
@@ -713,7 +721,7 @@ mod tests {
         copies.set_state(at(200), CopyId(1), State::Up);
         assert_eq!(copies.missing(at(201), CopyId(1)), 0);
         assert!(copies.is_stale(at(1200), CopyId(1), 99) && !copies.is_stale(at(1201), CopyId(1), 99));
-        // One that copies everything has it when that is done.
+        // A new replica is up to date when its initial sync completes.
         let new = copies.add(at(5000));
         copies.write(at(2000), 7, 1);
         assert!(!copies.is_whole(at(4999), new) && copies.missing(at(5000), new) == 0);

@@ -36,7 +36,7 @@ pub struct Migration {
 }
 
 impl Migration {
-    /// Changes worth trying.
+    /// Returns candidate changes to the migration.
     pub fn levers(&self) -> Vec<CandidateChange> {
         let expands = (!self.expands).then(|| CandidateChange::new("expands", true, "a backward-compatible migration"));
         let online = self.locks.then(|| CandidateChange::new("locks", false, "a non-blocking migration"));
@@ -51,38 +51,39 @@ fn locks() -> bool {
 #[derive(Clone, Copy, Debug)]
 struct Change {
     service: ServiceId,
-    /// The first that needs it.
+    /// The first version that needs the new schema.
     version: ReplicaSetId,
-    /// When it was first through: all versions need it that were released since.
+    /// When the migration first completed. All versions released since then need the new schema.
     since: Time,
     expands: bool,
-    /// When it was through; `None` if it is not, or no longer.
+    /// When the migration completed, or `None` if a restore has undone it.
     through: Option<Moment>,
 }
 
-/// What has become of the form that the data had at the beginning.
+/// The schema migrations that have been applied since the start of the run.
 #[derive(Clone, Debug, Default)]
 pub struct SchemaVersions(Vec<Change>);
 
 impl SchemaVersions {
-    /// Whether a change that comes with this version is through.
+    /// Whether the migration of this version is currently applied.
     pub fn has(&self, version: ReplicaSetId) -> bool {
         self.0.iter().any(|change| change.version == version && change.through.is_some())
     }
 
-    /// A change is through. Before that, the version that it comes with could do nothing.
+    /// Records a completed migration. Its version cannot use the database before this.
     pub fn change(&mut self, service: ServiceId, version: ReplicaSetId, expands: bool, through: Moment) {
         let before = self.0.extract_if(.., |change| change.version == version).next();
         let since = before.map_or(through.at, |change| change.since);
         self.0.push(Change { service, version, since, expands, through: Some(through) });
     }
 
-    /// The services whose versions differ in what they can read.
+    /// Returns the services that have migrated the schema.
     pub fn services(&self) -> impl Iterator<Item = ServiceId> {
         self.0.iter().map(|change| change.service)
     }
 
-    /// Whether a version of a service can read and write the data that was released then, or was there from the beginning.
+    /// Whether a version of a service is compatible with the current schema. `released` is its release time, or `None`
+    /// for the initial version.
     pub fn fit(&self, service: ServiceId, released: Option<Time>) -> bool {
         let needs = |change: &Change| released >= Some(change.since);
         let fits = |change: &Change| match change.through {
@@ -92,7 +93,7 @@ impl SchemaVersions {
         self.0.iter().filter(|change| change.service == service).all(fits)
     }
 
-    /// When the form was last changed so that earlier versions cannot use it.
+    /// Returns the point at which the last breaking migration completed.
     pub fn last(&self) -> Option<Moment> {
         self.0
             .iter()
@@ -101,7 +102,7 @@ impl SchemaVersions {
             .max_by_key(|through| through.at)
     }
 
-    /// The data are what they were then.
+    /// Undoes the migrations that completed at or after `to`, as a restore does.
     pub fn go_back(&mut self, to: Time) {
         let later = self.0.iter_mut().filter(|change| change.through.is_some_and(|through| through.at >= to));
         later.for_each(|change| change.through = None);
@@ -109,7 +110,7 @@ impl SchemaVersions {
 }
 
 impl Data {
-    /// The form of the data is changed for a version. How long that takes from now on.
+    /// Starts the migration for a version, and returns its duration.
     pub(super) fn change_form(&mut self, env: &mut Env<'_, '_>, version: ReplicaSetId, how: &Migration) -> SimDuration {
         if self.forms.has(version) {
             return SimDuration::ZERO;
@@ -128,7 +129,7 @@ impl Data {
         self.forms.change(env.service_of(version), version, expands, through);
     }
 
-    /// Whether the version on whose behalf a task reads or writes can do so.
+    /// Whether the service versions that a task's request passed through are compatible with the schema.
     pub(super) fn fits(&self, env: &Env<'_, '_>, user: &AccessContext) -> bool {
         let fits = |service| {
             let version = env.version(user.task, service);
@@ -148,7 +149,7 @@ mod tests {
 
     const SHOP: ServiceId = ServiceId(3);
 
-    /// Which of three versions work: the one from the beginning, and those released after ten and after twenty seconds.
+    /// Whether each of three versions works: the initial one, and those released at 10 s and at 20 s.
     fn working(forms: &SchemaVersions) -> [bool; 3] {
         [None, Some(at(10).at), Some(at(20).at)].map(|released| forms.fit(SHOP, released))
     }
@@ -164,7 +165,7 @@ mod tests {
         assert_eq!((working(&forms), forms.fit(ServiceId(0), None)), ([false, true, true], true));
         forms.go_back(at(10).at);
         assert_eq!((working(&forms), forms.has(ReplicaSetId(5))), ([true, false, false], false));
-        // Who changes the data once more has the same versions work as the first time.
+        // After the migration is repeated, the same versions work as after the first time.
         forms.change(SHOP, ReplicaSetId(5), false, at(30));
         assert_eq!(working(&forms), [false, true, true]);
     }

@@ -45,7 +45,7 @@ pub enum Conflicts {
 }
 
 impl Conflicts {
-    /// What the clock of a copy shows, in nanoseconds; its own chance says by how much it is wrong.
+    /// Returns a replica's clock reading in nanoseconds. Its fixed skew is drawn from the replica's own generator.
     pub fn clock(self, now: Time, mut own: RequestRng) -> i64 {
         let error_max =
             if let Conflicts::LastWriterWins { clock_error } = self { clock_error } else { SimDuration::ZERO };
@@ -53,7 +53,8 @@ impl Conflicts {
         now.as_nanos() as i64 + error as i64
     }
 
-    /// Somebody writes to a copy, whose [clock](Conflicts::clock) shows this; tells the writes that are lost by that.
+    /// Applies a write on a replica whose [clock](Conflicts::clock) reads `clock`. Returns the writes that are lost as
+    /// a result.
     pub fn write(self, known: &mut Versions, by: CopyId, clock: i64, value: i64) -> Vec<Dot> {
         match self {
             Conflicts::LastWriterWins { .. } => {
@@ -73,8 +74,8 @@ impl Conflicts {
         }
     }
 
-    /// A copy hears what another knows; tells the writes that are lost by that. Others may find out the same about
-    /// them.
+    /// Merges another replica's versions into `known`. Returns the writes that are lost as a result. Other replicas may
+    /// report the same writes as lost.
     pub fn receive(self, known: &mut Versions, heard: &Versions) -> Vec<Dot> {
         if heard.seen <= known.seen {
             return Vec::new();
@@ -84,26 +85,26 @@ impl Conflicts {
     }
 }
 
-/// A write's own number.
+/// The unique id of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Dot {
-    /// The copy that took it.
+    /// The replica that accepted the write.
     pub by: CopyId,
-    /// How many it had taken then, this one included.
+    /// The number of writes that the replica had accepted, including this one.
     pub number: u64,
 }
 
-/// How many writes of each copy have been seen.
+/// The number of writes from each replica that have been seen.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VersionVector(Vec<u64>);
 
 impl VersionVector {
-    /// How many of one copy.
+    /// Returns the number of writes seen from one replica.
     pub fn of(&self, by: CopyId) -> u64 {
         self.0.get(usize::from(by.0)).copied().unwrap_or(0)
     }
 
-    /// The next write of a copy is seen.
+    /// Records the next write of a replica, and returns its id.
     pub fn add(&mut self, by: CopyId) -> Dot {
         let index = usize::from(by.0);
         self.0.resize(self.0.len().max(index + 1), 0);
@@ -111,19 +112,19 @@ impl VersionVector {
         Dot { by, number: self.0[index] }
     }
 
-    /// All is seen that either has seen.
+    /// Takes the element-wise maximum with `other`.
     pub fn merge(&mut self, other: &VersionVector) {
         self.0.resize(self.0.len().max(other.0.len()), 0);
         self.0.iter_mut().zip(&other.0).for_each(|(own, other)| *own = (*own).max(*other));
     }
 
-    /// Whether one write is among them.
+    /// Whether this write has been seen.
     pub fn has(&self, dot: Dot) -> bool {
         dot.number <= self.of(dot.by)
     }
 }
 
-/// Less is before; what cannot be compared did not know of each other.
+/// The happened-before order. Vectors that are not comparable are concurrent.
 impl PartialOrd for VersionVector {
     fn partial_cmp(&self, other: &VersionVector) -> Option<Ordering> {
         let copies = (0..self.0.len().max(other.0.len()) as u16).map(CopyId);
@@ -134,39 +135,39 @@ impl PartialOrd for VersionVector {
     }
 }
 
-/// A write that nobody has replaced.
+/// A write that has not been superseded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Write {
-    /// Its number.
+    /// The id of the write.
     pub dot: Dot,
-    /// What its copy had seen.
+    /// The writes that the accepting replica had seen before this one.
     pub knew: VersionVector,
-    /// What its copy's clock showed, in nanoseconds.
+    /// The timestamp by the accepting replica's clock, in nanoseconds.
     pub clock: i64,
-    /// What was written.
+    /// The written value.
     pub value: i64,
 }
 
-/// What one copy knows of a key.
+/// One replica's versions of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Versions {
     seen: VersionVector,
-    /// By their dots.
+    /// The current writes, sorted by dot.
     writes: Vec<Write>,
 }
 
 impl Versions {
-    /// Which writes it has heard of.
+    /// Returns the version vector of all writes that the replica has seen.
     pub fn seen(&self) -> &VersionVector {
         &self.seen
     }
 
-    /// The writes that make up its value; more than one is a conflict, a set or a counter.
+    /// Returns the writes that make up the current value. There can be several for siblings, a set or a counter.
     pub fn writes(&self) -> &[Write] {
         &self.writes
     }
 
-    /// A write that replaces some of those that are there.
+    /// Adds a write that supersedes the existing writes for which `replaces` is true.
     pub fn write(&mut self, by: CopyId, clock: i64, value: i64, replaces: impl Fn(&Write) -> bool) {
         self.remove(replaces);
         let knew = self.seen.clone();
@@ -175,12 +176,13 @@ impl Versions {
         self.writes.insert(place, Write { dot, knew, clock, value });
     }
 
-    /// Drops writes, here and wherever this is heard of; those of which nothing is known here stay.
+    /// Removes the matching writes. Merges propagate the removal, but do not affect writes that this replica has not
+    /// seen.
     pub fn remove(&mut self, which: impl Fn(&Write) -> bool) {
         self.writes.retain(|write| !which(write));
     }
 
-    /// Takes over what another copy knows: a write that both have seen stays if neither has replaced it.
+    /// Merges another replica's versions. A write that both have seen is kept only if neither has superseded it.
     pub fn merge(&mut self, other: &Versions) {
         self.writes.retain(|write| other.writes.iter().any(|same| same.dot == write.dot) || !other.seen.has(write.dot));
         self.writes.extend(other.writes.iter().filter(|write| !self.seen.has(write.dot)).cloned());
@@ -188,7 +190,8 @@ impl Versions {
         self.seen.merge(&other.seen);
     }
 
-    /// Keeps the write with the latest time, and tells those of the others that it had not known of.
+    /// Keeps only the write with the latest timestamp. Returns the discarded writes that it had not seen, which count
+    /// as lost.
     fn keep_last(&mut self) -> Vec<Dot> {
         let Some(last) = self.writes.iter().max_by_key(|write| (write.clock, write.dot)).cloned() else {
             return Vec::new();
@@ -207,7 +210,8 @@ mod tests {
     const A: CopyId = CopyId(0);
     const B: CopyId = CopyId(1);
 
-    /// Two copies take a write each, hear of each other, and B takes another. What A has then, and what was lost.
+    /// Two replicas each accept a write and merge, then B accepts another. Returns A's final values and the lost
+    /// writes.
     fn meet(conflicts: Conflicts, clocks: [i64; 3]) -> (Vec<i64>, Vec<Dot>) {
         let (mut a, mut b) = (Versions::default(), Versions::default());
         let mut lost = conflicts.write(&mut a, A, clocks[0], 1);
@@ -226,7 +230,8 @@ mod tests {
     #[test]
     fn the_last_writer_wins_by_its_clock() {
         let conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::ZERO };
-        // B did not know of A's write. Then its clock is behind that of the write which it replaces.
+        // In the first case, B overwrites A's concurrent write. In the second, B's clock is behind A's, so both its
+        // writes are lost.
         assert_eq!(meet(conflicts, [10, 20, 30]), (vec![4], vec![Dot { by: A, number: 1 }]));
         assert_eq!(meet(conflicts, [40, 20, 30]), (vec![1], vec![Dot { by: B, number: 1 }, Dot { by: B, number: 2 }]));
     }

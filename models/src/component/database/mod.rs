@@ -117,7 +117,7 @@ impl Default for Database {
     }
 }
 
-/// More than anybody has.
+/// An upper bound far beyond the size of any real database.
 const RECORDS_MAX: u64 = 1 << 50;
 
 const READ: u8 = 0;
@@ -131,29 +131,29 @@ const WAITED: u8 = 2;
 const ABORTED: u8 = 3;
 const IN_DOUBT: u8 = 4;
 
-/// What every database tells.
+/// The metrics that every database reports.
 pub(super) const COMMON: [Reading; 2] = [
-    // That missed a write which had been acknowledged.
+    // Reads that missed an acknowledged write.
     Reading { name: metric::STALE, kind: Kind::Count("reads"), better: Better::Lower },
-    // With the last disk of their shard or by a mistake, and no backup has them.
+    // Records that were dropped or lost with their shard's last disk, and are in no backup.
     Reading { name: metric::DESTROYED, kind: Kind::Loss("records"), better: Better::Lower },
 ];
 
-/// What those tell besides, behind that, in which one write at a time has a row.
+/// The metrics that follow `COMMON` in databases with row locks.
 pub(super) const OF_ROWS: [Reading; 3] = [
-    // For a row that somebody else was writing.
+    // The time spent waiting for a row lock.
     Reading { name: "waited", kind: Kind::Span, better: Better::Lower },
     Reading { name: "aborted", kind: Kind::Count("transactions"), better: Better::Lower },
-    // Prepared, and their coordinator is gone: nobody else can write their rows.
+    // Prepared transactions whose coordinator has failed. Their rows stay locked.
     Reading { name: "in_doubt", kind: Kind::Level("transactions"), better: Better::Lower },
 ];
 
-/// What is told of each shard.
+/// The metrics that are reported per shard.
 const OF_SHARDS: [Reading; 4] = [
     Reading { name: "reads", kind: Kind::Count("reads"), better: Better::Neither },
     Reading { name: "writes", kind: Kind::Count("writes"), better: Better::Neither },
     Reading { name: "records", kind: Kind::Level("records"), better: Better::Neither },
-    // That run, and have everything.
+    // Replicas that are running and have completed their initial sync.
     Reading { name: "copies", kind: Kind::Level("copies"), better: Better::Higher },
 ];
 const READS: u8 = 0;
@@ -195,7 +195,8 @@ impl Settings for Database {
             levers.push(CandidateChange::new("sharding.hashed", true, "hashed shard keys"));
         }
         levers.extend(self.backup.iter().flat_map(Backup::levers).map(|lever| lever.below("backup")));
-        // A file need not name the default, and nothing can be set inside of what has no name.
+        // A scenario may omit the default `replication`. Its fields then cannot be set by path, so the whole value is
+        // replaced.
         let is_default = self.replication == Database::default().replication;
         levers.extend(self.replication.levers().into_iter().map(|lever| match is_default {
             true => {
@@ -300,38 +301,38 @@ impl Settings for Database {
 #[derive(Clone)]
 struct Data {
     settings: Database,
-    /// The service whose servers keep it.
+    /// The service whose replicas host the data.
     service: ServiceId,
-    /// Its endpoints that change something.
+    /// The endpoints of that service that write.
     writes: Vec<EndpointId>,
     /// The regions that keep data, in the order of their shards.
     regions: Vec<RegionId>,
-    /// Which shard each key is on.
+    /// The map from keys to shards.
     keys: Shards,
     shards: Vec<Shard>,
-    /// Which reading counts acknowledged writes that are lost.
+    /// The index of the metric that counts lost acknowledged writes.
     lost: u8,
     archive: Option<Archive>,
     forms: SchemaVersions,
-    /// Until when a change of their form keeps everybody from the data.
+    /// The time until which a schema migration blocks all reads and writes.
     locked_until: Time,
-    /// Whether no shard answers, as one of them has no leader.
+    /// Whether all shards reject requests because one of them has no leader.
     is_stopped: bool,
-    /// Whether this component will be woken to see whether ranges have to split or move.
+    /// Whether the next run of the range balancer is scheduled.
     is_timed: bool,
     rows: Rows,
-    /// Tasks that wait for an answer.
+    /// The tasks whose operation has not completed, by task number.
     waiting: BTreeMap<u64, Waiting>,
-    /// The transaction that each task is inside of, and how many times: one inside another is part of that.
+    /// Each task's open transaction and its nesting depth. A nested transaction is part of the outer one.
     inside: BTreeMap<u64, (TransactionId, u32)>,
-    /// Who has begun each transaction.
+    /// The replica that began and coordinates each transaction.
     coordinators: BTreeMap<TransactionId, ReplicaId>,
-    /// Those of them whose program has ended, and which pods they were.
+    /// The coordinators whose process has exited, with the identities of their pods.
     gone: BTreeMap<ReplicaId, u64>,
-    /// When the disk of each server has done what it was told.
+    /// The time at which each replica's disk finishes its queued operations.
     disks: BTreeMap<ReplicaId, Time>,
     due: BTreeMap<u64, Due>,
-    /// How many numbers were given to transactions and to what is due.
+    /// The last id assigned to a transaction or a scheduled event.
     numbers: u64,
 }
 
@@ -340,16 +341,16 @@ struct Shard {
     members: Members,
     replication: Box<dyn Replicate>,
     timer: Timer,
-    /// If all its data were lost: the keys that were written since.
+    /// The keys written since the shard lost all its data, if that has happened.
     written_anew: Option<BTreeSet<u64>>,
-    /// Whether they are away, and somebody could restore them.
+    /// Whether the data is lost, but can be restored from a backup.
     is_lost: bool,
     /// Whether its tables were dropped and no backup has them. Requests fail until an operator recreates them.
     is_dropped: bool,
 }
 
 impl Shard {
-    /// The copies that run and have everything.
+    /// The replicas that are running and have completed their initial sync.
     fn whole(&self, now: Time) -> impl Iterator<Item = &Member> {
         self.members
             .iter()
@@ -357,7 +358,7 @@ impl Shard {
             .map(|(_, one)| one)
     }
 
-    /// How many records it has, if it is to have so many.
+    /// The number of records that the shard actually has, of the `held` records that the shard map assigns to it.
     fn records(&self, held: u64) -> u64 {
         if self.is_lost { 0 } else { self.written_anew.as_ref().map_or(held, |keys| held.min(keys.len() as u64)) }
     }
@@ -369,33 +370,33 @@ struct Waiting {
     since: Time,
 }
 
-/// What happens later.
+/// A scheduled event of the database.
 #[derive(Clone, Copy)]
 enum Due {
-    /// A disk has done what a task wants.
+    /// A task can start its read or write, after waiting for the disk, a migration or a row lock.
     Begin(u64),
-    /// A task is answered.
+    /// A task's operation completes with this outcome.
     Answer(u64, Outcome),
-    /// The shards of a transaction have said whether they are prepared.
+    /// The prepare votes of a transaction's shards have reached the coordinator.
     Decide(TransactionId, u64),
     /// A shard learns how a transaction ended.
     Tell(TransactionId, u16),
     /// A range has been copied.
     Moved(Move),
-    /// A server has copied its shard.
+    /// A replica of this shard has completed its initial sync.
     Whole(u16),
-    /// It is time to see whether ranges have to split or move.
+    /// The balancer checks whether ranges must split or move.
     Balance,
-    /// Something is due on backups.
+    /// A step of a backup, drill or restore is due.
     Backup(Step),
-    /// The data have the form that a version needs; and still the old one, if this is true.
+    /// The migration for a version has completed. The flag is set if the old schema remains usable.
     Formed(ReplicaSetId, bool),
 }
 
-/// How often that is, as MongoDB's balancer has it.
+/// The interval between runs of the range balancer, as in MongoDB.
 const BALANCE_EVERY: SimDuration = SimDuration::from_secs(10);
 
-/// How much a copy reads at once.
+/// The bytes per disk operation when data is copied.
 const COPIED_AT_ONCE: u64 = 256 << 10;
 
 impl Data {
@@ -410,19 +411,20 @@ impl Data {
         self.numbers
     }
 
-    /// The record that a request is about. One that names no key has any number, far beyond all records: it is about one of them.
+    /// Maps a request's key to a record. A request without a key has a random number far above all records, which is
+    /// mapped to an existing one.
     fn record(&self, key: u64) -> u64 {
         let records = self.settings.records;
         if key / 2 > records.max(1 << 32) { 1 + key % records } else { key }
     }
 
-    /// The shard of a key, for a customer of this region.
+    /// The shard of a key, for a client with this home region.
     fn shard_of(&self, key: u64, home: RegionId) -> u16 {
         let region = self.regions.iter().position(|region| *region == home).unwrap_or(0);
         self.keys.of(self.record(key), region as u16)
     }
 
-    /// How long it takes to copy so many records.
+    /// The time to copy this number of records.
     fn copying(&self, records: u64) -> SimDuration {
         let bytes = records.saturating_mul(self.settings.record_size.count());
         SimDuration::from_secs(1).scale(bytes as f64 / self.settings.copy_rate.count() as f64)
@@ -433,7 +435,7 @@ impl Data {
         self.keys.held().iter().map(|held| held.records).max().unwrap_or(0)
     }
 
-    /// Ranges that are too large are split, and those that are in the wrong place begin to move.
+    /// Splits oversized ranges, and starts the range moves that are due.
     fn balance(&mut self, env: &mut Env<'_, '_>) {
         while let Some(due) = self.keys.due(env.now) {
             if let shards::Due::Move(range) = due {
@@ -443,7 +445,7 @@ impl Data {
         self.tell_records(env);
     }
 
-    /// Does so in a while, where there will be something to do.
+    /// Schedules the range balancer if `is_due`, unless it is already scheduled.
     fn balance_later(&mut self, env: &mut Env<'_, '_>, is_due: bool) {
         if is_due && !std::mem::replace(&mut self.is_timed, true) {
             self.later(env, BALANCE_EVERY, Due::Balance);
@@ -464,7 +466,7 @@ impl Data {
         }
     }
 
-    /// A task begins to read or write. How that ended, if it has already.
+    /// Starts a task's read or write. Returns the outcome if it completes immediately.
     fn begin(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let (key, shard) = (user.key, env.shard(user.replica).1);
         if user.does == READ {
@@ -483,7 +485,7 @@ impl Data {
                     return None;
                 }
                 Lock::Fails => {
-                    // It may have got the row when its transaction was over.
+                    // The write may have been granted the row lock after its transaction ended.
                     self.release(env, user);
                     return Some(Outcome::Error);
                 }
@@ -499,7 +501,7 @@ impl Data {
         ended
     }
 
-    /// A write has ended: its row is free, unless a transaction has it.
+    /// Releases the row lock of a finished write, unless a transaction holds it.
     fn release(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         if !self.rows.are_free() {
             let next = self.rows.release(user.task.word(), env.shard(user.replica).1, user.key);
@@ -507,11 +509,11 @@ impl Data {
         }
     }
 
-    /// When the disk of a server has done what the next one wants of it, who may have to wait for a new form of the data first.
+    /// Queues one operation on a replica's disk, after any blocking migration, and returns its completion time.
     fn turn(&mut self, env: &Env<'_, '_>, replica: ReplicaId) -> Time {
         let from = self.locked_until.max(env.now);
         let Some(iops) = self.settings.iops else { return from };
-        // What ranges that move take of it, and a backup.
+        // Range moves and backups use part of the disk's IOPS.
         let moves = self.keys.is_busy(env.shard(replica).1);
         let is_saved = self.archive.as_ref().is_some_and(|archive| archive.reads(replica));
         let copying = (u64::from(moves) + u64::from(is_saved)) * (self.settings.copy_rate.count() / COPIED_AT_ONCE);
@@ -554,7 +556,7 @@ impl Data {
         None
     }
 
-    /// A task that may write its row does so. How that ended, if it has already.
+    /// Performs a write that has any row lock it needs. Returns the outcome if it completes immediately.
     fn write(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let shard = env.shard(user.replica).1;
         let Some(copy) = self.copy(env, user) else { return Some(Outcome::Error) };
@@ -577,17 +579,17 @@ impl Data {
         }
     }
 
-    /// Rows go to these, who waited for them.
+    /// Resumes the writers that have been granted a row lock.
     fn go_on(&mut self, env: &mut Env<'_, '_>, next: impl IntoIterator<Item = u64>) {
         for writer in next {
             let since = self.waiting[&writer].since;
             env.emit(WAITED, env.now.since(since).as_nanos());
-            // Not at once: who waits for a popular row may be many.
+            // Use a separate event instead of recursion, because many writers may be queued on a hot row.
             self.later(env, SimDuration::ZERO, Due::Begin(writer));
         }
     }
 
-    /// A task that waited has its answer.
+    /// Completes the operation of a waiting task, and resumes the task.
     fn end(&mut self, env: &mut Env<'_, '_>, writer: u64, outcome: Outcome) {
         let Some(Waiting { user, .. }) = self.waiting.remove(&writer) else { return };
         if user.does == WRITE {
@@ -611,14 +613,14 @@ impl Data {
         self.set_timer(env, number);
     }
 
-    /// Sees to it that a shard is looked at when something is due there.
+    /// Sets a shard's timer to its next replication event.
     fn set_timer(&mut self, env: &mut Env<'_, '_>, number: u16) {
         let Shard { replication, timer, .. } = &mut self.shards[usize::from(number)];
         let next = replication.next(env.now).map(|at| at.max(env.now));
         timer.set(env, next, u64::from(number));
     }
 
-    /// Whoever reaches whom, and who runs, has changed.
+    /// Updates all shards after a change in connectivity or in which replicas are running.
     fn survey(&mut self, env: &mut Env<'_, '_>) {
         for shard in &mut self.shards {
             shard.replication.changed(env, &shard.members);
@@ -626,7 +628,8 @@ impl Data {
         (0..self.shards.len() as u16).for_each(|shard| self.look(env, shard));
     }
 
-    /// A server's program ends. If it will not come back, its disk goes to whoever has come for it already, or with it.
+    /// Handles the exit of a replica's process. If its pod is gone, its volume passes to a replacement that is already
+    /// running. Without `volumes`, the disk is lost.
     fn stop(&mut self, env: &mut Env<'_, '_>, number: u16, replica: ReplicaId) {
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
         let Some(copy) = members.on(replica) else { return };
@@ -647,7 +650,7 @@ impl Data {
         }
     }
 
-    /// A server of the service that keeps the data begins to listen.
+    /// Adds a replica to its shard when its process starts listening.
     fn join(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let (number, identity) = (env.shard(replica).1, env.identity(replica));
         let place = env.place(replica);
@@ -660,7 +663,7 @@ impl Data {
         let is_left = |(_, one): &(CopyId, &Member)| !one.is_up && env.is_gone(one.replica, one.identity);
         let own = members.iter().find(is_own).map(|(id, _)| id);
         let left: Vec<_> = members.iter().filter(is_left).map(|(id, _)| id).collect();
-        // First of all that of who was here before: no server has two.
+        // Prefer the volume of the previous pod in this replica slot, so that no replica has two.
         let is_here = |id: &&CopyId| members.get(**id).is_some_and(|one| one.replica == replica);
         let heir = left.iter().find(is_here).or(left.first()).filter(|_| volumes);
         if let Some(id) = own.or(heir.copied()) {
@@ -828,7 +831,7 @@ impl ComponentModel for Data {
         self.look(env, number);
     }
 
-    /// Shards that were empty take their part.
+    /// Lets the empty shards take their part of the data.
     fn reshard(&mut self, env: &mut Env<'_, '_>) {
         (0..self.shards.len() as u16).for_each(|shard| self.keys.set_draining(shard, false));
         self.balance(env);
@@ -884,7 +887,7 @@ impl ComponentModel for Data {
 }
 
 impl Data {
-    /// Whether a server is the one that takes a shard's writes.
+    /// Whether this replica is the only one that accepts the shard's writes.
     fn leads(&self, env: &Env<'_, '_>, shard: u16, replica: ReplicaId) -> bool {
         let Shard { members, replication, .. } = &self.shards[usize::from(shard)];
         replication.answers(env.now, members, true) == EligibleReplicas::Only(replica)

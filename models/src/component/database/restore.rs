@@ -1,4 +1,4 @@
-//! Backup, data loss and restore in a running database, using the state machines in `backup.rs` and `forms.rs`.
+//! Backup, data loss and restore in a running database, using the state machines in `backup.rs` and `migrations.rs`.
 //!
 //! A backup reads the disk of one replica per shard, preferably a follower. It is abandoned if that replica's process
 //! ends. Lost data for which a backup exists stays unavailable until an operator restores it. A restore returns all
@@ -20,17 +20,17 @@ use super::{DESTROYED, Data, Due, Shard};
 use crate::component::{Env, Kind, Reading};
 use crate::ids::ReplicaId;
 
-/// What databases that have backups tell behind all else.
+/// The metrics that a database with backups reports, after all its others.
 pub(super) const OF_BACKUPS: [Reading; 6] = [
-    // That were whole in the end.
+    // Backups that completed.
     Reading { name: "backups", kind: Kind::Count("backups"), better: Better::Higher },
-    // Found when somebody restored them.
+    // Backups that failed in a restore or a drill.
     Reading { name: "broken_backups", kind: Kind::Count("backups"), better: Better::Lower },
-    // Before a loss: what was written in this time did not come back.
+    // The period before a loss whose writes were not recovered.
     Reading { name: "rpo", kind: Kind::Span, better: Better::Lower },
-    // From a loss until the data were there again.
+    // The time from a loss until the data was available again.
     Reading { name: "rto", kind: Kind::Span, better: Better::Lower },
-    // The same, if all had been lost when a drill began.
+    // The RPO and RTO that a total loss at the start of a drill would have had.
     Reading { name: "drill_rpo", kind: Kind::Span, better: Better::Lower },
     Reading { name: "drill_rto", kind: Kind::Span, better: Better::Lower },
 ];
@@ -41,7 +41,7 @@ const RTO: u8 = 3;
 const DRILL_RPO: u8 = 4;
 const DRILL_RTO: u8 = 5;
 
-/// These, and behind them what is told of backups.
+/// Appends the backup metrics to `own`.
 pub(super) const fn and_of_backups<const OWN: usize, const ALL: usize>(own: [Reading; OWN]) -> [Reading; ALL] {
     let (mut all, mut next) = ([OF_BACKUPS[0]; ALL], 0);
     while next < ALL {
@@ -51,34 +51,34 @@ pub(super) const fn and_of_backups<const OWN: usize, const ALL: usize>(own: [Rea
     all
 }
 
-/// What is due on backups.
+/// A scheduled event of backups, drills and restores.
 #[derive(Clone, Copy)]
 pub(super) enum Step {
-    /// One begins.
+    /// A backup starts.
     Begin,
-    /// The one that began then is whole.
+    /// The backup that started at this time completes.
     End(Time),
     /// A drill begins.
     Drill,
-    /// One that began then has ended.
+    /// The drill that started at this time ends.
     Drilled(Time, Restoration),
-    /// All has been copied back.
+    /// A restore completes.
     Restored,
 }
 
-/// The backups of a database, and what they are needed for.
+/// The backups of a database, and the state of any data loss and restore.
 #[derive(Clone)]
 pub(super) struct Archive {
     pub(super) backups: Backups,
-    /// Whether the first one has been planned.
+    /// Whether the first backup has been scheduled.
     is_planned: bool,
-    /// The servers from whose disks one is read.
+    /// The replicas whose disks the running backup reads.
     read_from: Vec<ReplicaId>,
-    /// Shards of which no copy is there, and what will have been lost if none comes back.
+    /// The shards without an available replica, each with the loss that results if none returns.
     silent: BTreeMap<u16, Loss>,
-    /// What is lost and can be restored.
+    /// The current data loss, if a backup can restore it.
     loss: Option<Loss>,
-    /// What is being restored.
+    /// The restore in progress, with the loss that it repairs.
     restoring: Option<(Loss, Restoration)>,
 }
 
@@ -88,25 +88,25 @@ impl Archive {
         Archive { backups, is_planned, read_from, silent, loss, restoring }
     }
 
-    /// Whether a backup is read from the disk of this server.
+    /// Whether the running backup reads this replica's disk.
     pub(super) fn reads(&self, replica: ReplicaId) -> bool {
         self.read_from.contains(&replica)
     }
 
-    /// A server's program has ended: what was read there is worth nothing.
+    /// Handles the exit of a replica's process. A backup that reads from it is abandoned.
     pub(super) fn ended(&mut self, replica: ReplicaId) {
         if self.reads(replica) {
             self.give_up();
         }
     }
 
-    /// The backup that is being made is given up, if one is.
+    /// Abandons the running backup, if there is one.
     fn give_up(&mut self) {
         self.backups.give_up();
         self.read_from.clear();
     }
 
-    /// Whether copies of a shard are there.
+    /// Records whether a shard has any available replica.
     pub(super) fn are_there(&mut self, now: Time, shard: u16, are_there: bool) {
         if are_there {
             self.silent.remove(&shard);
@@ -115,19 +115,19 @@ impl Archive {
         }
     }
 
-    /// Whether nobody reads or writes, as a backup is being restored.
+    /// Whether a restore is in progress, during which all reads and writes fail.
     pub(super) fn is_restoring(&self) -> bool {
         self.restoring.is_some()
     }
 
-    /// Since when data are away that can be restored.
+    /// The time since which restorable data has been unavailable.
     pub(super) fn away_since(&self) -> Option<Time> {
         self.restoring.map(|(loss, _)| loss).or(self.loss).map(|loss| loss.at)
     }
 }
 
 impl Data {
-    /// Backups and drills begin at their times from now on.
+    /// Schedules the first backup and the first drill, unless that has been done.
     pub(super) fn plan_backups(&mut self, env: &mut Env<'_, '_>) {
         let planned = self.archive.as_mut().map(|archive| std::mem::replace(&mut archive.is_planned, true));
         if let Some(backup) = self.settings.backup.clone().filter(|_| planned == Some(false)) {
@@ -136,7 +136,7 @@ impl Data {
         }
     }
 
-    /// The place of one of those readings among all.
+    /// Converts an index in `OF_BACKUPS` to an index in all of the database's metrics.
     fn of_backups(&self, reading: u8) -> u8 {
         (self.settings.replication.readings().len() - OF_BACKUPS.len()) as u8 + reading
     }
@@ -145,7 +145,7 @@ impl Data {
         env.emit(self.of_backups(reading), value);
     }
 
-    /// Something is due on backups.
+    /// Handles a scheduled backup event.
     pub(super) fn step(&mut self, env: &mut Env<'_, '_>, step: Step) {
         let Some((archive, settings)) = self.archive.as_mut().zip(self.settings.backup.as_ref()) else { return };
         match step {
@@ -171,7 +171,7 @@ impl Data {
             }
             Step::Drilled(_, found) if found.is_broken => {
                 archive.backups.found_broken(&found);
-                // One that is being made is no better.
+                // A backup that is still running has the same defect.
                 archive.give_up();
                 self.tell_of_backups(env, BROKEN, 1);
                 self.back_up(env);
@@ -205,7 +205,7 @@ impl Data {
         }
     }
 
-    /// How long it takes to restore a backup, to do again what its log has, and to check it; all shards do so at the same time.
+    /// The time to restore a backup, replay its log and verify it. All shards are restored in parallel.
     fn takes(&self, what: &Restoration) -> SimDuration {
         let verify = self.settings.backup.as_ref().map_or(SimDuration::ZERO, |backup| backup.verify);
         self.copying(self.largest() + what.replayed / self.shards.len() as u64) + verify
@@ -252,13 +252,14 @@ impl Data {
         shard.written_anew = Some(BTreeSet::new());
     }
 
-    /// How long data have been away that can be restored.
+    /// The RTO metric and its value so far, if restorable data is still unavailable.
     pub(super) fn away(&self, now: Time) -> Vec<(u8, SimDuration)> {
         let since = self.archive.as_ref().and_then(Archive::away_since);
         since.map(|since| (self.of_backups(RTO), now.since(since))).into_iter().collect()
     }
 
-    /// Somebody restores the newest backup from before what went wrong: a loss, or else the last change of the data's form.
+    /// Starts restoring the newest backup from before the data loss or, without a loss, from before the last breaking
+    /// migration.
     pub(super) fn restore_backup(&mut self, env: &mut Env<'_, '_>) {
         let Some(archive) = self.archive.as_mut().filter(|archive| !archive.is_restoring()) else { return };
         let until = self.forms.last().unwrap_or(archive.backups.present(env.now));

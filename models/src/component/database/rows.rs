@@ -11,20 +11,20 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// A transaction.
+/// The id of a transaction.
 pub type TransactionId = u64;
 
-/// Who has a row, or wants it.
+/// The holder of a row lock, or a writer that waits for one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner {
-    /// A write of its own.
+    /// A single write outside any transaction, with its writer id.
     Write(u64),
-    /// A transaction, for a write of this number.
+    /// A transaction, with the writer id of one of its writes.
     Transaction(TransactionId, u64),
 }
 
 impl Owner {
-    /// The number of the write.
+    /// The id of the writer.
     fn writer(self) -> u64 {
         let (Owner::Write(writer) | Owner::Transaction(_, writer)) = self;
         writer
@@ -39,18 +39,18 @@ impl Owner {
     }
 }
 
-/// What becomes of who wants a row.
+/// The result of requesting a row lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lock {
-    /// It has it.
+    /// The lock is granted.
     Got,
-    /// Somebody else has it.
+    /// Another owner holds the lock, so the request is queued.
     Waits,
-    /// Its transaction can only be aborted: who has the row waits for it, or a shard has lost its part.
+    /// The transaction must abort, because waiting would deadlock or a shard has lost its writes.
     Fails,
 }
 
-/// Where a row is: on which shard, under which key.
+/// The shard and key of a row.
 type Place = (u16, u64);
 
 #[derive(Clone, Debug)]
@@ -69,15 +69,15 @@ struct Part {
 #[derive(Clone, Debug, Default)]
 struct Transaction {
     parts: BTreeMap<u16, Part>,
-    /// The rows that it waits for.
+    /// The rows whose locks the transaction is waiting for.
     wants: Vec<Place>,
-    /// Whether it can only be aborted, or has been.
+    /// Whether the transaction has aborted or must abort.
     is_broken: bool,
-    /// Whether the coordinator's log says that it is committed.
+    /// Whether the coordinator has logged the decision to commit.
     is_committed: bool,
 }
 
-/// All rows that are being written.
+/// The row locks and open transactions of a database.
 #[derive(Clone, Debug, Default)]
 pub struct Rows {
     rows: BTreeMap<Place, Row>,
@@ -85,17 +85,17 @@ pub struct Rows {
 }
 
 impl Rows {
-    /// Whether nobody has any.
+    /// Whether no row is locked.
     pub fn are_free(&self) -> bool {
         self.rows.is_empty()
     }
 
-    /// A transaction begins.
+    /// Begins a transaction.
     pub fn begin(&mut self, id: TransactionId) {
         self.transactions.insert(id, Transaction::default());
     }
 
-    /// Somebody wants to write a row, which is on this shard.
+    /// Requests the lock on a row for a write.
     pub fn lock(&mut self, owner: Owner, shard: u16, key: u64) -> Lock {
         let place = (shard, key);
         if owner.transaction().is_some_and(|id| self.is_over(id)) {
@@ -123,10 +123,11 @@ impl Rows {
         Lock::Waits
     }
 
-    /// The transactions that wait for this one, be it by way of others. Most often there is none.
+    /// The transactions that wait for this one, directly or transitively. Usually there are none.
     fn waiting_for(&self, id: TransactionId) -> BTreeSet<TransactionId> {
         let mut found = BTreeSet::new();
-        // And the row for which it was found to wait: those behind it there have been found too.
+        // Each entry also has the row at which the transaction was found. The waiters behind it there are already in
+        // `found`.
         let mut next = vec![(id, None)];
         while let Some((id, known)) = next.pop() {
             let Some(Transaction { parts, wants, .. }) = self.transactions.get(&id) else { continue };
@@ -142,7 +143,7 @@ impl Rows {
         found
     }
 
-    /// Whether a transaction takes no more rows.
+    /// Whether a transaction can no longer acquire locks.
     fn is_over(&self, id: TransactionId) -> bool {
         self.transactions.get(&id).is_none_or(|transaction| transaction.is_broken || transaction.is_committed)
     }
@@ -153,20 +154,21 @@ impl Rows {
         }
     }
 
-    /// A write of its own has ended. Whose turn it is, if anybody waits for its row.
+    /// Releases the lock of a write outside a transaction. Returns the writers that get the lock next.
     pub fn release(&mut self, writer: u64, shard: u16, key: u64) -> Vec<u64> {
         let has_it = |row: &Row| row.owner == Owner::Write(writer);
         if self.rows.get(&(shard, key)).is_some_and(has_it) { self.free((shard, key)) } else { Vec::new() }
     }
 
-    /// A row is free, and the next one has it, if anybody waits: for all that its transaction wants to write there.
+    /// Passes a row lock to the next waiter. Returns that writer, and any others of its transaction that wait for the
+    /// row.
     fn free(&mut self, place: Place) -> Vec<u64> {
         let Some(next) = self.rows.get_mut(&place).and_then(|row| row.waiting.pop_front()) else {
             self.rows.remove(&place);
             return Vec::new();
         };
         self.want_no_longer(next, place);
-        // Nobody would free the row of a transaction that is over.
+        // A transaction that has ended would never release the lock, so the write holds it by itself.
         let id = next.transaction().filter(|id| !self.is_over(*id));
         let row = self.rows.get_mut(&place).expect("just found");
         row.owner = if id.is_some() { next } else { Owner::Write(next.writer()) };
@@ -192,7 +194,7 @@ impl Rows {
         }
     }
 
-    /// Somebody waits for a row no longer. False if it did not wait.
+    /// Removes a writer from a row's queue. Returns false if it was not waiting.
     pub fn give_up(&mut self, writer: u64, shard: u16, key: u64) -> bool {
         let place = (shard, key);
         let Some(row) = self.rows.get_mut(&place) else { return false };
@@ -207,45 +209,46 @@ impl Rows {
         self.transactions.get(&id).map_or_else(Vec::new, |transaction| transaction.parts.keys().copied().collect())
     }
 
-    /// The keys that it has written there.
+    /// Returns the keys that a transaction has written on a shard.
     pub fn keys(&self, id: TransactionId, shard: u16) -> &[u64] {
         let part = self.transactions.get(&id).and_then(|transaction| transaction.parts.get(&shard));
         part.map_or(&[], |part| &part.keys)
     }
 
-    /// A shard is asked to prepare its part. False if it has lost it.
+    /// Prepares a transaction on a shard. Returns false if the shard has lost its writes or the transaction must abort.
     pub fn prepare(&mut self, id: TransactionId, shard: u16) -> bool {
         let Some(transaction) = self.transactions.get_mut(&id) else { return false };
         let part = transaction.parts.get_mut(&shard);
         part.map(|part| part.is_prepared = true).is_some() && !transaction.is_broken
     }
 
-    /// How many prepared transactions of a shard wait to be told how they ended.
+    /// Returns the number of transactions that are prepared on a shard and await the coordinator's decision.
     pub fn in_doubt(&self, shard: u16) -> usize {
         let is_prepared =
             |transaction: &&Transaction| transaction.parts.get(&shard).is_some_and(|part| part.is_prepared);
         self.transactions.values().filter(is_prepared).count()
     }
 
-    /// The coordinator logs that a transaction is committed. False if it can only be aborted.
+    /// Logs the coordinator's decision to commit. Returns false if the transaction must abort.
     pub fn commit(&mut self, id: TransactionId) -> bool {
         let transaction = self.transactions.get_mut(&id).filter(|transaction| !transaction.is_broken);
         transaction.map(|transaction| transaction.is_committed = true).is_some()
     }
 
-    /// The coordinator gives a transaction up.
+    /// Records the coordinator's decision to abort.
     pub fn abort(&mut self, id: TransactionId) {
         if let Some(transaction) = self.transactions.get_mut(&id) {
             transaction.is_broken = true;
         }
     }
 
-    /// What the coordinator's log says of a transaction.
+    /// Whether the coordinator has logged the transaction as committed.
     pub fn is_committed(&self, id: TransactionId) -> bool {
         self.transactions.get(&id).is_some_and(|transaction| transaction.is_committed)
     }
 
-    /// A shard learns how a transaction ended, and lets its rows go: to these.
+    /// Notifies a shard that a transaction has ended, which releases its locks there. Returns the writers that get
+    /// them.
     pub fn tell(&mut self, id: TransactionId, shard: u16) -> Vec<u64> {
         let Some(transaction) = self.transactions.get_mut(&id) else { return Vec::new() };
         let part = transaction.parts.remove(&shard).unwrap_or_default();
@@ -255,13 +258,15 @@ impl Rows {
         part.keys.into_iter().flat_map(|key| self.free((shard, key))).collect()
     }
 
-    /// A shard hears nothing more of who has begun a transaction: unless it has prepared, it lets its rows go, to these.
+    /// Handles a shard's loss of contact with the coordinator. Unless the transaction is prepared there, its locks are
+    /// released. Returns the writers that get them.
     pub fn forget(&mut self, id: TransactionId, shard: u16) -> Vec<u64> {
         let part = self.transactions.get(&id).and_then(|transaction| transaction.parts.get(&shard));
         if part.is_some_and(|part| !part.is_prepared) { self.tell(id, shard) } else { Vec::new() }
     }
 
-    /// A shard's leader has ended: what it had not prepared is lost, and its rows are free for these.
+    /// Handles the exit of a shard's leader: unprepared transactions lose their writes and locks there. Returns the
+    /// writers that get the locks.
     pub fn restart(&mut self, shard: u16) -> Vec<u64> {
         let mut free = Vec::new();
         for transaction in self.transactions.values_mut() {
@@ -301,14 +306,14 @@ mod tests {
             (rows.lock(write(1), 0, 7), rows.lock(write(2), 0, 7), rows.lock(write(3), 0, 7)),
             (Lock::Got, Lock::Waits, Lock::Waits)
         );
-        // Another shard has another row of that name.
+        // The same key on another shard is a different row.
         assert_eq!((rows.lock(write(4), 1, 7), rows.release(4, 1, 7)), (Lock::Got, vec![]));
         assert!(rows.give_up(2, 0, 7) && !rows.give_up(1, 0, 7));
         assert_eq!([2, 1, 3].map(|writer| rows.release(writer, 0, 7)), [vec![], vec![3], vec![]]);
         assert!(rows.are_free());
     }
 
-    /// So many transactions, each of which has the row of its number.
+    /// Creates `count` transactions, each of which locks the row whose key is its id.
     fn with_a_row_each(count: u64) -> Rows {
         let mut rows = Rows::default();
         (1..=count).for_each(|id| {
@@ -329,7 +334,7 @@ mod tests {
             (lock(&mut rows, 1, 2), lock(&mut rows, 2, 3), lock(&mut rows, 3, 1)),
             (Lock::Waits, Lock::Waits, Lock::Fails)
         );
-        // The third can only be aborted, and the second goes on.
+        // The third transaction must abort, which lets the second continue.
         assert_eq!((lock(&mut rows, 3, 9), rows.tell(3, 0)), (Lock::Fails, vec![203]));
         assert_eq!(rows.shards(2), [0]);
     }
@@ -337,7 +342,7 @@ mod tests {
     #[test]
     fn who_is_before_another_in_line_is_waited_for_too() {
         let mut rows = with_a_row_each(3);
-        // The second is before the third in line for 1, and wants 3 at the same time.
+        // Transaction 2 is ahead of transaction 3 in the queue for row 1, and then also requests row 3.
         assert_eq!((lock(&mut rows, 2, 1), lock(&mut rows, 3, 1)), (Lock::Waits, Lock::Waits));
         assert_eq!(lock(&mut rows, 2, 3), Lock::Fails);
     }
@@ -366,7 +371,7 @@ mod tests {
         rows.lock(Owner::Transaction(1, 0), 0, 10);
         rows.lock(Owner::Transaction(1, 0), 1, 20);
         assert!(rows.prepare(1, 0));
-        // Both restart: one has prepared, and the other has forgotten.
+        // Both shards restart. The first has prepared, and the second loses the transaction.
         assert!(rows.restart(0).is_empty() && rows.restart(1).is_empty());
         assert_eq!((rows.in_doubt(0), rows.in_doubt(1)), (1, 0));
         assert_eq!((rows.lock(Owner::Write(2), 0, 10), rows.lock(Owner::Write(3), 1, 20)), (Lock::Waits, Lock::Got));

@@ -17,47 +17,47 @@ use std::collections::BTreeSet;
 
 use sim_core::{Draw, RequestRng, SimDuration};
 
-/// A node looks at the others ten times a second, and a little later than that, as it has other things to do. All times
-/// here are in microseconds.
+/// The interval of `clusterCron`: 100 ms, plus a little for the node's other work. All times in this module are in
+/// microseconds.
 const TICK: u64 = 100_050;
-/// From a ping to its answer.
+/// The time from a ping to its reply.
 const ANSWER: u64 = 300;
-/// Once in so many ticks a node pings one of the others in any case,
+/// The number of ticks between a node's pings of a random other node.
 const TICKS_A_PING: u64 = 10;
-/// namely the one among so many that it has not heard of for longest.
+/// The number of nodes sampled for that ping. The node that has been silent longest is chosen.
 const LOOKED_AT: usize = 5;
-/// Of so many others one tells with each message, or of a tenth of all.
+/// The minimum number of nodes that a message gossips about. In a large cluster, it is a tenth of all nodes.
 const TOLD_OF: usize = 3;
-/// As many nodes stand for more, where the time hardly changes any further.
+/// Larger clusters are scaled down to this number of nodes, beyond which the detection time hardly changes.
 const NODES_MAX: usize = 48;
 
 /// The node that dies.
 const DEAD: usize = 0;
 
-/// What a node knows.
+/// One node's view of the cluster.
 struct Node {
-    /// When each node last answered somebody.
+    /// The last known time at which each node replied to any ping.
     answered: Vec<u64>,
-    /// Since when it has waited for an answer of the dead one.
+    /// The time of this node's unanswered ping to the failed node.
     waits_since: Option<u64>,
-    /// Whether that has been too long.
+    /// Whether that ping has exceeded the node timeout (PFAIL).
     suspects: bool,
-    /// The masters that suspect the dead one, as far as it was told.
+    /// The masters that are known to suspect the failed node.
     reports: BTreeSet<usize>,
 }
 
 struct Bus {
     nodes: Vec<Node>,
-    /// The masters are those before this one.
+    /// The number of masters, which are the first entries of `nodes`.
     masters: usize,
-    /// So many masters have to suspect the dead one.
+    /// The number of masters that must suspect the failed node to mark it FAIL.
     majority: usize,
     timeout: u64,
     death: u64,
 }
 
-/// From the death of a master until somebody declares it failed, where so many others are up, a majority of masters
-/// among them.
+/// Returns the time from a master's failure until a node marks it FAIL. `masters` and `replicas` count the other nodes
+/// that are up, which must include a `majority` of the masters.
 pub(super) fn until_failed(
     timeout: SimDuration,
     masters: usize,
@@ -70,7 +70,8 @@ pub(super) fn until_failed(
     let count = 1 + shrunk(masters) + shrunk(replicas);
     let timeout = timeout.as_nanos() / 1000;
     let mut until = |end: u64| draws.below(end as usize) as u64;
-    // All have answered within half a timeout. A whole one later it does not matter any more when that was.
+    // Every node has replied within half a timeout. After a warm-up of one full timeout, the exact times no longer
+    // matter.
     let mut node = || Node {
         answered: (0..count).map(|_| timeout - until(timeout / 2)).collect(),
         waits_since: None,
@@ -91,15 +92,14 @@ pub(super) fn until_failed(
     }
 }
 
-/// Whether more than a span lies between two times, in whole milliseconds, as Redis counts: with a short timeout it
-/// matters that an answer is not more than half a second old after five ticks, while a ping often is more than a second
-/// old after ten.
+/// Whether more than `span` lies between two times, in whole milliseconds as in Redis. The rounding matters with a
+/// short timeout: a reply is at most 500 ms old after five ticks, but a ping is often over 1 s old after ten.
 fn is_longer(from: u64, to: u64, span: u64) -> bool {
     (to / 1000).saturating_sub(from / 1000) > span / 1000
 }
 
 impl Bus {
-    /// What a node does ten times a second; whether somebody declares the dead one failed.
+    /// Runs one `clusterCron` tick of a node. Returns whether any node marks the failed master FAIL.
     fn tick(&mut self, now: u64, id: usize, pings_one: bool, draws: &mut RequestRng) -> bool {
         if id == DEAD && now >= self.death {
             return false;
@@ -123,7 +123,7 @@ impl Bus {
         })
     }
 
-    /// One pings another, which answers if it can.
+    /// Exchanges a ping and its reply, unless `other` has failed. Returns whether either node marks the master FAIL.
     fn ping(&mut self, now: u64, id: usize, other: usize, draws: &mut RequestRng) -> bool {
         if other == DEAD && now >= self.death {
             self.nodes[id].waits_since = Some(now);
@@ -133,7 +133,8 @@ impl Bus {
         self.tell(id, other, draws) || self.tell(other, id, draws)
     }
 
-    /// One tells another of a few nodes, and of the one that it suspects; whether the other then declares that failed.
+    /// Sends gossip about a few random nodes and any suspicion. Returns whether the receiver then marks the master
+    /// FAIL.
     fn tell(&mut self, from: usize, to: usize, draws: &mut RequestRng) -> bool {
         let count = self.nodes.len();
         let suspects = self.nodes[from].suspects;

@@ -74,7 +74,7 @@ pub trait Settings {
 
 /// Chooses the next leader of a shard. Each instance handles one loss of a leader.
 pub trait Promote: DynClone {
-    /// Decides whether to promote a follower. Take all randomness from `draws`.
+    /// Decides whether to promote a follower. Take all randomness from `rng`.
     ///
     /// Called when the leader is lost, at the time requested with [`Verdict::Again`], and whenever the shard's state
     /// may have changed.

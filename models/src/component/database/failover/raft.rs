@@ -20,13 +20,14 @@ use crate::support::refuse::refuse;
 #[serde(transparent)]
 pub struct Raft(pub crate::raft::Settings);
 
-/// For how long a group has had its leader when it loses it.
+/// How long the sample group runs before its leader is crashed.
 const AGE: SimDuration = SimDuration::from_secs(600);
 
-/// A leader that tells more often than this that it still leads does little else.
+/// The minimum heartbeat interval. With a shorter one, the leader would do little but send heartbeats.
 const HEARTBEAT_MIN: SimDuration = SimDuration::from_millis(10);
 
-/// More members hardly take longer. Two that elect both have to be there, as two of three have.
+/// The range of simulated group sizes. Larger groups hardly take longer. A group of two needs two votes, like a group
+/// of three.
 const MEMBERS: RangeInclusive<usize> = 3..=9;
 
 impl Settings for Raft {
@@ -52,12 +53,12 @@ impl Settings for Raft {
 #[derive(Clone)]
 struct Election {
     raft: crate::raft::Settings,
-    /// When there is a leader, if an election is under way.
+    /// The time at which the running election ends, if there is one.
     ends: Option<Time>,
 }
 
 impl Election {
-    /// How long a group is without a leader that has lost one of so many members.
+    /// Samples the time that a group of this size takes to replace a crashed leader.
     fn takes(&self, members: usize, draws: &mut RequestRng) -> SimDuration {
         let members = members.clamp(*MEMBERS.start(), *MEMBERS.end());
         let settings = GroupSettings { members, voters: members, raft: self.raft, ..GroupSettings::default() };
@@ -80,7 +81,7 @@ impl Promote for Election {
         }
         let ends = match self.ends {
             Some(ends) => ends,
-            // Those who were there all along have missed the leader since then.
+            // The followers' election timers have been running since the leader was lost.
             None => *self.ends.insert((view.lost_since + self.takes(view.all, draws)).max(now)),
         };
         let best = electable().min_by_key(|copy| (copy.missing_writes, copy.id));
@@ -112,7 +113,7 @@ mod tests {
         let mut failover = Raft::default().build();
         assert_eq!(look(&mut *failover, Time::ZERO, &[0]), Verdict::Again(Time::MAX));
         let Verdict::Again(ends) = look(&mut *failover, Time::ZERO, &[3, 0]) else { panic!("an election takes time") };
-        // etcd's members wait for one to two seconds.
+        // etcd's election timeout is between one and two seconds.
         assert!(
             (Time::ZERO + SimDuration::from_millis(900)..Time::ZERO + SimDuration::from_secs(6)).contains(&ends),
             "{ends:?}"

@@ -59,15 +59,16 @@ fn yes() -> bool {
     true
 }
 
-/// Milliseconds from one look of a replica at its master to the next.
+/// The interval at which a replica checks its master, in milliseconds.
 const TICK: u64 = 100;
-/// How often a master tells its replicas that it is there, `repl-ping-replica-period`.
+/// The interval at which a master pings its replicas (`repl-ping-replica-period`).
 const REPLICA_PING: SimDuration = SimDuration::from_secs(10);
-/// Time for everybody to hear that the master has failed; as much again is left to chance.
+/// The fixed election delay in milliseconds, which lets the FAIL message spread. A random delay of up to the same
+/// length is added.
 const SPREAD: u64 = 500;
-/// What a replica waits for each one that has more, in milliseconds.
+/// The extra election delay for each replica that is more up to date, in milliseconds.
 const RANK: u64 = 1000;
-/// The shortest time in which votes are waited for.
+/// The minimum time for which a replica waits for votes.
 const BALLOT_MIN: SimDuration = SimDuration::from_secs(2);
 
 impl Settings for RedisCluster {
@@ -97,11 +98,11 @@ impl Settings for RedisCluster {
 #[derive(Clone)]
 struct Election {
     settings: RedisCluster,
-    /// When a majority declares the master failed, as things stand.
+    /// The time at which a majority marks the master as failed, unless reachability changes before then.
     fails_at: Time,
     /// When each replica asks for votes.
     asks: BTreeMap<CopyId, Time>,
-    /// How many votes were given in vain, and until when those masters give no other.
+    /// The number of votes cast in the last failed election, and the time until which those masters cannot vote again.
     votes: (usize, Time),
 }
 
@@ -115,7 +116,7 @@ impl Promote for Election {
             } else if self.fails_at == Time::MAX {
                 let replicas = view.masters * view.copies.len();
                 let takes = until_failed(node_timeout, view.masters_reached, majority, replicas, draws);
-                // A majority that is there only later has suspected the master for long, and says so at once.
+                // If a majority becomes reachable only later, it already suspects the master and agrees immediately.
                 self.fails_at = now.max(view.lost_since + takes);
             }
             if now < self.fails_at {
@@ -153,11 +154,11 @@ impl Promote for Election {
     }
 }
 
-/// How long a replica waits before it asks for votes, given what each replica lacks.
+/// The delay before a replica requests votes. `missing` has the number of writes that each replica lacks.
 fn wait(id: CopyId, missing: &BTreeMap<CopyId, u64>, draws: &mut RequestRng) -> SimDuration {
     let rank = missing.values().filter(|other| **other < missing[&id]).count() as u64;
     let delay = SPREAD + draws.below(SPREAD as usize) as u64 + RANK * rank;
-    // It begins to wait at one of its ticks, and asks at another.
+    // The delay starts and ends on one of the replica's ticks.
     SimDuration::from_millis(draws.below(TICK as usize) as u64 + delay.next_multiple_of(TICK))
 }
 
@@ -168,10 +169,11 @@ mod tests {
 
     const LOST: Time = Time::from_nanos(100_000_000_000);
 
-    /// How things stand after so many seconds: the masters reached, and what each copy lacks.
+    /// The seconds since the failure, the number of reachable masters from then on, and each replica's missing writes.
     type Stands = (f64, usize, &'static [u64]);
 
-    /// What becomes of a shard of three that lost its leader, and how many seconds later.
+    /// Runs a failover in a cluster of `masters` shards. Returns the final decision, and its time in seconds after the
+    /// failure.
     fn play(settings: RedisCluster, masters: usize, stands: &[Stands]) -> (Verdict, f64) {
         let mut election = settings.build();
         let mut draws = RequestRng::new(1);
@@ -227,8 +229,8 @@ mod tests {
 
     #[test]
     fn votes_given_in_vain_are_missing_for_a_while() {
-        // The better copy asks before 13.2 s, when one master is there; the other when both are, of which one has voted
-        // already.
+        // The more up-to-date replica requests votes before 13.2 s, when only one master is reachable. The other does
+        // so when both are, but one of them has already voted.
         let (verdict, after) = play(redis(), 3, &[(0.0, 2, &[]), (12.0, 1, &[5, 0]), (13.2, 2, &[5, 0])]);
         assert_eq!(verdict, Verdict::Promote(CopyId(1)));
         assert!((32.5..34.2).contains(&after), "after {after} s");
@@ -236,7 +238,7 @@ mod tests {
 
     #[test]
     fn data_can_be_too_old() {
-        // 10 s and eleven timeouts.
+        // The limit is 10 s plus eleven node timeouts: 65 s.
         let late: &[Stands] = &[(0.0, 2, &[]), (66.0, 2, &[0])];
         assert_eq!(play(redis(), 3, late), (Verdict::Never, 66.0));
         let (verdict, _) = play(RedisCluster { replica_validity_factor: 0, ..redis() }, 3, late);

@@ -110,9 +110,9 @@ const READINGS: [Reading; COMMON.len() + OF_ROWS.len() + 2 + OF_BACKUPS.len()] =
         waited,
         aborted,
         in_doubt,
-        // Of the copy that was read.
+        // The replication lag of the replica that served a read.
         Reading { name: "lag", kind: Kind::Span, better: Better::Lower },
-        // Acknowledged, and gone with a leader.
+        // Acknowledged writes that were lost when a leader failed.
         Reading { name: metric::LOST, kind: Kind::Loss("writes"), better: Better::Lower },
     ])
 };
@@ -209,15 +209,15 @@ struct Led {
     draws: RequestRng,
     copies: ShardReplicas,
     elects: Box<dyn Promote>,
-    /// Since when the leader is gone, if it is.
+    /// The time at which the leader was lost, if the shard has none.
     lost_since: Option<Time>,
-    /// Whether the leader ends in an orderly way: before that, it sends all that it has.
+    /// Whether the leader is shutting down gracefully, in which case it first sends its whole log.
     is_ending: bool,
-    /// When whoever elects looks again.
+    /// The time at which the failover strategy must be polled again.
     looks_at: Option<Time>,
-    /// When the leader begins: it first applies what it has received.
+    /// The time from which the leader serves requests. A new leader first applies the writes that it has received.
     serves_from: Time,
-    /// Whose leader has lost its place before it had acknowledged their writes.
+    /// The finished writes that `look` has yet to return, such as those that failed because their leader was replaced.
     ended: Vec<Ended>,
     /// The choice of a successor, while no replica holds the leader lock.
     race: Option<LeaderRace>,
@@ -284,7 +284,7 @@ impl Led {
         self.race.get_or_insert_with(|| LeaderRace::new(now, maximum_lag, self.is_ending, &mut self.draws))
     }
 
-    /// Whether the leader is there, and reaches half of the others at least.
+    /// Whether the leader is running, and can reach at least half of its followers or all that are up.
     fn has_leader(&self, env: &Env<'_, '_>, members: &Members) -> bool {
         self.copies.leader().is_some_and(|leader| {
             let others = members.iter().filter(|(id, _)| *id != leader).count();
@@ -438,7 +438,7 @@ impl Replicate for Led {
 
     fn write(&mut self, env: &mut Env<'_, '_>, _: &Members, copy: CopyId, user: &AccessContext) -> Write {
         if self.copies.leader() != Some(copy) || self.serves_from > env.now {
-            // It only reads.
+            // A replica that is not the serving leader is read-only.
             return Write::Fails(Outcome::Error);
         }
         if let Some(saved) = &mut self.saved {
@@ -499,7 +499,7 @@ impl Replicate for Led {
     }
 
     fn check_recovered(&self, now: Time, long: SimDuration) {
-        // Whose leader has lost its disk may wait for it for ever.
+        // A shard whose leader has lost its disk may stay without a leader indefinitely.
         if self.copies.leader().is_none() {
             return;
         }

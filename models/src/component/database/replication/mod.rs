@@ -65,7 +65,7 @@ pub trait Settings {
         1
     }
 
-    /// Builds the replication state of one shard. `draws` is that shard's random stream.
+    /// Builds the replication state of one shard. `rng` is that shard's random stream.
     fn build(&self, draws: RequestRng) -> Box<dyn Replicate>;
 }
 

@@ -58,9 +58,9 @@ const READINGS: [Reading; COMMON.len() + 3 + OF_BACKUPS.len()] = {
         stale,
         destroyed,
         Reading { name: "conflicts", kind: Kind::Count("writes"), better: Better::Lower },
-        // Acknowledged, and gone with the only disk that had them, or overwritten by one that did not know of them.
+        // Acknowledged writes that were lost with the only disk that had them, or overwritten by a concurrent write.
         Reading { name: metric::LOST, kind: Kind::Loss("writes"), better: Better::Lower },
-        // From a write until all copies have it.
+        // The time from a write until all replicas have it.
         Reading { name: "convergence", kind: Kind::Span, better: Better::Lower },
     ])
 };
@@ -102,16 +102,16 @@ impl Settings for Quorum {
 struct Leaderless {
     settings: Quorum,
     spread: LeaderlessState,
-    /// By how much the clocks of copies are wrong.
+    /// The generator from which each replica's clock skew derives.
     clocks: RequestRng,
-    /// Which copies somebody may have missed at the last look.
+    /// Whether each replica was down, partitioned or syncing at the last update, and so may have missed writes.
     away: Vec<bool>,
-    /// When each copy has everything.
+    /// The time at which each replica completes its initial sync.
     whole_at: Vec<Time>,
 }
 
 impl Leaderless {
-    /// How long messages take between a copy and all others, itself included, as this request has it.
+    /// Samples this request's network delays between the coordinator `copy` and every replica, including itself.
     fn ways(&self, env: &Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Vec<Way> {
         let from = members.get(copy).map(|member| member.place);
         let way = |to: CopyId| {
@@ -127,7 +127,7 @@ impl Leaderless {
         (0..members.len()).map(CopyId::of).map(way).collect()
     }
 
-    /// A copy is reached by all, after so long a way, and gets what it has missed.
+    /// Sends a reconnected replica the writes that it has missed. They arrive after `delay`.
     fn rejoin(&mut self, env: &mut Env<'_, '_>, copy: CopyId, way: SimDuration) {
         let (took, lost) = self.spread.rejoin(env.now, copy.index(), way);
         took.into_iter().for_each(|took| env.emit(CONVERGENCE, took.as_nanos()));
@@ -136,7 +136,7 @@ impl Leaderless {
         }
     }
 
-    /// Which copies count for one that is asked.
+    /// Whether each replica counts towards the quorum of a request that `copy` coordinates.
     fn counts(&self, members: &Members, copy: CopyId) -> Vec<bool> {
         let region = |id: CopyId| members.get(id).map(|member| member.place.region);
         (0..members.len()).map(CopyId::of).map(|id| !self.settings.local || region(id) == region(copy)).collect()
@@ -170,13 +170,13 @@ impl Replicate for Leaderless {
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         let down = members.iter().filter(|(_, member)| !member.is_up).map(|(id, _)| id.index()).collect();
         let before = std::mem::replace(&mut self.spread.down, down);
-        // Who comes back may have what nobody else has.
+        // A returning replica may have writes that no other replica has.
         let has_news = !before.is_subset(&self.spread.down);
         for (id, member) in members.iter() {
-            // Those who run do not wait for one that may never come back.
+            // Running replicas do not wait for a replica that is down, because it may never return.
             let others = || members.iter().filter(|(other, one)| *other != id && one.is_up);
             let is_cut = !member.is_up || others().any(|(other, _)| !members.are_in_touch(env, other, id));
-            // Nothing is sent to one that still copies, either.
+            // A replica in its initial sync receives no writes either.
             let is_away = is_cut || !self.is_whole(env.now, id);
             if (std::mem::replace(&mut self.away[id.index()], is_away) || has_news) && !is_away {
                 let way = others().map(|(_, other)| env.travel(other.place, member.place)).min();

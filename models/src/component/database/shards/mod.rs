@@ -92,18 +92,18 @@ pub struct Data {
     pub draws: RequestRng,
 }
 
-/// More shards than this are a typing error.
+/// The maximum number of shards. A larger value is assumed to be a typo.
 const SHARDS_MAX: u16 = 256;
 
-/// Keeps shards apart from other uses of a key.
+/// A salt that makes the shard hash independent of other hashes of a key.
 const SHARDS: u64 = 0x0073_6861_7264;
 
-/// A position for a key that has nothing to do with those of its neighbours.
+/// Hashes a key, so that adjacent keys get unrelated positions.
 fn hash(key: u64) -> u64 {
     hash_words(&[key, SHARDS])
 }
 
-/// Refuses numbers of shards that leave keys without a place.
+/// Validates the shard counts. At least one shard must start with data.
 fn check_shards(shards: u16, empty: u16) -> Result<(), SettingsError> {
     refuse!(shards == 0, "shards", "must be at least 1");
     refuse!(shards > SHARDS_MAX, "shards", "must be at most {SHARDS_MAX}, got {shards}");

@@ -55,11 +55,11 @@ impl Settings for Modulo {
 #[derive(Clone, Debug)]
 struct Remainders {
     hashed: bool,
-    /// Keys of one remainder are on one shard.
+    /// The divisor that groups keys. All keys with the same remainder are on the same shard.
     modulus: u64,
-    /// Where each remainder belongs, modulo their number.
+    /// The target shards. A remainder belongs to `shards[remainder % shards.len()]`.
     shards: Vec<u16>,
-    /// Those before this one are where they belong.
+    /// The next remainder to check. All lower ones are on their target shard or moving there.
     next: u64,
 }
 

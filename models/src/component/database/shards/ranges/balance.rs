@@ -5,22 +5,23 @@
 //! shards are compared by chunk count, with no minimum difference. Since then, they are compared by data size, and must
 //! differ by at least three range sizes.
 
-/// What the balancer knows of a shard.
+/// The state of a shard, as the balancer sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct Load {
-    /// Chunks, or records.
+    /// The shard's size in chunks or records, depending on the balancer policy.
     pub amount: u64,
-    /// Whether it has no range, not even an empty one.
+    /// Whether the shard has no ranges, not even an empty one.
     pub is_empty: bool,
-    /// Whether it gives away all that it has.
+    /// Whether the shard is being drained of all its ranges.
     pub drains: bool,
-    /// Whether it has part in a migration.
+    /// Whether the shard is the source or destination of a running migration.
     pub is_busy: bool,
 }
 
-/// The next migration, if the difference between both is at least this: from where to where.
+/// Returns the source and destination of the next migration. Unless the source is draining, their sizes must differ by
+/// at least `least`.
 pub fn migration(loads: &[Load], least: u64) -> Option<(u16, u16)> {
-    // Who is as full, or as empty, as another comes after it.
+    // Ties go to the shard with the lowest index.
     let idle = || loads.iter().enumerate().filter(|(_, load)| !load.is_busy);
     let (to, emptiest) = idle().filter(|(_, load)| !load.drains).min_by_key(|(_, load)| load.amount)?;
     if let Some((from, _)) = idle().find(|(_, load)| load.drains && !load.is_empty) {

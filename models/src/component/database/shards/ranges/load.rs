@@ -14,10 +14,10 @@ use sim_core::{Draw, Rate, RequestRng, SimDuration, Time};
 const COUNTED_FOR: SimDuration = SimDuration::from_secs(1);
 const SAMPLED_FOR: SimDuration = SimDuration::from_secs(10);
 const SAMPLES: usize = 20;
-/// A sample with fewer requests on both sides together says nothing.
+/// The minimum number of requests, on both sides together, for a sample to be considered.
 const REQUESTS_MIN: u64 = 100;
 
-/// What is asked of one range.
+/// Measures the request rate of one range, and decides where to split it.
 #[derive(Clone, Debug)]
 pub(super) struct Decider {
     threshold: Rate,
@@ -67,7 +67,7 @@ impl Decider {
         (self.since, self.asked) = (now, 0);
     }
 
-    /// Where the range should be split, if it should: this position is the first on the right.
+    /// Returns the split point, which is the first position of the right half, if the range should split.
     pub(super) fn split_at(&mut self, now: Time) -> Option<u64> {
         self.count(now);
         self.finder.as_ref().filter(|finder| now.since(finder.since) > SAMPLED_FOR)?.best()
@@ -75,7 +75,7 @@ impl Decider {
 }
 
 impl Finder {
-    /// Each request is as likely as any other to be among the samples.
+    /// Records a request. Reservoir sampling gives each request the same probability of being a sample.
     fn asked(&mut self, position: u64, draws: &mut RequestRng) {
         let sample = Sample { position, left: 0, right: 0 };
         self.asked += 1;
@@ -95,7 +95,7 @@ impl Finder {
     fn best(&self) -> Option<u64> {
         let difference = |sample: &Sample| {
             let (least, most) = (sample.left.min(sample.right), sample.left.max(sample.right));
-            // In millionths, so that it can be compared.
+            // The imbalance in parts per million, as an integer so that it can be ordered.
             (most - least) * 1_000_000 / (most + least)
         };
         let counted = self.samples.iter().filter(|sample| sample.left + sample.right >= REQUESTS_MIN);

@@ -147,11 +147,11 @@ impl Settings for Ranges {
 
     fn build(&self, data: &Data) -> Shards {
         let length = if self.hashed { 1 << 64 } else { u128::from(data.records.max(1)) };
-        // The first shards have all if there are fewer records than shards.
+        // With fewer records than shards, only the first shards get a range.
         let full = length.min((self.shards - self.empty).into()) as u16;
         let start = |shard: u16| (u128::from(shard) * length).div_ceil(full.into()) as u64;
         let (rules, mut table) = self.begin(data, (0..full).map(|shard| (start(shard), shard)).collect());
-        // Data that are there already have been split as they grew.
+        // Split the initial data as it would have been split while it grew.
         loop {
             let large = rules.large(&table);
             if large.is_empty() {
@@ -164,7 +164,8 @@ impl Settings for Ranges {
 }
 
 impl Ranges {
-    /// The same with these ranges at the beginning: how many keys (or hashes) are before each, and its shard. None is empty.
+    /// Builds the shard map from explicit initial ranges, each given by its start position and shard. No range may be
+    /// empty.
     pub fn with(&self, data: &Data, ranges: Vec<(u64, u16)>) -> Shards {
         let (rules, table) = self.begin(data, ranges);
         Shards { divide: Box::new(rules), table }
@@ -178,7 +179,7 @@ impl Ranges {
     }
 }
 
-/// With so many ranges, none is too large any more.
+/// The number of ranges at which size-based splitting stops.
 const RANGES_MAX: u64 = 4_096;
 
 #[derive(Clone)]
@@ -186,7 +187,7 @@ struct Rules {
     settings: Ranges,
     record_size: u64,
     draws: RequestRng,
-    /// What is asked of each range, by its beginning; only where that can split it.
+    /// The load tracker of each range, by start position. Only used with load-based splitting.
     deciders: BTreeMap<u64, Decider>,
 }
 
@@ -208,7 +209,7 @@ impl Rules {
         table.ranges().filter(is_large).collect()
     }
 
-    /// Splits a range that is too large, or of which too much is asked.
+    /// Splits one range that exceeds the size or load threshold.
     fn split(&mut self, table: &mut Table, now: Time) -> Option<Due> {
         let large = self.large(table).into_iter().filter(|range| !table.is_moving(range.start));
         let largest = large.max_by_key(|range| range.records);
@@ -225,14 +226,14 @@ impl Rules {
         Some(Due::Split { shard })
     }
 
-    /// Begins to move a range to where there is less.
+    /// Starts moving a range to the emptiest shard, if the balancer finds a migration.
     fn migrate(&mut self, table: &mut Table) -> Option<Due> {
         let held = table.held();
         let (amount, chunk, least): (fn(&Held) -> u64, _, _) = match self.settings.balance {
             Balance::Off => return None,
             Balance::ByCount => (|held| held.ranges, u64::MAX, 1),
             Balance::BySize { range_size } => {
-                // What moves is cut off: with less than this at once there would be ever more ranges.
+                // Each migration splits off a range, so a minimum chunk size keeps the number of ranges bounded.
                 let least: u64 = held.iter().map(|held| held.records).sum::<u64>() / RANGES_MAX;
                 let chunk = (range_size.count() / self.record_size).max(least).max(1);
                 let three = range_size.count().saturating_mul(3).div_ceil(self.record_size).max(3 * least);
@@ -258,7 +259,7 @@ impl Rules {
 
 impl Divide for Rules {
     fn position(&self, key: u64, _: u16) -> u64 {
-        // The first key is 1, and has none before it.
+        // Keys start at 1, and positions at 0.
         if self.settings.hashed { hash(key) } else { key.saturating_sub(1) }
     }
 
