@@ -9,34 +9,34 @@ use sim_core::digits::grouped;
 
 use crate::series::Store;
 
-/// The subquery steps of one evaluation. A month of minutes is less than half of it.
+/// The maximum number of subquery steps per evaluation. A month at one-minute steps needs less than half of it.
 pub(crate) const STEPS_MAX: u64 = 100_000;
-/// The subquery steps of one rule in a run.
+/// The maximum number of subquery steps of one rule in a run.
 const RUN_STEPS_MAX: u64 = 100_000_000;
-/// The scrapes of a run, and the evaluations of each of its rule groups.
+/// The maximum number of scrapes in a run, and of evaluations of each rule group.
 pub const REPETITIONS_MAX: u64 = 10_000_000;
-/// The flushes of an Alertmanager group in a run.
+/// The maximum number of flushes of an Alertmanager group in a run.
 const FLUSHES_MAX: u64 = 1_000_000;
-/// The samples that one evaluation reads: the default of Prometheus' `--query.max-samples`.
+/// The maximum number of samples that one evaluation reads: the default of Prometheus' `--query.max-samples`.
 const SAMPLES_MAX: u64 = 50_000_000;
-/// The samples that one rule reads in a run.
+/// The maximum number of samples that one rule reads in a run.
 const RUN_SAMPLES_MAX: u64 = 5_000_000_000;
-/// The series and label sets that one rule creates in a run.
+/// The maximum number of series and label sets that one rule creates in a run.
 const CREATED_MAX: usize = 2_000_000;
-/// The bytes of a label value that a query builds.
+/// The maximum size of a label value that a query builds, in bytes.
 pub(crate) const VALUE_BYTES_MAX: usize = 64 << 10;
-/// The bytes of all label values that one rule creates in a run.
+/// The maximum total size of the label values that one rule creates in a run, in bytes.
 const TEXT_BYTES_MAX: usize = 64 << 20;
-/// The alerts of one rule in a run.
+/// The maximum number of alerts of one rule in a run.
 const ALERTS_MAX: usize = 200_000;
-/// The values and timestamps in a store.
+/// The maximum number of values and timestamps in a store.
 pub(crate) const STORED_MAX: usize = 100_000_000;
-/// The bytes of a compiled regular expression.
+/// The maximum size of a compiled regular expression, in bytes.
 pub(crate) const REGEX_BYTES_MAX: usize = 1 << 20;
-/// The capture groups of a regular expression. Matching takes memory for each group in each state.
+/// The maximum number of capture groups in a regular expression. Matching takes memory for each group in each state.
 pub(crate) const REGEX_GROUPS_MAX: usize = 100;
 
-/// Says so if an evaluation has too many subquery `steps`.
+/// Returns an error message if an evaluation has too many subquery `steps`.
 pub(crate) fn too_many_steps(steps: u64) -> Option<String> {
     (steps > STEPS_MAX).then(|| {
         format!(
@@ -47,7 +47,8 @@ pub(crate) fn too_many_steps(steps: u64) -> Option<String> {
     })
 }
 
-/// Says so if a query with `steps` is too much work to evaluate at every `interval` of a run of `duration`.
+/// Returns an error message if a query with `steps` is too expensive to evaluate every `interval` in a run of
+/// `duration`.
 pub(crate) fn too_much_work(steps: u64, interval: SimDuration, duration: SimDuration) -> Option<String> {
     let evaluations = duration.as_nanos() / interval.as_nanos().max(1);
     if evaluations > REPETITIONS_MAX {
@@ -68,7 +69,8 @@ pub(crate) fn too_much_work(steps: u64, interval: SimDuration, duration: SimDura
     })
 }
 
-/// Says so if an Alertmanager group with this `group_interval` flushes too often in a run of `duration`.
+/// Returns an error message if an Alertmanager group with this `group_interval` flushes too often in a run of
+/// `duration`.
 pub(crate) fn too_many_flushes(interval: SimDuration, duration: SimDuration) -> Option<String> {
     (duration.as_nanos() / interval.as_nanos().max(1) > FLUSHES_MAX).then(|| {
         let limit = grouped(FLUSHES_MAX);
@@ -76,17 +78,17 @@ pub(crate) fn too_many_flushes(interval: SimDuration, duration: SimDuration) -> 
     })
 }
 
-/// What one rule has used so far.
+/// The resources that one rule has used so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Usage {
     /// The samples of the current evaluation.
     samples: u64,
     earlier_samples: u64,
-    /// What it has added to [`Store::size`].
+    /// The rule's contribution to [`Store::size`].
     created: (usize, usize),
     /// The size of the store when it was last counted.
     size: (usize, usize),
-    /// The limit that it has exceeded.
+    /// The error message, once the rule has exceeded a limit.
     exceeded: Option<String>,
 }
 

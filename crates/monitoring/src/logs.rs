@@ -115,7 +115,7 @@ impl Settings for Journald {
 #[derive(Clone, Copy, Debug)]
 struct Window {
     settings: Journald,
-    /// When the first line was taken that counts.
+    /// The start of the current rate limit window, which opens with its first line.
     began: Option<Time>,
     taken: u32,
 }
@@ -163,7 +163,7 @@ impl Settings for Buffer {
     }
 }
 
-/// A byte, in what is passed on in a nanosecond by whoever passes on one a second.
+/// Fixed-point units per byte. At a rate of one byte per second, one unit drains per nanosecond.
 const BYTE: u128 = 1_000_000_000;
 
 #[derive(Clone, Copy, Debug)]
@@ -190,7 +190,7 @@ impl Ship for Buffered {
 mod tests {
     use super::*;
 
-    /// What is taken of so many lines of 100 bytes at these milliseconds.
+    /// Offers batches of 100-byte lines, as (time in ms, count), and returns the number accepted from each.
     fn taken(shipper: &Shipper, lines: impl IntoIterator<Item = (u64, u32)>) -> Vec<u32> {
         let mut ship = shipper.build(Bytes::new(100));
         lines

@@ -44,25 +44,25 @@ fn thirty_days() -> SimDuration {
     SimDuration::from_secs(30 * 86_400)
 }
 
-/// How fast the budget may burn.
+/// A burn rate threshold and the windows over which it is measured.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Burn {
-    /// The window that ends the alert soon after the trouble.
+    /// The short window, which resolves the alert soon after the incident ends.
     pub short: Option<SimDuration>,
-    /// The window that shows that it matters.
+    /// The long window, which shows that a significant part of the budget has been spent.
     pub long: SimDuration,
-    /// As a multiple of the rate at which the budget lasts for its period.
+    /// The burn rate threshold. At a burn rate of 1, the budget lasts exactly one SLO period.
     pub factor: f64,
 }
 
-/// An alert: any of several rates was too high, for so long.
+/// An alert that fires when any of several burn rate thresholds is exceeded for the duration `hold`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BurnAlert {
-    /// Its label `severity`.
+    /// The value of the alert's `severity` label.
     pub severity: String,
-    /// The rates.
+    /// The burn rate thresholds.
     pub any_of: Vec<Burn>,
-    /// How long one of them must have been too high.
+    /// How long a threshold must be exceeded before the alert fires: the rule's `for`.
     pub hold: SimDuration,
 }
 
@@ -76,7 +76,8 @@ impl Burn {
 
 const MINUTE: SimDuration = SimDuration::from_secs(60);
 
-/// The workbook's alerts, by Sloth's numbers: a page when the budget burns in days, a ticket when it will not last.
+/// The SRE Workbook's alerts with Sloth's factors: a page if the budget would run out within days, and a ticket if it
+/// would not last the period.
 pub fn workbook(period: SimDuration) -> [BurnAlert; 2] {
     let is_week = period < MINUTE * (28 * 24 * 60);
     let shares = if is_week { [0.08, 0.125, 0.2, 0.42] } else { [0.02, 0.05, 0.1, 0.1] };
@@ -94,7 +95,7 @@ pub fn workbook(period: SimDuration) -> [BurnAlert; 2] {
 
 /// Pyrra's alerts, whose windows grow with the period. No window is shorter than a minute.
 pub fn pyrra(period: SimDuration) -> [BurnAlert; 4] {
-    // Minutes in a period of four weeks: how long one must hold, its short and its long window.
+    // The severity, `for`, short window, long window and factor. Times are in minutes, for a period of four weeks.
     let alerts = [
         ("critical", 2, 5, 60, 14.0),
         ("critical", 15, 30, 6 * 60, 7.0),
@@ -115,16 +116,18 @@ pub fn pyrra(period: SimDuration) -> [BurnAlert; 4] {
 }
 
 impl Objective {
-    /// The part of the budget that an outage uses up in which this share fails; above 1 it is more than there is.
+    /// The fraction of the error budget that an outage with this error rate and duration consumes. It can exceed 1.
     pub fn spent(&self, failing: Ratio, lasting: SimDuration) -> f64 {
         let budget = (1.0 - self.ratio.fraction()) * self.period.as_secs_f64();
         failing.fraction() * lasting.as_secs_f64() / budget
     }
 
-    /// A file of rules: the error ratio of each window, what is left of the budget, and the alerts.
+    /// Generates a rule file that records the error ratio of each window and the remaining budget, and defines the
+    /// alerts.
     pub fn rules(&self, alerts: &[BurnAlert]) -> String {
         let Objective { name, indicator, total, .. } = self;
-        // As people write it: an error ratio that is just at a limit is then not above it by a rounding.
+        // Keep the subtraction in PromQL, as hand-written rules do, so that rounding does not push a ratio at the
+        // threshold above it.
         let budget = format!("(1 - {})", self.ratio.fraction());
         let burns = alerts.iter().flat_map(|alert| &alert.any_of);
         let windows: BTreeSet<SimDuration> = burns.flat_map(|burn| burn.short.into_iter().chain([burn.long])).collect();
@@ -172,7 +175,7 @@ fn recorded(window: SimDuration) -> String {
     format!("slo:errors:ratio_rate{}", written(window))
 }
 
-/// A span as Prometheus reads it, in the largest unit that is whole.
+/// Formats a duration in Prometheus syntax, with the largest unit that gives a whole number.
 fn written(span: SimDuration) -> String {
     let millis = span.as_nanos() / 1_000_000;
     let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
@@ -180,7 +183,7 @@ fn written(span: SimDuration) -> String {
     fits.map_or("0s".to_owned(), |(unit, scale)| format!("{}{unit}", millis / scale))
 }
 
-/// A text in YAML.
+/// Quotes a string for YAML.
 fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
@@ -220,13 +223,13 @@ mod tests {
         let mut rang = Vec::new();
         for minute in 0..60_u64 {
             let now = sim_core::Time::ZERO + MINUTE * minute;
-            // From the half hour on every second one is late.
+            // From minute 30, half of the responses are slow.
             let late = 30 * minute.saturating_sub(30);
             counts.iter().zip([60 * minute - late, 60 * minute]).for_each(|(id, n)| store.append(*id, now, n as f64));
             let begun = rules.tick(now, &mut store).into_iter().filter(|alert| alert.ended.is_none());
             rang.extend(begun.map(|alert| (minute, alert.labels["severity"].clone())));
         }
-        // The budget of a thousandth burns 14.4 times too fast once 1.44 % were late, of all that there have been so far.
+        // With a budget of 0.1%, the burn rate reaches 14.4 once 1.44% of all responses so far were slow.
         assert_eq!(rang.first(), Some(&(31, "page".to_owned())), "{rang:?}");
     }
 

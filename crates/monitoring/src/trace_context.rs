@@ -7,28 +7,28 @@
 //! Source: W3C, "Trace Context", level 2, with the keys of its current draft. Not supported: adding entries to
 //! `tracestate`.
 
-/// Members that a `tracestate` may have.
+/// The maximum number of list members in `tracestate`.
 const MEMBERS_MAX: usize = 32;
-/// Characters that a key or a value may have.
+/// The maximum length of a key or value, in characters.
 const LENGTH_MAX: usize = 256;
 
-/// What a call says of its trace.
+/// The trace context that a request carries in its headers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TraceContext {
-    /// The trace; never 0.
+    /// The trace ID. Never 0.
     pub trace_id: u128,
-    /// The caller's span, or the service's own where the trace begins; never 0.
+    /// The ID of the caller's span, or of the service's own span at the root of a trace. Never 0.
     pub parent_id: u64,
-    /// Whether the caller may have recorded it.
+    /// The `sampled` flag: whether the caller may have recorded the trace.
     pub sampled: bool,
-    /// Whether the trace's number was drawn at random, so that it can decide who is sampled.
+    /// The `random` flag: whether the trace ID is random, so that sampling can be based on it.
     pub random: bool,
-    /// What other tracing systems said, the latest first: their keys and values.
+    /// The vendor entries of `tracestate` as keys and values, most recent first.
     pub state: Vec<(String, String)>,
 }
 
 impl TraceContext {
-    /// Reads the headers of a request, in order of arrival; `None` begins a new trace.
+    /// Parses the headers of a request, in order of arrival. `None` means that a new trace must be started.
     pub fn receive(headers: &[(&str, &str)]) -> Option<TraceContext> {
         let of = |name: &'static str| {
             let named = headers.iter().filter(move |(own, _)| own.eq_ignore_ascii_case(name));
@@ -52,7 +52,7 @@ impl TraceContext {
     }
 }
 
-/// What may surround values and members.
+/// The optional white space around header values and list members.
 const BLANK: [char; 2] = [' ', '\t'];
 
 fn traceparent(text: &str) -> Option<TraceContext> {
@@ -63,7 +63,7 @@ fn traceparent(text: &str) -> Option<TraceContext> {
         if is_hex { u128::from_str_radix(field, 16).ok() } else { None }
     };
     let (version, trace_id, parent_id, flags) = (hex(2)?, hex(32)?, hex(16)? as u64, hex(2)?);
-    // Later versions may say more behind what this one knows.
+    // Later versions may append further fields.
     let is_known = version == 0 && fields.next().is_none() || (1..0xff).contains(&version);
     let (sampled, random) = (flags & 1 != 0, flags & 2 != 0);
     (is_known && trace_id != 0 && parent_id != 0).then(|| TraceContext {
@@ -75,7 +75,8 @@ fn traceparent(text: &str) -> Option<TraceContext> {
     })
 }
 
-/// The members of all headers together, of equal keys the first; `None` if one of them is wrong, or there are too many.
+/// Parses all `tracestate` headers. The first of any duplicate keys wins. `None` if a member is invalid or there are
+/// too many.
 fn state<'a>(headers: impl Iterator<Item = &'a str>) -> Option<Vec<(String, String)>> {
     let members = headers.flat_map(|header| header.split(',')).map(|member| member.trim_matches(BLANK));
     let mut state: Vec<(String, String)> = Vec::new();
@@ -112,7 +113,7 @@ mod tests {
         let context =
             TraceContext::receive(&[PARENT, ("tracestate", "rojo=00f067aa, congo=t61"), ("TraceState", "rojo=1")]);
         let sent = context.unwrap().send(0x1f);
-        // Flags that nobody knows are not passed on.
+        // Unknown flags are not propagated.
         let parent = "00-0af7651916cd43dd8448eb211c80319c-000000000000001f-03".to_owned();
         assert_eq!(sent, [("traceparent", parent), ("tracestate", "rojo=00f067aa,congo=t61".to_owned())]);
     }

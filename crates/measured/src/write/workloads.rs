@@ -72,7 +72,7 @@ impl Writer<'_, '_> {
         let rate_path = format!("{path}.rate");
         match measured.and_then(rate) {
             Some(rate) if self.base.is_open(&rate_path) => patch.replace(&rate_path, &rate),
-            // Another value on its line can be replaced, and the rate stays a guess.
+            // Rewrite the guessed rate unchanged, so that it keeps its mark if another value on its line is replaced.
             _ if self.base.is_guess(&rate_path) => {
                 Item::copy(self.base, &rate_path, &[]).iter().for_each(|rate| patch.replace(&rate_path, rate))
             }

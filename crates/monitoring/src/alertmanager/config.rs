@@ -20,20 +20,20 @@ use super::{Labels, Matchers};
 use crate::matcher::{Comparison, Matcher};
 use crate::rules::{Duration, Problem};
 
-/// What Alertmanager is set to.
+/// A parsed Alertmanager configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// What the file says and nobody follows here.
+    /// Descriptions of the settings in the file that are not modelled.
     pub left_out: Vec<String>,
     pub(super) resolve_timeout: SimDuration,
-    /// The root first; others are known by their place.
+    /// All routes, starting with the root. A route's index is its ID.
     pub(super) routes: Vec<Route>,
     pub(super) inhibitions: Vec<Inhibition>,
-    /// How each receiver is reached: not at all, perhaps.
+    /// The notification channels of each receiver. A receiver may have none.
     pub(super) receivers: BTreeMap<String, Vec<Channel>>,
 }
 
-/// A node of the tree, with all that it has from its parents.
+/// A node of the routing tree, with its inherited settings filled in.
 #[derive(Clone, Debug)]
 pub(super) struct Route {
     pub(super) matchers: Matchers,
@@ -42,7 +42,7 @@ pub(super) struct Route {
     continues: bool,
     children: Vec<usize>,
     pub(super) receiver: String,
-    /// Everything if it is `None`.
+    /// The labels by which alerts are grouped. `None` groups by all labels.
     group_by: Option<BTreeSet<String>>,
     pub(super) group_wait: SimDuration,
     pub(super) group_interval: SimDuration,
@@ -57,15 +57,15 @@ pub(super) struct Inhibition {
     pub(super) equal: Vec<String>,
 }
 
-/// A way to reach a receiver.
+/// One integration of a receiver, such as a PagerDuty or Slack configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Channel {
-    /// "pagerduty", "slack".
+    /// The kind of integration, such as "pagerduty" or "slack".
     pub(super) kind: String,
     pub(super) sends_resolved: bool,
 }
 
-/// Reads the file.
+/// Parses the YAML configuration file.
 impl FromStr for Config {
     type Err = Problem;
 
@@ -110,13 +110,13 @@ impl FromStr for Config {
     }
 }
 
-/// What is wrong with a part of the file.
+/// Creates a problem at the line of `part`.
 fn problem<T>(part: &Spanned<T>, message: String) -> Problem {
     Problem { line: part.referenced.line() as usize, message }
 }
 
 impl Config {
-    /// Adds a route and those below it; tells its place.
+    /// Adds a route and its descendants, and returns its index.
     fn add(&mut self, node: &Spanned<Node>, parent: &Route) -> Result<usize, Problem> {
         let mut route = node.value.read(parent).map_err(|message| problem(node, message))?;
         let Route { receiver, .. } = &route;
@@ -165,7 +165,7 @@ impl Config {
 }
 
 impl Route {
-    /// What alerts have in common that are told together.
+    /// The group labels of an alert. Alerts with equal group labels share their notifications.
     pub(super) fn group(&self, labels: &Labels) -> Labels {
         let mut group = labels.clone();
         group.retain(|name, _| self.group_by.as_ref().is_none_or(|names| names.contains(name)));
@@ -178,7 +178,7 @@ impl Route {
 struct File {
     global: Option<Global>,
     route: Spanned<Node>,
-    /// This and other lists may be a word with nothing behind it.
+    /// An `Option`, like several other lists, because YAML allows a key without a value.
     inhibit_rules: Option<Vec<Spanned<Rule>>>,
     #[serde(default)]
     receivers: Vec<Spanned<Receiver>>,
@@ -246,7 +246,7 @@ impl Node {
         Ok(route)
     }
 
-    /// By what it groups; by everything if it is `None`.
+    /// The labels to group by, or `None` for all labels.
     fn group_by(&self, parent: &Route) -> Result<Option<BTreeSet<String>>, String> {
         match self.group_by.as_deref() {
             None => Ok(parent.group_by.clone()),
@@ -283,7 +283,7 @@ impl Rule {
     }
 }
 
-/// What is said in the three ways that there are.
+/// Combines the three matcher syntaxes: `matchers`, `match` and `match_re`.
 fn matchers(
     texts: &[String],
     equal: &BTreeMap<String, String>,

@@ -23,8 +23,8 @@ impl Alertmanager {
         matchers.find(|matcher| !matcher.matches("") && !is_known(&matcher.label)).map(|matcher| &*matcher.label)
     }
 
-    /// Why an alert could be muted in production. `unevaluated` has the fixed labels of the rules that can fire there
-    /// when they do not fire here.
+    /// Why an alert could be muted in production. `unevaluated` has the fixed labels of the rules that could fire in
+    /// production without firing in the simulation.
     pub(crate) fn may_mute(&self, labels: &Labels, unevaluated: &[Labels]) -> Option<String> {
         let routes = self.config.routes_of(labels).into_iter().map(|id| &self.config.routes[id]);
         let mut notifying = routes.filter(|route| !self.config.receivers[&route.receiver].is_empty());

@@ -10,12 +10,12 @@ use std::str::FromStr;
 use super::{Labels, value_of};
 use crate::matcher::{Comparison, Matcher};
 
-/// What some labels have to be, all of them.
+/// A list of label matchers, all of which must match.
 #[derive(Clone, Debug, Default)]
 pub struct Matchers(pub(super) Vec<Matcher>);
 
 impl Matchers {
-    /// Whether all of them hold.
+    /// Whether `labels` satisfies every matcher.
     pub fn hold(&self, labels: &Labels) -> bool {
         self.0.iter().all(|matcher| matcher.matches(value_of(labels, &matcher.label)))
     }
@@ -46,7 +46,7 @@ impl FromStr for Matchers {
     }
 }
 
-/// What stands between commas, but for those in quotes; nothing after the last comma is no part.
+/// Splits `text` at the commas outside quotes. A trailing comma is ignored.
 fn parts(text: &str) -> Vec<&str> {
     let (mut quoted, mut escaped) = (false, false);
     let mut parts: Vec<&str> = text
@@ -61,7 +61,7 @@ fn parts(text: &str) -> Vec<&str> {
     parts
 }
 
-/// The value that is written, in quotes or without; `None` if there is a quote where none may be.
+/// Unquotes and unescapes a value. Quotes are optional. `None` if a quote is unbalanced or unescaped.
 fn value(written: &str) -> Option<String> {
     let written = match written.strip_prefix('"') {
         Some(rest) => rest.strip_suffix('"')?,

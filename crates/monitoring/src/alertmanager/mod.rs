@@ -28,8 +28,8 @@ pub use matchers::Matchers;
 /// The labels of an alert and their values.
 pub type Labels = BTreeMap<String, String>;
 
-/// Decides who is told of which alerts. It is told the time: [`advance`](Alertmanager::advance) it to the present before anything
-/// else happens.
+/// Decides which receivers are notified of which alerts. It has no clock, so [`advance`](Alertmanager::advance) it to
+/// the current time before any other call.
 #[derive(Clone, Debug)]
 pub struct Alertmanager {
     config: Config,
@@ -38,29 +38,29 @@ pub struct Alertmanager {
     sources: BTreeMap<(usize, Vec<String>), Vec<Labels>>,
     silences: Vec<Silence>,
     groups: BTreeMap<GroupKey, Group>,
-    /// What each group has last told by each channel of its receiver.
+    /// The notification log: the last notification of each group on each channel of its receiver.
     told: BTreeMap<(GroupKey, usize), SentNotification>,
 }
 
-/// An alert as it is posted.
+/// An alert as Prometheus posts it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alert {
-    /// What tells it from others.
+    /// The labels that identify the alert.
     pub labels: Labels,
-    /// Since when it fires.
+    /// When the alert started firing.
     pub starts_at: Time,
-    /// When it ends or has ended; `None` if nobody knows: it then ends after `resolve_timeout`, unless it is posted again.
+    /// When the alert ends or ended. If `None`, it ends after `resolve_timeout` unless it is posted again.
     pub ends_at: Option<Time>,
 }
 
-/// Nobody is told of alerts that match, for some time.
+/// Mutes the notifications of matching alerts for a period.
 #[derive(Clone, Debug)]
 pub struct Silence {
-    /// Which alerts.
+    /// Selects the alerts to mute.
     pub matchers: Matchers,
-    /// From when on.
+    /// When the silence starts.
     pub starts_at: Time,
-    /// Until when.
+    /// When the silence ends.
     pub ends_at: Time,
 }
 
@@ -69,32 +69,32 @@ pub struct Silence {
 pub struct Notification {
     /// When it is sent.
     pub at: Time,
-    /// To whom.
+    /// The name of the receiver.
     pub receiver: String,
-    /// By what: "pagerduty", "slack".
+    /// The kind of integration, such as "pagerduty" or "slack".
     pub channel: String,
-    /// What fires, in ascending order.
+    /// The firing alerts, sorted by their labels.
     pub firing: Vec<Labels>,
-    /// What has ended since the last message.
+    /// The alerts that have resolved since the last notification.
     pub resolved: Vec<Labels>,
 }
 
-/// A route, and what the alerts of the group have in common.
+/// The index of a route, and the group's values of its `group_by` labels.
 type GroupKey = (usize, Labels);
 
-/// When an alert fires, as far as anybody has said.
+/// The period in which an alert fires, according to the posts so far.
 #[derive(Clone, Copy, Debug)]
 struct Activity {
     from: Time,
     until: Time,
-    /// Whether it ends only because nobody says more.
+    /// Whether the end time comes from `resolve_timeout` rather than from a post.
     times_out: bool,
 }
 
 #[derive(Clone, Debug)]
 struct Group {
     alerts: BTreeSet<Labels>,
-    /// When it speaks next.
+    /// The time of the group's next flush.
     next: Time,
     has_spoken: bool,
 }
@@ -107,13 +107,13 @@ struct SentNotification {
 }
 
 impl Alertmanager {
-    /// One that knows of no alert yet.
+    /// Creates an Alertmanager without alerts or silences.
     pub fn new(config: Config) -> Alertmanager {
         let (alerts, sources, silences, groups, told) = Default::default();
         Alertmanager { config, alerts, sources, silences, groups, told }
     }
 
-    /// What its file says and nobody follows here.
+    /// Descriptions of the settings in the configuration that are not modelled.
     pub fn left_out(&self) -> &[String] {
         &self.config.left_out
     }
@@ -123,7 +123,7 @@ impl Alertmanager {
         self.config.routes.iter().map(|route| route.group_interval).min().unwrap_or(SimDuration::MAX)
     }
 
-    /// An alert fires, still fires, or has ended.
+    /// Receives an alert that has started firing, is still firing, or has resolved.
     pub fn post(&mut self, now: Time, Alert { labels, starts_at, ends_at }: Alert) {
         let mut activity = Activity {
             from: starts_at,
@@ -154,17 +154,17 @@ impl Alertmanager {
         }
     }
 
-    /// Somebody silences alerts.
+    /// Adds a silence.
     pub fn silence(&mut self, silence: Silence) {
         self.silences.push(silence);
     }
 
-    /// When there may be something to say, at the earliest.
+    /// The time of the next group flush, which may send notifications.
     pub fn next_at(&self) -> Option<Time> {
         self.groups.values().map(|group| group.next).min()
     }
 
-    /// All that is said until `now`, in order.
+    /// Flushes all groups that are due by `now`, and returns their notifications in order.
     pub fn advance(&mut self, now: Time) -> Vec<Notification> {
         let mut said = Vec::new();
         while let Some(at) = self.next_at().filter(|&at| at <= now) {
@@ -176,7 +176,7 @@ impl Alertmanager {
         said
     }
 
-    /// A group tells what is new, and forgets what has ended.
+    /// Flushes a group: sends the notifications that are due, and removes its resolved alerts.
     fn speak(&mut self, now: Time, key: GroupKey, said: &mut Vec<Notification>) {
         let route = &self.config.routes[key.0];
         let group = self.groups.get_mut(&key).expect("who speaks is there");
@@ -225,7 +225,7 @@ impl Alertmanager {
 
     fn is_inhibited(&self, labels: &Labels, now: Time) -> bool {
         self.config.inhibitions.iter().enumerate().filter(|(_, rule)| rule.target.hold(labels)).any(|(index, rule)| {
-            // What is source and target at once does not inhibit its own kind.
+            // An alert that matches both sides of a rule is not inhibited by alerts that also match both.
             let is_source = rule.source.hold(labels);
             let mut sources = self.sources.get(&(index, values_of(labels, &rule.equal))).into_iter().flatten();
             sources.any(|source| !(is_source && rule.target.hold(source) || self.alerts[source].has_ended(now)))
@@ -247,13 +247,14 @@ impl Activity {
         self.until <= now
     }
 
-    /// This, if it goes on with what was said before.
+    /// Merges this period with the earlier one of the same alert, if they overlap.
     fn after(self, before: &Activity, now: Time) -> Activity {
         let covers = |at: Time| before.from < at && at < before.until;
         if !covers(self.from) && !covers(self.until) {
             return self;
         }
-        // What was said of its end holds if it is later, unless that was only a guess or it is over by now.
+        // Keep the previous end time if it is later, and either it has passed, or it was explicit and the new post does
+        // not resolve the alert.
         let keeps_end =
             before.until > self.until && (before.has_ended(now) || !self.has_ended(now) && !before.times_out);
         Activity { from: self.from.min(before.from), until: if keeps_end { before.until } else { self.until }, ..self }
@@ -261,7 +262,7 @@ impl Activity {
 }
 
 impl SentNotification {
-    /// Whether a channel that was last told `before` has to hear this.
+    /// Whether this notification must be sent to a channel whose last notification was `before`.
     fn is_worth_telling(
         &self,
         before: Option<&SentNotification>,
@@ -295,7 +296,7 @@ mod tests {
         Alert { labels, starts_at: at(from), ends_at: until.map(at) }
     }
 
-    /// An alertmanager whose receiver is reached in these ways.
+    /// An Alertmanager with one receiver that has these integrations.
     fn told_by(channels: &str) -> Alertmanager {
         let file = format!("route: {{ receiver: us, group_by: [alertname] }}\nreceivers: [{{ name: us, {channels} }}]");
         Alertmanager::new(file.parse().unwrap())
@@ -310,7 +311,7 @@ mod tests {
         said.into_iter().map(line).collect()
     }
 
-    /// What is sent while the alert `Down` is posted each minute from the first to the second.
+    /// The notifications sent while the alert `Down` is posted every minute from `from`, until it resolves at `until`.
     fn posted(alertmanager: &mut Alertmanager, from: u64, until: u64) -> Vec<String> {
         let mut said = Vec::new();
         for minute in from..until {
@@ -325,7 +326,7 @@ mod tests {
     #[test]
     fn a_repeat_waits_for_the_first_look_after_its_interval() {
         let mut pager = told_by("pagerduty_configs: [{}]");
-        // Four hours are 48 looks exactly; that is not more than four hours.
+        // Four hours are exactly 48 flushes. The interval must be exceeded, so the 49th flush sends the repeat.
         assert_eq!(posted(&mut pager, 1, 300), ["1min30s pagerduty: Down | ", "4h6min30s pagerduty: Down | "]);
         assert_eq!(lines(pager.advance(at(400))), ["5h1min30s pagerduty:  | Down"]);
         assert_eq!(pager.next_at(), None);
@@ -347,7 +348,7 @@ mod tests {
         let mut both = told_by("pagerduty_configs: [{}], slack_configs: [{}]");
         assert_eq!(posted(&mut both, 0, 3), ["30s pagerduty: Down | ", "30s slack: Down | "]);
         assert_eq!(lines(both.advance(at(10))), ["5min30s pagerduty:  | Down"]);
-        // Slack was told nothing, and yet this is news to it as well.
+        // Slack got no resolved notification, but is still notified when the alert fires again.
         assert_eq!(posted(&mut both, 10, 12), ["10min30s pagerduty: Down | ", "10min30s slack: Down | "]);
     }
 
@@ -357,7 +358,7 @@ mod tests {
         assert_eq!(posted(&mut pager, 0, 8), ["30s pagerduty: Down | "]);
         pager.silence(Silence { matchers: "alertname=Down".parse().unwrap(), starts_at: at(8), ends_at: at(20) });
         assert_eq!(lines(pager.advance(at(30))), [""; 0]);
-        // Nor is it news when it comes back soon: the receiver still believes that it fires.
+        // Firing again soon sends nothing either, because the notification log still shows the alert as firing.
         assert_eq!(posted(&mut pager, 30, 40), [""; 0]);
     }
 

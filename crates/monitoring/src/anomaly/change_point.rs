@@ -12,7 +12,7 @@ use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::{Detect, Settings, in_deviations, values_in};
 
-/// What a single value adds at most, in standard deviations: one outlier is no change for good.
+/// The most that one sample adds to a sum, in standard deviations. It limits the effect of a single outlier.
 const STEP_MAX: f64 = 10.0;
 
 /// CUSUM change-point detection: accumulates small deviations in one direction from the current level.

@@ -47,7 +47,7 @@ impl Detect for Average {
         let apart = value - self.mean;
         let deviation = if self.seen < self.length { 0.0 } else { in_deviations(apart, self.variance.sqrt()) };
         self.seen += 1;
-        // The first values count alike.
+        // The first samples have equal weights, which avoids a bias towards the initial mean.
         let weight = (1.0 / self.seen as f64).max(2.0 / (self.length + 1) as f64);
         self.mean += weight * apart;
         self.variance = (1.0 - weight) * (self.variance + weight * apart * apart);

@@ -14,7 +14,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use super::{Detect, Settings, in_deviations, values_in};
 
-/// Standard deviations in a mean distance, if values are normally distributed.
+/// The ratio of the standard deviation to the mean absolute deviation in a normal distribution.
 const NORMAL: f64 = 1.2533;
 
 /// Compares each sample with a Holt-Winters forecast of level, trend and daily or weekly seasonality.
@@ -74,9 +74,9 @@ struct Forecast {
     seen: usize,
     level: f64,
     trend: f64,
-    /// What each time of the season adds to the level.
+    /// The seasonal offset from the level at each point of the season.
     seasonal: Vec<f64>,
-    /// How far off the forecast usually is at each time.
+    /// The mean absolute forecast error at each point of the season.
     distances: Vec<f64>,
 }
 
@@ -97,7 +97,7 @@ impl Detect for Forecast {
         if self.seen <= 2 * self.length {
             self.distances.push(distance);
             if self.seen == 2 * self.length {
-                // One distance says little of its time, all together say something of each.
+                // A single error per point is too noisy, so start every point at the mean error.
                 self.distances = vec![mean(self.distances.iter().copied()); self.length];
             }
             return 0.0;

@@ -12,7 +12,7 @@ use sim_core::stats::median_high;
 use super::recent::Recent;
 use super::{Detect, Settings, values_in};
 
-/// Standard deviations in a median distance, if values are normally distributed.
+/// The ratio of the standard deviation to the median absolute deviation in a normal distribution.
 const NORMAL: f64 = 1.4826;
 
 /// Compares each sample with the median and median absolute deviation of a sliding window. Robust to outliers.

@@ -75,7 +75,7 @@ pub trait Detect: DynClone + Debug + Send + Sync {
 
 dyn_clone::clone_trait_object!(Detect);
 
-/// Gives alarm where a series is unusual.
+/// Applies a threshold and a cooldown to a detector, to decide when one series fires an alert.
 #[derive(Clone, Debug)]
 pub struct Watch {
     detector: Box<dyn Detect>,
@@ -85,12 +85,13 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Gives alarm at more than `threshold` usual deviations, and then not again for the time of `silence`.
+    /// Fires when a sample is more than `threshold` typical deviations from the baseline, and then not again for the
+    /// duration `silence`.
     pub fn new(detector: Box<dyn Detect>, threshold: f64, silence: SimDuration) -> Watch {
         Watch { detector, threshold, silence, silent_until: Time::ZERO }
     }
 
-    /// Whether the next value gives alarm; one that is no number is passed over.
+    /// Processes the next sample and returns whether it fires an alert. Non-finite values are ignored.
     pub fn alarms(&mut self, now: Time, value: f64) -> bool {
         let alarms = value.is_finite() && self.detector.deviation(value) > self.threshold && self.silent_until <= now;
         if alarms {
@@ -101,12 +102,12 @@ impl Watch {
     }
 }
 
-/// How many values there are in a span of time; two are the least to learn from.
+/// The number of samples in `span`. It is at least 2, the minimum for a baseline.
 fn values_in(span: SimDuration, every: SimDuration) -> usize {
     (span.as_nanos() / every.as_nanos().max(1)).max(2) as usize
 }
 
-/// A distance in usual ones. Where nothing ever varied, everything else is infinitely far.
+/// Expresses `distance` in multiples of the typical deviation. If that is zero, any non-zero distance is infinite.
 fn in_deviations(distance: f64, usual: f64) -> f64 {
     if distance == 0.0 { 0.0 } else { distance.abs() / usual }
 }
@@ -128,14 +129,14 @@ mod tests {
         ]
     }
 
-    /// The seconds at which a watch gives alarm.
+    /// The times, in seconds, at which the detector fires.
     fn alarms(detector: &Detector, silence: u64, values: impl IntoIterator<Item = f64>) -> Vec<usize> {
         let mut watch = Watch::new(detector.build(SECOND), 5.0, SECOND * silence);
         let values = values.into_iter().enumerate();
         values.filter(|&(at, value)| watch.alarms(Time::ZERO + SECOND * at as u64, value)).map(|(at, _)| at).collect()
     }
 
-    /// Goes up and down a little around `level`.
+    /// A series that varies slightly around `level`.
     fn around(level: f64, length: usize) -> impl Iterator<Item = f64> {
         [1.0, -2.0, 2.0, -1.0, 0.0, 1.0, -1.0].into_iter().cycle().take(length).map(move |value| level + value)
     }
@@ -183,7 +184,7 @@ mod tests {
         let [z_score, _, mad, _, changes] = all();
         assert!(alarms(&z_score, 0, shift()).is_empty());
         assert!(alarms(&mad, 0, shift()).is_empty());
-        // It is told once: the new level is soon the usual one.
+        // The detector fires once, and then learns the new level as its baseline.
         assert_eq!(alarms(&changes, 0, shift()).len(), 1);
     }
 }

@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 
 use super::{Detect, in_deviations};
 
-/// Says nothing before its window is full. What it has just seen is part of the window from then on.
+/// Scores each sample against a sliding window, then adds it to the window. Scores are 0 until the window is full.
 #[derive(Clone)]
 pub(super) struct Recent {
     length: usize,
     values: VecDeque<f64>,
-    /// What is usual in a window, and how much it usually varies.
+    /// Computes a window's baseline value and typical deviation.
     usual: fn(Vec<f64>) -> (f64, f64),
 }
 

@@ -8,25 +8,26 @@
 
 use std::ops::RangeInclusive;
 
-/// What an alarm outside all windows costs at most.
+/// The maximum penalty for an alert outside all anomaly windows.
 const FALSE_ALARM: f64 = 0.11;
 
-/// How good some alarms were.
+/// The NAB score of a detector's alerts on one series.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Score {
-    /// 1 for each anomaly that was found at once, -1 for each that was missed, less false alarms.
+    /// The raw score: 1 for each anomaly detected immediately, -1 for each one missed, minus the penalties for false
+    /// alarms.
     pub points: f64,
     /// For each anomaly the number of rows until the first alarm; `None` if there was none.
     pub delays: Vec<Option<usize>>,
-    /// Alarms in windows.
+    /// The number of alerts inside anomaly windows.
     pub true_alarms: usize,
-    /// Alarms outside.
+    /// The number of alerts outside all anomaly windows.
     pub false_alarms: usize,
 }
 
 impl Score {
-    /// Judges alarms in these rows, in order, by the windows of the anomalies. What happens in the first `learning` rows does not
-    /// count.
+    /// Scores `alarms`, which are sorted row numbers, against the anomaly `windows`. The first `learning` rows are
+    /// ignored.
     pub fn new(windows: &[RangeInclusive<usize>], learning: usize, alarms: &[usize]) -> Score {
         let mut score = Score::default();
         let alarms = &alarms[alarms.partition_point(|&row| row < learning)..];
@@ -48,14 +49,16 @@ impl Score {
         score
     }
 
-    /// Several together: 100 if all was found at once and nothing else, 0 for silence; less is worse than silence.
+    /// The normalised score over several series: 100 for a perfect detector, and 0 for one that never fires. It can be
+    /// negative.
     pub fn percentage(scores: &[Score]) -> f64 {
         let windows = scores.iter().map(|score| score.delays.len()).sum::<usize>() as f64;
         100.0 * (scores.iter().map(|score| score.points).sum::<f64>() + windows) / (2.0 * windows)
     }
 }
 
-/// What an alarm is worth at a place: from 1 long before the end of a window, over 0 at its end, to -1 long after it.
+/// NAB's scaled sigmoid of an alert's position relative to the end of a window: 1 long before the end, 0 at the end,
+/// and -1 long after it.
 fn worth(place: f64) -> f64 {
     if place > 3.0 { -1.0 } else { 2.0 / (1.0 + libm::exp(5.0 * place)) - 1.0 }
 }

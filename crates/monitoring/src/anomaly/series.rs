@@ -10,18 +10,18 @@ use crate::promql::{Query, QueryState, Settings};
 use crate::rules::Alert;
 use crate::series::{Identity, Store};
 
-/// A query whose series are watched for what is unusual.
+/// Anomaly detection on each series that a query returns.
 #[derive(Clone, Debug)]
 pub struct Anomalies {
-    /// What its alerts are called.
+    /// The name of the alerts.
     pub name: String,
-    /// What is watched.
+    /// The query whose series are monitored.
     pub query: Query,
-    /// What counts as usual.
+    /// The detection algorithm.
     pub by: Detector,
-    /// At how many usual deviations it gives alarm.
+    /// The distance from the baseline, in typical deviations, above which an alert fires.
     pub threshold: f64,
-    /// How long it says nothing more then.
+    /// The cooldown after an alert, during which the same series cannot fire again.
     pub silence: SimDuration,
     state: QueryState,
     watches: Memo<Identity, Watch>,
@@ -30,23 +30,23 @@ pub struct Anomalies {
 }
 
 impl Anomalies {
-    /// Detectors that have seen nothing yet.
+    /// Creates untrained detectors for `query`.
     pub fn new(name: String, query: Query, by: Detector, threshold: f64, silence: SimDuration) -> Anomalies {
         let (state, watches, alerts, trouble) = Default::default();
         Anomalies { name, query, by, threshold, silence, state, watches, alerts, trouble }
     }
 
-    /// All alerts that there ever were.
+    /// All alerts so far, including resolved ones.
     pub fn alerts(&self) -> &[Alert] {
         &self.alerts
     }
 
-    /// Why its query could not always be evaluated, if that is so.
+    /// The error of the most recent evaluation that failed, if any.
     pub(crate) fn trouble(&self) -> Option<&str> {
         self.trouble.as_deref()
     }
 
-    /// Looks at the series once more; true if an alarm begins. What cannot be evaluated is not looked at.
+    /// Evaluates the query and scores its samples. Returns whether a new alert fired. A failed evaluation is skipped.
     pub fn look(&mut self, now: Time, store: &mut Store, settings: &Settings) -> bool {
         // Alerts end in the order in which they began.
         for alert in self.alerts.iter_mut().rev().take_while(|alert| alert.ended.is_none()) {

@@ -25,21 +25,21 @@ pub enum Comparison {
 }
 
 impl Comparison {
-    /// All of them as they are written.
+    /// Each comparison with its operator, longest operators first.
     pub const LIST: [(&'static str, Comparison); 4] =
         [("=~", Comparison::Like), ("!~", Comparison::Unlike), ("!=", Comparison::Unequal), ("=", Comparison::Equal)];
 }
 
-/// A label, and what its value is compared with.
+/// A condition on the value of one label.
 #[derive(Clone, Debug)]
 pub struct Matcher {
     /// The label's name.
     pub label: String,
     /// How its value is compared.
     pub comparison: Comparison,
-    /// With what.
+    /// The string or regular expression to compare with.
     pub value: String,
-    /// The value as an expression, unless it is none or only lists alternatives, such as `cart|cart-canary`.
+    /// The compiled `value`. `None` for `=` and `!=`, and for a plain list of alternatives such as `cart|cart-canary`.
     regex: Option<Regex>,
 }
 
@@ -48,7 +48,7 @@ impl Matcher {
     ///
     /// # Errors
     ///
-    /// What is wrong with the regular expression.
+    /// The regular expression is invalid.
     pub fn new(label: &str, comparison: Comparison, value: &str) -> Result<Matcher, String> {
         let is_regex = matches!(comparison, Comparison::Like | Comparison::Unlike);
         let is_list = value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"|-_/:".contains(&byte));
@@ -56,7 +56,7 @@ impl Matcher {
         Ok(Matcher { label: label.to_owned(), comparison, value: value.to_owned(), regex })
     }
 
-    /// Whether `value`, empty where the label is missing, is one that is asked for.
+    /// Whether `value` satisfies the matcher. Pass the empty string for a missing label.
     pub fn matches(&self, value: &str) -> bool {
         let is_like = || match &self.regex {
             Some(regex) => regex.is_match(value),
@@ -78,11 +78,11 @@ impl fmt::Display for Matcher {
     }
 }
 
-/// An expression that matches whole values only.
+/// Compiles a regular expression that is anchored at both ends.
 ///
 /// # Errors
 ///
-/// What is wrong with it.
+/// The pattern is invalid or too large.
 pub(crate) fn whole(pattern: &str) -> Result<Regex, String> {
     let invalid = |error: &dyn fmt::Display| format!("invalid regular expression {pattern:?}: {error}");
     let translated = re2::translate(pattern).map_err(|error| invalid(&error))?;

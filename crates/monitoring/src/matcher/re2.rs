@@ -12,7 +12,7 @@ pub(crate) fn has_unicode_class(pattern: &str) -> bool {
     pattern.contains("\\p") || pattern.contains("\\P")
 }
 
-/// Rewrites `pattern` with the same meaning.
+/// Rewrites the RE2 `pattern` as an equivalent `regex-lite` pattern.
 ///
 /// # Errors
 ///

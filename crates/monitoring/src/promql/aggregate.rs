@@ -7,10 +7,10 @@ use sim_core::order::Order;
 use super::state::Groups;
 use super::{Item, functions};
 
-/// What is made of the elements of a group.
+/// A PromQL aggregation operator, such as `sum` or `topk`.
 pub(super) struct Aggregation {
     pub(super) name: &'static str,
-    /// Whether it is told a number first, as `topk(3, metric)` is.
+    /// Whether the operator takes a scalar parameter first, as in `topk(3, metric)`.
     pub(super) takes_number: bool,
     does: Does,
 }
@@ -23,9 +23,9 @@ impl std::fmt::Debug for Aggregation {
 }
 
 enum Does {
-    /// One value of all, given the number.
+    /// Reduces the group to one value, given the scalar parameter.
     Value(fn(&[Item], f64) -> f64),
-    /// As many elements as the number says, in this order of their values.
+    /// Sorts the group by value with this ordering, and keeps as many elements as the scalar parameter specifies.
     First(fn(&f64, &f64) -> Option<Ordering>),
 }
 
@@ -68,7 +68,7 @@ impl Aggregation {
         groups.drain(|identity, group| match self.does {
             Does::Value(of) => vector.push(Item { identity, value: of(group, number) }),
             Does::First(order) => {
-                // What is no number comes last.
+                // NaN sorts last.
                 let by_nan = |a: &Item, b: &Item| a.value.is_nan().cmp(&b.value.is_nan());
                 group.order_by(|a, b| order(&a.value, &b.value).unwrap_or_else(|| by_nan(a, b)));
                 vector.extend(group.iter().take(number as usize));

@@ -32,7 +32,7 @@ pub(super) enum Operator {
 use Operator::{Add, And, AtLeast, AtMost, Divide, Equal, Greater, Less, Multiply, Or, Power, Remainder, Subtract};
 use Operator::{Atan2, Unequal, Unless};
 
-/// As it is written, and how tightly it binds.
+/// Each operator with its token and precedence.
 const OPERATORS: [(&str, u8, Operator); 16] = [
     ("or", 1, Or),
     ("and", 2, And),
@@ -62,12 +62,12 @@ impl Operator {
         matches!(self, Equal | Unequal | Less | AtMost | Greater | AtLeast)
     }
 
-    /// Whether it is about what is there, and not about values.
+    /// Whether this is a set operator: `and`, `or` or `unless`.
     pub(super) fn is_of_sets(self) -> bool {
         matches!(self, And | Or | Unless)
     }
 
-    /// The result; nothing where a comparison is false.
+    /// Applies the operator. Returns `None` if it is a comparison that is false.
     fn apply(self, left: f64, right: f64) -> Option<f64> {
         let is_true = match self {
             Equal => left == right,
@@ -91,14 +91,14 @@ impl Operator {
         is_true.then_some(value)
     }
 
-    /// The same, 1 or 0 where the comparison says `bool`.
+    /// Applies the operator. With the `bool` modifier, a comparison returns 1 or 0 instead of filtering.
     pub(super) fn value(self, is_bool: bool, left: f64, right: f64) -> Option<f64> {
         let result = self.apply(left, right);
         if is_bool { Some(f64::from(u8::from(result.is_some()))) } else { result }
     }
 }
 
-/// A vector with a number, which stands on `side`. The elements keep their labels.
+/// Applies an operator to a vector and a scalar, which is the operand on `side`. The elements keep their labels.
 pub(super) fn with_number(
     mut vector: Vec<Item>,
     number: f64,
@@ -108,7 +108,7 @@ pub(super) fn with_number(
     vector.retain_mut(|item| {
         let (left, right) = if side == Side::Left { (number, item.value) } else { (item.value, number) };
         let Some(value) = operator.value(is_bool, left, right) else { return false };
-        // What a comparison keeps is the element, on whichever side it stands.
+        // A filtering comparison keeps the vector element's value, whichever side the vector is on.
         if is_bool || !operator.is_comparison() {
             item.value = value;
         }
@@ -117,11 +117,11 @@ pub(super) fn with_number(
     vector
 }
 
-/// The labels of a grouping as the store knows them.
+/// The labels of a grouping clause, as interned symbols.
 #[derive(Clone, Debug)]
 pub(super) enum Known {
     By(Vec<Symbol>),
-    /// Begins with the name of the metric.
+    /// The labels to drop. The first is always `__name__`.
     Without(Vec<Symbol>),
 }
 
@@ -134,7 +134,7 @@ impl Known {
         }
     }
 
-    /// The labels that count; the metric's name does where it is asked for.
+    /// Keeps only the labels that the grouping selects. The metric name is kept only if `by` or `on` lists it.
     pub(super) fn of(&self, identity: Identity, symbols: &mut Symbols) -> Identity {
         match self {
             Known::By(names) => symbols.filtered(identity, names, true),
@@ -147,7 +147,7 @@ impl Known {
 #[derive(Clone, Debug)]
 pub(super) struct Join {
     counted: Known,
-    /// The labels that count for each series.
+    /// The signature of each series: the labels on which it is matched.
     signatures: Memo<Identity, Identity>,
     /// The signatures of the side that is looked up.
     there: Positions<Identity>,
@@ -165,12 +165,12 @@ impl Join {
         Join { counted: Known::new(&matching.labels, symbols), signatures, there, taken_over, results, met }
     }
 
-    /// The labels of a series that count.
+    /// The labels on which a series is matched.
     pub(super) fn signature(&mut self, identity: Identity, symbols: &mut Symbols) -> Identity {
         *self.signatures.get_or(identity, || self.counted.of(identity, symbols))
     }
 
-    /// Makes `side` the one that is looked up. Returns whether its signatures are all different.
+    /// Indexes `side` by signature for lookups. Returns whether its signatures are all different.
     fn index(&mut self, side: &[Item], symbols: &mut Symbols) -> bool {
         self.there.clear();
         let mut are_distinct = true;
@@ -181,7 +181,7 @@ impl Join {
         are_distinct
     }
 
-    /// `and`, `or` and `unless`.
+    /// Applies `and`, `or` or `unless`.
     pub(super) fn of_sets(&mut self, operator: Operator, sides: [Vec<Item>; 2], symbols: &mut Symbols) -> Vec<Item> {
         let [mut left, mut right] = sides;
         let (filtered, other) = if operator == Or { (&mut right, &left) } else { (&mut left, &right) };
@@ -198,11 +198,11 @@ impl Join {
         left
     }
 
-    /// Each element with its match in the other vector.
+    /// Applies an arithmetic or comparison operator to each pair of matching elements.
     ///
     /// # Errors
     ///
-    /// Where several could be meant, and the expression does not say that a side may have many.
+    /// The match is ambiguous: it is many-to-many, or many-to-one without `group_left` or `group_right`.
     pub(super) fn of_vectors(
         &mut self,
         (operator, is_bool): (Operator, bool),
@@ -228,7 +228,7 @@ impl Join {
             let Some(other) = self.there.get(signature).map(|at| one[at]) else { continue };
             let own = if is_bool || !operator.is_comparison() { item.identity.unnamed() } else { item.identity };
             let identity = self.result(own, other.identity, has_many, symbols);
-            // Two that match the same one must be allowed to, and differ in the end.
+            // Several elements may share a match only with a group modifier, and their result labels must differ.
             if !self.met.insert((signature, if has_many { identity } else { Identity::NONE }), 0) {
                 return Err(
                     "multiple matches for the same labels: many-to-one matching needs group_left or group_right, and \
@@ -251,7 +251,7 @@ impl Join {
                 symbols.with(own, &changes)
             }
             Known::By(names) => symbols.filtered(own, names, true),
-            // The name stays where a comparison keeps the element.
+            // Do not drop `__name__` here, because a filtering comparison keeps it.
             Known::Without(names) => symbols.filtered(own, &names[1..], false),
         })
     }

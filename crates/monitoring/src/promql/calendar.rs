@@ -8,8 +8,8 @@ const CYCLE_DAYS: i64 = 146_097;
 /// Times beyond this many seconds from 1970, some 300,000 years, have no date.
 const SECONDS_MAX: f64 = 1e13;
 
-/// The date at the same place in the cycle that begins with 1970, and the years from it to the real date. PromQL
-/// accepts times far beyond the year 9999, at which jiff ends.
+/// The equivalent date in the 400-year cycle that begins in 1970, and the number of years to add to get the real date.
+/// PromQL accepts times far beyond the year 9999, which is jiff's limit.
 fn date(seconds: f64) -> Option<(Date, i64)> {
     if !seconds.is_finite() || seconds.abs() > SECONDS_MAX {
         return None;

@@ -16,13 +16,13 @@ use crate::matcher::{Comparison, Matcher};
 /// Where the value of an expression comes from, from least to most informative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Data {
-    /// It needs series that are not simulated.
+    /// The expression needs series that are not simulated.
     Missing,
-    /// It tests for the absence of series that are not simulated.
+    /// The expression tests for the absence of series that are not simulated.
     Absence,
-    /// It is only the default for series that are not simulated.
+    /// The value is only a fallback, such as `or vector(0)`, for series that are not simulated.
     Default,
-    /// It needs no series.
+    /// The expression needs no series.
     Constant,
     Simulated,
 }
@@ -35,7 +35,8 @@ pub(crate) struct Coverage {
     pub(crate) gaps: Vec<String>,
     /// Whether an alternative has no data, so that the real expression could have results that this one lacks.
     pub(crate) is_partial: bool,
-    /// Whether it could have results that the real expression lacks, as when an exception has no data.
+    /// Whether the expression could have results that it would not have in production, as when the right side of
+    /// `unless` has no data.
     pub(crate) is_excessive: bool,
 }
 
@@ -51,7 +52,7 @@ impl Coverage {
         Coverage { gaps: vec![reason], ..Coverage::of(Data::Missing) }
     }
 
-    /// This coverage, for an expression that can be wrong in either direction for `reason`.
+    /// Marks the coverage as uncertain for `reason`: the expression may have too few or too many results.
     pub(crate) fn uncertain(self, reason: String) -> Coverage {
         let data = self.data;
         self.merge(Coverage { is_partial: true, is_excessive: true, ..Coverage::missing(reason) }, data)

@@ -7,12 +7,12 @@ use super::binary::Operator;
 use super::functions::Function;
 use super::selector::Selector;
 
-/// What an expression yields.
+/// The type of an expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Scalar,
     Vector,
-    /// For every series all samples of a window.
+    /// A range vector: the samples of each series within a window.
     Range,
 }
 
@@ -26,7 +26,7 @@ impl Kind {
     }
 }
 
-/// Times are in milliseconds.
+/// A node of the syntax tree. Times are in milliseconds.
 #[derive(Clone, Debug)]
 pub(super) enum Expression {
     Number(f64),
@@ -42,7 +42,7 @@ pub(super) enum Expression {
         length: i64,
         step: Option<i64>,
         offset: i64,
-        /// As in a [`Selector`].
+        /// Whether the subquery has an `@` modifier, as in a [`Selector`].
         is_pinned: bool,
     },
     Negative(Box<Expression>),
@@ -50,12 +50,12 @@ pub(super) enum Expression {
         function: &'static Function,
         arguments: Vec<Expression>,
     },
-    /// 1 where `of` has nothing, with the labels that its selector asks for.
+    /// `absent` and `absent_over_time`: 1 if `of` is empty, with the labels of its selector's equality matchers.
     Absent {
         of: Box<Expression>,
         labels: Vec<(String, String)>,
     },
-    /// Sets a label to what a pattern finds in another.
+    /// `label_replace`: sets a label from a regular expression match on another label.
     Replace {
         of: Box<Expression>,
         label: String,
@@ -63,19 +63,19 @@ pub(super) enum Expression {
         from: String,
         pattern: Regex,
     },
-    /// Sets a label to several others, joined.
+    /// `label_join`: sets a label to the joined values of other labels.
     Join {
         of: Box<Expression>,
         label: String,
         separator: String,
         from: Vec<String>,
     },
-    /// Sets a label to the value, which `count_values` counts.
+    /// Copies the sample value into a label, as the first stage of `count_values`.
     ValueToLabel {
         of: Box<Expression>,
         label: String,
     },
-    /// `number` counts only where the aggregation takes one.
+    /// An aggregation. `number` is its scalar parameter, which is ignored if it takes none.
     Aggregate {
         aggregation: &'static Aggregation,
         number: Box<Expression>,
@@ -90,7 +90,7 @@ pub(super) enum Expression {
     },
 }
 
-/// Which labels count: those named, or all others.
+/// Selects labels for grouping or matching: only those listed, or all others.
 #[derive(Clone, Debug)]
 pub(super) enum Grouping {
     By(Vec<String>),
@@ -98,7 +98,7 @@ pub(super) enum Grouping {
 }
 
 impl Grouping {
-    /// Whether `label` is one of those that count.
+    /// Whether the grouping selects `label`.
     pub(super) fn has(&self, label: &str) -> bool {
         match self {
             Grouping::By(labels) => labels.iter().any(|name| name == label),
@@ -107,12 +107,12 @@ impl Grouping {
     }
 }
 
-/// Which elements of two vectors belong together.
+/// The vector matching clause of a binary operator.
 #[derive(Clone, Debug)]
 pub(super) struct Matching {
     /// `on` or `ignoring`.
     pub(super) labels: Grouping,
-    /// Which side may have many for one of the other, and what it takes over from that one.
+    /// For `group_left` or `group_right`: the "many" side, and the labels to copy from the "one" side.
     pub(super) many: Option<(Side, Vec<String>)>,
 }
 
@@ -123,7 +123,7 @@ pub(super) enum Side {
 }
 
 impl Expression {
-    /// Shows `visit` every expression in it, itself first.
+    /// Calls `visit` on this expression and all its subexpressions, in pre-order.
     pub(super) fn each<'a>(&'a self, visit: &mut dyn FnMut(&'a Expression)) {
         visit(self);
         self.operands().into_iter().for_each(|operand| operand.each(visit));
@@ -168,11 +168,11 @@ impl Expression {
         found
     }
 
-    /// The function or the aggregation that it begins with, if it does.
+    /// The name of the outermost function or aggregation, if the expression is one.
     pub(super) fn function(&self) -> Option<&'static str> {
         match self {
             Expression::Call { function, .. } => Some(function.name),
-            // What it is made of stands inside.
+            // This is part of `count_values`, which the inner `ValueToLabel` node reports.
             Expression::Aggregate { of, .. } if matches!(**of, Expression::ValueToLabel { .. }) => None,
             Expression::Aggregate { aggregation, .. } => Some(aggregation.name),
             Expression::Absent { of, .. } if of.kind() == Kind::Range => Some("absent_over_time"),

@@ -10,12 +10,12 @@ use super::expression::Kind::{Range, Scalar, Vector};
 use super::functions::Does::{Each, Over, Own};
 use crate::series::Sample;
 
-/// A function of the language.
+/// A PromQL function.
 pub(super) struct Function {
     pub(super) name: &'static str,
     /// The kinds of its arguments.
     pub(super) takes: &'static [Kind],
-    /// How many of them can be left out.
+    /// The number of trailing arguments that are optional.
     pub(super) optional: usize,
     pub(super) does: Does,
     pub(super) reads: Reads,
@@ -25,7 +25,7 @@ pub(super) struct Function {
 #[derive(Clone, Copy)]
 pub(super) enum Reads {
     All,
-    /// The last two.
+    /// The last two samples.
     Newest,
     /// The first, the last and those around each reset, for an [`Extrapolation`].
     Change {
@@ -41,17 +41,17 @@ impl std::fmt::Debug for Function {
     }
 }
 
-/// What a function does with its vector or range, given the numbers among its arguments.
+/// How a function is evaluated. The closures also receive the function's scalar arguments.
 #[derive(Clone, Copy)]
 pub(super) enum Does {
-    /// Something to each value. Without a vector, the time is the value.
+    /// Maps each value of an instant vector. If the vector is omitted, the evaluation time is used.
     Each(fn(f64, &[f64]) -> f64),
-    /// One value from the samples of a window.
+    /// Reduces the samples of a window to one value.
     Over(fn(&Window, &[f64]) -> Option<f64>),
     Own(OwnWay),
 }
 
-/// What is like nothing else.
+/// The functions that the evaluator handles as special cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OwnWay {
     Time,
@@ -60,7 +60,7 @@ pub(super) enum OwnWay {
     ToVector,
     HistogramQuantile,
     LastOverTime,
-    /// Vectors have no order here.
+    /// Does nothing, because the order of results does not matter to rules.
     Sort,
 }
 
@@ -182,11 +182,11 @@ static FUNCTIONS: &[Function] = &[
     own("sort_desc", &[Vector], OwnWay::Sort),
 ];
 
-/// What a series did between two times, in milliseconds; never without samples.
+/// The samples of one series between two times, in milliseconds. There is always at least one sample.
 pub(super) struct Window<'a> {
     pub(super) from: i64,
     pub(super) to: i64,
-    /// When it is asked for: later than the end where there is an offset.
+    /// The evaluation time, which differs from `to` if there is an offset.
     pub(super) now: i64,
     pub(super) samples: &'a [Sample],
 }
@@ -196,7 +196,7 @@ impl Window<'_> {
         self.samples.iter().map(|sample| sample.value)
     }
 
-    /// Each value with the next.
+    /// Each pair of consecutive values.
     fn steps(&self) -> impl Iterator<Item = (f64, f64)> {
         self.samples.windows(2).map(|pair| (pair[0].value, pair[1].value))
     }
@@ -207,11 +207,11 @@ pub(super) fn seconds(millis: i64) -> f64 {
 }
 
 fn clamp(value: f64, min: f64, max: f64) -> f64 {
-    // f64::max and min pass over what is no number.
+    // `f64::max` and `f64::min` ignore NaN, but PromQL propagates it.
     if value.is_nan() || min.is_nan() || max.is_nan() { f64::NAN } else { value.min(max).max(min) }
 }
 
-/// To the nearest multiple, and up where two are as near.
+/// Rounds to the nearest multiple of the argument (default 1). Ties round up.
 fn round(value: f64, to: &[f64]) -> f64 {
     let inverse = 1.0 / to.first().unwrap_or(&1.0);
     (value * inverse + 0.5).floor() / inverse
@@ -237,7 +237,7 @@ impl Extrapolation {
         Extrapolation { sampled, to_start, to_end, divisor: if is_rate { seconds(to - from) } else { 1.0 } }
     }
 
-    /// The result for a series that starts at the value `first`.
+    /// Extrapolates `increase` for a series whose first value in the window is `first`.
     #[inline]
     pub(super) fn of(&self, increase: f64, first: f64, is_counter: bool) -> f64 {
         let Extrapolation { sampled, mut to_start, to_end, divisor } = *self;
@@ -256,7 +256,7 @@ fn extrapolated(window: &Window, is_counter: bool, is_rate: bool) -> Option<f64>
     Some(Extrapolation::new((window.from, window.to), span, count, is_rate).of(increase, first.value, is_counter))
 }
 
-/// From the last two samples: a rate, or a difference.
+/// Computes `irate` or `idelta` from the last two samples.
 fn last_two(window: &Window, is_rate: bool) -> Option<f64> {
     let [.., before, last] = window.samples else { return None };
     if !is_rate {
@@ -266,7 +266,7 @@ fn last_two(window: &Window, is_rate: bool) -> Option<f64> {
     Some(increase / seconds(last.time - before.time))
 }
 
-/// The line nearest to the samples: its slope a second, and its value at `at`.
+/// Least-squares linear regression: returns the slope per second, and the fitted value at `at`.
 fn trend(window: &Window, at: i64) -> Option<(f64, f64)> {
     let [first, _, ..] = window.samples else { return None };
     if window.values().all(|value| value == first.value) {
@@ -285,7 +285,8 @@ fn predict(window: &Window, after: &[f64]) -> Option<f64> {
     trend(window, window.now).map(|(slope, value)| slope * after[0] + value)
 }
 
-/// Holt's smoothing of value and trend; nothing where a factor is not between 0 and 1, which Prometheus calls an error.
+/// Holt's double exponential smoothing. Returns `None` if a factor is not between 0 and 1, which is an error in
+/// Prometheus.
 fn smoothed(window: &Window, factors: &[f64]) -> Option<f64> {
     if factors.iter().any(|factor| !(*factor > 0.0 && *factor < 1.0)) {
         return None;
@@ -302,7 +303,7 @@ fn smoothed(window: &Window, factors: &[f64]) -> Option<f64> {
     Some(level)
 }
 
-/// A sum that carries along what rounding loses, after Neumaier.
+/// Neumaier's compensated summation, which corrects for rounding errors.
 pub(super) fn sum(values: impl Iterator<Item = f64>) -> f64 {
     let (mut sum, mut lost) = (0.0_f64, 0.0);
     for value in values {
@@ -323,7 +324,7 @@ pub(super) fn mean(values: impl Iterator<Item = f64> + Clone) -> f64 {
     sum(values.clone()) / values.count() as f64
 }
 
-/// By Welford's method, which gives exactly 0 for equal values.
+/// The population variance by Welford's method, which gives exactly 0 for equal values.
 pub(super) fn variance(values: impl Iterator<Item = f64>) -> f64 {
     let (mut n, mut mean, mut squares) = (0.0, 0.0, 0.0);
     for value in values {
@@ -335,7 +336,7 @@ pub(super) fn variance(values: impl Iterator<Item = f64>) -> f64 {
     squares / n
 }
 
-/// The quantile, between two values in proportion. No number comes before all others.
+/// The `q` quantile with linear interpolation. NaN sorts first.
 pub(super) fn quantile(q: f64, mut values: Vec<f64>) -> f64 {
     if values.is_empty() || q.is_nan() {
         return f64::NAN;

@@ -9,7 +9,7 @@ use super::state::Groups;
 use crate::memo::Memo;
 use crate::series::{Identity, Symbol, Symbols};
 
-/// Sorts buckets into histograms.
+/// Groups bucket series into histograms.
 #[derive(Clone, Debug)]
 pub(super) struct Histograms {
     /// The label `le`.
@@ -75,7 +75,7 @@ fn quantile(q: f64, buckets: &mut Vec<(f64, f64)>) -> f64 {
     start + (end - start) * ((rank - below) / (count - below))
 }
 
-/// Makes counts grow with their bounds: rates of buckets that were scraped at a reset, or rounded, may not.
+/// Makes the cumulative counts monotonic. Counter resets and rounding errors can break this in bucket rates.
 fn level(buckets: &mut [(f64, f64)]) {
     let mut before = buckets[0].1;
     for (_, count) in &mut buckets[1..] {

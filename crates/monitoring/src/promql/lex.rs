@@ -4,10 +4,10 @@
 
 use super::Refusal;
 
-/// A word.
+/// A PromQL token.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Token<'a> {
-    /// A metric, a label, a function or a keyword: only the place tells which.
+    /// A metric name, label name, function name or keyword. The parser decides which from the context.
     Name(&'a str),
     Number(f64),
     Text(String),
@@ -15,17 +15,17 @@ pub(super) enum Token<'a> {
     End,
 }
 
-/// Longer ones first.
+/// The operators and punctuation, with longer tokens first so that they match first.
 const SIGNS: [&str; 25] = [
     "==", "!=", "<=", ">=", "=~", "!~", "<", ">", "=", "+", "-", "*", "/", "%", "^", "(", ")", "{", "}", "[", "]", ",",
     ":", "@", ";",
 ];
 
-/// The words of `text` with their places, the end last.
+/// Splits `text` into tokens with their byte offsets. The last token is `End`.
 pub(super) fn tokens(text: &str) -> Result<Vec<(usize, Token<'_>)>, Refusal> {
     let mut tokens = Vec::new();
     let mut at = 0;
-    // Between brackets a colon parts the length from the step; elsewhere it belongs to a name.
+    // Inside square brackets a colon separates the range from the step. Elsewhere it is part of a name.
     let mut is_in_brackets = false;
     while let Some(first) = text[at..].chars().next() {
         let rest = &text[at..];
@@ -60,7 +60,7 @@ pub(super) fn tokens(text: &str) -> Result<Vec<(usize, Token<'_>)>, Refusal> {
     Ok(tokens)
 }
 
-/// How far the number goes that `text` begins with, or the duration.
+/// The length in bytes of the number or duration at the start of `text`.
 fn number_length(text: &str) -> usize {
     let mut before = ' ';
     let is_over = |c: char| {
@@ -79,7 +79,7 @@ fn number(word: &str) -> Option<f64> {
     plain.parse().ok().or_else(|| duration(word).map(|millis| millis as f64 / 1e3))
 }
 
-/// `1h30m` in milliseconds: every unit once, from large to small.
+/// Parses a duration such as `1h30m` into milliseconds. Units must be in descending order, and appear at most once.
 pub(crate) fn duration(text: &str) -> Option<i64> {
     const UNITS: [(&str, i64); 7] = [
         ("y", 365 * 86_400_000),

@@ -37,20 +37,21 @@ pub(crate) use self::state::QueryState;
 use crate::limits;
 use crate::series::{Identity, Labels, Store, millis};
 
-/// For how many milliseconds the last value of a series counts.
+/// Prometheus' lookback delta, in milliseconds: how long the latest sample of a series stays visible.
 const LOOK_BACK: i64 = 5 * 60_000;
 
 /// Which samples a window holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Windows {
-    /// Those after its beginning, up to its end, as in Prometheus 3: five minutes of samples every 30 s are ten.
+    /// Excludes a sample at the start of the window, as in Prometheus 3. A 5-minute window holds 10 samples at 30 s
+    /// intervals.
     #[default]
     LeftOpen,
-    /// Those at its beginning too, as in Prometheus 2: eleven.
+    /// Includes a sample at the start, as in Prometheus 2. A 5-minute window can hold 11 samples at 30 s intervals.
     Closed,
 }
 
-/// What holds for all expressions, in Prometheus' `global` section or by its version.
+/// Settings for all queries, from Prometheus' `global` section or implied by its version.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Settings {
     /// How often rules are evaluated, and the step of subqueries that name none. Default 1min.
@@ -72,12 +73,12 @@ impl Settings {
     }
 }
 
-/// Why an expression is not read.
+/// An error in a PromQL expression.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// Where in the text, in bytes.
+    /// The byte offset of the error in the expression.
     pub at: usize,
-    /// What is wrong there.
+    /// The error message.
     pub message: String,
 }
 
@@ -93,12 +94,12 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// One of the values that an expression has.
+/// One element of a query's result vector.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Element {
-    /// Whose it is; [`Store::words`] says it in words.
+    /// The labels of the series. [`Store::label_strings`] converts them to strings.
     pub labels: Labels,
-    /// The value.
+    /// The sample value.
     pub value: f64,
 }
 
@@ -162,11 +163,11 @@ impl Query {
         found
     }
 
-    /// Its value at `now`; a number is one element without labels.
+    /// Evaluates the query at `now`. A scalar result is returned as one element without labels.
     ///
     /// # Errors
     ///
-    /// Where series do not match as the expression says, such as two where one is needed.
+    /// Evaluation failed, for example because a vector match is ambiguous.
     pub fn evaluate(&self, store: &mut Store, settings: &Settings, now: Time) -> Result<Vec<Element>, String> {
         let items = self.evaluate_with(store, settings, now, &mut QueryState::default())?;
         let element = |Item { identity, value }| Element { labels: store.symbols.labels(identity), value };

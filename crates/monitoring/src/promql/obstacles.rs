@@ -31,7 +31,7 @@ impl Obstacles {
         self.parts.values().find_map(|part| part.clone().err()).or(self.lacks_buckets.then(lacks_buckets))
     }
 
-    /// Says so if a quantile was capped by the simulated buckets.
+    /// Returns a warning if a quantile was capped by the highest simulated bucket.
     pub(crate) fn capped(&self) -> Option<String> {
         self.ceiling.map(|bound| format!("a quantile cannot exceed the highest simulated bucket, {bound}"))
     }

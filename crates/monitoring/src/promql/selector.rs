@@ -11,7 +11,7 @@ pub(crate) const NAME: &str = "__name__";
 #[derive(Clone, Debug)]
 pub struct Selector {
     pub(super) matchers: Vec<Matcher>,
-    /// In milliseconds.
+    /// The `offset` modifier, in milliseconds.
     pub(super) offset: i64,
     /// Whether `@ start()` or `@ end()` fixes its time to that of the rule's evaluation.
     pub(super) is_pinned: bool,

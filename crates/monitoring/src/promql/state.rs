@@ -1,7 +1,7 @@
 //! What a query remembers between its evaluations on one store.
 //!
-//! The same series arrive at each part of a query time after time. Each part therefore works out once what it makes of
-//! their labels, and after that handles only numbers.
+//! Each part of a query sees the same series at every evaluation. It therefore computes their output labels once, and
+//! after that handles only numbers.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ pub(super) struct Part {
     /// Its position in [`Expression::each`].
     pub(super) position: usize,
     pub(super) is_scalar: bool,
-    /// One for each of [`Expression::operands`].
+    /// The state of each of [`Expression::operands`].
     pub(super) operands: Vec<Part>,
     /// Whether it has turned input into a result, so that [`Obstacles`] need not examine it again.
     pub(super) has_worked: bool,
@@ -63,7 +63,7 @@ impl Part {
             have_one_name &= item.identity.name == name;
             item.identity = item.identity.unnamed();
         }
-        // What differed in more than the name still does.
+        // Series of a single metric are still distinct without its name.
         if have_one_name { Ok(vector) } else { self.distinct(vector) }
     }
 
@@ -84,7 +84,7 @@ pub(super) struct Groups<T> {
     /// The number of each series' group.
     numbers: Memo<Identity, usize>,
     groups: IndexMap<Identity, Vec<T>, Mixed>,
-    /// The numbers of the groups that have values, in the order of their first.
+    /// The indices of the non-empty groups, in the order in which they received their first value.
     filled: Vec<usize>,
 }
 

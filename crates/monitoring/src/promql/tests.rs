@@ -9,7 +9,7 @@ fn minutes(minutes: u64) -> Time {
     Time::ZERO + SimDuration::from_secs(60 * minutes)
 }
 
-/// A metric, its labels, and a sample a minute; `_` is none, `end` the end of the series.
+/// A metric, its labels, and one sample per minute. `_` is a missing sample, and `end` is a staleness marker.
 type Series<'a> = (&'a str, &'a [(&'a str, &'a str)], &'a str);
 
 fn store(series: &[Series]) -> Store {
@@ -27,7 +27,7 @@ fn store(series: &[Series]) -> Store {
     store
 }
 
-/// The elements of an expression at a minute: `{job=api} 1`.
+/// Evaluates an expression at `minute`, and formats each element like `{job=api} 1`.
 fn ask(store: &mut Store, expression: &str, minute: u64) -> String {
     let query = Query::parse(expression).unwrap_or_else(|refusal| panic!("{expression}: {refusal}"));
     let elements = match query.evaluate(store, &Settings::default(), minutes(minute)) {
@@ -72,12 +72,12 @@ fn counters_may_begin_anew() {
     let mut store = store(&[
         ("even", &[], "0 60 120 180 240 300"),
         ("reset", &[], "100 160 20 80 140 200"),
-        // It was zero shortly before it was seen first.
+        // Extrapolated backwards, this counter reaches zero shortly before its first sample.
         ("young", &[], "_ _ _ 6 66 126"),
         ("alone", &[], "_ _ _ _ _ 7"),
     ]);
     let expectations = [
-        // The sample five minutes ago is out, and the four gaps stand for five.
+        // The window excludes the sample from five minutes ago, so four intervals are extrapolated to five.
         ("rate(even[5m])", "{} 1"),
         ("increase(reset[5m])", "{} 250"),
         ("increase(young[5m])", "{} 126"),

@@ -10,7 +10,7 @@ use super::{Query, Selector};
 
 const DATE_FUNCTIONS: [&str; 8] =
     ["minute", "hour", "day_of_week", "day_of_month", "day_of_year", "days_in_month", "month", "year"];
-/// These read only the newest samples of their range.
+/// The functions that read only the newest samples of their range.
 const NEWEST_ONLY: [&str; 3] = ["irate", "idelta", "last_over_time"];
 
 /// How an expression depends on time. Times are in milliseconds.
@@ -19,7 +19,7 @@ pub(crate) struct Timing {
     /// The shortest and longest time that its selectors look back. `None` without selectors.
     pub(crate) lookback: Option<(i64, i64)>,
     pub(crate) has_offset: bool,
-    /// The time from which all that it reads lies within the run.
+    /// The earliest evaluation time at which the expression reads nothing from before the start of the run.
     pub(crate) complete_from: i64,
     /// The number of timestamps that are added in its value, minus the number that are subtracted.
     pub(crate) timestamps: i32,
@@ -36,7 +36,7 @@ impl Timing {
         Timing { lookback: Some((0, 0)), ..Timing::default() }
     }
 
-    /// The timing of an expression that reads both.
+    /// Combines the timings of two operands.
     pub(crate) fn with(self, other: Timing) -> Timing {
         let lookbacks = self.lookback.into_iter().chain(other.lookback);
         Timing {

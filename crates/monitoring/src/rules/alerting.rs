@@ -22,7 +22,7 @@ pub(super) struct Alerting {
     /// For each result of the query, the bits of the value for which the rule's labels were last expanded, and the
     /// labels of the alert then.
     labelled: Memo<Identity, Option<(u64, Identity)>>,
-    /// The position of each alert among the [`Asked`] of this evaluation.
+    /// The position of each alert among the [`Triggered`] alerts of this evaluation.
     asked: Positions<Identity>,
     /// `alertstate`, `pending`, `firing`, `ALERTS` and `ALERTS_FOR_STATE`.
     symbols: Option<[Symbol; 5]>,
@@ -31,7 +31,7 @@ pub(super) struct Alerting {
 /// An alert that is pending or fires.
 #[derive(Clone, Debug)]
 struct Active {
-    /// Which of all alerts it is.
+    /// The alert's index in the list of all alerts.
     number: usize,
     labels: Identity,
     /// The result for which its annotations were expanded.
@@ -55,7 +55,7 @@ pub(super) struct Tick<'a> {
     /// The interval of the group that is being evaluated.
     pub(super) interval: SimDuration,
     pub(super) alerts: &'a mut Vec<Alert>,
-    /// Those of `alerts` that have started to fire or have been resolved.
+    /// The indices in `alerts` of the alerts that started firing or resolved in this tick.
     pub(super) changed: Vec<usize>,
 }
 
@@ -93,7 +93,7 @@ impl Alerting {
         Ok(asked)
     }
 
-    /// Goes on to the next tick, with what [`Alerting::asked`] has just returned.
+    /// Updates the state of all alerts with the result of the preceding call to [`Alerting::triggered`].
     pub(super) fn follow(&mut self, asked: Vec<Asked>, store: &Store, tick: &mut Tick<'_>) {
         if asked.is_empty() && self.active.is_empty() {
             return;
@@ -156,7 +156,7 @@ impl Alerting {
         }
     }
 
-    /// The series that say which alerts there are, for rules that ask for them.
+    /// The `ALERTS` and `ALERTS_FOR_STATE` samples of the active alerts, which other rules can query.
     pub(super) fn written(&mut self, alerts: &[Alert], store: &mut Store) -> Vec<Item> {
         let symbols = &mut store.symbols;
         let intern = || ["alertstate", "pending", "firing", "ALERTS", "ALERTS_FOR_STATE"].map(|text| symbols.of(text));

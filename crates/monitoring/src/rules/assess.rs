@@ -25,19 +25,19 @@ pub type Exported<'a> = &'a dyn Fn(&Selector) -> Option<String>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Evaluability {
-    /// It has all the data that could make it fire.
+    /// The rule has all the data that could make it fire.
     Full,
     /// The real alert could fire where this does not: an alternative has no data, a part never worked, some evaluations
     /// failed, or it depends on the date.
     Partial,
-    /// It can never fire.
+    /// The rule can never fire in the simulation.
     NotEvaluable,
-    /// It tests for the absence of something that is not simulated. It never fires.
+    /// The rule tests for the absence of something that is not simulated, so it never fires.
     NotApplicable,
 }
 
 impl Evaluability {
-    /// The words for it, such as "not evaluable".
+    /// The text used in reports, such as "not evaluable".
     pub const fn label(self) -> &'static str {
         match self {
             Evaluability::Full => "evaluable",
@@ -52,7 +52,7 @@ impl Evaluability {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Status {
-    /// The name of the alert. Several rules can have the same.
+    /// The name of the alert. Several rules can share a name.
     pub name: String,
     /// The name of the rule's group. Empty for an anomaly detector.
     pub group: String,
@@ -60,7 +60,7 @@ pub struct Status {
     pub severity: String,
     /// The rule's `for` duration.
     pub hold: SimDuration,
-    /// How far it can be evaluated.
+    /// How far the rule can be evaluated.
     pub evaluability: Evaluability,
     /// Why it, or a part of it, cannot be evaluated.
     pub reasons: Vec<String>,
@@ -68,7 +68,7 @@ pub struct Status {
     pub alerts: Vec<usize>,
     /// Whether it could fire where the real alert does not, for one of the `reasons`.
     pub is_excessive: bool,
-    /// The history that it needs.
+    /// How much past data the rule reads.
     pub history: History,
     /// The labels that its selectors require, each with the value.
     pub selected: Vec<(String, String)>,
@@ -160,7 +160,7 @@ impl<'a> Resolver<'a> {
             return Coverage::of(Data::Simulated)
                 .uncertain(format!("the rules behind {selector} are nested too deeply"));
         }
-        // A rule that reads its own series finds this entry.
+        // Insert a provisional entry, which stops the recursion if a rule reads its own series.
         self.known.insert(key.clone(), Coverage::of(Data::Simulated));
         self.depth += 1;
         let alternatives = alternatives(selector).into_iter().map(|one| self.selector(&one)).reduce(Coverage::or);
@@ -230,7 +230,7 @@ fn alternatives(selector: &Selector) -> Vec<Selector> {
     names.map(|name| Selector::new(std::iter::once(name).chain(selector.labels().cloned()).collect())).collect()
 }
 
-/// Adds to the coverage of a query that its `timing` depends on the date, if it does.
+/// Marks `coverage` as uncertain if the query depends on the date or the time of day.
 pub(crate) fn with_clock(coverage: Coverage, timing: Timing) -> Coverage {
     match timing.clock.filter(|_| coverage.has_data()) {
         Some(function) => coverage.uncertain(format!("{function}() needs the date and time of day, which a run lacks")),

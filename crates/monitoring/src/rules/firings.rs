@@ -10,7 +10,7 @@ use super::{Alert, COINCIDENCE};
 /// When the alerts of a run fired.
 #[derive(Clone, Debug, Default)]
 pub struct Firings {
-    /// By [`key`]: the start of each firing in ascending order, with the latest end of it and all before it.
+    /// For each [`key`], the firings sorted by start time, each with the running maximum of the end times.
     periods: BTreeMap<Vec<u8>, Vec<(Time, Time)>>,
 }
 
@@ -28,7 +28,7 @@ impl Firings {
         Firings { periods }
     }
 
-    /// Whether `alert` [coincides](Alert::coincides_with) with one of them.
+    /// Whether `alert` [coincides](Alert::coincides_with) with any of these firings.
     pub fn has(&self, alert: &Alert) -> bool {
         let Some(fired) = alert.firing_since.filter(|_| !self.periods.is_empty()) else { return false };
         let Some(own) = self.periods.get(&key(alert)) else { return false };

@@ -83,7 +83,7 @@ impl<'a> Timings<'a> {
         if self.depth >= DEPTH_MAX {
             return Timing::scraped();
         }
-        // A rule that reads its own series finds this entry.
+        // Insert a provisional entry, which stops the recursion if a rule reads its own series.
         self.known.insert(key.clone(), Timing::scraped());
         let writers = match selector.metric() {
             Some(metric) => self.writers.get_mut(metric).map(|writers| writers.of(selector)).unwrap_or_default(),

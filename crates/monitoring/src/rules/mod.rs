@@ -40,12 +40,12 @@ use crate::template::Template;
 pub const COINCIDENCE: SimDuration = SimDuration::from_secs(60);
 const VOLATILE_LABELS: [&str; 8] = ["instance", "pod", "pod_name", "uid", "id", "name", "container_id", "node"];
 
-/// What is wrong with a file.
+/// An error in a rule file or an Alertmanager configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// The line, from 1 on; 0 if it is about the file.
+    /// The line number, from 1, or 0 if the error concerns the whole file.
     pub line: usize,
-    /// What is wrong there.
+    /// The error message.
     pub message: String,
 }
 
@@ -62,7 +62,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// `1h30m`, as Prometheus writes it.
+/// A duration in Prometheus syntax, such as `1h30m`.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(try_from = "String")]
 pub(crate) struct Duration(pub(crate) SimDuration);
@@ -78,7 +78,7 @@ impl TryFrom<String> for Duration {
     }
 }
 
-/// Rules, and the alerts that came of them.
+/// The rule groups of one file, and the alerts that they have produced.
 #[derive(Clone, Debug)]
 pub struct Rules {
     settings: Settings,
@@ -127,22 +127,22 @@ enum Kind {
     Alerting(Box<Alerting>),
 }
 
-/// An alert, from the first tick that had it to its end.
+/// An alert, from the evaluation at which it became pending until it ends.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Alert {
-    /// All its labels, its name as `alertname`.
+    /// The alert's labels, including its name as `alertname`.
     pub labels: BTreeMap<String, String>,
-    /// What it says to people, with the latest value.
+    /// The annotations, expanded with the latest value.
     pub annotations: BTreeMap<String, String>,
     /// The latest value of its expression.
     pub value: f64,
-    /// Since when its condition has held.
+    /// When the alert became pending.
     pub pending_since: Time,
-    /// Since when it has fired, if it ever did.
+    /// When the alert started firing, if it did.
     pub firing_since: Option<Time>,
-    /// When it was resolved, or given up before it fired.
+    /// When the alert resolved, or stopped being pending without firing.
     pub ended: Option<Time>,
-    /// How often its condition is looked at.
+    /// The evaluation interval of the alert's rule.
     pub interval: SimDuration,
 }
 
@@ -177,13 +177,13 @@ impl Rules {
         self.groups.iter().flat_map(|group| &group.rules)
     }
 
-    /// The alerts that there could be.
+    /// The names of all alerting rules.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         let rules = self.groups.iter().flat_map(|group| &group.rules);
         rules.filter(|rule| matches!(rule.kind, Kind::Alerting(_))).map(|rule| &*rule.name)
     }
 
-    /// What its alerts and recordings ask, each with the rule's name.
+    /// The name and query of each alerting and recording rule.
     pub(crate) fn queries(&self) -> impl Iterator<Item = (&str, &Query)> {
         self.groups.iter().flat_map(|group| &group.rules).map(|rule| (&*rule.name, &rule.query))
     }
@@ -200,7 +200,7 @@ impl Rules {
         self.rules().any(|rule| rule.label(name).is_some())
     }
 
-    /// Whether there is such a metric because of these rules.
+    /// Whether these rules write `metric`.
     pub(crate) fn records(&self, metric: &str) -> bool {
         let mut rules = self.groups.iter().flat_map(|group| &group.rules);
         ["ALERTS", "ALERTS_FOR_STATE"].contains(&metric)
@@ -261,12 +261,13 @@ impl Rules {
         }
     }
 
-    /// All alerts that there ever were, in the order in which they began.
+    /// All alerts so far, including resolved ones, in the order in which they began.
     pub fn alerts(&self) -> &[Alert] {
         &self.alerts
     }
 
-    /// The rules that could not always be evaluated, each with the last reason. They then leave everything as it is.
+    /// The name and most recent error of each rule that has failed to evaluate. A failed query leaves the rule's alerts
+    /// and series unchanged.
     pub fn troubles(&self) -> impl Iterator<Item = (&str, &str)> {
         let rules = self.groups.iter().flat_map(|group| &group.rules);
         rules.filter_map(|rule| Some((&*rule.name, rule.trouble.as_deref()?)))
@@ -310,7 +311,7 @@ impl Rule {
         match self.coverage.data {
             Data::Constant => true,
             Data::Simulated => has_samples,
-            // Other rules may rely on a recorded default, but an alert on one says nothing.
+            // Other rules may read a recorded fallback value, but an alert on a fallback would be meaningless.
             Data::Default => matches!(self.kind, Kind::Recording),
             Data::Missing | Data::Absence => false,
         }

@@ -148,8 +148,8 @@ fn templates(entries: &BTreeMap<&str, &Node>, are_plain: bool) -> Result<Vec<(St
     Ok(templates)
 }
 
-/// The line of `file` that has the character `next` of an expression, which follows `before`. The file has the same
-/// characters as the expression, apart from white space and YAML's quoting.
+/// Maps a position in an expression to its line in `file`. `before` is the expression's text up to the position, and
+/// `next` is the character there. The file has the same characters, apart from white space and YAML quoting.
 fn line_of(file: &str, expression: &Node, before: &str, next: Option<char>) -> usize {
     let start: usize = file.split_inclusive('\n').take(expression.line.saturating_sub(1)).map(str::len).sum();
     let mut rest = file[start..].chars().skip(expression.column.saturating_sub(1));

@@ -20,7 +20,7 @@ pub(super) struct Recording {
 }
 
 impl Recording {
-    /// What the rule `name`, which sets `labels`, writes for its `results`.
+    /// Applies the recording rule's `name` and `labels` to its `results`.
     pub(super) fn recorded(
         &mut self,
         (name, labels): (&str, &[(String, Template)]),
@@ -54,7 +54,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// Appends what the rule yields, and ends the series that it no longer has.
+    /// Appends the rule's results, and marks the series that it no longer returns as stale.
     pub(super) fn write(&mut self, items: &[Item], store: &mut Store, at: Time) {
         let before = self.written.len();
         for &Item { identity, value } in items {
@@ -64,7 +64,7 @@ impl Writer {
         }
         let (old, new) = self.written.split_at(before);
         if old != new {
-            // The store drops the marker of a series that has just had a sample.
+            // Mark all old series: the store ignores the marker if a series already has a sample at this time.
             old.iter().for_each(|series| store.end(*series, at));
         }
         self.written.drain(..before);

@@ -11,7 +11,7 @@ use crate::promql::Selector;
 /// The rules that write one metric, each with a `T`.
 pub(super) struct Writers<'a, T> {
     rules: Vec<(&'a Rule, T)>,
-    /// By the labels that selectors have asked for.
+    /// An index for each label that a selector has matched on, built on demand.
     by_label: BTreeMap<String, ByValue>,
 }
 
@@ -33,8 +33,8 @@ impl<'a, T: Copy> Writers<'a, T> {
         self.rules.push((rule, more));
     }
 
-    /// The rules that may write series of `selector`, in order. If none does, one whose query shows why, if there is
-    /// one.
+    /// The rules that may write series that match `selector`, in order. If the index excludes all of them, the first
+    /// rule is tried, so that its query can explain the mismatch.
     pub(super) fn of(&mut self, selector: &Selector) -> Vec<(&'a Rule, T)> {
         let mut fewest: Option<Vec<usize>> = None;
         for matcher in selector.labels().filter(|one| one.comparison == Comparison::Equal && self.rules.len() > 1) {

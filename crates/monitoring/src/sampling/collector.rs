@@ -63,20 +63,20 @@ impl Tail {
     }
 }
 
-/// What has come of a trace: a call, or several.
+/// A summary of the spans of one trace that have been received so far. Each span is one call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trace {
-    /// Its number.
+    /// The trace ID.
     pub id: u128,
-    /// The request that it is part of, by a number of the owner's.
+    /// A caller-defined ID of the request that the trace belongs to.
     pub request: u32,
     /// When the first call began.
     pub from: Time,
-    /// When the last one ended.
+    /// When the last call ended.
     pub to: Time,
     /// How many calls there are.
     pub calls: u32,
-    /// Whether one of them failed.
+    /// Whether any call failed.
     pub has_error: bool,
 }
 
@@ -88,19 +88,20 @@ impl Trace {
     }
 }
 
-/// Holds traces until it has decided about them, and for a while after.
+/// Buffers traces until their sampling decision, and keeps them until they are evicted, so that late spans get the same
+/// decision.
 #[derive(Clone, Debug)]
 pub struct Collector {
     policies: Vec<Box<dyn Decide>>,
     wait: SimDuration,
     room: usize,
-    /// In the order in which they came.
+    /// The buffered traces, in order of arrival.
     traces: VecDeque<Held>,
-    /// So many came before the first of these.
+    /// The number of traces evicted so far, which is the sequence number of the first buffered trace.
     gone: usize,
-    /// So many have been decided about, or forgotten.
+    /// The number of traces that have been decided or evicted.
     past: usize,
-    /// Which each was, by its number.
+    /// The sequence number of each buffered trace, by trace ID.
     places: BTreeMap<u128, usize>,
     forgotten: u64,
 }
@@ -113,7 +114,7 @@ struct Held {
 }
 
 impl Collector {
-    /// One that has seen nothing yet; the settings have been checked.
+    /// Creates an empty collector. The settings must be valid.
     pub fn new(settings: &Tail) -> Collector {
         Collector {
             policies: settings.policies.iter().map(|policy| policy.build()).collect(),
@@ -127,12 +128,13 @@ impl Collector {
         }
     }
 
-    /// The next trace that is kept, of those that are due by `now`; to be asked until there is none.
+    /// Decides the traces that are due by `now`, and returns the next one that is kept. Call it until it returns
+    /// `None`.
     pub fn decide(&mut self, now: Time) -> Option<Trace> {
         while let Some(held) = self.traces.get_mut(self.past - self.gone).filter(|held| held.due <= now) {
             self.past += 1;
             for policy in &mut self.policies {
-                // Each is asked, as each counts what it wants.
+                // Do not short-circuit: a rate limit must see every trace.
                 held.is_kept |= policy.wants(held.due, &held.trace);
             }
             if held.is_kept {
@@ -142,8 +144,8 @@ impl Collector {
         None
     }
 
-    /// More of a trace arrives, after all that was due [is decided](Self::decide); whether it is kept at once, as the
-    /// rest has been.
+    /// Receives spans of a trace. Call [`decide`](Self::decide) first for all traces that are due. Returns true if the
+    /// trace has already been kept, so that these late spans are kept too.
     pub fn receive(&mut self, now: Time, part: &Trace) -> bool {
         if let Some(&place) = self.places.get(&part.id) {
             let held = &mut self.traces[place - self.gone];
@@ -166,7 +168,7 @@ impl Collector {
         false
     }
 
-    /// How many traces it has forgotten before it could decide about them.
+    /// The number of traces that were evicted before their sampling decision.
     pub fn forgotten(&self) -> u64 {
         self.forgotten
     }
@@ -191,7 +193,7 @@ mod tests {
         Collector::new(&Tail { policies, decision_wait: SimDuration::from_secs(10), num_traces })
     }
 
-    /// The traces that are kept by then.
+    /// Makes the decisions that are due by `millis`, and returns the IDs of the kept traces.
     fn kept(collector: &mut Collector, millis: u64) -> Vec<u128> {
         std::iter::from_fn(|| collector.decide(at(millis))).map(|trace| trace.id).collect()
     }
@@ -217,10 +219,10 @@ mod tests {
     fn under_load_the_oldest_are_forgotten() {
         let mut collector = collector(vec![Policy::Errors(Errors {})], 3);
         (0..5).for_each(|id| _ = collector.receive(at(100), &call(id, 0, 100, true)));
-        // What is left of a trace that was forgotten is one of its own.
+        // A late span of an evicted trace starts a new trace.
         collector.receive(at(200), &call(0, 0, 200, true));
         assert_eq!((kept(&mut collector, 11_000), collector.forgotten()), (vec![3, 4, 0], 3));
-        // Those it has decided about go in silence.
+        // Evicting a decided trace does not count as a loss.
         (10..13).for_each(|id| _ = collector.receive(at(12_000), &call(id, 0, 12_000, true)));
         assert_eq!((kept(&mut collector, 30_000), collector.forgotten()), (vec![10, 11, 12], 3));
     }

@@ -48,7 +48,7 @@ impl Tracing {
 
     forward_check!(pub fn check(&self));
 
-    /// Whether the service where this trace begins has it made: by the lower half of its number.
+    /// Whether head sampling records this trace. The decision uses the lower 64 bits of the trace ID.
     pub fn begins(&self, trace: u128) -> bool {
         const ALL: u64 = 1 << 63;
         (trace as u64 >> 1) < (self.head.fraction() * ALL as f64) as u64

@@ -108,7 +108,7 @@ impl Settings for Share {
 
 impl Decide for Share {
     fn wants(&mut self, _now: Time, trace: &Trace) -> bool {
-        // The head goes by the number itself: those that it has made are to be as good as any.
+        // Hash the ID, so that this decision is independent of head sampling, which uses the raw ID.
         let number = hash_words(&[(trace.id >> 64) as u64, trace.id as u64]);
         (number as f64) < self.0.fraction() * u64::MAX as f64
     }
@@ -127,7 +127,7 @@ impl Settings for AtMost {
     }
 }
 
-/// What is left of a limit.
+/// The token bucket of a rate limit. One token is one span.
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
     rate: f64,

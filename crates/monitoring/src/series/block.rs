@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use super::Sample;
 
-/// Times are in milliseconds.
+/// Rows of samples for series that share their timestamps. Times are in milliseconds.
 #[derive(Clone, Debug)]
 pub(crate) struct Block {
     /// The number of series.
@@ -84,7 +84,7 @@ impl Block {
         }
     }
 
-    /// A block of one of its series.
+    /// Copies one series into a block of its own.
     pub(super) fn column(&self, column: usize) -> Block {
         let values = self.values.iter().skip(column).step_by(self.width).copied().collect();
         let (times, decreases, ends) = (self.times.clone(), self.decreases.clone(), self.ends.clone());

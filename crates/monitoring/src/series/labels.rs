@@ -14,7 +14,7 @@ pub struct Symbol(u32);
 impl Symbol {
     /// `__name__`, the label that holds the name of the metric.
     pub(crate) const NAME: Symbol = Symbol(0);
-    /// The empty string: a label with this value is one that is not there.
+    /// The empty string. A label with this value is treated as missing.
     pub(crate) const EMPTY: Symbol = Symbol(1);
 }
 
@@ -28,7 +28,7 @@ impl Labels {
         self.0.iter().map(|(name, _)| *name).collect()
     }
 
-    /// Sets `label`; the empty string takes it away.
+    /// Sets `label`. The empty string removes it.
     pub(crate) fn set(&mut self, label: Symbol, value: Symbol) {
         match (self.0.binary_search_by_key(&label, |(name, _)| *name), value) {
             (Ok(at), Symbol::EMPTY) => drop(self.0.remove(at)),
@@ -43,7 +43,7 @@ impl Labels {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Identity {
     pub(crate) name: Symbol,
-    /// The number of the set of all other labels.
+    /// The index of the interned set of all other labels.
     set: u32,
 }
 
@@ -154,7 +154,7 @@ impl Symbols {
         Identity { name: if keeps(Symbol::NAME) { of.name } else { Symbol::EMPTY }, set }
     }
 
-    /// The order of their [`Labels`].
+    /// Compares two identities by their [`Labels`].
     pub(crate) fn compare(&self, one: Identity, other: Identity) -> Ordering {
         if one.name == other.name {
             return self.sets[one.set as usize].cmp(&self.sets[other.set as usize]);

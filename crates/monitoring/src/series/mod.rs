@@ -75,7 +75,7 @@ pub struct Store {
     series: IndexMap<Identity, usize, Mixed>,
     tables: Vec<Table>,
     selections: Selections,
-    /// Applies to the series that are created from now on.
+    /// The retention of series that are created from now on.
     pub(crate) retention: Option<Retention>,
     /// The number of values and timestamps in all blocks.
     stored: usize,
@@ -135,7 +135,7 @@ impl Store {
         number
     }
 
-    /// What a scrape at `now` found.
+    /// Appends a sample with the timestamp `now`.
     pub fn append(&mut self, series: SeriesId, now: Time, value: f64) {
         if self.is_full() {
             return;
@@ -157,7 +157,7 @@ impl Store {
         self.stored += block.size();
     }
 
-    /// The series is no longer there at `now`: its target has vanished, or could not be scraped.
+    /// Marks the series as stale at `now`, because its target has disappeared or could not be scraped.
     pub fn end(&mut self, series: SeriesId, now: Time) {
         self.append(series, now, f64::from_bits(ENDED));
     }
@@ -193,7 +193,7 @@ impl Store {
         group.table.filter(|table| self.tables[*table].split.is_empty() && !self.is_full())
     }
 
-    /// Labels in words, the metric's name as `__name__`.
+    /// Converts interned labels to strings. The metric name is the label `__name__`.
     pub fn words(&self, labels: &Labels) -> BTreeMap<String, String> {
         self.symbols.words(labels)
     }
@@ -218,7 +218,7 @@ impl Store {
     }
 }
 
-/// Prometheus' time.
+/// Converts a time to a Prometheus timestamp, in milliseconds.
 pub(crate) fn millis(time: Time) -> i64 {
     i64::try_from(time.as_nanos() / 1_000_000).expect("u64 nanoseconds are fewer milliseconds")
 }

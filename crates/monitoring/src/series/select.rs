@@ -1,4 +1,4 @@
-//! Resolves selectors to series. Each selector examines each candidate once, when it has appeared.
+//! Resolves selectors to series incrementally: each selector examines each new series only once.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -12,22 +12,22 @@ use crate::memo::Mixed;
 /// The label by which the series of a table differ.
 pub(super) const BOUND: &str = "le";
 
-/// A selector that its [`Store`] knows.
+/// A handle to a cached selection in a [`Store`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SelectionId(usize);
 
-/// The series that match a selector, as far as it has looked.
+/// The series that match a selector, among the tables examined so far.
 #[derive(Clone, Debug, Default)]
 struct Selection {
     /// Tables with a range of their columns, in the order of their creation.
     found: Vec<(usize, Range<usize>)>,
     /// The number of series in `found`.
     count: usize,
-    /// The number of tables that existed when it last looked.
+    /// The number of tables that have been examined.
     seen: usize,
 }
 
-/// The tables by their values of some labels.
+/// An index of the tables by their values for a fixed list of labels.
 #[derive(Clone, Debug, Default)]
 struct Index {
     tables: IndexMap<Vec<Symbol>, Vec<usize>, Mixed>,
@@ -38,7 +38,7 @@ struct Index {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Selections {
     by_key: IndexMap<String, Selection, Mixed>,
-    /// One for each list of labels that a selector compares with `=`.
+    /// One index for each list of labels that a selector compares with `=`.
     indexes: BTreeMap<Vec<Symbol>, Index>,
 }
 
@@ -46,7 +46,7 @@ pub(super) struct Selections {
 pub(crate) struct Found<'a> {
     pub(crate) block: &'a Block,
     pub(crate) columns: Range<usize>,
-    /// One for each of the `columns`.
+    /// The identity of the series in each of the `columns`.
     pub(crate) identities: &'a [Identity],
 }
 

@@ -98,7 +98,7 @@ mod tests {
         }
     }
 
-    /// After Prometheus' own tests.
+    /// The cases are based on Prometheus' own tests.
     #[test]
     fn numbers_are_written_for_people() {
         let all = |function: &str, values: &[f64]| {

@@ -1,4 +1,5 @@
-//! Rules that exceed a limit during a run fail with its name, and are not evaluated again.
+//! Tests of the resource limits. A rule that exceeds one fails with a message that names it, and is not evaluated
+//! again.
 
 use sim_core::SimDuration;
 

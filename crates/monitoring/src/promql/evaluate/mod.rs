@@ -122,7 +122,8 @@ impl Evaluator<'_> {
         now: i64,
     ) -> Result<Value, String> {
         let left = self.value(&sides[0], &mut part.operands[0], now)?;
-        // Most of the time there are no errors to divide by all requests, and no results to join with a condition.
+        // Short-circuit on an empty left side. That is the common case: no errors to divide by the total, or no results
+        // to join.
         let is_decided = operator != Operator::Or && matches!(&left, Value::Vector(left) if left.is_empty());
         let is_prepared = part.operands[1].is_scalar || part.join.is_some();
         if is_decided && is_prepared && is_pure(&sides[1], &mut part.operands[1]) {
@@ -178,7 +179,7 @@ impl Evaluator<'_> {
                     Some((of, operand)) => self.vector(of, operand, now)?,
                     None => Value::Scalar(time).vector(),
                 };
-                // Only `clamp` takes two numbers; nothing is between them where they are in the wrong order.
+                // Only `clamp` takes two scalars. Its result is empty if the minimum exceeds the maximum.
                 if numbers.len() == 2 && numbers[1] < numbers[0] {
                     vector.clear();
                 }

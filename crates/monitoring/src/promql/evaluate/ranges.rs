@@ -13,7 +13,7 @@ use crate::series::{Found, Sample, SelectionId};
 type Reduce<'a> = &'a dyn Fn(&Window) -> Option<f64>;
 
 impl Evaluator<'_> {
-    /// The beginning of a window, from which on nothing counts that is not later.
+    /// The exclusive start time of a window.
     fn begin(&self, end: i64, length: i64) -> i64 {
         end - length - i64::from(self.settings.windows == Windows::Closed)
     }
@@ -54,7 +54,7 @@ impl Evaluator<'_> {
         Ok(vector)
     }
 
-    /// What `reduce` makes of the window of each series. `reads` says how much of a window it needs.
+    /// Applies `reduce` to the window of each series. `reads` specifies which samples it needs.
     pub(super) fn over(
         &mut self,
         range: &Expression,
@@ -106,7 +106,7 @@ impl Evaluator<'_> {
         let from = to - length;
         // An error drops what has been collected.
         let mut series = part.steps.take().unwrap_or_default();
-        // At multiples of the step, whenever it is asked.
+        // Steps are aligned to multiples of the step size, regardless of the evaluation time.
         let mut at = self.begin(to, *length).div_euclid(step) * step + step;
         while at <= to {
             let vector = self.vector(inner, &mut part.operands[0], at)?;

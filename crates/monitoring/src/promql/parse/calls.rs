@@ -8,7 +8,7 @@ use crate::promql::lex::Token;
 use crate::promql::{Refusal, functions};
 
 impl Parser<'_> {
-    /// The grouping stands before or behind the parentheses.
+    /// Parses an aggregation's arguments and its `by` or `without` clause, which can come before or after them.
     fn grouped<T>(&mut self, inner: impl Fn(&mut Self) -> Result<T, Refusal>) -> Result<(T, Grouping), Refusal> {
         let before = self.grouping()?;
         self.expect("(")?;
@@ -32,7 +32,7 @@ impl Parser<'_> {
         Ok(Expression::Aggregate { aggregation, number: Box::new(number), of: Box::new(of), grouping })
     }
 
-    /// Counts the elements by one label more, which holds the value.
+    /// Parses `count_values` as a `count` that also groups by a new label, which holds the sample value.
     pub(super) fn count_values(&mut self) -> Result<Expression, Refusal> {
         let ((label, of), mut grouping) = self.grouped(|parser| {
             let label = parser.text()?;

@@ -12,7 +12,7 @@ use super::lex::{self, Token};
 use super::{Query, Refusal, Selector};
 use crate::matcher::{Comparison, Matcher, re2};
 
-/// More would be deeper than the stack, and is nothing that a person wrote.
+/// The maximum number of subexpressions. It prevents stack overflow, and is far above any hand-written query.
 const PARTS_MAX: usize = 200;
 
 /// Parses any valid expression. The query records the first part of it that cannot be evaluated here.
@@ -54,7 +54,7 @@ impl<'a> Parser<'a> {
         self.tokens[self.next].0
     }
 
-    /// The next word; at the end there is always one more end.
+    /// Consumes the next token. At the end of the input it keeps returning `End`.
     fn take(&mut self) -> Token<'a> {
         let token = self.peek().clone();
         self.next = (self.next + 1).min(self.tokens.len() - 1);
@@ -127,7 +127,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Operators that bind tighter than `above`, and what stands between them.
+    /// Parses an expression whose binary operators all have a higher precedence than `above`.
     fn expression(&mut self, above: u8) -> Result<Expression, Refusal> {
         self.parts += 1;
         if self.parts > PARTS_MAX {
@@ -145,13 +145,13 @@ impl<'a> Parser<'a> {
             self.take();
             let is_bool = self.takes_name("bool");
             let matching = self.matching(operator)?;
-            // 2 ^ 3 ^ 2 is 2 ^ 9.
+            // `^` is right-associative: 2 ^ 3 ^ 2 is 2 ^ 9.
             let right = self.expression(if operator == Operator::Power { binds - 1 } else { binds })?;
             left = binary(operator, [left, right], is_bool, matching).map_err(|message| Refusal::new(at, message))?;
         }
     }
 
-    /// `-2 ^ 2` is -4, and `-a * b` is (-a) * b.
+    /// Parses an optional unary sign and its operand. `-2 ^ 2` is -4, and `-a * b` is `(-a) * b`.
     fn signed(&mut self) -> Result<Expression, Refusal> {
         let at = self.at();
         let is_negative = self.takes("-");
@@ -322,7 +322,7 @@ impl<'a> Parser<'a> {
         Ok(Expression::Select(Selector::new(matchers)))
     }
 
-    /// Names in parentheses.
+    /// Parses a parenthesised list of label names.
     fn labels(&mut self) -> Result<Vec<String>, Refusal> {
         let mut labels = Vec::new();
         self.expect("(")?;
@@ -350,7 +350,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// `on (job) group_left (team)`
+    /// Parses an optional vector matching clause, such as `on (job) group_left (team)`.
     fn matching(&mut self, operator: Operator) -> Result<Option<Matching>, Refusal> {
         let labels = if self.takes_name("on") {
             Grouping::By(self.labels()?)
