@@ -9,7 +9,7 @@
 //! so a healthy group costs nothing between decisions.
 //!
 //! A member that has lost its disk has forgotten its votes, and voting again could elect two leaders. It therefore
-//! stays down until an operator replaces it (`council/replacement.rs`). Likewise, etcd refuses to start a member that
+//! stays down until an operator replaces it (`consensus/replacement.rs`). Likewise, etcd refuses to start a member that
 //! "has already been bootstrapped".
 //!
 //! Not modelled: network faults between members other than partitions and latency, and slow machines.
@@ -70,20 +70,21 @@ pub struct CouncilSettings {
     pub checked: bool,
 }
 
-/// A member of a council.
+/// Identifies a member of a consensus group.
 pub(crate) type Seat = (ConsensusGroupId, MemberId);
 
-/// How long the members have been up when the world begins: long enough to have a leader, however patient they are.
+/// How long the members have been running at the start of the run: long enough to elect a leader, even with long
+/// election timeouts.
 const AGE: SimDuration = SimDuration::from_secs(600);
 
 /// What an injection does to a member.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum MemberFault {
-    /// It does not run, and has lost this.
+    /// The member is down, and has lost this part of its state.
     Silence(Loss),
-    /// Its disk takes so many times as long.
+    /// The member's disk operations are slower by this factor.
     Disk(f64),
-    /// Its clock is wrong.
+    /// The member's clock is skewed.
     Clock(ClockSkew),
 }
 
@@ -92,20 +93,20 @@ pub(crate) enum MemberFault {
 pub struct ConsensusGroup {
     group: Group<Option<Box<Checks>>>,
     places: Vec<Place>,
-    /// Who leads, and since which term: who is elected again knows nothing of what it was told before.
+    /// The leader and its term. The term distinguishes a re-elected leader, which has forgotten its earlier requests.
     leader: Option<(MemberId, Term)>,
     troubles: Vec<(InjectionId, MemberId, MemberFault)>,
-    /// Whose disks are empty.
+    /// The members whose disks are empty.
     blank: Members,
-    /// Who is being replaced, one after the other.
+    /// The pending member replacements, which run one at a time.
     replacing: VecDeque<Replacement>,
-    /// Whom each member cannot reach.
+    /// For each member, the members that it cannot reach.
     cuts: Vec<Members>,
     /// The one-way latency between each pair of members without faults.
     distances: Vec<Vec<SimDuration>>,
     /// The latency that faults add between two members, if any.
     delays: Vec<(MemberId, MemberId, SimDuration)>,
-    /// When the members are to be looked at again.
+    /// The pending wake-up for the group's next event.
     wake: Option<(Time, EventHandle)>,
 }
 
@@ -121,7 +122,7 @@ pub struct Status {
 }
 
 impl ConsensusGroup {
-    /// Members that have been up for a while, with chance of `seed`.
+    /// Creates a group that has already been running for a while, with randomness from `seed`.
     pub(crate) fn new(settings: &CouncilSettings, seed: Seed) -> ConsensusGroup {
         let CouncilSettings { group, places, distances, checked } = settings;
         let mut members = Group::new(group, seed, checked.then(Box::default));
@@ -150,22 +151,21 @@ impl ConsensusGroup {
         }
     }
 
-    /// Lets the members catch up with the world, to the next thing that is up to their owner.
+    /// Advances the members towards `now`, and returns the next output that the group's owner must handle.
     pub(crate) fn next(&mut self, now: Time) -> Option<(MemberId, Output)> {
         self.group.next(now + AGE)
     }
 
-    /// Lets something happen to a member now.
+    /// Passes an input to a member.
     pub(crate) fn step(&mut self, id: MemberId, input: Input<'_>) {
         self.group.step(id, input);
     }
 
-    /// A member.
     pub(crate) fn member(&self, id: MemberId) -> &Member {
         self.group.member(id)
     }
 
-    /// All of them.
+    /// Returns the ids of all members.
     pub(crate) fn ids(&self) -> impl Iterator<Item = MemberId> + use<> {
         (0..self.places.len() as u8).map(MemberId)
     }
@@ -185,12 +185,12 @@ impl ConsensusGroup {
         self.group.is_stalled(id)
     }
 
-    /// The injections that members suffer from.
+    /// Returns the active fault injections that affect members.
     pub(crate) fn injections(&self) -> impl Iterator<Item = InjectionId> {
         self.troubles.iter().map(|(injection, ..)| *injection)
     }
 
-    /// Whether nothing befalls them at present.
+    /// Whether no fault, lost disk or replacement currently affects the group.
     pub(crate) fn is_well(&self) -> bool {
         let is_whole = self.blank.is_empty() && self.replacing.is_empty();
         is_whole && self.troubles.is_empty() && self.delays.is_empty() && self.cuts.iter().all(|cut| cut.is_empty())
@@ -201,17 +201,17 @@ impl ConsensusGroup {
         !self.cuts[from.index()].contains(to)
     }
 
-    /// Where a member is.
+    /// Returns the location of a member.
     pub(crate) fn place(&self, id: MemberId) -> Place {
         self.places[id.index()]
     }
 
-    /// Who leads, as of the last look.
+    /// Returns the leader as of the last call of `refresh_leader`.
     pub(crate) fn leader(&self) -> Option<MemberId> {
         self.leader.map(|(id, _)| id)
     }
 
-    /// Looks who leads. True if it is another one than before, or the same by another election.
+    /// Updates the cached leader. Returns true if the leader or its term has changed.
     pub(crate) fn has_news(&mut self) -> bool {
         let leader = leader(&self.group, &self.cuts);
         std::mem::replace(&mut self.leader, leader) != leader
@@ -226,23 +226,23 @@ impl ConsensusGroup {
         })
     }
 
-    /// The first promise that was broken, if it is watched.
+    /// Returns the first guarantee that was violated, if checks are enabled.
     pub(crate) fn broken(&self) -> Option<Rule> {
         self.group.watch().as_ref()?.violation().map(|violation| violation.rule)
     }
 
-    /// Who watches, to be told of what the members do not know.
+    /// Returns the safety checker, if enabled, so that the owner can report what clients have observed.
     pub(crate) fn checks(&mut self) -> Option<&mut Checks> {
         self.group.watch_mut().as_deref_mut()
     }
 
-    /// The event has come that was to wake the members' owner: otherwise it would be taken for one that is still to come.
+    /// Records that the wake-up event has fired, so that it no longer counts as pending.
     pub(crate) fn woken(&mut self) {
         self.wake = None;
     }
 
-    /// `event` comes when something happens among the members, and not before. True if one of them was taken out just now:
-    /// who has asked it has to ask another one.
+    /// Schedules `event` for the time of the group's next internal event. Returns true if a member has just been
+    /// removed, in which case its clients must switch to another member.
     pub(crate) fn schedule_next_step(&mut self, cx: &mut Cx<'_, World>, of: ConsensusGroupId, event: Event) -> bool {
         let blank = self.blank;
         if let Some(member) = self.go_on_replacing(cx.now) {
@@ -262,7 +262,7 @@ impl ConsensusGroup {
         !self.blank.without_all(blank).is_empty()
     }
 
-    /// The members that fit and are up, the leader first.
+    /// Returns the running members that match `target`, the leader first.
     fn fitting(&self, target: &Target) -> Vec<MemberId> {
         let fits = |id: &MemberId| {
             let Place { region, zone, .. } = self.place(*id);
@@ -273,7 +273,7 @@ impl ConsensusGroup {
         fitting
     }
 
-    /// Members are as what befalls them says. True if anything was said anew.
+    /// Edits the list of active faults and applies the difference to the members. Returns whether the list changed.
     fn change(&mut self, change: impl FnOnce(&mut Vec<(InjectionId, MemberId, MemberFault)>)) -> bool {
         let before = self.troubles.clone();
         change(&mut self.troubles);
@@ -292,7 +292,7 @@ impl ConsensusGroup {
         true
     }
 
-    /// A member has these troubles now, and had others before.
+    /// Updates a member whose active faults have changed.
     fn suffer(&mut self, id: MemberId, was: &[MemberFault], is: &[MemberFault]) {
         let slowness = is.iter().map(|trouble| if let MemberFault::Disk(factor) = trouble { *factor } else { 1.0 });
         self.group.slow_disk(id, slowness.product());
@@ -316,13 +316,13 @@ impl ConsensusGroup {
         }
     }
 
-    /// A member's disk is empty: it is away until it is replaced.
+    /// Erases a member's disk. The member stays down until it is replaced.
     fn lose_disk(&mut self, id: MemberId) {
         self.blank = self.blank.with(id);
         self.group.crash(id, Loss::Disk);
     }
 
-    /// If this member leads, it begins to hand over to whoever has most of its log.
+    /// If this member is the leader, starts a leadership transfer to the most up-to-date voter that it can reach.
     fn hand_over(&mut self, id: MemberId) {
         let leader = self.member(id);
         let voters = leader.configuration().voters.without(id);
@@ -343,7 +343,7 @@ impl ConsensusGroup {
         before != self.delays
     }
 
-    /// Whom each member cannot reach from now on. True if that is news.
+    /// Sets the members that each member cannot reach. Returns whether that is a change.
     fn cut(&mut self, cuts: Vec<Members>) -> bool {
         let is_news = cuts != self.cuts;
         if is_news {
@@ -354,7 +354,7 @@ impl ConsensusGroup {
     }
 }
 
-/// Who leads a group, and in which term. Who is cut off from most of the others does not, whatever it thinks.
+/// Returns a group's leader and its term. A leader that is partitioned from the majority does not count.
 fn leader(group: &Group<Option<Box<Checks>>>, cuts: &[Members]) -> Option<(MemberId, Term)> {
     let id = group.leader()?;
     let is_reached =
@@ -364,7 +364,7 @@ fn leader(group: &Group<Option<Box<Checks>>>, cuts: &[Members]) -> Option<(Membe
 }
 
 impl World {
-    /// All councils: that of the control plane first.
+    /// Returns all consensus groups, those of control planes first.
     pub fn councils(&self) -> impl Iterator<Item = (ConsensusGroupId, &ConsensusGroup)> {
         let others = self.components.entries().filter_map(|(id, component)| {
             component.council().map(|council| (ConsensusGroupId::Component(id), council))
@@ -380,7 +380,7 @@ impl World {
         }
     }
 
-    /// Lets the members of a council catch up with the world; what they have agreed on takes effect.
+    /// Advances a consensus group to the current time, and applies what it has committed.
     fn convene(&mut self, cx: &mut Cx<'_, World>, id: ConsensusGroupId) {
         match id {
             ConsensusGroupId::ControlPlane => self.convene_control_plane(cx, 0),
@@ -389,7 +389,7 @@ impl World {
         }
     }
 
-    /// Tells who leads each council when the world begins.
+    /// Records the initial leader of each consensus group at the start of the run.
     pub(crate) fn start_councils(&mut self, cx: &mut Cx<'_, World>) {
         let ids: Vec<ConsensusGroupId> = self.councils().map(|(id, _)| id).collect();
         for id in ids {
@@ -405,8 +405,8 @@ impl World {
         seats.filter(|(.., place)| zones.contains(&place.zone)).map(|(of, id, _)| (of, id)).collect()
     }
 
-    /// The members that a target means: so many, of those that are up, the leader first; or, if places are meant, those
-    /// first whose member is gone. With a cluster per region, that many of each control plane in the target.
+    /// Selects up to `count` members that match `target`: running members with the leader first or, for `Hits::Seats`,
+    /// failed members first. With a cluster per region, it selects that many from each control plane in the target.
     pub(crate) fn first_members(
         &mut self,
         cx: &mut Cx<'_, World>,
@@ -431,7 +431,7 @@ impl World {
         members
     }
 
-    /// Something befalls members until this injection is over.
+    /// Applies a fault to members until the injection ends.
     pub(crate) fn trouble_members(
         &mut self,
         cx: &mut Cx<'_, World>,
@@ -445,17 +445,17 @@ impl World {
         });
     }
 
-    /// Members lose all that is on their disks, and are away until they are replaced.
+    /// Erases the disks of members, which stay down until they are replaced.
     pub(crate) fn lose_disks(&mut self, cx: &mut Cx<'_, World>, members: &[Seat]) {
         self.for_members(cx, members, ConsensusGroup::lose_disk);
     }
 
-    /// Those of these members that lead begin to hand over.
+    /// Starts a leadership transfer on each of these members that is a leader.
     pub(crate) fn hand_over(&mut self, cx: &mut Cx<'_, World>, members: &[Seat]) {
         self.for_members(cx, members, ConsensusGroup::hand_over);
     }
 
-    /// Whether any of these members leads and waits for somebody to take that over.
+    /// Whether any of these members has a leadership transfer in progress.
     pub(crate) fn are_handing_over(&self, members: &[Seat]) -> bool {
         let is_handing_over = |(of, id): &Seat| {
             let mut councils = self.councils().filter(|(other, _)| other == of);
@@ -464,7 +464,7 @@ impl World {
         members.iter().any(is_handing_over)
     }
 
-    /// New members take the places of these, on machines that boot for so long.
+    /// Replaces these members with new ones, whose machines take `boot` to start.
     pub(crate) fn replace_members(&mut self, cx: &mut Cx<'_, World>, members: &[Seat], boot: SimDuration) {
         self.for_members(cx, members, |council, id| council.replace(id, boot));
     }
@@ -476,13 +476,13 @@ impl World {
         });
     }
 
-    /// Members are free of one injection, and well if nothing else holds them.
+    /// Removes the faults of one injection. Members recover unless another fault affects them.
     pub(crate) fn free_members(&mut self, cx: &mut Cx<'_, World>, injection: InjectionId) {
         self.change_councils(cx, |_, council| council.change(|troubles| troubles.retain(|(by, ..)| *by != injection)));
         self.part_members(cx);
     }
 
-    /// Members reach each other as far as partitions let them.
+    /// Applies the current network partitions to the links between members.
     pub(crate) fn part_members(&mut self, cx: &mut Cx<'_, World>) {
         let links = self.chaos.links();
         let cuts = |(of, council): (ConsensusGroupId, &ConsensusGroup)| {
@@ -516,7 +516,7 @@ impl World {
         }
     }
 
-    /// Tells what one would learn of each member who asked it now.
+    /// Records the current status of each member.
     pub(crate) fn survey_members(&self, cx: &mut Cx<'_, World>) {
         for (of, council) in self.councils() {
             council.status().for_each(|(member, status)| cx.emit(Fact::Asked { of, member, status }));
@@ -531,7 +531,7 @@ impl World {
         let ids: Vec<ConsensusGroupId> = self.councils().map(|(id, _)| id).collect();
         for id in ids {
             self.convene(cx, id);
-            // Most faults are about others, and are not to change when members elect.
+            // Most faults do not affect the group, and must not change the timing of its elections.
             if self.council_mut(id).is_some_and(|council| change(id, council)) {
                 self.convene(cx, id);
             }

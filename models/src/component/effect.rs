@@ -10,26 +10,26 @@ use crate::ids::{ComponentId, ReplicaId};
 /// Something that a component did for a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Effect {
-    /// Which component.
+    /// The component that caused the effect.
     pub component: ComponentId,
-    /// What.
+    /// The kind of effect.
     pub deed: SideEffect,
-    /// The task's id as a word.
+    /// The task's id, encoded as a `u64`.
     pub task: u64,
-    /// The number of its customer's request, and where it runs; unknown once it has ended.
+    /// The number of the original client request, and the replica that runs the task. `None` if the task has ended.
     pub by: Option<(u64, ReplicaId)>,
 }
 
 /// What a component did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SideEffect {
-    /// A ledger has it as done.
+    /// A ledger recorded the operation as completed.
     Done,
-    /// And that not for the first time.
+    /// A ledger recorded an operation that had already been completed before.
     DoneAgain,
-    /// A copy has taken a write.
+    /// A database replica accepted a write.
     Written,
-    /// A write that was acknowledged is gone: the oldest of those that go at once.
+    /// An acknowledged write was lost. If several are lost together, only the oldest is reported.
     Lost,
     /// A read has missed a write that was acknowledged.
     Stale,

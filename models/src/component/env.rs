@@ -75,25 +75,26 @@ impl<'q> Env<'_, 'q> {
         self.cx.emit(Fact::Shard { component: self.id, shard, reading, value });
     }
 
-    /// Tells who follows requests what it did for this one.
+    /// Reports a side effect of the current request to the effect listener, if there is one.
     pub(super) fn did(&self, user: &AccessContext, deed: SideEffect) {
         self.tell_effect(deed, user.task.word(), Some((user.request.number(), user.replica)));
     }
 
-    /// The same of a task that may have ended long ago.
+    /// Reports a side effect of a task that may have ended already.
     pub(super) fn tell_effect(&self, deed: SideEffect, task: u64, by: Option<(u64, ReplicaId)>) {
         if let Some(effects) = self.effects {
-            // Who listens no longer has heard enough.
+            // A listener that has closed its channel needs no more effects.
             let _ = effects.send(Effect { component: self.id, deed, task, by });
         }
     }
 
-    /// Tells a value of what it says of a guest: an index in [`Settings::readings_of_guests`](super::Settings::readings_of_guests).
+    /// Records `value` for a metric of a guest. `reading` is its index in
+    /// [`Settings::readings_of_guests`](super::Settings::readings_of_guests).
     pub(super) fn tell_of(&mut self, guest: &Guest, reading: u8, value: u64) {
         self.cx.emit(Fact::Component { component: guest.id, reading: guest.readings + reading, value });
     }
 
-    /// Tells a guest that so many compute by turns on a replica's GPUs; 0 if it is not there any longer.
+    /// Notifies a guest of the number of models that time-share a replica's GPUs. 0 means that the guest was unloaded.
     pub(super) fn take_turns(&mut self, guest: &Guest, replica: ReplicaId, models: u32) {
         self.agenda.push_back(Due::TakeTurns(guest.id, replica, models));
     }
@@ -135,7 +136,8 @@ impl<'q> Env<'_, 'q> {
         self.agenda.push_back(Due::Admit(call, 0));
     }
 
-    /// The replica of a service to which its balancer sends a connection from this one, if it knows any.
+    /// Returns the replica to which the load balancer of `service` sends a new connection from `from`, if it has a
+    /// backend.
     pub(super) fn place_connection(
         &mut self,
         service: ServiceId,
@@ -158,7 +160,7 @@ impl<'q> Env<'_, 'q> {
             None,
             &mut Choice::new(key, region, &[], &mut chance).in_zone(zone),
         );
-        // Who scales a service from nothing goes by that.
+        // Autoscalers use this count to scale a service up from zero.
         service.unserved += u64::from(placed.is_none());
         placed
     }
@@ -186,17 +188,18 @@ impl<'q> Env<'_, 'q> {
         Runtime { cx, requests, servers, links, network, cluster }
     }
 
-    /// Opens a pooled connection to a replica, if that listens and has room.
+    /// Opens a pooled connection to a replica, if the replica is listening and below its connection limit.
     pub(super) fn open_connection(&mut self, to: ReplicaId) -> Option<ConnectionId> {
         self.connection_runtime().open_pooled(to)
     }
 
-    /// Closes a pooled connection, even if it is lent.
+    /// Closes a pooled connection, even if it is in use.
     pub(super) fn close_connection(&mut self, id: ConnectionId) {
         self.connection_runtime().close(id);
     }
 
-    /// A replica's program has ended: nobody will hear what comes over the connections that its tasks have.
+    /// Detaches the connections held by the tasks of a replica whose process has exited, so that their responses are
+    /// ignored.
     pub(super) fn disown_connections(&mut self, replica: ReplicaId) {
         self.requests.disown_connections(replica);
     }
@@ -206,13 +209,13 @@ impl<'q> Env<'_, 'q> {
         &mut self.requests.connections
     }
 
-    /// Whether messages from one replica to another get there and back.
+    /// Whether two replicas can exchange messages in both directions.
     pub(super) fn are_in_touch(&self, one: Option<ReplicaId>, other: ReplicaId) -> bool {
         let is_lost = self.servers[other].reachability == Reachability::Unreachable;
         !is_lost && one.is_none_or(|one| !self.are_apart(Side::Replica(one), Side::Replica(other)))
     }
 
-    /// Whether a replica lets another open connections.
+    /// Whether `to` accepts new connections from `from`.
     pub(super) fn lets_in(&self, from: ReplicaId, to: ReplicaId) -> bool {
         let (from, to) = (Side::Replica(from), Side::Replica(to));
         !(self.links.are_disturbed() && self.links.are_refused(from, to, self.servers, self.cluster))
@@ -245,17 +248,18 @@ impl<'q> Env<'_, 'q> {
         self.requests.lower(task, to);
     }
 
-    /// The task that waits for this one's answer, if one does.
+    /// Returns the task that is waiting for the response of `task`, if any.
     pub(super) fn caller(&self, task: TaskId) -> Option<TaskId> {
         self.requests.caller(task)
     }
 
-    /// The service whose pods a set has.
+    /// Returns the service that a ReplicaSet belongs to.
     pub(super) fn service_of(&self, replica_set: ReplicaSetId) -> ServiceId {
         self.cluster.replica_sets()[replica_set].service
     }
 
-    /// The version of a service on whose behalf a task runs: the one that called last, if several did.
+    /// Returns the version of `service` in a task's call chain. If the service occurs more than once, the nearest
+    /// caller counts.
     pub(super) fn version(&self, task: TaskId, service: ServiceId) -> Option<ReplicaSetId> {
         let mut task = Some(task);
         while let Some(id) = task {
@@ -273,7 +277,7 @@ impl<'q> Env<'_, 'q> {
         self.cluster.replica_sets()[version].released
     }
 
-    /// Where a replica is.
+    /// Returns the region, zone and node of a replica.
     pub(super) fn place(&self, replica: ReplicaId) -> Place {
         self.servers[replica].settings.place
     }
@@ -283,17 +287,17 @@ impl<'q> Env<'_, 'q> {
         self.network.round_trip(self.network.route(from, to)) / 2
     }
 
-    /// How long this message takes from one place to another; `None` if it gets lost.
+    /// Samples the network delay of one message between two places. Returns `None` if the message is lost.
     pub(super) fn delay(&self, from: Place, to: Place, draws: &mut RequestRng) -> Option<SimDuration> {
         self.network.delay(self.network.route(from, to), draws)
     }
 
-    /// What time it is by a replica's clock.
+    /// Returns the current time on a replica's own clock.
     pub(super) fn clock(&self, replica: ReplicaId) -> Time {
         self.servers[replica].clock(self.now)
     }
 
-    /// How many times as long as on an idle server work takes that a replica does beside its requests.
+    /// Returns the factor by which a replica's background work is slower than on an idle server.
     pub(super) fn slowness(&self, replica: ReplicaId) -> f64 {
         let replica = &self.servers[replica];
         let cores = self.servers[replica.service].shared_cores();
@@ -301,28 +305,29 @@ impl<'q> Env<'_, 'q> {
         crowd / replica.settings.speed
     }
 
-    /// How many times as fast as usual a replica's processor is, and its GPUs.
+    /// Returns the speeds of a replica's CPU and GPUs, as multiples of their normal speeds.
     pub(super) fn speeds(&self, replica: ReplicaId) -> (f64, f64) {
         let settings = &self.servers[replica].settings;
         (settings.speed * self.servers.cpu_share(replica), settings.gpu_speed)
     }
 
-    /// Whether somebody still waits for what a task does; nobody does for an errand, which is done all the same.
+    /// Whether a task's result is still needed. A background task runs to completion although no caller waits for it.
     pub(super) fn is_awaited(&self, task: TaskId) -> bool {
         self.requests.is_awaited(task)
     }
 
-    /// How many tokens the prompt and the answer of a request have.
+    /// Returns the numbers of prompt tokens and output tokens of a request.
     pub(super) fn tokens(&self, user: &AccessContext) -> (u32, u32) {
         self.requests.tokens(user.customer, user.request)
     }
 
-    /// Whether a replica and a member that keeps this component reach each other.
+    /// Whether a replica and a member of this component's consensus group can reach each other.
     pub(super) fn reaches(&self, replica: ReplicaId, member: MemberId, place: Place) -> bool {
         !self.are_apart(Side::Replica(replica), Side::Member(ConsensusGroupId::Component(self.id), member, place))
     }
 
-    /// Wakes this component with this number when something happens among its members. True if one of them was taken out.
+    /// Schedules a wake-up with `number` for the next event in this component's consensus group. Returns true if a
+    /// member was removed.
     pub(super) fn schedule_next_step(&mut self, council: &mut ConsensusGroup, number: u64) -> bool {
         council.schedule_next_step(self.cx, ConsensusGroupId::Component(self.id), Event::Component(self.id, number))
     }
@@ -333,14 +338,15 @@ impl<'q> Env<'_, 'q> {
         (service, upstream / self.servers[service].subsets())
     }
 
-    /// The first of those that have copies of the same data as a replica: itself, where nobody has.
+    /// Returns the first of the replicas that hold the same data as `replica`, or `replica` itself if its service holds
+    /// no data.
     pub(super) fn first_copy(&self, replica: ReplicaId) -> ReplicaId {
         let service = &self.servers[self.servers[replica].service];
         let copies = &service.upstreams[usize::from(self.servers[replica].upstream)].replicas;
         if service.data.is_some() { copies[0] } else { replica }
     }
 
-    /// Whether another replica that has a copy of the same data is there.
+    /// Whether another replica that holds the same data is listening.
     pub(super) fn has_twin(&self, replica: ReplicaId) -> bool {
         let service = &self.servers[self.servers[replica].service];
         let copies = &service.upstreams[usize::from(self.servers[replica].upstream)].replicas;
@@ -361,7 +367,7 @@ impl<'q> Env<'_, 'q> {
         self.agenda.push_back(Due::Tell(replica, ProcessEvent::Leads));
     }
 
-    /// Who connects to the servers of this replica's shard finds it from now on.
+    /// Routes all new connections for this replica's shard to this replica.
     pub(super) fn point_to(&mut self, replica: ReplicaId) {
         let Replica { service, upstream, backend, .. } = self.servers[replica];
         let service = &mut self.servers[service];
@@ -375,14 +381,14 @@ impl<'q> Env<'_, 'q> {
         }
     }
 
-    /// Tells that a replica leads from now on.
+    /// Records that a replica has become the leader.
     pub(super) fn tell_elected(&mut self, replica: ReplicaId) {
         if let Some(leader) = self.affected(replica) {
             self.cx.emit(Fact::Elected { leader });
         }
     }
 
-    /// A replica leads no more. False if it did not.
+    /// Removes a replica's leadership. Returns false if it was not the leader.
     pub(super) fn depose(&mut self, replica: ReplicaId) -> bool {
         let backend = self.servers[replica].backend;
         let pool = self.servers.pool_of(replica);
@@ -399,7 +405,7 @@ impl<'q> Env<'_, 'q> {
         self.requests.note_declined_failover(self.now, self.servers[replica].service, lag, limit);
     }
 
-    /// A replica gives up to lead though nobody has told it to. False if it did not lead.
+    /// Makes a replica give up its leadership voluntarily. Returns false if it was not the leader.
     pub(super) fn step_down(&mut self, replica: ReplicaId) -> bool {
         let has_led = self.depose(replica);
         if let Some(leader) = self.affected(replica).filter(|_| has_led) {
@@ -408,34 +414,34 @@ impl<'q> Env<'_, 'q> {
         has_led
     }
 
-    /// What runs on a replica, if it is a pod.
+    /// Returns the pod that runs a replica, if any.
     fn affected(&self, replica: ReplicaId) -> Option<Affected> {
         let record = &self.cluster[self.servers[replica].pod?];
         Some(Affected::Pod(record.replica_set, record.serial))
     }
 
-    /// What a replica's chance goes by.
+    /// Returns the stable identity from which a replica's random streams are derived.
     pub(super) fn identity(&self, replica: ReplicaId) -> u64 {
         self.servers[replica].pod.map_or(0, |pod| self.cluster.identity_of_pod(pod))
     }
 
-    /// Whether the pod that had this identity on a replica is there no longer, or is being deleted: others come for it.
+    /// Whether the pod with `identity` on this replica has been deleted or is terminating, so that it will be replaced.
     pub(super) fn is_gone(&self, replica: ReplicaId, identity: u64) -> bool {
         let pod = self.servers[replica].pod.and_then(|pod| self.cluster.pod(pod));
         self.identity(replica) != identity || pod.is_some_and(|pod| pod.deleting.is_some())
     }
 
-    /// Whether a replica's program stands still.
+    /// Whether a replica's process is paused.
     pub(super) fn is_paused(&self, replica: ReplicaId) -> bool {
         self.servers[replica].is_paused()
     }
 
-    /// Tells that the members that keep this component have broken a promise.
+    /// Records that this component's consensus group has violated a safety guarantee.
     pub(super) fn tell_broken(&mut self, rule: Rule) {
         self.cx.emit(Fact::Broken { of: ConsensusGroupId::Component(self.id), rule });
     }
 
-    /// Tells who leads the members that keep this component.
+    /// Records the current leader of this component's consensus group.
     pub(super) fn tell_leader(&mut self, leader: Option<MemberId>) {
         self.cx.emit(Fact::Led { of: ConsensusGroupId::Component(self.id), leader });
     }
@@ -460,7 +466,7 @@ impl World {
         self.components.push(component)
     }
 
-    /// Lets a component act.
+    /// Calls `action` with a component and its environment.
     pub(crate) fn ask_component<R>(
         &mut self,
         cx: &mut Cx<'_, World>,
@@ -488,7 +494,7 @@ impl World {
         self.chaos.for_components().2.set_timeout(id, timeout);
     }
 
-    /// Components learn of the replicas that no pod runs: they have listened all along.
+    /// Notifies the components of the replicas that run outside Kubernetes, which listen from the start of the run.
     pub(crate) fn start_components(&mut self, cx: &mut Cx<'_, World>) {
         if self.components.is_empty() {
             return;
@@ -501,7 +507,7 @@ impl World {
         }
     }
 
-    /// Whether a component waits for a replica, or somebody who has a connection to it, and its balancer does not know of that.
+    /// Whether a replica has traffic that bypasses its load balancer: a call from a component, or a pooled connection.
     pub(crate) fn is_called_by_component(&self, replica: ReplicaId) -> bool {
         let is_there = |call: &CallRecord| matches!(call.origin, Origin::Component { to, .. } if to == replica);
         !self.components.is_empty()
@@ -519,7 +525,7 @@ impl World {
         }
     }
 
-    /// Components learn what has become of a replica's program.
+    /// Notifies all components of a lifecycle event of a replica's process.
     pub(crate) fn tell_components(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, program: ProcessEvent) {
         for id in self.components.ids() {
             self.ask_component(cx, id, |component, env| component.changed(env, replica, program));

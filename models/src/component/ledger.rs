@@ -92,11 +92,11 @@ impl Settings for Ledger {
 #[derive(Clone)]
 struct Entries {
     settings: Ledger,
-    /// When each operation was done last, and whether its answer is wrong.
+    /// When each operation last completed, and whether its response was silently wrong.
     done: BTreeMap<u64, (Time, bool)>,
-    /// The same, the oldest first.
+    /// The completed operations, oldest first, for expiry.
     in_order: VecDeque<(Time, u64)>,
-    /// Who is at it, and who waits for that.
+    /// The operations in progress, each with the duplicate requests that wait for it.
     at_it: BTreeMap<u64, VecDeque<TaskId>>,
 }
 
@@ -113,7 +113,7 @@ impl Entries {
     }
 }
 
-/// Somebody gets the answer that there was when it was done.
+/// Gives a duplicate request the response of the original operation.
 fn answer_as_then(env: &mut Env<'_, '_>, task: TaskId, is_wrong: bool) -> Admission {
     env.emit(AVOIDED, 1);
     if is_wrong {
@@ -155,7 +155,7 @@ impl ComponentModel for Entries {
         }
     }
 
-    /// It was not done: the next who waits for it tries.
+    /// If the running attempt is abandoned, the next waiting duplicate performs the operation.
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
         let operation = user.request.number();
         let Some(waiting) = self.at_it.get_mut(&operation) else { return };

@@ -113,7 +113,7 @@ impl Settings for Lock {
 #[derive(Clone)]
 struct Locks {
     settings: Lock,
-    /// By replica, or under `None` if the lock is shared.
+    /// The semaphore of each replica, or a single one under `None` if the lock is shared.
     semaphores: BTreeMap<Option<ReplicaId>, Semaphore>,
     /// The releases of a shared lock that have not arrived yet, by timer number.
     releases: BTreeMap<u64, Release>,
@@ -126,7 +126,7 @@ struct Locks {
 #[derive(Clone, Default)]
 struct Semaphore {
     holders: usize,
-    /// By timer number, which is the order of arrival.
+    /// The waiting tasks by timer number, which is their order of arrival.
     waiting: BTreeMap<u64, Waiter>,
 }
 

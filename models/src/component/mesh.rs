@@ -69,7 +69,7 @@ struct Fleet {
     settings: Mesh,
     users: BTreeSet<ServiceId>,
     servers: BTreeMap<ReplicaId, Server>,
-    /// The replicas that are `Well`, and the number of those that are `OutOfThreads`.
+    /// The replicas that are `Healthy`. `failing` counts the replicas that are `OutOfThreads`.
     well: BTreeSet<ReplicaId>,
     failing: u64,
     rng: Rng,
@@ -78,7 +78,7 @@ struct Fleet {
 #[derive(Clone, Copy)]
 enum Server {
     Well,
-    /// The news that there are too many is on its way.
+    /// The fleet is too large, but gossip has not reached this replica yet.
     Unaware(EventHandle),
     OutOfThreads,
 }

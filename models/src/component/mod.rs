@@ -119,7 +119,7 @@ pub trait Settings {
         Vec::new()
     }
 
-    /// Returns the metrics recorded per shard with [`Env::tell_of_shard`].
+    /// Returns the metrics recorded per shard with [`Env::emit_for_shard`].
     fn readings_of_shards(&self) -> &'static [Reading] {
         &[]
     }

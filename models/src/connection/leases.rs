@@ -16,7 +16,7 @@ struct Lease {
 /// The leases of all pooled connections.
 #[derive(Clone, Default)]
 pub(crate) struct Leases {
-    /// By the connection's slot.
+    /// The lease of each connection, indexed by the connection's slot.
     leases: Vec<Lease>,
     /// The connection that each task borrowed last, by the task's slot.
     latest: Vec<Option<ConnectionId>>,

@@ -9,7 +9,7 @@ use crate::ids::{PodId, ReplicaId, ServiceId, TaskId, WorkloadId};
 use crate::place::RegionId;
 use crate::support::slots::SlotId;
 
-/// Names a connection until its owner drops it.
+/// Identifies a connection until its owner drops it.
 pub(crate) type ConnectionId = SlotId<Connection>;
 
 /// The IP address of a pod. A later pod can take over the replica, but not the address.
@@ -26,7 +26,7 @@ pub(crate) enum Client {
     Customer(WorkloadId, RegionId, u32),
 }
 
-/// What one client keeps for one service.
+/// Identifies a channel: the connections from one client to one service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ChannelKey {
     pub(crate) client: Client,
@@ -169,7 +169,7 @@ impl Connection {
         self.since
     }
 
-    /// Whether the server holds it.
+    /// Whether the server has accepted the connection and not closed it.
     pub(crate) fn is_accepted(&self) -> bool {
         self.server == ServerSide::Accepted
     }
@@ -178,7 +178,7 @@ impl Connection {
         if let ServerSide::Closed(closure) = self.server { Some(closure) } else { None }
     }
 
-    /// Whether it takes no new requests.
+    /// Whether the connection takes no new requests.
     pub(crate) fn is_draining(&self) -> bool {
         self.is_draining
     }
@@ -197,7 +197,7 @@ impl Connection {
         self.streams
     }
 
-    /// The requests since it opened.
+    /// The number of requests since the connection opened.
     pub(crate) fn requests(&self) -> u32 {
         self.requests
     }

@@ -23,13 +23,13 @@ pub(crate) enum Stream {
 /// The connections that end at one replica.
 #[derive(Clone, Copy, Debug, Default)]
 struct Ends {
-    /// The list of connections to it, oldest first.
+    /// The ends of the linked list of connections to the replica, oldest first.
     first: Option<ConnectionId>,
     last: Option<ConnectionId>,
     accepted: u32,
     pooled: u32,
     outbound: u32,
-    /// Whether it has released a connection since the latest sample.
+    /// Whether the replica has released a connection since the latest sample.
     has_released: bool,
 }
 
@@ -37,7 +37,7 @@ struct Ends {
 #[derive(Clone, Default)]
 pub(crate) struct ConnectionTable {
     connections: Slots<Connection>,
-    /// By replica.
+    /// The connection list and counts of each replica.
     ends: Vec<Ends>,
     /// The calls on each connection, by its slot.
     calls: Vec<Vec<CallId>>,

@@ -31,24 +31,25 @@ pub(super) struct Replacement {
     step: Step,
 }
 
-/// How far it has come.
+/// The current step of a replacement.
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    /// The old member is to be taken out.
+    /// The old member is being removed.
     Leaves,
-    /// The new one runs from then on.
+    /// The new machine is booting until this time.
     Boots(Time),
-    /// It is to belong to the group.
+    /// The new member is joining the group.
     Joins,
 }
 
 impl ConsensusGroup {
-    /// Has a new member take the place of this one, after those for whom that was said before.
+    /// Queues the replacement of a member.
     pub(super) fn replace(&mut self, id: MemberId, boot: SimDuration) {
         self.replacing.push_back(Replacement { id, boot, step: Step::Leaves });
     }
 
-    /// The members that fit: first those whose disks are empty, then others that are gone, and last the leader.
+    /// Returns the replaceable members that match `target`: those with empty disks first, then others that are down,
+    /// and the leader last.
     pub(super) fn seats(&self, target: &Target) -> Vec<MemberId> {
         let fits = |id: &MemberId| {
             let Place { region, zone, .. } = self.place(*id);
@@ -59,7 +60,7 @@ impl ConsensusGroup {
         seats
     }
 
-    /// Takes the next step in replacing somebody, if it can be taken. Says who votes now in the place of another.
+    /// Takes the next step of the current replacement, if possible. Returns the new member once it has become a voter.
     pub(super) fn go_on_replacing(&mut self, now: Time) -> Option<MemberId> {
         let Replacement { id, boot, step } = *self.replacing.front()?;
         if let Step::Boots(at) = step {
@@ -88,7 +89,7 @@ impl ConsensusGroup {
                 self.lose_disk(id);
                 self.replacing[0].step = Step::Boots(now + boot);
             }
-            // The new one has lost its disk as well.
+            // The new member has lost its disk too, so the replacement starts again.
             _ if self.blank.contains(id) => self.replacing[0].step = Step::Leaves,
             _ if voters.contains(id) => {
                 self.replacing.pop_front();
@@ -105,7 +106,7 @@ impl ConsensusGroup {
         self.step(leader, Input::Reconfigure { voters, learners });
     }
 
-    /// Whether those who run would still be most of the voters without this one.
+    /// Whether removing this member is safe: it is down anyway, or a majority of the remaining voters is running.
     fn can_spare(&self, id: MemberId, voters: Members) -> bool {
         let left = voters.without(id);
         let running = left.iter().filter(|other| self.is_up(*other)).count();
@@ -118,7 +119,7 @@ impl ConsensusGroup {
         leader.progress(id).is_some_and(|learner| 10 * learner.matched >= 9 * leader.log().last_index())
     }
 
-    /// When the next new machine runs.
+    /// Returns when the replacement machine finishes booting.
     pub(super) fn boots_at(&self, now: Time) -> Time {
         match self.replacing.front() {
             Some(Replacement { step: Step::Boots(at), .. }) if *at > now => *at,

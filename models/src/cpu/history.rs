@@ -58,7 +58,7 @@ impl CpuUsage {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
-    /// By service, since the latest sample.
+    /// The usage of each service since the latest sample.
     open: Vec<CpuUsage>,
     pub(super) samples: Vec<(Time, ServiceId, CpuUsage)>,
 }

@@ -97,7 +97,7 @@ struct Member {
 #[derive(Clone, Debug)]
 struct Host {
     scheduler: Scheduler<Job>,
-    /// By slot.
+    /// The owner of each control group, indexed by its slot in the scheduler.
     members: Vec<Option<Member>>,
     /// The pending event, and the time and group that it is for.
     timer: Option<(EventHandle, (Time, Slot))>,

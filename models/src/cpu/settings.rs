@@ -17,7 +17,7 @@ pub struct ProcessWarmUp {
 }
 
 impl ProcessWarmUp {
-    /// Says what is wrong with the settings, if anything.
+    /// Validates the settings.
     pub fn validate(&self) -> Result<(), SettingsError> {
         if !(self.slowdown > 1.0 && self.slowdown <= 1_000.0) {
             let found = self.slowdown;

@@ -48,7 +48,8 @@ fn simulate(cores: u64, groups: &[Group], jobs: &[Job]) -> (Vec<f64>, Scheduler<
     }
 }
 
-/// The same, tick by tick: each core runs a thread of the group that has had the least CPU time for its weight.
+/// A tick-by-tick reference for `simulate`: each core runs a thread of the group that has had the least CPU time for
+/// its weight.
 fn simulate_naively(cores: u64, groups: &[Group], jobs: &[Job]) -> Vec<f64> {
     const TICKS: u64 = 200;
     let mut left: Vec<u64> = jobs.iter().map(|(.., work)| (work * TICKS as f64) as u64).collect();
@@ -113,7 +114,7 @@ fn threads_run_at_full_speed_until_they_have_spent_the_quota_together() {
     assert_eq!(end(&[(0, 0, 50.0)]), 210.0);
     assert_eq!(end(&[(80, 0, 50.0)]), 210.0);
     assert_eq!(end(&[(0, 0, 6.0); 4]), 101.0);
-    // Idle periods save nothing up.
+    // Unused quota does not carry over from idle periods.
     assert_eq!(end(&[(1_000, 0, 30.0)]), 1_110.0);
 }
 

@@ -17,19 +17,19 @@ use sim_core::{SimDuration, Time};
 use super::CopyId;
 use super::merge::{Conflicts, Dot, Versions};
 
-/// How long messages take from whoever is asked to a copy, and back; `None` if they do not get there.
+/// The one-way delays from the coordinator to a replica and back, or `None` if the replica is unreachable.
 pub type Way = Option<(SimDuration, SimDuration)>;
 
-/// A key with so many writes is looked through for those that all copies have by now.
+/// When a key has more writes than this, the writes that all replicas have received are pruned.
 const WRITES_MANY: usize = 64;
 
-/// What copies know of a key.
+/// The state of one key on all replicas.
 #[derive(Clone, Debug, Default)]
 struct Known {
     copies: Vec<Versions>,
-    /// What is on its way: when it arrives, and where.
+    /// The replication messages in flight: arrival time, destination replica and contents.
     coming: Vec<(Time, usize, Versions)>,
-    /// In the order in which they were made.
+    /// The writes to the key, oldest first.
     writes: Vec<Made>,
     lost: BTreeSet<Dot>,
 }
@@ -38,37 +38,38 @@ struct Known {
 struct Made {
     dot: Dot,
     at: Time,
-    /// When the client was told; `Time::MAX` if it never was.
+    /// When the write was acknowledged to the client; `Time::MAX` if it never was.
     acknowledged: Time,
 }
 
-/// What follows from a write.
+/// The result of a write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Written {
-    /// When enough copies have said that they have it.
+    /// When a quorum of replicas has acknowledged the write.
     pub at: Option<Time>,
-    /// When all have it, unless some are away.
+    /// When all replicas have the write, or `None` if some are unreachable.
     pub everywhere: Option<Time>,
-    /// Whether it did not know of another.
+    /// Whether the write is concurrent with another write that its coordinator had not seen.
     pub is_conflict: bool,
     /// How many acknowledged writes turn out to be lost.
     pub lost: u64,
 }
 
-/// All keys of which copies do not know the same.
+/// The state of all keys on which the replicas differ.
 #[derive(Clone, Debug)]
 pub struct LeaderlessState {
     conflicts: Conflicts,
     keys: BTreeMap<u64, Known>,
-    /// Copies that nobody has come for yet.
+    /// The replicas that were removed and have not been replaced yet.
     gone: BTreeSet<usize>,
-    /// Those whose server does not run: nobody gets from them what they know.
+    /// The replicas whose process is down, so that other replicas cannot fetch their data.
     pub(super) down: BTreeSet<usize>,
     written: u64,
 }
 
 impl Known {
-    /// What has arrived by now is known there. How many acknowledged writes are lost by that.
+    /// Applies the messages that have arrived by `now`. Returns the number of acknowledged writes lost to conflict
+    /// resolution.
     fn catch_up(&mut self, now: Time, conflicts: Conflicts) -> u64 {
         let mut lost = 0;
         while let Some(next) = (0..self.coming.len()).min_by_key(|index| self.coming[*index].0)
@@ -81,8 +82,8 @@ impl Known {
         lost
     }
 
-    /// A copy has dropped these for a write that did not know of them. With each goes what it had replaced, if that write did not know
-    /// of it either: how many acknowledged ones that are.
+    /// Records that a replica dropped writes in favour of a concurrent write. The writes that they had replaced are
+    /// lost too, unless the winning write had seen them. Returns the number of acknowledged writes lost.
     fn lose(&mut self, copy: usize, dropped: &[Dot]) -> u64 {
         let (Some(last), false) = (self.copies[copy].writes().first(), dropped.is_empty()) else { return 0 };
         let seen = self.copies[copy].seen();
@@ -91,7 +92,8 @@ impl Known {
         lost.filter(|made| made.acknowledged < Time::MAX).count() as u64
     }
 
-    /// A copy is gone with its disk. How many acknowledged writes nobody else has; whoever comes for it gets all others.
+    /// Removes a replica and its disk. Returns the number of acknowledged writes that no other replica has. Its
+    /// replacement receives all other writes.
     fn leave(&mut self, copy: usize, gone: &BTreeSet<usize>) -> u64 {
         self.coming.retain(|(_, to, _)| !gone.contains(to));
         let heard = self.coming.iter().map(|(_, _, heard)| heard);
@@ -109,7 +111,7 @@ impl Known {
         lost
     }
 
-    /// Whether a copy has heard of a write by then.
+    /// Whether a replica has received the write `dot` by the time `by`.
     fn has(&self, copy: usize, dot: Dot, by: Time) -> bool {
         let has = |versions: &Versions| versions.seen().has(dot);
         has(&self.copies[copy]) || self.coming.iter().any(|(at, to, heard)| *to == copy && *at <= by && has(heard))
@@ -123,12 +125,13 @@ impl Known {
 }
 
 impl LeaderlessState {
-    /// All copies know the same.
+    /// Creates a state in which all replicas agree.
     pub fn new(conflicts: Conflicts) -> LeaderlessState {
         LeaderlessState { conflicts, keys: BTreeMap::new(), gone: BTreeSet::new(), down: BTreeSet::new(), written: 0 }
     }
 
-    /// Copy `at` takes a write, which `need` of those that count have to have. Its clock shows `clock`.
+    /// Performs a write coordinated by replica `at`, whose clock shows `clock`. The quorum is `need` of the replicas
+    /// for which `counts` returns true.
     pub fn write(
         &mut self,
         (now, clock): (Time, i64),
@@ -165,8 +168,8 @@ impl LeaderlessState {
         Written { at: acknowledged, everywhere, is_conflict, lost }
     }
 
-    /// A copy is asked for a key, and takes the newest of the first `need` answers: when it has them, and how many acknowledged
-    /// writes that misses.
+    /// Reads a key, taking the newest of the first `need` responses. Returns when the read completes and how many
+    /// acknowledged writes it misses.
     pub fn read(
         &self,
         now: Time,
@@ -184,8 +187,8 @@ impl LeaderlessState {
         Some((at, newer.filter(|made| made.acknowledged <= now).count()))
     }
 
-    /// A copy is reached again after so long a way, and gets what it has missed. How long each of those writes took to get there, and how
-    /// many acknowledged ones turn out to be lost.
+    /// Sends its missed writes to a replica that is reachable again; they arrive after `delay`. Returns the replication
+    /// lag of each of those writes, and the number of acknowledged writes found to be lost.
     pub fn rejoin(&mut self, now: Time, copy: usize, way: SimDuration) -> (Vec<SimDuration>, u64) {
         let (mut took, mut lost) = (Vec::new(), 0);
         self.gone.remove(&copy);
@@ -208,14 +211,14 @@ impl LeaderlessState {
         (took, lost)
     }
 
-    /// A copy is gone for good. How many acknowledged writes are lost with it.
+    /// Removes a replica permanently. Returns the number of acknowledged writes lost with it.
     pub fn leave(&mut self, now: Time, copy: usize) -> u64 {
         self.gone.insert(copy);
         let all = self.keys.values_mut();
         all.map(|known| known.catch_up(now, self.conflicts) + known.leave(copy, &self.gone)).sum()
     }
 
-    /// Keys of which all copies know the same are left to themselves. How many acknowledged writes turn out to be lost.
+    /// Drops the state of keys on which all replicas agree. Returns the number of acknowledged writes found to be lost.
     pub fn forget(&mut self, now: Time) -> u64 {
         let mut lost = 0;
         self.keys.retain(|_, known| {
@@ -225,7 +228,7 @@ impl LeaderlessState {
         lost
     }
 
-    /// Panics unless all copies that run know the same of what was written this long ago; for tests.
+    /// Panics unless all running replicas agree on the writes made at least `long` ago. For tests.
     pub(super) fn check_recovered(&self, now: Time, long: SimDuration) {
         for (key, known) in &self.keys {
             let old = known.writes.iter().filter(|made| made.at + long <= now);
@@ -237,13 +240,14 @@ impl LeaderlessState {
         }
     }
 
-    /// How many keys have copies that do not know the same.
+    /// Returns the number of keys on which the replicas differ.
     pub fn differing(&self) -> usize {
         self.keys.len()
     }
 }
 
-/// When each copy that counts has answered, when it was asked, and which it is; the first first.
+/// Returns `(response time, request arrival time, replica)` for each reachable replica that counts towards the quorum,
+/// earliest response first.
 fn answers(now: Time, ways: &[Way], counts: impl Fn(usize) -> bool) -> Vec<(Time, Time, usize)> {
     let answer = |(copy, way): (usize, &Way)| way.map(|(there, back)| (now + there + back, now + there, copy));
     let mut answers: Vec<_> = ways.iter().enumerate().filter(|(copy, _)| counts(*copy)).filter_map(answer).collect();
@@ -263,7 +267,7 @@ mod tests {
     const FAR: Way = Some((SimDuration::from_millis(50), SimDuration::from_millis(50)));
     const ALL: fn(usize) -> bool = |_| true;
 
-    /// As seen from one of three copies: itself, one near, one far.
+    /// The delays from replica 0 to itself, to a near replica and to a far replica.
     const FROM_0: [Way; 3] = [Some((SimDuration::ZERO, SimDuration::ZERO)), Some((MS, MS)), FAR];
     const FROM_2: [Way; 3] = [FAR, FAR, Some((SimDuration::ZERO, SimDuration::ZERO))];
     const LAST: Conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::ZERO };
@@ -280,11 +284,12 @@ mod tests {
     fn a_read_that_asks_too_few_misses_what_is_on_its_way() {
         let mut spread = LeaderlessState::new(LAST);
         assert_eq!(write(&mut spread, 0, 0, 2).at, Some(at(2)));
-        // The far copy alone does not know it before 50 ms; two of three always overlap with two that have it.
+        // The far replica gets the write only after 50 ms, but a read quorum of two always overlaps the write quorum of
+        // two.
         assert_eq!(spread.read(at(10), 7, &FROM_2, ALL, 1), Some((at(10), 1)));
         assert_eq!(spread.read(at(50), 7, &FROM_2, ALL, 1), Some((at(50), 0)));
         assert_eq!(spread.read(at(10), 7, &FROM_2, ALL, 2), Some((at(110), 0)));
-        // Nobody was told of it yet.
+        // The write has not been acknowledged yet, so missing it is not a stale read.
         assert_eq!(spread.read(at(1), 7, &FROM_2, ALL, 1), Some((at(1), 0)));
         assert_eq!((spread.forget(at(49)), spread.differing()), (0, 1));
         assert_eq!((spread.forget(at(50)), spread.differing()), (0, 0));
@@ -296,7 +301,7 @@ mod tests {
             let mut spread = LeaderlessState::new(conflicts);
             write(&mut spread, 0, 0, 1);
             assert!(write(&mut spread, 20, 2, 1).is_conflict);
-            // By then all know all.
+            // By 80 ms, every replica has both writes.
             let third = write(&mut spread, 80, 0, 1);
             assert_eq!((third.is_conflict, third.lost), (false, lost), "{conflicts:?}");
         }
@@ -309,7 +314,7 @@ mod tests {
         let written = spread.write((at(0), 0), 7, 0, &ways, ALL, 2);
         assert_eq!((written.at, written.everywhere), (Some(at(2)), None));
         assert_eq!(spread.write((at(0), 0), 8, 0, &ways, ALL, 3).at, None);
-        // It has taken one itself meanwhile.
+        // Meanwhile, the unreachable replica accepts a write of its own.
         write(&mut spread, 10, 2, 1);
         assert_eq!(spread.rejoin(at(1000), 2, MS * 50), (vec![MS * 1050; 2], 1));
         assert_eq!((spread.forget(at(1050)), spread.differing()), (0, 0));

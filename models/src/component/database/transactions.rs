@@ -11,7 +11,7 @@ use crate::ids::ReplicaId;
 use crate::outcome::Outcome;
 
 impl Data {
-    /// The transaction that a task is part of, by way of whoever waits for its answer.
+    /// Returns the transaction that a task belongs to, directly or through its chain of callers.
     pub(super) fn transaction(&self, env: &Env<'_, '_>, user: &AccessContext) -> Option<TransactionId> {
         if self.inside.is_empty() {
             return None;
@@ -26,7 +26,7 @@ impl Data {
         None
     }
 
-    /// A write has ended. One that is part of a transaction counts when that is committed.
+    /// Records a finished write. A write inside a transaction takes effect only when the transaction commits.
     pub(super) fn written(&mut self, env: &Env<'_, '_>, user: &AccessContext, outcome: Outcome) {
         if outcome.is_ok() && self.transaction(env, user).is_some() {
             self.shards[usize::from(env.shard(user.replica).1)].replication.decide(user.key, None);
@@ -35,7 +35,7 @@ impl Data {
         }
     }
 
-    /// A transaction has ended: what it has written counts, or never did.
+    /// Applies the writes of a committed transaction, or discards those of an aborted one.
     fn decided(&mut self, now: Time, id: TransactionId, is_committed: bool) {
         for shard in self.rows.shards(id) {
             let replication = &mut self.shards[usize::from(shard)].replication;
@@ -52,14 +52,15 @@ impl Data {
         let Shard { members, replication, .. } = &self.shards[usize::from(shard)];
         match replication.answers(env.now, members, true) {
             EligibleReplicas::Only(leader) => env.travel(env.place(from), env.place(leader)),
-            // Whoever comes next is somewhere there.
+            // Without a single leader, use the nearest member as an estimate.
             _ => {
                 members.iter().map(|(_, one)| env.travel(env.place(from), one.place)).min().unwrap_or(SimDuration::ZERO)
             }
         }
     }
 
-    /// A transaction ends: at once where it has written on one shard, otherwise each has to prepare first.
+    /// Starts to commit a transaction: in one phase if it wrote to a single shard, otherwise each shard must prepare
+    /// first.
     pub(super) fn commit(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let Some((id, 1)) = self.inside.get(&user.task.word()).copied() else { return Admission::PassOver };
         let shards = self.rows.shards(id);
@@ -75,7 +76,7 @@ impl Data {
         Admission::Wait
     }
 
-    /// The coordinator has heard from all shards of a transaction.
+    /// Decides whether a transaction commits, once the coordinator has the responses of all its shards.
     pub(super) fn decide(&mut self, env: &mut Env<'_, '_>, id: TransactionId, writer: u64) {
         if !self.waiting.contains_key(&writer) {
             return;
@@ -89,7 +90,7 @@ impl Data {
         self.end(env, writer, if is_whole { Outcome::Ok } else { Outcome::Error });
     }
 
-    /// The shards of a transaction are told how it ended.
+    /// Sends the outcome of a transaction to its shards.
     fn tell_all(&mut self, env: &mut Env<'_, '_>, id: TransactionId) {
         let coordinator = self.coordinators[&id];
         for shard in self.rows.shards(id) {
@@ -97,7 +98,7 @@ impl Data {
         }
     }
 
-    /// A task leaves a transaction: which, if it is over with that.
+    /// Leaves one nesting level of a task's transaction. Returns the transaction if that was the outermost level.
     pub(super) fn come_out(&mut self, user: &AccessContext) -> Option<TransactionId> {
         let (id, times) = self.inside.get_mut(&user.task.word())?;
         *times -= 1;
@@ -109,13 +110,14 @@ impl Data {
         Some(id)
     }
 
-    /// A transaction is over without being committed.
+    /// Aborts a transaction and discards its writes.
     pub(super) fn abort(&mut self, env: &mut Env<'_, '_>, id: TransactionId) {
         env.emit(ABORTED, 1);
         self.decided(env.now, id, false);
         self.rows.abort(id);
         if self.gone.contains_key(&self.coordinators[&id]) {
-            // Who has not prepared sees the connection break; the others wait.
+            // The coordinator is down. Unprepared shards see the connection break and abort; prepared shards stay in
+            // doubt.
             for shard in self.rows.shards(id) {
                 let next = self.rows.forget(id, shard);
                 self.go_on(env, next);
@@ -127,7 +129,7 @@ impl Data {
         self.close(id);
     }
 
-    /// A transaction of which no shard has to hear any more is forgotten.
+    /// Removes a transaction once all its shards know the outcome.
     pub(super) fn close(&mut self, id: TransactionId) {
         if self.rows.shards(id).is_empty() {
             self.rows.tell(id, 0);
@@ -141,7 +143,8 @@ impl Data {
         env.emit(IN_DOUBT, waiting.count() as u64);
     }
 
-    /// The program of a coordinator is there again, or that of who comes for it: it reads in its log how transactions ended.
+    /// Resolves in-doubt transactions from the coordinator's log when the coordinator restarts or its replacement
+    /// starts.
     pub(super) fn recover(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let service = env.shard(replica).0;
         let is_back = |(gone, identity): &(&ReplicaId, &u64)| {

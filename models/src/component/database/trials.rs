@@ -17,8 +17,8 @@ fn each(seeds: u64, trial: impl Fn(&mut Rng)) {
     (0..seeds).for_each(|seed| trial(&mut Seed::new(seed).stream("trial")));
 }
 
-/// Copies that a majority of has each write, whose links break and whose leaders die; how many writes are lost by that if
-/// `choose` says who leads next, given what each copy lacks.
+/// Runs a shard with majority commit through random link failures and leader crashes, and returns the number of lost
+/// writes. `choose` picks the next leader, given the number of writes that each replica is missing.
 fn lost(rng: &mut Rng, choose: impl Fn(Vec<(u64, CopyId)>) -> Option<(u64, CopyId)>) -> u64 {
     let count = 3 + rng.below(3);
     let (synchronous, apply) = (Synchronous::Majority, MS * rng.below(3) as u64);
@@ -43,7 +43,7 @@ fn lost(rng: &mut Rng, choose: impl Fn(Vec<(u64, CopyId)>) -> Option<(u64, CopyI
             17 => {
                 lost += copies.set_state(now, leader, State::Down);
                 let others: Vec<CopyId> = copies.ids().filter(|id| *id != leader).collect();
-                // Who was only cut off from the leader is there.
+                // A replica that was only partitioned from the old leader is available for the election.
                 for id in others.iter().filter(|id| copies.state(**id) == State::Cut).collect::<Vec<_>>() {
                     copies.set_state(now, *id, State::Up);
                 }
@@ -70,7 +70,7 @@ fn lost(rng: &mut Rng, choose: impl Fn(Vec<(u64, CopyId)>) -> Option<(u64, CopyI
 #[test]
 fn what_a_majority_has_is_never_lost_if_who_has_most_of_it_leads() {
     each(3_000, |rng| assert_eq!(lost(rng, |there| there.into_iter().min()), 0));
-    // The trials would show it.
+    // Control: promoting the replica that lags most does lose writes.
     assert!((0..3_000).any(|seed| lost(&mut Seed::new(seed).stream("trial"), |there| there.into_iter().max()) > 0));
 }
 
@@ -85,7 +85,7 @@ fn copies_without_a_leader_know_the_same_in_the_end() {
             now = now + MS * rng.below(30) as u64;
             let (at, other) = (rng.below(3), rng.below(3));
             if rng.chance(0.2) {
-                // One that is back gets what it has missed, and so does everybody from it.
+                // A replica that rejoins exchanges missed writes with all the others.
                 away[other] = !away[other];
                 if !away[other] {
                     (0..3).for_each(|copy| lost += spread.rejoin(now, copy, MS).1);
@@ -111,7 +111,7 @@ fn copies_without_a_leader_know_the_same_in_the_end() {
     });
 }
 
-/// Who writes a row, and is done when it has it.
+/// A write that waits for a row lock, and completes as soon as it has the lock.
 struct Writer {
     number: u64,
     of: Option<TransactionId>,
@@ -171,7 +171,8 @@ fn nobody_waits_for_a_row_for_ever() {
             }
             rows.check(|writer| waiting.iter().any(|one| one.number == writer));
         }
-        // Transactions end when none of their writes waits any more. One of them always can.
+        // A transaction can end once none of its writes is waiting. Without a deadlock, there is always such a
+        // transaction.
         while let Some(id) = open.iter().copied().find(|id| waiting.iter().all(|writer| writer.of != Some(*id))) {
             open.remove(&id);
             rows.abort(id);

@@ -26,7 +26,7 @@ const DRAWS: u64 = 1 << 48;
 /// The requests that have not reached their components yet.
 #[derive(Clone, Default)]
 pub(crate) struct Transits {
-    /// By task.
+    /// The requests in transit, by task id.
     pending: BTreeMap<u64, Transit>,
     /// How long the clients of each component wait.
     timeouts: BTreeMap<ComponentId, SimDuration>,

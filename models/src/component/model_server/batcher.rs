@@ -118,7 +118,7 @@ impl Settings for Batcher {
         &[
             Reading { name: "running", kind: Kind::Level("requests"), better: Better::Neither },
             Reading { name: "waiting", kind: Kind::Level("requests"), better: Better::Lower },
-            // Until its batch begins.
+            // The time from a request's arrival until its batch starts.
             Reading { name: "wait", kind: Kind::Span, better: Better::Lower },
             Reading { name: "batches", kind: Kind::Count("batches"), better: Better::Neither },
         ]
@@ -135,7 +135,7 @@ impl Settings for Batcher {
 
     fn capacity(&self, _: (f64, f64)) -> Option<(f64, f64)> {
         let rate = |size: u32| f64::from(size) / look_up(&self.time, size).as_secs_f64();
-        // Between two points of the table it only rises, or only falls.
+        // Throughput is monotonic between two points of the table, so its maximum is at one of the points.
         let largest = self.largest();
         let sizes = self.time.iter().map(|(size, _)| (*size).min(largest)).chain([largest]);
         let most = sizes.map(rate).fold(0.0, f64::max);
@@ -151,31 +151,31 @@ impl Settings for Batcher {
 #[derive(Clone, Debug)]
 pub struct Batches {
     settings: Batcher,
-    /// Who, and since when.
+    /// The id and arrival time of each queued request.
     waiting: VecDeque<(u64, Time)>,
-    /// When each ends, and who is in it.
+    /// The end time and request ids of each running batch.
     running: Vec<(Time, Vec<u64>)>,
-    /// How many times as fast as usual they are.
+    /// The current speed, as a multiple of the normal speed.
     speed: f64,
 }
 
 impl Batches {
-    /// None yet.
+    /// Creates an idle batcher.
     pub fn new(settings: &Batcher) -> Batches {
         Batches { settings: settings.clone(), waiting: VecDeque::new(), running: Vec::new(), speed: 1.0 }
     }
 
-    /// Which of the two counts.
+    /// Returns the GPU speed if the model uses GPUs, and the CPU speed otherwise.
     fn speed(&self, speed: Speed) -> f64 {
         if self.settings.gpus > 0 { speed.gpus } else { speed.cpu }
     }
 
-    /// A request comes.
+    /// Queues a request.
     pub fn add(&mut self, now: Time, id: u64) {
         self.waiting.push_back((id, now));
     }
 
-    /// How many make up the next batch, if it can begin.
+    /// Returns the size of the next batch, if it can start now.
     fn size(&self, now: Time) -> Option<usize> {
         let Batcher { preferred_batch_size, max_queue_delay: delay, .. } = &self.settings;
         let (_, first) = self.waiting.front()?;
@@ -200,7 +200,7 @@ impl Machine for Batches {
 
     fn remove(&mut self, _now: Time, id: u64) {
         self.waiting.retain(|(other, _)| *other != id);
-        // The batch takes as long without it.
+        // Removing a request does not shorten its batch.
         self.running.iter_mut().for_each(|(_, batch)| batch.retain(|other| *other != id));
     }
 
@@ -253,7 +253,7 @@ impl Machine for Batches {
 mod tests {
     use super::*;
 
-    /// Requests come at these milliseconds; tells when each batch begins, and its size.
+    /// Sends requests at the given times in milliseconds. Returns the start time and size of each batch.
     fn batches(settings: &str, came: &[u64]) -> Vec<(u64, usize)> {
         let settings: Batcher = crate::support::settings::read(settings).unwrap();
         assert_eq!(settings.check(), Ok(()));

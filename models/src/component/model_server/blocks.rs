@@ -11,29 +11,29 @@
 
 use std::collections::BTreeSet;
 
-/// A block, by its number.
+/// The index of a block.
 pub(super) type BlockId = u32;
 
-/// The one that is never used: the ends of the line of free blocks meet here.
+/// The sentinel of the circular free list. It is never allocated.
 const NULL: BlockId = 0;
 
-/// What a full block holds.
+/// Identifies the contents of a full block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Piece {
-    /// Of which text, and whether several requests have that.
+    /// Whether the text is shared by several requests, and the text's id.
     pub text: (bool, u64),
-    /// The number of the block in it.
+    /// The index of the block within the text.
     pub index: u32,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Block {
-    /// The free ones beside it, if it is free.
+    /// The block's neighbours in the free list, if it is free.
     before: BlockId,
     behind: BlockId,
-    /// How many requests have it.
+    /// The number of requests that use the block.
     users: u32,
-    /// What it holds, and since when.
+    /// The cached contents, and the sequence number at which they were cached.
     holds: Option<(Piece, u64)>,
 }
 
@@ -44,7 +44,7 @@ pub(super) struct Blocks {
     all: Vec<Block>,
     count: usize,
     free: usize,
-    /// What is cached: since when, and where. Several may hold the same.
+    /// The cached blocks, ordered by contents and then by age. Several blocks may have the same contents.
     cached: BTreeSet<(Piece, u64, BlockId)>,
     came: u64,
 }
@@ -61,12 +61,12 @@ impl Blocks {
         &mut self.all[id as usize]
     }
 
-    /// How many can be taken.
+    /// Returns the number of free blocks.
     pub(super) fn free(&self) -> usize {
         self.free
     }
 
-    /// How many are taken.
+    /// Returns the number of allocated blocks.
     pub(super) fn used(&self) -> usize {
         self.count - 1 - self.free
     }
@@ -86,14 +86,14 @@ impl Blocks {
         self.free += 1;
     }
 
-    /// Takes the free block that is missed least; what it held is lost.
+    /// Allocates the first block of the free list, evicting its cached contents.
     pub(super) fn take(&mut self) -> BlockId {
         let id = self.at(NULL).behind;
         assert!(id != NULL, "who takes a block has seen to it that one is free");
         if id as usize + 1 == self.all.len() && self.all.len() < self.count {
             self.all.push(Block::default());
             self.join_line(id + 1, id);
-            // It has counted as free from the start.
+            // The new block was already counted as free before it was created.
             self.free -= 1;
         }
         self.leave_line(id);
@@ -104,13 +104,13 @@ impl Blocks {
         id
     }
 
-    /// The block that has held this piece longest, if one does; and whether it is free.
+    /// Returns the oldest block that caches `key`, if any, and whether that block is free.
     pub(super) fn find(&self, piece: Piece) -> Option<(BlockId, bool)> {
         let (found, _, id) = self.cached.range((piece, 0, 0)..).next()?;
         (*found == piece).then(|| (*id, self.all[*id as usize].users == 0))
     }
 
-    /// One more request has a block that was [found](Blocks::find).
+    /// Adds a reference to a block returned by [`Blocks::find`].
     pub(super) fn share(&mut self, id: BlockId) {
         if self.at(id).users == 0 {
             self.leave_line(id);
@@ -118,7 +118,7 @@ impl Blocks {
         self.at(id).users += 1;
     }
 
-    /// A block is full, and holds this from now on.
+    /// Adds a full block to the prefix cache under `key`.
     pub(super) fn keep(&mut self, id: BlockId, piece: Piece) {
         self.came += 1;
         let since = self.came;
@@ -126,13 +126,13 @@ impl Blocks {
         self.cached.insert((piece, since, id));
     }
 
-    /// Nothing is cached any longer.
+    /// Empties the prefix cache.
     pub(super) fn forget(&mut self) {
         self.cached.clear();
         self.all.iter_mut().for_each(|block| block.holds = None);
     }
 
-    /// A request gives back its blocks, which are in the order of its text.
+    /// Releases a request's blocks, which are given in token order.
     pub(super) fn give_back(&mut self, blocks: &[BlockId]) {
         let mut first = NULL;
         for &id in blocks.iter().rev() {

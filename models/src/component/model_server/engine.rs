@@ -13,45 +13,46 @@ use sim_core::{SimDuration, Time};
 use super::hardware::{Hardware, Speed, preparation};
 use super::scheduler::{Limits, Request, Scheduler, Step};
 
-/// What is told at least so often.
+/// The interval after which planned steps are cut short, so that progress is reported.
 const TOLD_EVERY: SimDuration = SimDuration::from_secs(1);
 
-/// What has happened in a server.
+/// An event that the engine reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum News {
-    /// Somebody has the first token of an answer, so long after having come.
+    /// A request produced its first token: the request id and the time to first token.
     First(u64, SimDuration),
-    /// Somebody has the whole answer, and each further token took so long; `None` if there was none.
+    /// A request finished: the request id and the mean time per token after the first, or `None` if there was only one
+    /// token.
     Last(u64, Option<SimDuration>),
-    /// So many tokens of answers were computed.
+    /// The number of output tokens generated.
     Computed(u64),
-    /// So many tokens need not be computed, as they are cached.
+    /// The number of tokens found in the prefix cache.
     Found(u32),
-    /// So many requests have to begin anew, as the memory is full.
+    /// The number of requests that were preempted because the KV cache is full, and must be recomputed.
     Preempted(u32),
 }
 
-/// Steps that are alike.
+/// Consecutive steps of the same kind, planned together.
 #[derive(Clone, Copy, Debug)]
 struct Run {
     step: Step,
     steps: u32,
     began: Time,
     ends: Time,
-    /// What each takes, but for looking back.
+    /// The duration of each step, excluding attention over earlier tokens.
     time: SimDuration,
-    /// What looking back at a token takes, in picoseconds.
+    /// The attention time per context token, in picoseconds.
     look: u64,
-    /// How many times as fast as usual that is.
+    /// The speed of the steps, as a multiple of the normal speed.
     speed: f64,
-    /// How many times as long its processor may take until the GPUs wait for it.
+    /// The factor by which the CPU can slow down before the GPUs have to wait for it.
     slack: f64,
-    /// Whether its speed has changed: then only the step under way is left of it, which ends when it ends.
+    /// Whether the speed has changed. If so, the plan ends with the current step, and `ends` is final.
     is_last: bool,
 }
 
 impl Run {
-    /// When the steps end, one after the other.
+    /// Returns the end times of the successive steps.
     fn ends(&self) -> impl Iterator<Item = Time> + use<> {
         let Run { step, time, look, mut began, .. } = *self;
         (0..).map(move |index| {
@@ -61,7 +62,7 @@ impl Run {
         })
     }
 
-    /// Ends with the first step that does so at `at` or later.
+    /// Truncates the plan after the first step that ends at or after `at`.
     fn cut(&mut self, at: Time) {
         if self.is_last {
             return;
@@ -77,38 +78,38 @@ impl Run {
     }
 }
 
-/// A server.
+/// The inference engine of one replica.
 #[derive(Clone, Debug)]
 pub struct Engine {
     scheduler: Scheduler,
     hardware: Hardware,
     run: Option<Run>,
-    /// When it looks for something to do, if it has nothing.
+    /// When an idle engine next checks for work.
     looks: Option<Time>,
-    /// When each request came, and had its first token.
+    /// The arrival time and first-token time of each request.
     asked: BTreeMap<u64, (Time, Time)>,
-    /// Those whose answer nobody wants any longer, when the step is over.
+    /// The cancelled requests, which are removed when the current step ends.
     gone: Vec<u64>,
 }
 
 impl Engine {
-    /// One without requests.
+    /// Creates an idle engine.
     pub fn new(limits: Limits, hardware: Hardware) -> Engine {
         let scheduler = Scheduler::new(limits);
         Engine { scheduler, hardware, run: None, looks: None, asked: BTreeMap::new(), gone: Vec::new() }
     }
 
-    /// What it is about to do.
+    /// Returns the engine's scheduler.
     pub fn scheduler(&self) -> &Scheduler {
         &self.scheduler
     }
 
-    /// Nothing is cached any longer.
+    /// Empties the prefix cache.
     pub fn forget(&mut self) {
         self.scheduler.forget();
     }
 
-    /// A request comes.
+    /// Adds a request.
     pub fn add(&mut self, now: Time, request: Request) {
         self.asked.insert(request.id, (now, now));
         if self.scheduler.add(request) {
@@ -116,7 +117,7 @@ impl Engine {
         }
     }
 
-    /// Nobody wants this answer any longer.
+    /// Cancels a request.
     pub fn remove(&mut self, now: Time, id: u64) {
         if self.asked.remove(&id).is_some() {
             self.gone.push(id);
@@ -124,7 +125,7 @@ impl Engine {
         }
     }
 
-    /// From now on it is as fast as this: what is left of the step under way too.
+    /// Changes the engine's speed, including for the remainder of the current step.
     pub fn replan(&mut self, now: Time, speed: Speed) {
         let Some(run) = &mut self.run else { return };
         let speed = speed.with(run.slack);
@@ -135,7 +136,7 @@ impl Engine {
         }
     }
 
-    /// The requests that it has.
+    /// Returns the ids of the running and waiting requests.
     pub fn asked(&self) -> impl Iterator<Item = u64> {
         self.asked.keys().copied()
     }
@@ -147,12 +148,12 @@ impl Engine {
         }
     }
 
-    /// When it wants to [go on](Engine::pass).
+    /// Returns when [`Engine::pass`] must be called next.
     pub fn next(&self) -> Option<Time> {
         self.run.map(|run| run.ends).or(self.looks)
     }
 
-    /// A step ends, and the next begins, as fast as this.
+    /// Finishes the current step and starts the next one at `speed`.
     pub fn pass(&mut self, now: Time, speed: Speed, mut tell: impl FnMut(News)) {
         self.looks = None;
         if let Some(run) = self.run.take() {

@@ -57,15 +57,15 @@ fn max_queue() -> usize {
     512
 }
 
-/// How long a model takes to load whose weights are so many bytes.
+/// Returns the load time of a model, given the size of its weights in bytes.
 pub(super) fn load_time(weights: f64) -> SimDuration {
     SimDuration::from_secs(30) + SimDuration::from_nanos_f64(weights / 3.5)
 }
 
-/// Why a model cannot say how it comes and goes.
+/// The error message for a setting that applies only to models on shared GPUs.
 pub(super) const OWN_GPUS: &str = "applies only to a model on shared GPUs; name them with `on: \"gpus\"`";
 
-/// What is wrong with what a model says of how it comes to shared GPUs, if it is on any, and goes.
+/// Validates a model's `load_time` and `keep_alive`, which are allowed only on shared GPUs.
 pub(super) fn check_guest(
     on: Option<&str>,
     load_time: Option<SimDuration>,
@@ -80,7 +80,7 @@ pub(super) fn check_guest(
 const WAIT: u8 = 0;
 const WAITING: u8 = 1;
 
-// Of each model.
+// Indices of the per-model metrics.
 const LOADED: u8 = 0;
 const LOADS: u8 = 1;
 
@@ -107,7 +107,7 @@ impl Settings for Gpus {
 
     fn readings(&self) -> &'static [Reading] {
         &[
-            // Of all requests, until their models are there.
+            // The time that a request waits for its model to load, including requests that do not wait.
             Reading { name: "wait", kind: Kind::Span, better: Better::Lower },
             Reading { name: "waiting", kind: Kind::Level("requests"), better: Better::Lower },
         ]
@@ -115,9 +115,9 @@ impl Settings for Gpus {
 
     fn readings_of_guests(&self) -> &'static [Reading] {
         &[
-            // On how many servers.
+            // The number of replicas on which the model is loaded.
             Reading { name: "loaded", kind: Kind::Level("servers"), better: Better::Neither },
-            // Those that were given up included.
+            // Includes loads that were cancelled.
             Reading { name: "loads", kind: Kind::Count("loads"), better: Better::Lower },
         ]
     }
@@ -156,17 +156,17 @@ struct Server {
 #[derive(Clone)]
 struct Shared {
     models: Vec<Guest>,
-    /// On how many servers each is loaded.
+    /// The number of replicas on which each model is loaded.
     loaded: Vec<u64>,
-    /// Of a server that has done nothing.
+    /// The initial state, which is cloned for each new replica.
     new: Runners,
     servers: BTreeMap<ReplicaId, Server>,
-    /// How many requests wait on all of them.
+    /// The total number of waiting requests on all replicas.
     waiting: u64,
 }
 
 impl Shared {
-    /// What is due on a server is done, and all who need to know are told.
+    /// Processes a replica's due loads and unloads, updates the metrics, and notifies the affected tasks and models.
     fn go_on(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let Shared { models, loaded, servers, .. } = self;
         let Some(server) = servers.get_mut(&replica) else { return };
@@ -223,7 +223,7 @@ impl ComponentModel for Shared {
     }
 
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
-        // Otherwise the program has ended, with all models.
+        // The entry is missing if the process has exited, which unloaded all its models.
         if let Some(server) = self.servers.get_mut(&user.replica) {
             assert!(!waited, "who waits for a model ends only with the program");
             server.runners.leave(env.now, usize::from(user.does));

@@ -34,23 +34,23 @@ pub enum Gpu {
     H100,
 }
 
-/// What a GPU can do.
+/// The performance parameters of a GPU type.
 struct Abilities {
-    /// GiB.
+    /// The memory size in GiB.
     memory: f64,
-    /// Of a layer, whatever it computes, in microseconds.
+    /// The fixed kernel launch overhead per layer, in microseconds.
     launch: f64,
-    /// Bytes read in a microsecond.
+    /// The memory bandwidth, in bytes per microsecond.
     reads: f64,
-    /// Additions and multiplications in a microsecond.
+    /// The compute throughput, in floating-point operations per microsecond.
     computes: f64,
-    /// How sharp the corner is between the two.
+    /// The sharpness of the roofline's transition from memory-bound to compute-bound.
     corner: f64,
-    /// What norms and sums of a token take, in microseconds for each of the model's dimensions.
+    /// The time for normalisation and additions, in microseconds per token and hidden dimension.
     norms: f64,
-    /// To add up what several GPUs have found, whatever it is, in microseconds.
+    /// The fixed time of one all-reduce, in microseconds.
     meets: f64,
-    /// And for each byte that passes between two of them.
+    /// The all-reduce time per byte transferred between two GPUs, in microseconds.
     passes: f64,
 }
 
@@ -64,7 +64,7 @@ impl Gpu {
         Abilities { memory, launch, reads, computes, corner, norms, meets, passes }
     }
 
-    /// What vLLM's server takes for the most tokens in a step, and the most requests that run.
+    /// Returns vLLM's defaults for the maximum tokens per step and the maximum number of running requests.
     pub(super) fn usual_limits(self) -> (u32, usize) {
         if self == Gpu::H100 { (8_192, 1_024) } else { (2_048, 256) }
     }
@@ -113,8 +113,8 @@ fn two() -> u32 {
     2
 }
 
-/// The models whose shape is known: layers, hidden and intermediate size, heads that ask and are asked, dimensions of a head, vocabulary,
-/// longest text, experts and how many of them a token asks, bytes a weight.
+/// The built-in models: layers, hidden size, intermediate size, query heads, key-value heads, head dimension,
+/// vocabulary size, maximum context length, experts, experts per token, and bytes per weight.
 const MODELS: [(&str, [u32; 11]); 16] = [
     ("meta-llama/Llama-2-7b-hf", [32, 4096, 11008, 32, 32, 128, 32_000, 4_096, 1, 1, 2]),
     ("meta-llama/Llama-2-70b-hf", [80, 8192, 28672, 64, 8, 128, 32_000, 4_096, 1, 1, 2]),
@@ -124,7 +124,7 @@ const MODELS: [(&str, [u32; 11]); 16] = [
     ("meta-llama/Llama-3.1-70B-Instruct", [80, 8192, 28672, 64, 8, 128, 128_256, 131_072, 1, 1, 2]),
     (
         "RedHatAI/Llama-4-Scout-17B-16E-Instruct-FP8-dynamic",
-        // One more expert is asked always.
+        // The expert counts include one shared expert that every token uses.
         [48, 5120, 8192, 40, 8, 128, 202_048, 10_485_760, 17, 2, 1],
     ),
     ("codellama/CodeLlama-34b-Instruct-hf", [48, 8192, 22016, 64, 8, 128, 32_000, 16_384, 1, 1, 2]),
@@ -134,13 +134,13 @@ const MODELS: [(&str, [u32; 11]); 16] = [
     ("Qwen/Qwen2.5-7B-Instruct", [28, 3584, 18944, 28, 4, 128, 152_064, 32_768, 1, 1, 2]),
     ("Qwen/Qwen3-14B", [40, 5120, 17408, 40, 8, 128, 151_936, 40_960, 1, 1, 2]),
     ("internlm/internlm-20b", [60, 5120, 13824, 40, 40, 128, 103_168, 4_096, 1, 1, 2]),
-    // Two thirds of the dimensions, as it has two matrices of them where others have three.
+    // The intermediate size is scaled by 2/3, because this model has two feed-forward matrices where others have three.
     ("microsoft/phi-2", [32, 2560, 6827, 32, 32, 80, 51_200, 2_048, 1, 1, 2]),
     ("01-ai/Yi-34B", [60, 7168, 20480, 56, 8, 128, 64_000, 4_096, 1, 1, 2]),
 ];
 
 impl ModelConfig {
-    /// That of a model by its name on Hugging Face, if it is known.
+    /// Returns the architecture of a built-in model, given its Hugging Face name.
     pub fn of(name: &str) -> Option<ModelConfig> {
         let (_, shape) = MODELS.iter().find(|(known, _)| *known == name)?;
         let [layers, hidden, intermediate, heads, asked, dim, vocabulary, longest, experts, per_token, bytes] = *shape;
@@ -159,7 +159,7 @@ impl ModelConfig {
         })
     }
 
-    /// The names that are known.
+    /// Returns the names of the built-in models.
     pub fn known() -> impl Iterator<Item = &'static str> {
         MODELS.iter().map(|(name, _)| *name)
     }
@@ -197,29 +197,29 @@ impl ModelConfig {
         self.head_dim.unwrap_or(self.hidden_size / self.num_attention_heads.max(1))
     }
 
-    /// Weights of a layer's attention.
+    /// The number of attention weights per layer.
     fn attention(&self) -> f64 {
         let heads = f64::from(self.num_attention_heads + self.num_key_value_heads) * 2.0;
         heads * f64::from(self.dimensions_of_head()) * f64::from(self.hidden_size)
     }
 
-    /// Weights of one expert of a layer.
+    /// The number of weights per expert and layer.
     fn expert(&self) -> f64 {
         3.0 * f64::from(self.hidden_size) * f64::from(self.intermediate_size)
     }
 
-    /// Weights with which tokens are told apart, at either end.
+    /// The number of weights in the input embedding, and equally in the output projection.
     fn vocabulary(&self) -> f64 {
         f64::from(self.vocab_size) * f64::from(self.hidden_size)
     }
 
-    /// Bytes of all weights.
+    /// The total size of the weights, in bytes.
     pub(super) fn weights(&self) -> f64 {
         let layer = self.attention() + self.expert() * f64::from(self.num_local_experts);
         (layer * f64::from(self.num_hidden_layers) + 2.0 * self.vocabulary()) * f64::from(self.bytes_per_weight)
     }
 
-    /// Bytes that are kept of each token.
+    /// The KV cache size per token, in bytes.
     fn kept(&self) -> f64 {
         4.0 * f64::from(self.num_hidden_layers)
             * f64::from(self.num_key_value_heads)
@@ -259,7 +259,7 @@ impl StepTime {
     }
 }
 
-/// What is wrong with a table of times.
+/// Validates a table of durations by size.
 pub(super) fn check_table(points: &[(u32, SimDuration)]) -> Result<(), SettingsError> {
     refuse!(points.is_empty(), "", "must have at least one entry");
     refuse!(points.iter().any(|(_, time)| *time == SimDuration::ZERO), "", "every time must be greater than 0s");
@@ -268,7 +268,7 @@ pub(super) fn check_table(points: &[(u32, SimDuration)]) -> Result<(), SettingsE
     Ok(())
 }
 
-/// What a table says of `count`.
+/// Returns the duration for `count`, interpolating or extrapolating the table linearly.
 pub(super) fn look_up(points: &[(u32, SimDuration)], count: u32) -> SimDuration {
     let (first, least) = points[0];
     if points.len() == 1 || count <= first {
@@ -279,20 +279,21 @@ pub(super) fn look_up(points: &[(u32, SimDuration)], count: u32) -> SimDuration 
     from.1 + to.1.saturating_sub(from.1).scale(f64::from(count - from.0) / f64::from(to.0 - from.0))
 }
 
-/// How many times as fast as usual a server computes.
+/// The compute speed of a replica, as a multiple of its normal speed.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Speed {
-    /// On its processor.
+    /// The speed factor of the CPU.
     pub cpu: f64,
-    /// On its GPUs.
+    /// The speed factor of the GPUs.
     pub gpus: f64,
 }
 
 impl Speed {
-    /// As fast as ever.
+    /// The normal speed.
     pub const USUAL: Speed = Speed { cpu: 1.0, gpus: 1.0 };
 
-    /// That of steps whose preparation may take so many times as long until the GPUs wait for it.
+    /// Returns the effective speed of steps whose CPU work can slow down by the factor `slack` before the GPUs have to
+    /// wait.
     pub(super) fn with(self, slack: f64) -> f64 {
         self.gpus.min(self.cpu * slack)
     }
@@ -302,31 +303,32 @@ impl Speed {
 #[derive(Clone, Debug)]
 pub struct Hardware {
     gpu: Gpu,
-    /// How many share each layer.
+    /// The number of GPUs across which each layer is split.
     gpus: u32,
     model: ModelConfig,
     measured: Option<StepTime>,
 }
 
 impl Hardware {
-    /// So many GPUs that share each layer of a model; with what was measured there, if it was.
+    /// Creates `gpus` GPUs that run `model` with tensor parallelism. `measured` overrides the estimated step time.
     pub fn new(gpu: Gpu, gpus: u32, model: ModelConfig, measured: Option<StepTime>) -> Hardware {
         Hardware { gpu, gpus, model, measured }
     }
 
-    /// Blocks of so many tokens for which there is room beside the weights in this share of the memory.
+    /// Returns how many KV cache blocks of `block_size` tokens fit beside the weights in the fraction `share` of GPU
+    /// memory.
     pub(super) fn blocks(&self, share: f64, block_size: u32) -> u32 {
         let memory = self.gpu.abilities().memory * f64::from(1 << 30) * f64::from(self.gpus);
         let room = memory * share - self.model.weights();
         (room / (self.model.kept() * f64::from(block_size))).clamp(0.0, f64::from(1 << 24)) as u32
     }
 
-    /// What all in a layer but attention takes for so many tokens, in microseconds.
+    /// Returns the time that one layer takes for `tokens` tokens, excluding attention, in microseconds.
     pub fn layer(&self, tokens: u32) -> f64 {
         let Abilities { launch, reads, computes, corner, norms, .. } = self.gpu.abilities();
         let (model, tokens, gpus) = (&self.model, f64::from(tokens), f64::from(self.gpus));
         let (all, asked) = (f64::from(model.num_local_experts), f64::from(model.num_experts_per_tok));
-        // Many tokens ask all of them sooner or later.
+        // The expected number of distinct experts used, which approaches all of them as the batch grows.
         let met = all * (1.0 - libm::pow(1.0 - asked / all, tokens));
         let bytes = (model.attention() + model.expert() * met) * f64::from(model.bytes_per_weight);
         let steps = 2.0 * tokens * (model.attention() + model.expert() * asked);
@@ -335,19 +337,19 @@ impl Hardware {
         launch + both + norms * tokens * f64::from(model.hidden_size)
     }
 
-    /// What it takes to add up what the GPUs of a layer have found for so many tokens, twice, in microseconds.
+    /// Returns the time of a layer's two all-reduce operations for `tokens` tokens, in microseconds.
     fn sums(&self, tokens: u32) -> f64 {
         if self.gpus == 1 {
             return 0.0;
         }
         let Abilities { meets, passes, .. } = self.gpu.abilities();
         let gpus = f64::from(self.gpus);
-        // Each sends its part to all others, and gets theirs.
+        // Each GPU sends its part to all the others and receives theirs.
         let bytes = 2.0 * (gpus - 1.0) / gpus * 2.0 * f64::from(tokens) * f64::from(self.model.hidden_size);
         2.0 * (meets + passes * bytes)
     }
 
-    /// How long a step takes but for looking back, and how long that takes for a token, in picoseconds.
+    /// Returns the duration of a step without KV cache reads, and the read time per context token in picoseconds.
     pub(super) fn time(&self, step: &Step) -> (SimDuration, u64) {
         let tokens = step.prefill + step.decoding;
         match &self.measured {
@@ -372,7 +374,7 @@ impl Hardware {
     }
 }
 
-/// What the program does for a step on a processor of the usual speed.
+/// Returns the CPU time needed to prepare a step, at normal speed.
 pub(super) fn preparation(step: &Step) -> SimDuration {
     SimDuration::from_micros(126) + SimDuration::from_micros(50) * u64::from(step.decoding)
 }

@@ -93,10 +93,10 @@ impl Default for Llm {
     }
 }
 
-/// What the tokens are called that it has written: what people pay for.
+/// The name of the metric that counts generated tokens, the usual unit of LLM pricing.
 pub const OUTPUT_TOKENS: &str = "output_tokens";
 
-/// Tokens in a block.
+/// The number of tokens per KV cache block.
 const BLOCK_SIZE: u32 = 16;
 
 const FIRST: u8 = 3;
@@ -111,7 +111,7 @@ impl Llm {
         self.config.or_else(|| ModelConfig::of(&self.model))
     }
 
-    /// What a server has for this model, the most tokens of a request, and what its scheduler keeps to.
+    /// Returns a replica's hardware, its maximum context length in tokens, and its scheduler limits for this model.
     fn server(&self, model: ModelConfig) -> (Hardware, u32, Limits) {
         let hardware = Hardware::new(self.gpu, self.tensor_parallel_size, model, self.step_time.clone());
         let room = || hardware.blocks(self.gpu_memory_utilization.fraction(), BLOCK_SIZE);
@@ -136,7 +136,7 @@ impl Llm {
     }
 }
 
-/// The most blocks of one server, so that the number of its tokens fits in 32 bits.
+/// The maximum number of blocks per replica, chosen so that their token count fits in 32 bits.
 const BLOCKS_MAX: u32 = 1 << 24;
 
 impl Settings for Llm {
@@ -220,13 +220,13 @@ impl Settings for Llm {
         &[
             Reading { name: "running", kind: Kind::Level("requests"), better: Better::Neither },
             Reading { name: "waiting", kind: Kind::Level("requests"), better: Better::Lower },
-            // Of the memory for what was read and written, by those who run.
+            // The KV cache space held by running requests.
             Reading { name: "cache_used", kind: Kind::Level("tokens"), better: Better::Neither },
             Reading { name: "time_to_first_token", kind: Kind::Span, better: Better::Lower },
-            // Of each request, the mean of all but the first.
+            // One sample per request: the mean time of all tokens after the first.
             Reading { name: "time_per_output_token", kind: Kind::Span, better: Better::Lower },
             Reading { name: "prompt_tokens", kind: Kind::Count("tokens"), better: Better::Neither },
-            // Of prompts, and of those who begin anew.
+            // Prefix cache hits, for new prompts and for requests that restart after preemption.
             Reading { name: "cached_tokens", kind: Kind::Count("tokens"), better: Better::Higher },
             Reading { name: OUTPUT_TOKENS, kind: Kind::Count("tokens"), better: Better::Higher },
             Reading { name: "preemptions", kind: Kind::Count("requests"), better: Better::Lower },
@@ -256,7 +256,7 @@ impl Settings for Llm {
 
     fn capacity(&self, (prompt, output): (f64, f64)) -> Option<(f64, f64)> {
         let (hardware, _, limits) = self.server(self.shape()?);
-        // On average half of an answer is there.
+        // On average, a running request has generated half of its output.
         let each = prompt + output / 2.0;
         let room = f64::from(limits.blocks * BLOCK_SIZE) / each;
         let running = (limits.max_num_seqs as f64).min(room).max(1.0) as u32;
@@ -266,7 +266,7 @@ impl Settings for Llm {
             (time + SimDuration::from_nanos(context * look / 1_000)).as_secs_f64()
         };
         let tokens = limits.max_num_batched_tokens;
-        // What is shared is read once.
+        // The shared prefix is computed only once, so it is left out.
         let read = (prompt - f64::from(self.prefix)).max(1.0);
         let reading = read * of(tokens, 0, 0) / f64::from(tokens);
         let writing = output * of(0, running, context) / f64::from(running);
@@ -280,13 +280,13 @@ impl Settings for Llm {
     }
 }
 
-/// One server, and what it is asked for.
+/// The LLM server of one replica.
 #[derive(Clone)]
 struct Server {
     engine: Engine,
     prefix: u32,
     longest: u32,
-    /// Tokens of prompts that were not told yet.
+    /// The number of prompt tokens received since the metric was last emitted.
     asked: u64,
 }
 

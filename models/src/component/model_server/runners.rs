@@ -14,38 +14,38 @@ use std::collections::VecDeque;
 
 use sim_core::{SimDuration, Time};
 
-/// What a model needs.
+/// The memory and timing parameters of a model.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Needs {
-    /// Millionths of the GPUs' memory.
+    /// The model's memory use, in millionths of the GPUs' memory.
     pub(super) memory: u32,
-    /// How long it takes until it answers.
+    /// The time to load the model.
     pub(super) load_time: SimDuration,
-    /// How long it stays when nobody uses it.
+    /// How long the model stays loaded while idle.
     pub(super) keep_alive: SimDuration,
 }
 
-/// What becomes of who asks.
+/// The result of requesting a model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asked {
-    /// The model is there.
+    /// The model is already loaded.
     Ready,
-    /// It stands in line.
+    /// The request is queued.
     Waits,
-    /// The line is too long.
+    /// The request is rejected because the queue is full.
     Refused,
 }
 
-/// What has happened.
+/// An event in the loading and unloading of models.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum News {
     /// A model begins to load.
     Loading(usize),
-    /// It is there.
+    /// A model has finished loading.
     Loaded(usize),
-    /// It is gone.
+    /// A model was unloaded.
     Unloaded(usize),
-    /// Who has waited so long has its model.
+    /// The model of a queued request is ready: the request id and its waiting time.
     Ready(u64, SimDuration),
 }
 
@@ -53,10 +53,10 @@ pub(super) enum News {
 #[derive(Clone, Copy, Debug)]
 struct Runner {
     model: usize,
-    /// How many use it.
+    /// The number of requests that are using the model.
     users: u32,
     keep_alive: SimDuration,
-    /// When it goes, if nobody uses it.
+    /// When the model is unloaded if it stays idle.
     expires: Time,
 }
 
@@ -70,32 +70,32 @@ struct Pending {
 /// The models of one server.
 #[derive(Clone, Debug)]
 pub(super) struct Runners {
-    /// In the order of their names.
+    /// The models, sorted by name.
     models: Vec<Needs>,
     max_loaded: usize,
     max_queue: usize,
     loaded: Vec<Runner>,
     pending: VecDeque<Pending>,
-    /// When the model is there that is loaded for the first in line.
+    /// When the model for the request at the head of the queue finishes loading.
     loading: Option<Time>,
-    /// Whether the line waits until a model has gone that was in use.
+    /// Whether the queue is blocked until a model that is in use can be unloaded.
     is_held_up: bool,
 }
 
 impl Runners {
-    /// None is loaded yet.
+    /// Creates the state of a replica with no model loaded.
     pub(super) fn new(models: Vec<Needs>, max_loaded: usize, max_queue: usize) -> Runners {
         let (loaded, pending) = (Vec::new(), VecDeque::new());
         Runners { models, max_loaded, max_queue, loaded, pending, loading: None, is_held_up: false }
     }
 
-    /// Somebody needs a model. Who waits is told of when the models [go on](Runners::pass).
+    /// Requests a model. A queued request is reported as ready by a later call of [`Runners::advance`].
     pub(super) fn ask(&mut self, now: Time, id: u64, model: usize) -> Asked {
         if let Some(runner) = self.runner(model) {
             runner.users += 1;
             return Asked::Ready;
         }
-        // The first has left the line already.
+        // The request at the head is already being served, so it does not count towards the queue limit.
         if self.pending.len() > self.max_queue {
             return Asked::Refused;
         }
@@ -103,20 +103,20 @@ impl Runners {
         Asked::Waits
     }
 
-    /// Somebody who had a model needs it no longer.
+    /// Releases a model after a request has used it.
     pub(super) fn leave(&mut self, now: Time, model: usize) {
         let runner = self.runner(model).expect("a model in use is not unloaded");
         runner.users -= 1;
         runner.expires = now + runner.keep_alive;
     }
 
-    /// When they want to [go on](Runners::pass).
+    /// Returns when [`Runners::advance`] must be called next.
     pub(super) fn next(&self) -> Option<Time> {
         let idle = self.loaded.iter().filter(|runner| runner.users == 0);
         idle.map(|runner| runner.expires).chain(self.loading).min()
     }
 
-    /// What is due is done.
+    /// Unloads expired models, completes loads and serves the queue.
     pub(super) fn pass(&mut self, now: Time, mut tell: impl FnMut(News)) {
         while let Some(index) = self.loaded.iter().position(|runner| runner.users == 0 && runner.expires <= now) {
             self.unload(index, &mut tell);
@@ -146,17 +146,17 @@ impl Runners {
         }
     }
 
-    /// How many models are in use.
+    /// Returns the indices of the models that are in use.
     pub(super) fn in_use(&self) -> impl Iterator<Item = usize> + Clone {
         self.loaded.iter().filter(|runner| runner.users > 0).map(|runner| runner.model)
     }
 
-    /// Those that are loaded.
+    /// Returns the indices of the loaded models.
     pub(super) fn loaded(&self) -> impl Iterator<Item = usize> {
         self.loaded.iter().map(|runner| runner.model)
     }
 
-    /// Since when each waits that does.
+    /// Returns the arrival time of each queued request.
     pub(super) fn waiting(&self) -> impl ExactSizeIterator<Item = Time> {
         self.pending.iter().map(|one| one.since)
     }
@@ -188,7 +188,7 @@ impl Runners {
     }
 }
 
-/// All memory, in millionths.
+/// The whole GPU memory, in the unit of model sizes (millionths).
 pub(super) const MEMORY: u32 = 1_000_000;
 
 #[cfg(test)]
@@ -197,8 +197,9 @@ mod tests {
 
     use super::*;
 
-    /// Three models on one GPU: small takes 6 % of it and 10 s, middle 30 % and 20 s, large 80 % and 40 s. A script says in which second
-    /// somebody comes for a model ("+large") or is done with it ("-large").
+    /// Runs a script against three models on one GPU: small (6% of the memory, 10 s to load), middle (30%, 20 s) and
+    /// large (80%, 40 s). Each entry gives the second at which a request acquires ("+large") or releases ("-large") a
+    /// model.
     fn transcript(script: &[(u64, &str)]) -> String {
         const NAMES: [&str; 3] = ["large", "middle", "small"];
         let needs = [(800_000, 40), (300_000, 20), (60_000, 10)].map(|(memory, load)| Needs {

@@ -31,65 +31,66 @@ pub enum Policy {
 /// The limits that a scheduler keeps to.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Blocks in all; one of them is never used.
+    /// The total number of KV cache blocks. One of them is reserved and never used.
     pub blocks: u32,
-    /// Tokens in a block.
+    /// The number of tokens per block.
     pub block_size: u32,
-    /// The most requests that run.
+    /// The maximum number of running requests.
     pub max_num_seqs: usize,
-    /// The most tokens in a step.
+    /// The maximum number of tokens per step.
     pub max_num_batched_tokens: u32,
-    /// The most tokens of one request in a step while there are others; 0 for no limit.
+    /// The maximum number of tokens of one request per step while other requests are present; 0 for no limit.
     pub long_prefill_token_threshold: u32,
     /// Whether full blocks are cached.
     pub enable_prefix_caching: bool,
-    /// Whether a prompt is read in several steps where it is too long for one.
+    /// Whether a prompt that does not fit in one step is split over several.
     pub enable_chunked_prefill: bool,
-    /// Whether a request comes in only if there is room for all of its tokens, rather than for those of the next step.
+    /// Whether a request is admitted only if there are blocks for all its tokens, and not just for those of the next
+    /// step.
     pub reserve_full_prompt: bool,
-    /// Who goes first.
+    /// The order in which requests are scheduled.
     pub policy: Policy,
 }
 
-/// What somebody asks for.
+/// An inference request.
 #[derive(Clone, Copy, Debug)]
 pub struct Request {
-    /// Its number, which nobody else has.
+    /// The unique id of the request.
     pub id: u64,
-    /// The text that its prompt begins with.
+    /// The id of the shared prefix with which the prompt begins.
     pub text: u64,
-    /// How many tokens of that; the rest is its own.
+    /// The length of the shared prefix, in tokens. The rest of the prompt is unique to the request.
     pub shared: u32,
-    /// Tokens in its prompt, at least one.
+    /// The number of prompt tokens, at least one.
     pub prompt: u32,
-    /// Tokens in the answer, at least one.
+    /// The number of output tokens, at least one.
     pub output: u32,
-    /// Lower goes first, by [`Policy::Priority`].
+    /// The scheduling rank under [`Policy::Priority`]. Lower ranks are scheduled first.
     pub rank: u8,
 }
 
-/// A request, and how far it is.
+/// A request and its progress.
 #[derive(Clone, Debug)]
 pub struct Sequence {
-    /// What was asked for.
+    /// The original request.
     pub request: Request,
-    /// How many came before it.
+    /// The request's position in the order of arrival.
     number: u64,
-    /// Tokens of the answer that there are.
+    /// The number of output tokens generated so far.
     pub made: u32,
-    /// Tokens that are computed, of the prompt and of the answer.
+    /// The number of prompt and output tokens computed so far.
     computed: u32,
-    /// How many more this step computes.
+    /// The number of tokens scheduled in the current step.
     pub scheduled: u32,
-    /// How many were cached when it last came in.
+    /// The number of tokens found in the prefix cache when the request was last admitted.
     pub found: u32,
     blocks: Vec<BlockId>,
-    /// How many of those are cached.
+    /// The number of `blocks` that are in the prefix cache.
     kept: u32,
 }
 
 impl Sequence {
-    /// All its tokens so far.
+    /// Returns the number of prompt tokens plus the output tokens so far.
     fn tokens(&self) -> u32 {
         self.request.prompt + self.made
     }
@@ -111,22 +112,22 @@ impl Sequence {
 /// What a step computes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Step {
-    /// Tokens of prompts, and others that have to be computed again.
+    /// The number of prompt tokens, plus tokens that are recomputed after preemption.
     pub prefill: u32,
-    /// Requests that get their next token for just the last one.
+    /// The number of requests that decode one token.
     pub decoding: u32,
-    /// Tokens that are looked back at: of all requests in it, all that came before.
+    /// The total number of earlier tokens that the step's requests attend to.
     pub context: u64,
-    /// How often one of a prompt looks at one before it.
+    /// The number of token pairs for which prefill computes attention.
     pub looks: u64,
-    /// Requests that were thrown out.
+    /// The number of preempted requests.
     pub preempted: u32,
-    /// Tokens that were cached, of requests that came in.
+    /// The number of tokens that newly admitted requests found in the prefix cache.
     pub found: u32,
 }
 
 impl Step {
-    /// Whether it computes nothing.
+    /// Whether the step computes no tokens.
     pub fn is_empty(&self) -> bool {
         self.prefill + self.decoding == 0
     }
@@ -144,18 +145,18 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// One without requests.
+    /// Creates a scheduler with no requests.
     pub fn new(limits: Limits) -> Scheduler {
         let blocks = Blocks::new(limits.blocks);
         Scheduler { limits, running: Vec::new(), waiting: VecDeque::new(), blocks, came: 0, made: 0 }
     }
 
-    /// Those who run, in the order in which they came in.
+    /// Returns the running requests, in order of admission.
     pub fn running(&self) -> &[Sequence] {
         &self.running
     }
 
-    /// How many wait.
+    /// Returns the number of waiting requests.
     pub fn waiting(&self) -> usize {
         self.waiting.len()
     }
@@ -165,22 +166,23 @@ impl Scheduler {
         self.blocks.free()
     }
 
-    /// How many tokens there is room for in the blocks that are taken.
+    /// Returns the capacity of the allocated blocks, in tokens.
     pub fn used_tokens(&self) -> u64 {
         self.blocks.used() as u64 * u64::from(self.limits.block_size)
     }
 
-    /// How many tokens of answers it has ever computed.
+    /// Returns the total number of output tokens generated.
     pub fn made(&self) -> u64 {
         self.made
     }
 
-    /// Nothing is cached any longer.
+    /// Empties the prefix cache.
     pub fn forget(&mut self) {
         self.blocks.forget();
     }
 
-    /// A request comes. False if that changes nothing before another ends: who is first in line cannot come in.
+    /// Queues a request. Returns false if it cannot affect the schedule until another request ends, because an earlier
+    /// request is still waiting.
     pub fn add(&mut self, request: Request) -> bool {
         let sequence = Sequence {
             request,
@@ -207,7 +209,7 @@ impl Scheduler {
         self.waiting.insert(at, sequence);
     }
 
-    /// Nobody wants this answer any longer. Between two steps only.
+    /// Cancels a request. Call this only between two steps.
     pub fn remove(&mut self, id: u64) {
         let is_it = |sequence: &Sequence| sequence.request.id == id;
         if let Some(at) = self.running.iter().position(is_it) {
@@ -217,7 +219,7 @@ impl Scheduler {
         }
     }
 
-    /// Says what is computed next.
+    /// Schedules the next step.
     pub fn schedule(&mut self) -> Step {
         let mut step = Step::default();
         let mut budget = self.limits.max_num_batched_tokens;
@@ -263,7 +265,8 @@ impl Scheduler {
         step
     }
 
-    /// Somebody who runs loses all blocks, and waits again. Tells how many tokens the step has less to compute.
+    /// Frees the blocks of a running request and queues it again. Returns the number of tokens that this removes from
+    /// the step.
     fn throw_out(&mut self, at: usize) -> u32 {
         let thrown_out = self.running.remove(at);
         self.blocks.give_back(&thrown_out.blocks);
@@ -272,7 +275,7 @@ impl Scheduler {
         scheduled
     }
 
-    /// Who is thrown out next.
+    /// Returns the index of the running request to preempt next.
     fn last_to_run(&self) -> usize {
         let last = self.running.len() - 1;
         match self.limits.policy {
@@ -281,13 +284,13 @@ impl Scheduler {
         }
     }
 
-    /// Those who wait come in, in order, while there is room.
+    /// Admits waiting requests in order, while the token budget and the KV cache allow it.
     fn let_in(&mut self, mut budget: u32, longest: u32) {
         let Limits { block_size, max_num_seqs, enable_chunked_prefill, reserve_full_prompt, .. } = self.limits;
         while budget > 0 && self.running.len() < max_num_seqs {
             let Some(sequence) = self.waiting.front_mut() else { break };
             let tokens = sequence.tokens();
-            // The last token is always computed: what comes next is drawn from that.
+            // The last token is always computed, because the next token is sampled from its output.
             let cached = (0..(tokens - 1) / block_size).map_while(|index| {
                 self.limits.enable_prefix_caching.then(|| self.blocks.find(sequence.piece(index, block_size)))?
             });
@@ -315,8 +318,8 @@ impl Scheduler {
         }
     }
 
-    /// How many steps there will be, this one included, that are all alike but for the length of what was said before: everybody
-    /// who runs gets a token, until one has the last.
+    /// Returns the number of consecutive steps, including this one, that differ only in context length: every running
+    /// request decodes one token per step, until the first of them finishes.
     pub fn alike(&self, step: &Step) -> u32 {
         if step.preempted > 0 || step.prefill > 0 || step.decoding as usize != self.running.len() {
             return 1;
@@ -334,8 +337,8 @@ impl Scheduler {
         steps
     }
 
-    /// So many steps [alike](Scheduler::alike) have been computed. Tells who has the first token, and hands over those who have
-    /// the last.
+    /// Completes `steps` steps of the [same kind](Scheduler::alike). Calls `first` for each request that produced its
+    /// first token, and returns the finished requests.
     pub fn finish(&mut self, steps: u32, mut first: impl FnMut(&Request)) -> Vec<Sequence> {
         self.made += u64::from(steps - 1) * self.running.len() as u64;
         for _ in 1..steps {
@@ -371,7 +374,8 @@ impl Scheduler {
     }
 }
 
-/// Finds room for `wanted` more tokens of somebody who runs, who computes them next. False if there is none.
+/// Allocates blocks for `wanted` more tokens of a running request and schedules them. Returns false if too few blocks
+/// are free.
 fn extend(blocks: &mut Blocks, limits: &Limits, sequence: &mut Sequence, wanted: u32) -> bool {
     let computed = sequence.computed + wanted;
     let missing = (computed.div_ceil(limits.block_size) as usize).saturating_sub(sequence.blocks.len());
@@ -379,7 +383,7 @@ fn extend(blocks: &mut Blocks, limits: &Limits, sequence: &mut Sequence, wanted:
         return false;
     }
     (0..missing).for_each(|_| sequence.blocks.push(blocks.take()));
-    // A block counts as cached as soon as it is to be filled: others of the same step can have it already.
+    // A block is cached as soon as it is scheduled to be filled, so other requests in the same step can share it.
     while limits.enable_prefix_caching && (sequence.kept + 1) * limits.block_size <= computed {
         let piece = sequence.piece(sequence.kept, limits.block_size);
         blocks.keep(sequence.blocks[sequence.kept as usize], piece);

@@ -11,44 +11,46 @@ use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEve
 use crate::ids::{ReplicaId, TaskId};
 use crate::outcome::Outcome;
 
-/// How fast a program is that stands still: so slow that nothing ends, and what is left can be told from it.
+/// The speed of a paused process: slow enough that no work finishes, but not zero, so that the remaining work can be
+/// rescaled later.
 const STILL: Speed = Speed { cpu: 1e-8, gpus: 1e-8 };
 
-/// What a machine says.
+/// An output of an inference server.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Said {
-    /// A value of a reading.
+    /// A metric's index and a value for it.
     Reading(u8, u64),
-    /// Whoever asked with this number has the answer.
+    /// The request with this id has completed.
     Answer(u64),
 }
 
-/// What computes on one server: told the time, it knows nothing of the world.
+/// The inference server of one replica, as a pure state machine that is given the current time.
 pub(super) trait Machine: Clone {
-    /// A request comes, with so many tokens in its prompt and in its answer. False if it is refused.
+    /// Submits a request with the given prompt and output token counts. Returns false if it is rejected.
     fn come(&mut self, now: Time, user: &AccessContext, tokens: (u32, u32)) -> bool;
 
-    /// Nobody waits for this answer any longer.
+    /// Cancels a request.
     fn remove(&mut self, now: Time, id: u64);
 
-    /// When it wants to go on.
+    /// Returns when the server must next be advanced.
     fn next(&self, now: Time) -> Option<Time>;
 
-    /// It goes on, as fast as this.
+    /// Advances the server to `now`, and starts new work at `speed`.
     fn pass(&mut self, now: Time, speed: Speed, tell: &mut dyn FnMut(Said));
 
-    /// From now on it is as fast as this.
+    /// Changes the speed of the work in progress.
     fn replan(&mut self, now: Time, speed: Speed);
 
-    /// Who asks, if it stops computing what nobody waits for.
+    /// Returns the requests to cancel if their callers give up. Empty if the server always finishes its work.
     fn asked(&self) -> Vec<u64> {
         Vec::new()
     }
 
-    /// What its first readings are at present, which are levels; 0 for each that it does not have.
+    /// Returns the current values of the first three metrics, which are gauges. A gauge that the server does not have
+    /// is 0.
     fn levels(&self) -> [u64; 3];
 
-    /// Nothing is cached any longer.
+    /// Empties the server's cache.
     fn forget(&mut self) {}
 }
 
@@ -57,25 +59,25 @@ struct Server<M> {
     machine: M,
     levels: [u64; 3],
     timer: Timer,
-    /// How many models compute on its GPUs by turns.
+    /// The number of models that time-share the replica's GPUs.
     models: u32,
 }
 
 impl<M> Server<M> {
-    /// How fast it is, on this replica.
+    /// Returns the speed at which the model runs on this replica.
     fn speed(&self, env: &Env<'_, '_>, replica: ReplicaId) -> Speed {
         let (cpu, gpus) = env.speeds(replica);
         Speed { cpu, gpus: gpus / f64::from(self.models) }
     }
 }
 
-/// The machines of all replicas.
+/// The inference servers of all replicas.
 #[derive(Clone)]
 pub(super) struct Servers<M> {
-    /// One that has done nothing.
+    /// The initial state, which is cloned for each new replica.
     new: M,
     all: BTreeMap<ReplicaId, Server<M>>,
-    /// Of all together.
+    /// The gauge values, summed over all replicas.
     levels: [u64; 3],
 }
 
@@ -90,7 +92,7 @@ impl<M: Machine> Servers<M> {
         self.all.entry(replica).or_insert_with(new)
     }
 
-    /// A machine learns how fast its replica is now.
+    /// Applies a replica's current speed to its inference server.
     fn replan(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let server = self.server(replica);
         let speed = if env.is_paused(replica) { STILL } else { server.speed(env, replica) };
@@ -98,10 +100,10 @@ impl<M: Machine> Servers<M> {
         self.settle(env, replica);
     }
 
-    /// Sees to it that a machine goes on when it wants to, and tells what has changed.
+    /// Sets the timer for a server's next event, and emits the gauges that have changed.
     fn settle(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let Some(server) = self.all.get_mut(&replica) else { return };
-        // A program that stands still is asked again when it goes on.
+        // A paused process has no timer. The timer is set again when the process resumes.
         let next = server.machine.next(env.now).filter(|_| !env.is_paused(replica)).map(|at| at.max(env.now));
         server.timer.set(env, next, u64::from(replica.0));
         let levels = server.machine.levels();
@@ -123,7 +125,7 @@ impl<M: Machine> ComponentModel for Servers<M> {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let tokens = env.tokens(user);
         if !self.server(user.replica).machine.come(env.now, user, tokens) {
-            // Its prompt is too long.
+            // The prompt exceeds the maximum context length.
             return Admission::Fail(Outcome::Invalid);
         }
         self.settle(env, user.replica);
@@ -141,7 +143,7 @@ impl<M: Machine> ComponentModel for Servers<M> {
         let replica = ReplicaId(number as u32);
         let server = self.all.get_mut(&replica).expect("a machine that is gone wakes nobody");
         server.timer.has_rung();
-        // Who has given up has hung up.
+        // A caller that has given up has closed its connection, which cancels the request.
         for id in server.machine.asked() {
             let task = TaskId::from_word(id);
             if !env.is_awaited(task) {

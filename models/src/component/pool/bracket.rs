@@ -13,37 +13,37 @@ use crate::outcome::Outcome;
 use crate::requests::setback::Kind;
 use crate::requests::workload::Customer;
 
-/// The readings, in their order.
+/// Indices of the pool's metrics.
 pub(super) const ACTIVE: u8 = 0;
 const WAIT: u8 = 3;
 const GAVE_UP: u8 = 4;
 const OPENED: u8 = 5;
 
-/// What can be done with a pool, in this order.
+/// Indices of the pool's operations in `Settings::uses`.
 const SESSION: u8 = 2;
 const TRANSACTION: u8 = 0;
 
-/// Where in a client's name it says how deep it is within another of the same task.
+/// The bit position at which a client id stores its nesting depth within the task.
 const DEPTH: u32 = 56;
 
-/// What pools of a component have in common.
+/// The configuration shared by all pools of a component.
 #[derive(Clone)]
 pub(super) struct Plan {
-    /// The service to whose servers they connect.
+    /// The service that the pools connect to.
     to: ServiceId,
-    /// What is called there to log in, if anything is.
+    /// The call site of the endpoint that is called for each new connection, if any.
     login: Option<SiteId>,
-    /// Messages there and back before a connection is open.
+    /// The number of round trips needed to open a connection.
     round_trips: u32,
-    /// How long a silent server is waited for.
+    /// How long a connection attempt waits for an unresponsive server.
     patience: SimDuration,
-    /// How many connections each has when the run begins.
+    /// The number of connections that each pool has at the start of the run.
     min: u32,
-    /// Whether all replicas share one.
+    /// Whether all replicas share one pool.
     is_shared: bool,
-    /// The services that use them.
+    /// The services that use the pools.
     users: Vec<ServiceId>,
-    /// What their chance derives from.
+    /// The seed of the pools' random streams.
     seed: RequestRng,
     /// Whether an idle connection is tested before it is lent, which also finds those to a lost node.
     validates: bool,
@@ -70,7 +70,7 @@ impl Plan {
         }
     }
 
-    /// The same for pools that test an idle connection before they lend it.
+    /// Enables testing of idle connections before they are lent.
     pub(super) fn validating(self) -> Plan {
         Plan { validates: true, ..self }
     }
@@ -79,51 +79,52 @@ impl Plan {
 /// The pools of a component.
 #[derive(Clone)]
 pub(super) struct Pools<R> {
-    /// A pool that has not begun.
+    /// The initial state, which is cloned for each new pool.
     rules: R,
-    /// By replica; the one that all share is nobody's.
+    /// The pool of each replica, or a single one under `None` if the pool is shared.
     pools: BTreeMap<Option<ReplicaId>, Pool<R>>,
     common: Common,
 }
 
-/// What concerns all of them.
+/// The state shared by all pools of a component.
 #[derive(Clone)]
 struct Common {
     plan: Plan,
     clients: BTreeMap<u64, Client>,
-    /// The answer for who has just come, if there is one at once.
+    /// The result for the request that is currently entering, if it was decided without waiting.
     answer: Option<Admission>,
-    /// How often a task has been a client within itself at most.
+    /// The deepest nesting of pool uses within one task so far.
     depth: u64,
-    /// Whose each connection is that is being opened.
+    /// The owner of each connection attempt in progress, by attempt number.
     openings: BTreeMap<u32, Option<ReplicaId>>,
     opening: u32,
-    /// In use, idle, and clients who wait, over all pools.
+    /// The numbers of active connections, idle connections and waiting clients, summed over all pools.
     levels: [usize; 3],
 }
 
 #[derive(Clone)]
 struct Pool<R> {
-    /// Whose it is.
+    /// The replica that owns the pool, or `None` if the pool is shared.
     of: Option<ReplicaId>,
     rules: R,
     has_begun: bool,
-    /// Where it stands: with the replica that has it, or that used it first.
+    /// The replica that determines the pool's network location: its owner or, for a shared pool, its first user.
     at: ReplicaId,
     seed: RequestRng,
     connections: BTreeMap<u32, (ConnectionId, ReplicaId)>,
-    /// Where the one leads that is being opened, and whether somebody answers there.
+    /// The target of the connection attempt in progress, and whether it is reachable.
     opening: Option<(ReplicaId, bool)>,
     wake: Option<(Time, EventHandle)>,
     levels: [usize; 3],
 }
 
-/// A task that waits at a pool, or is connected to it for more than one use. Who is served at once leaves no trace here.
+/// A task that is waiting for a connection, or has a session with the pool. A task that is served immediately has no
+/// entry.
 #[derive(Clone, Copy, Default)]
 struct Client {
-    /// Since when it waits at the door, if it does.
+    /// When the client started to wait for a connection, if it is waiting.
     waits: Option<Time>,
-    /// Sessions that it is in, and uses of a connection in there, one within the other.
+    /// The nesting depths of the client's sessions, and of its connection uses within them.
     sessions: u32,
     uses: u32,
 }
@@ -145,7 +146,7 @@ impl Common {
 }
 
 impl<R: Rules> Pool<R> {
-    /// Something happens to it, and it does what follows by its rules.
+    /// Passes an event to the pool's state machine and performs the resulting actions.
     fn happen(&mut self, env: &mut Env<'_, '_>, common: &mut Common, event: Event) {
         self.rules.happen(env.now, event);
         self.act(env, common, None);
@@ -185,7 +186,7 @@ impl<R: Rules> Pool<R> {
         self.follow_up(env, common);
     }
 
-    /// A client has what it wants, or never will.
+    /// Completes a client's request for a connection with success or failure.
     fn answer(&mut self, env: &mut Env<'_, '_>, common: &mut Common, id: u64, answer: Admission) {
         let Some((client, since)) = common.clients.get_mut(&id).and_then(|one| Some((*one, one.waits.take()?))) else {
             env.emit(WAIT, 0);
@@ -199,7 +200,7 @@ impl<R: Rules> Pool<R> {
         }
     }
 
-    /// The innermost client that a task is here, and the connection that it has been lent.
+    /// Returns the client id of a task's innermost use of the pool, and its connection, if it has one.
     fn client_of(&mut self, common: &Common, task: TaskId) -> Option<(u64, Option<(ConnectionId, ReplicaId)>)> {
         (0..=common.depth).rev().map(|depth| client(task, depth)).find_map(|id| {
             let lent = self.rules.shelf().lent_to(id).map(|number| self.connections[&number]);
@@ -207,7 +208,7 @@ impl<R: Rules> Pool<R> {
         })
     }
 
-    /// Asks to be woken when something is due, and tells what has changed.
+    /// Sets the timer for the pool's next event, and emits the gauges that have changed.
     fn follow_up(&mut self, env: &mut Env<'_, '_>, common: &mut Common) {
         if let Some(next) = self.rules.next()
             && self.wake.is_none_or(|(wake, _)| next < wake)
@@ -222,13 +223,13 @@ impl<R: Rules> Pool<R> {
         common.tell_levels(env, before, levels);
     }
 
-    /// The replica that the next connection leads to, if any is there.
+    /// Chooses the replica for the next connection, if one is available.
     fn choose(&mut self, env: &mut Env<'_, '_>, common: &Common) -> Option<ReplicaId> {
         self.seed.next_u64();
         env.place_connection(common.plan.to, self.at, self.seed)
     }
 
-    /// When the run begins, pools have been there for long: all have what they want to have.
+    /// Opens the minimum number of connections instantly, so that the run starts with a warm pool.
     fn fill(&mut self, env: &mut Env<'_, '_>, common: &mut Common) {
         for _ in 0..common.plan.min {
             let Some(to) = self.choose(env, common) else { return };
@@ -258,7 +259,7 @@ impl<R: Rules> Pool<R> {
     /// Starts to open a connection. Fails if the service has no replica to connect to.
     fn begin_opening(&mut self, env: &mut Env<'_, '_>, common: &mut Common) -> Result<(), Kind> {
         let to = self.choose(env, common).ok_or(Kind::NoBackend)?;
-        // One that all share is a program of its own, which no fault of links names.
+        // A shared pool runs in its own process, which network faults cannot target.
         let answers = env.are_in_touch(self.of, to);
         let round_trip = env.travel(env.place(self.at), env.place(to)) * 2;
         let delay = if answers { round_trip * u64::from(common.plan.round_trips) } else { common.plan.patience };
@@ -314,7 +315,7 @@ impl<R: Rules> Pools<R> {
         Pools { rules, pools: BTreeMap::new(), common }
     }
 
-    /// A pool begins when somebody can use it, and opens what it wants to have.
+    /// Creates a replica's pool, unless it exists. The pool then opens its initial connections.
     fn begin(&mut self, env: &mut Env<'_, '_>, at: ReplicaId) {
         let of = self.common.key(at);
         if self.pools.contains_key(&of) {
@@ -349,7 +350,7 @@ impl<R: Rules> Pools<R> {
         }
     }
 
-    /// A program ends, and with it its pool.
+    /// Closes the pool of a replica whose process has exited.
     fn end(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let Some(pool) = self.pools.remove(&Some(replica)) else { return };
         if let Some((_, ticket)) = pool.wake {
@@ -379,7 +380,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
                 }
                 id
             }
-            // Within a use of its own it is one client more.
+            // Outside a session, each nested use counts as a separate client.
             None => {
                 let depth = known.map_or(0, |outer| (outer >> DEPTH) + 1);
                 common.depth = common.depth.max(depth);
@@ -408,7 +409,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
     fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let Pools { pools, common, .. } = self;
         let Some(pool) = pools.get_mut(&common.key(user.replica)) else {
-            // It has ended with its program, whose tasks follow.
+            // The pool was closed when its process exited, and the process's tasks are now being ended.
             return (0..=common.depth).for_each(|depth| _ = common.clients.remove(&client(user.task, depth)));
         };
         let (id, lent) = pool.client_of(common, user.task).expect("who leaves has come");
@@ -416,7 +417,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
         if let Some(client) = common.clients.get_mut(&id).filter(|client| client.sessions > 0) {
             let brackets = if user.does == SESSION { &mut client.sessions } else { &mut client.uses };
             *brackets -= 1;
-            // Who waited for a connection has none to give back.
+            // A client that is still waiting has no connection to return.
             if *brackets > 0 || client.waits.is_some() && user.does != SESSION {
                 return;
             }
@@ -433,7 +434,7 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
         pool.happen(env, common, Event::Leaves { client: id, is_sound });
     }
 
-    /// Who waited has no connection to give back. A session that it may be in ends next.
+    /// A task that was still waiting has no connection to return. If it is in a session, the session ends next.
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _waited: bool) {
         self.leave(env, user);
     }
@@ -501,17 +502,18 @@ impl<R: Rules + 'static> ComponentModel for Pools<R> {
     }
 }
 
-/// What a pool is woken with.
+/// Returns the timer number of a pool.
 fn number(of: Option<ReplicaId>) -> u64 {
     of.map_or(0, |replica| (u64::from(replica.number()) + 1) << 1)
 }
 
-/// Names a task's use of a pool, and those within it. The top byte of a task's word is free: so many there never are.
+/// Returns the client id for a task's use of a pool at a nesting depth. The depth is stored in the top byte, which task
+/// ids never reach.
 fn client(task: TaskId, depth: u64) -> u64 {
     task.word() | depth << DEPTH
 }
 
-/// The task that a client is.
+/// Returns the task of a client id.
 fn task(client: u64) -> TaskId {
     TaskId::from_word(client & !(u64::MAX << DEPTH))
 }

@@ -23,21 +23,21 @@ use super::Pool;
 use super::shelf::{Act, Connection, PoolState};
 use super::{Event, Rules};
 
-/// Between the opening of two connections.
+/// The pause between opening two connections.
 const PAUSE: SimDuration = SimDuration::from_millis(30);
-/// Before an opening that has failed is tried again; twice as long each time.
+/// The delay before a failed connection attempt is retried. It doubles after each failure.
 const BACKOFF: SimDuration = SimDuration::from_millis(10);
 const BACKOFF_MAX: SimDuration = SimDuration::from_secs(5);
 /// The longest backoff with `fail_fast`, where a new request must not wait for the next attempt.
 const FAIL_FAST_BACKOFF_MAX: SimDuration = SimDuration::from_millis(80);
 /// A connection that was used this recently is assumed to be alive.
 const ALIVE: SimDuration = SimDuration::from_millis(500);
-/// How much shorter than said a connection may live.
+/// The maximum fraction by which jitter shortens a connection's lifetime.
 const SHORTENING: f64 = 1.0 / 40.0;
-/// Connections that live so short all live as long as said.
+/// Lifetimes up to this length get no jitter.
 const SHORT: SimDuration = SimDuration::from_secs(10);
 
-/// A pool as HikariCP keeps it.
+/// The state machine of a HikariCP pool.
 #[derive(Clone, Debug)]
 pub struct HikariCp {
     shelf: PoolState,
@@ -46,22 +46,23 @@ pub struct HikariCp {
     timeout: SimDuration,
     idle_timeout: SimDuration,
     lifetime: SimDuration,
-    /// How often the housekeeper comes, and when next.
+    /// The housekeeping interval. `next_housekeeping` is the time of the next run.
     housekeeping: SimDuration,
     round: Time,
-    /// Connections that are to be opened if they are wanted still, the one that the opener is at included.
+    /// The number of queued requests to open a connection, including the one in progress. Each is skipped if it is no
+    /// longer needed.
     asked: usize,
     opener: Opener,
     backoff: SimDuration,
     fails_fast: bool,
 }
 
-/// What the one is doing who opens connections.
+/// The state of the thread that opens connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Opener {
     Rests,
     Opens,
-    /// After it has opened one, or failed to.
+    /// Pausing after a successful or failed connection attempt.
     Pauses {
         until: Time,
         is_done: bool,
@@ -69,7 +70,7 @@ enum Opener {
 }
 
 impl HikariCp {
-    /// A pool without connections, whose housekeeper comes so often.
+    /// Creates an empty pool with the given housekeeping interval.
     pub fn new(settings: &Pool, housekeeping: SimDuration) -> HikariCp {
         HikariCp {
             shelf: PoolState::default(),
@@ -87,7 +88,7 @@ impl HikariCp {
         }
     }
 
-    /// The place of the idle connection that was opened first.
+    /// Returns the index of the oldest idle connection.
     fn first(&self) -> Option<usize> {
         let idle = self.shelf.idle();
         (0..idle.len()).min_by_key(|place| idle[*place].number)
@@ -106,7 +107,7 @@ impl HikariCp {
         self.ask_for_more();
     }
 
-    /// Those who wait want connections, one each.
+    /// Requests another connection if there are more waiting clients than queued connection requests.
     fn ask_for_more(&mut self) {
         let queued = self.asked - usize::from(self.opener != Opener::Rests);
         if self.shelf.waiting().len() > queued && queued < self.max {
@@ -114,7 +115,7 @@ impl HikariCp {
         }
     }
 
-    /// As many are to be opened as are missing to the minimum.
+    /// Requests enough connections to reach the minimum number of idle connections.
     fn fill(&mut self) {
         if self.is_short() {
             self.asked = (self.asked + self.min - self.shelf.idle().len()).min(self.max + 1);
@@ -125,7 +126,7 @@ impl HikariCp {
         self.shelf.len() < self.max && self.shelf.idle().len() < self.min
     }
 
-    /// The opener takes up the next that is wanted still.
+    /// Starts the next queued connection attempt that is still needed.
     fn open(&mut self, now: Time) {
         if let Opener::Pauses { until, is_done } = self.opener
             && until <= now
@@ -165,7 +166,7 @@ impl HikariCp {
         }
     }
 
-    /// What is due.
+    /// Handles the wait timeouts, connection expiries and housekeeping that are due.
     fn pass(&mut self, now: Time) {
         self.shelf.turn_away(|since| since + self.timeout <= now);
         while let Some(ended) = self.shelf.ended(now) {
@@ -196,7 +197,7 @@ impl HikariCp {
 
 impl Rules for HikariCp {
     fn happen(&mut self, now: Time, event: Event) {
-        // Rounds on which there was nothing to do have passed unseen.
+        // Skip the housekeeping runs that had no work and were therefore not scheduled.
         if self.round < now {
             let missed = now.since(self.round).as_nanos().div_ceil(self.housekeeping.as_nanos());
             self.round = self.round + self.housekeeping * missed;

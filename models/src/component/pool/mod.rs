@@ -6,7 +6,7 @@
 //! database. Every open connection, idle or not, counts towards the target service's `connections` limit.
 //!
 //! Two pools are modelled as pure state machines ([`Rules`]): [`HikariCp`] inside each replica, and [`Bouncer`]
-//! (PgBouncer) in front of a database. `bracket` connects them to the simulation.
+//! (PgBouncer) in front of a database. `runtime` connects them to the simulation.
 //!
 //! Not modelled: chained pools, prepared statements, DNS lookups when connecting, and a database's delay in detecting
 //! dead clients.
@@ -84,9 +84,9 @@ pub trait Rules: Clone {
     fn shelf(&mut self) -> &mut PoolState;
 }
 
-/// How often HikariCP's housekeeper comes.
+/// The interval of HikariCP's housekeeping task.
 const HOUSEKEEPING: SimDuration = SimDuration::from_secs(30);
-/// The least time for which HikariCP lets one wait.
+/// HikariCP's minimum `connectionTimeout`.
 const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(250);
 /// How long PgBouncer waits for a server that does not answer.
 const CONNECT_TIMEOUT: SimDuration = SimDuration::from_secs(15);
@@ -259,7 +259,7 @@ impl Pool {
         self.idle_timeout.unwrap_or_else(ten_minutes)
     }
 
-    /// How many connections are kept idle.
+    /// Returns the minimum number of idle connections, with its default resolved.
     pub fn least(&self) -> u32 {
         self.min.unwrap_or(self.max)
     }
@@ -398,7 +398,7 @@ impl Settings for PgBouncer {
     }
 }
 
-/// More connections than any database bears; a backstop against typing errors.
+/// An upper limit on the pool size, far above what any database supports, to catch typing errors.
 const CONNECTIONS_MAX: u32 = 100_000;
 
 fn check_max(max: u32) -> Result<(), SettingsError> {
@@ -408,7 +408,7 @@ fn check_max(max: u32) -> Result<(), SettingsError> {
 }
 
 fn other_sizes(max: u32) -> Vec<CandidateChange> {
-    // Fewer may be what a database can bear.
+    // A smaller pool can help too, by protecting an overloaded database.
     [max.saturating_mul(2), (max / 2).max(1)]
         .map(|max| CandidateChange::new("max", max, format!("a pool size of {max}")))
         .to_vec()

@@ -23,11 +23,11 @@ use sim_core::{SimDuration, Time};
 use super::shelf::{Act, Connection, PoolState};
 use super::{Event, PgBouncer, Reserve, Rules};
 
-/// How often it looks at the clock.
+/// The interval of PgBouncer's periodic maintenance.
 const ROUND: SimDuration = SimDuration::from_nanos(333_333_000);
-/// After an opening that has failed it opens none for so long.
+/// The time from the start of a failed connection attempt until the next attempt.
 const LOGIN_RETRY: SimDuration = SimDuration::from_secs(15);
-/// One moment: what is longer than a limit is so much longer at least.
+/// The smallest time step. It is added to limits that must be strictly exceeded.
 const MOMENT: SimDuration = SimDuration::from_nanos(1);
 
 /// PgBouncer pool mode: how long a client keeps its server connection.
@@ -42,21 +42,21 @@ pub enum Mode {
     Statement,
 }
 
-/// A pool as PgBouncer keeps it.
+/// The state machine of a PgBouncer pool.
 #[derive(Clone, Debug)]
 pub struct Bouncer {
     settings: PgBouncer,
     shelf: PoolState,
-    /// Who is connected to it, and whether that client is at more than a statement.
+    /// The connected clients, and whether each has requested a transaction rather than a single statement.
     clients: BTreeMap<u64, bool>,
     is_opening: bool,
-    /// Whether the last one could not be opened.
+    /// Whether the last connection attempt failed.
     has_failed: bool,
-    /// Until when it opens none, if the one fails that it opens now.
+    /// The earliest time for the next connection attempt, if the current one fails.
     rests_until: Time,
-    /// When it looks at the clock next.
+    /// The time of the next maintenance run.
     round: Time,
-    /// When it last closed a connection for its age.
+    /// When a connection was last closed for exceeding its lifetime.
     retired: Option<Time>,
 }
 
@@ -75,18 +75,18 @@ impl Bouncer {
         }
     }
 
-    /// The place of the idle connection that is lent next.
+    /// Returns the index of the idle connection to lend next.
     fn next_idle(&self) -> Option<usize> {
         let last = self.shelf.idle().len().checked_sub(1)?;
         Some(if self.settings.round_robin { 0 } else { last })
     }
 
-    /// Whether there is no place for a client that is not connected yet.
+    /// Whether a new client would exceed the client limit.
     fn is_too_many(&self, client: u64) -> bool {
         self.clients.len() >= self.settings.clients as usize && !self.clients.contains_key(&client)
     }
 
-    /// Gives connections to those who wait, and opens one for the next.
+    /// Lends idle connections to waiting clients, and opens another connection if clients are still waiting.
     fn serve(&mut self, now: Time) {
         while let Some(next) = self.next_idle()
             && let Some(client) = self.shelf.next_in_line()
@@ -122,7 +122,7 @@ impl Bouncer {
         has_more.then_some(*since + after)
     }
 
-    /// A client has done with its connection.
+    /// Takes back a client's connection, and either closes it or makes it idle.
     fn release(&mut self, now: Time, client: u64, is_sound: bool) {
         let Some(connection) = self.shelf.withdraw(client) else { return };
         if connection.is_spent || !is_sound || self.retires(now, connection) {
@@ -132,7 +132,7 @@ impl Bouncer {
         }
     }
 
-    /// Whether a connection is closed for its age now.
+    /// Decides whether to close a connection now for exceeding its lifetime, and records the time if so.
     fn retires(&mut self, now: Time, connection: Connection) -> bool {
         let is_over = connection.ends <= now && self.next_retirement().is_none_or(|next| next <= now);
         if is_over {
@@ -141,7 +141,7 @@ impl Bouncer {
         is_over
     }
 
-    /// Until when no other is closed for its age.
+    /// Returns the earliest time at which another connection may be closed for exceeding its lifetime.
     fn next_retirement(&self) -> Option<Time> {
         self.retired.map(|last| last + self.settings.lifetime / u64::from(self.settings.max))
     }
@@ -169,7 +169,7 @@ impl Bouncer {
 
 impl Rules for Bouncer {
     fn happen(&mut self, now: Time, event: Event) {
-        // Rounds on which there was nothing to do have passed unseen.
+        // Skip the maintenance runs that had no work and were therefore not scheduled.
         if self.round < now {
             self.round = self.round + ROUND * now.since(self.round).as_nanos().div_ceil(ROUND.as_nanos());
         }
@@ -181,7 +181,7 @@ impl Rules for Bouncer {
             }
             Event::Comes(client) => _ = self.clients.insert(client, false),
             Event::Asks { client, .. } if self.is_too_many(client) => self.shelf.want(Act::TurnAway(client)),
-            // "Server login has been failing": nobody waits for what there is none of.
+            // "Server login has been failing": with no open connection to wait for, clients are rejected at once.
             Event::Asks { client, .. } if self.has_failed && self.shelf.len() == 0 => {
                 self.open(now);
                 self.shelf.want(Act::TurnAway(client));
@@ -234,7 +234,7 @@ impl Rules for Bouncer {
         let idles = idle.map(|first| first.used + idle_timeout + MOMENT);
         let retires = shelf.first_end().map(|ends| ends.max(self.next_retirement().unwrap_or(ends)));
         let due = [gives_up, opens.filter(|_| !self.is_opening), idles, retires].into_iter().flatten().min()?;
-        // It acts when it looks, and not before.
+        // PgBouncer acts only during maintenance, so round up to the next run.
         let rounds = if due > self.round { due.since(self.round).as_nanos().div_ceil(ROUND.as_nanos()) } else { 0 };
         Some(self.round + ROUND * rounds)
     }

@@ -26,13 +26,14 @@ pub enum Act {
 #[derive(Clone, Debug, Default)]
 pub struct PoolState {
     opened: u32,
-    /// Those that nobody has, in the order in which they came back.
+    /// The idle connections, in the order in which they were returned.
     idle: Vec<Connection>,
-    /// Those in use, and who has each: a list, as there are few, and a map would be allocated anew whenever it was empty.
+    /// The connections in use, each with its client. This is a list because it is short, and a map would reallocate
+    /// each time it became empty.
     lent: Vec<(u64, Connection)>,
-    /// When the lifetime of each ends, until that is told.
+    /// The expiry time of each connection whose expiry has not been reported yet.
     ends: BTreeSet<(Time, u32)>,
-    /// Clients and since when each waits, in the order in which they came.
+    /// The waiting clients and their arrival times, oldest first.
     waiting: VecDeque<(u64, Time)>,
     acts: VecDeque<Act>,
 }
@@ -40,13 +41,13 @@ pub struct PoolState {
 /// A connection as its pool sees it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Connection {
-    /// Counted from 1 in the order of opening.
+    /// The connection's number, counted from 1 in the order of opening.
     pub(super) number: u32,
-    /// When it was opened, or came back last.
+    /// When the connection was opened or last returned.
     pub(super) used: Time,
-    /// When its lifetime is over.
+    /// When the connection's lifetime ends.
     pub(super) ends: Time,
-    /// Whether it is of no more use, and to be closed by whoever finds out.
+    /// Whether the connection is dead or expired, and must be closed when that is detected.
     pub(super) is_spent: bool,
 }
 
@@ -61,7 +62,7 @@ impl PoolState {
         [self.lent.len(), self.idle.len(), self.waiting.len()]
     }
 
-    /// How many connections it has opened: the number of the last one.
+    /// Returns the number of connections opened so far, which is also the number of the newest one.
     pub(super) fn opened(&self) -> u32 {
         self.opened
     }
@@ -87,19 +88,19 @@ impl PoolState {
         self.lent.iter().find(|(holder, _)| *holder == client).map(|(_, connection)| connection.number)
     }
 
-    /// When the first lifetime ends that nobody has been told of.
+    /// Returns the earliest expiry time that has not been reported yet.
     pub(super) fn first_end(&self) -> Option<Time> {
         self.ends.first().map(|(ends, _)| *ends)
     }
 
-    /// A connection whose lifetime is over; each is told once.
+    /// Returns a connection whose lifetime has ended. Each is returned only once.
     pub(super) fn ended(&mut self, now: Time) -> Option<u32> {
         let (_, number) = *self.ends.first().filter(|(ends, _)| *ends <= now)?;
         self.ends.pop_first();
         Some(number)
     }
 
-    /// A connection has been opened, and nobody has it.
+    /// Adds a newly opened connection as idle.
     pub(super) fn add(&mut self, now: Time, lifetime: SimDuration) {
         self.opened += 1;
         let (number, ends) = (self.opened, now + lifetime);
@@ -111,12 +112,12 @@ impl PoolState {
         self.waiting.push_back((client, now));
     }
 
-    /// Who has waited longest waits no more.
+    /// Removes and returns the longest-waiting client.
     pub(super) fn next_in_line(&mut self) -> Option<u64> {
         self.waiting.pop_front().map(|(client, _)| client)
     }
 
-    /// Those who have waited for so long get none.
+    /// Rejects clients from the head of the queue while `is_too_long` holds for their arrival time.
     pub(super) fn turn_away(&mut self, is_too_long: impl Fn(Time) -> bool) {
         while self.waiting.front().is_some_and(|(_, since)| is_too_long(*since))
             && let Some(client) = self.next_in_line()
@@ -125,14 +126,15 @@ impl PoolState {
         }
     }
 
-    /// Lends the idle connection at this place.
+    /// Lends the idle connection at `index` to a client.
     pub(super) fn lend(&mut self, client: u64, place: usize) {
         let connection = self.idle.remove(place);
         self.lent.push((client, connection));
         self.want(Act::Lend { client, connection: connection.number });
     }
 
-    /// A client has no use for a connection any more. If it had one, that is to be put back or closed; else it may have waited.
+    /// Takes back a client's connection, which the caller must put back or close. A client without a connection is
+    /// removed from the queue.
     pub(super) fn withdraw(&mut self, client: u64) -> Option<Connection> {
         if let Some(place) = self.lent.iter().position(|(holder, _)| *holder == client) {
             return Some(self.lent.swap_remove(place).1);
@@ -141,18 +143,18 @@ impl PoolState {
         None
     }
 
-    /// One that came back lies ready for the next.
+    /// Makes a returned connection idle.
     pub(super) fn put_back(&mut self, now: Time, connection: Connection) {
         self.idle.push(Connection { used: now, ..connection });
     }
 
-    /// One that came back is closed.
+    /// Closes a returned connection.
     pub(super) fn close(&mut self, connection: Connection) {
         self.ends.remove(&(connection.ends, connection.number));
         self.want(Act::Close(connection.number));
     }
 
-    /// An idle one is closed. False if it is in use.
+    /// Closes an idle connection. Returns false if it is not idle.
     pub(super) fn close_idle(&mut self, number: u32) -> bool {
         let place = self.idle.iter().position(|idle| idle.number == number);
         if let Some(place) = place {
@@ -162,7 +164,7 @@ impl PoolState {
         place.is_some()
     }
 
-    /// One is of no more use, though somebody may have it still, or take it before that shows.
+    /// Marks a connection as unusable. It may still be in use, or be lent again before this is detected.
     pub(super) fn spend(&mut self, number: u32) {
         let all = self.idle.iter_mut().chain(self.lent.iter_mut().map(|(_, connection)| connection));
         all.filter(|connection| connection.number == number).for_each(|connection| connection.is_spent = true);

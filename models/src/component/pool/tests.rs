@@ -11,7 +11,7 @@ fn at(millis: u64) -> Time {
     Time::from_nanos(millis * 1_000_000)
 }
 
-/// A pool, what it did with the time in ms, and what must be so by that.
+/// A pool under test, its actions with their times in ms, and the state that those actions imply.
 struct Played<R> {
     rules: R,
     max: usize,
@@ -32,7 +32,7 @@ impl<R: Rules> Played<R> {
         played
     }
 
-    /// Lets time pass until then, tells that something happens, and says what was done since it was told something last.
+    /// Advances to `millis` and sends an event. Returns the pool's actions since the previous call.
     fn tell(&mut self, millis: u64, event: Event) -> Vec<(u64, Act)> {
         self.pass(millis);
         self.happen(at(millis), event);
@@ -71,7 +71,7 @@ impl<R: Rules> Played<R> {
                     self.lent.insert(client, connection);
                 }
                 Act::TurnAway(client) => {
-                    // Whoever has just come may be, where nobody is let in.
+                    // While logins are failing, the newest client may be rejected out of order.
                     let is_new = self.line.back() == Some(&client);
                     let turned_away = if is_new { self.line.pop_back() } else { self.line.pop_front() };
                     assert_eq!(turned_away, Some(client), "who came first waits longest");
@@ -107,7 +107,7 @@ fn give_back(client: u64, is_sound: bool) -> Event {
 
 const OPENED: Event = Event::Opened { luck: 0.0 };
 
-/// "Server login has been failing, try again later": recorded from PgBouncer 1.18 before a database that was away.
+/// "Server login has been failing, try again later": recorded from PgBouncer 1.18 with its database down.
 #[test]
 fn who_comes_while_nobody_is_let_in_is_refused_at_once() {
     let mut pool = bouncer("max: 2");
@@ -148,7 +148,7 @@ fn a_lost_connection_is_found_by_who_wants_it_or_who_has_it() {
     pool.tell(1_000, ask(1));
     pool.tell(2_000, give_back(1, true));
     pool.tell(2_100, Event::Lost(1));
-    // It was alive just now, so nobody looks.
+    // The connection was used less than 500 ms ago, so it is not validated.
     assert_eq!(pool.tell(2_200, ask(2)), [(2_200, Act::Lend { client: 2, connection: 1 })]);
     assert_eq!(pool.tell(2_300, give_back(2, false)), [(2_300, Act::Close(1)), (2_300, Act::Open)]);
     pool.tell(2_400, OPENED);
@@ -173,7 +173,8 @@ fn old_connections_go_one_by_one() {
     assert_eq!(first[..2], [(39_100, Act::Close(2)), (39_100, Act::Open)], "up to 2.5 % earlier");
 }
 
-/// Whatever comes in which order, all that is asserted above holds, and in the end everybody has been served or turned away.
+/// Sends random events. The harness's invariants must hold throughout, and every client must eventually be served or
+/// rejected.
 fn lives(mut pool: Played<impl Rules>, seed: u64) {
     let mut rng = Seed::new(seed).stream("pool");
     let (mut client, mut time) = (10, 1);

@@ -21,43 +21,44 @@ const NORMAL_PRIORITY_MAX: u8 = 4;
 /// The number of high-priority messages that a quorum queue delivers for each normal one.
 const HIGH_PRIORITY_WEIGHT: u8 = 2;
 
-/// What a broker does.
+/// An action that the broker asks its owner to perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Act {
     /// Sends a message to a consumer.
     Deliver {
-        /// Which delivery it is: consumers answer with that.
+        /// The delivery tag, with which the consumer acknowledges the message.
         tag: u32,
-        /// What.
+        /// The number of the message.
         message: u32,
-        /// To whom.
+        /// The consumer that receives the message.
         consumer: u32,
-        /// How often it has been delivered by now.
+        /// The number of deliveries of the message, including this one.
         deliveries: u32,
     },
-    /// Gives a message up.
+    /// Dead-letters a message.
     GiveUp {
-        /// Which.
+        /// The number of the message.
         message: u32,
-        /// Why.
+        /// The reason for dead-lettering the message.
         why: Why,
     },
 }
 
-/// Why a broker gives a message up. Brokers can keep such dead letters in another queue.
+/// The reason why a message is dead-lettered. Real brokers can route such messages to another queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Why {
-    /// Its consumer wanted it never to come back.
+    /// The consumer rejected the message without requeueing it.
     Rejected,
-    /// It has waited for too long.
+    /// The message's TTL expired.
     Expired,
-    /// The line was too long.
+    /// The queue exceeded its maximum length.
     Overflow,
-    /// It was delivered as often as it may be, and never done.
+    /// The message reached its delivery limit without being acknowledged.
     Deliveries,
 }
 
-/// Where a message stands in line: those that came back to a quorum queue first, then by priority, then by age.
+/// The sort key of a ready message: messages returned to a quorum queue come first, then higher priorities, then older
+/// messages.
 type Place = (bool, Reverse<u8>, u64);
 
 #[derive(Clone)]
@@ -66,24 +67,24 @@ struct Message {
     group: u64,
     good_until: Option<Time>,
     deliveries: u32,
-    /// The delivery with which a consumer has it.
+    /// The delivery tag, while a consumer holds the message.
     held: Option<u32>,
-    /// Until when nobody else gets it.
+    /// The time until which the message cannot be delivered.
     hidden_until: Option<Time>,
 }
 
 #[derive(Clone)]
 struct Consumer {
     prefetch: u32,
-    /// The higher goes first, while it has room.
+    /// Consumers with a higher priority receive messages first, until they reach their prefetch limit.
     priority: i32,
-    /// How many messages it has.
+    /// The number of unacknowledged messages that the consumer holds.
     has: u32,
-    /// Where it stands among those that have room.
+    /// The consumer's position in the round-robin order, while it is below its prefetch limit.
     turn: Option<u64>,
 }
 
-/// A queue at work.
+/// The state of one queue in a message broker.
 #[derive(Clone)]
 pub struct Broker {
     settings: Queue,
@@ -96,18 +97,18 @@ pub struct Broker {
     /// The position of a quorum queue in its cycle of high-priority and normal deliveries.
     cycle: u8,
     consumers: BTreeMap<u32, Consumer>,
-    /// Those that have room, in turn.
+    /// The consumers below their prefetch limit, by priority and then in round-robin order.
     free: BTreeMap<(Reverse<i32>, u64), u32>,
-    /// How many places and turns were given.
+    /// The last sequence number assigned to a message position or a consumer's turn.
     given: u64,
     delivered: u32,
-    /// The message and the consumer of each delivery that is not answered.
+    /// The message and consumer of each unacknowledged delivery, by tag.
     deliveries: BTreeMap<u32, (u32, u32)>,
     acts: VecDeque<Act>,
 }
 
 impl Broker {
-    /// An empty queue; the settings have been checked.
+    /// Creates an empty queue from validated settings.
     pub fn new(settings: &Queue) -> Broker {
         Broker {
             settings: settings.clone(),
@@ -161,21 +162,23 @@ impl Broker {
         Some(self.published)
     }
 
-    /// A consumer begins to listen. Whoever listened before it has the lower number.
+    /// Subscribes a consumer. Consumer numbers must increase in the order of subscription.
     pub fn listen(&mut self, now: Time, consumer: u32, prefetch: u32, priority: i32) {
         self.consumers.insert(consumer, Consumer { prefetch, priority, has: 0, turn: None });
         self.line_up(consumer);
         self.deliver(now);
     }
 
-    /// A consumer takes nothing new. What it has is with it until that [fails](Broker::fail) or is [done](Broker::done).
+    /// Stops deliveries to a consumer. It keeps its messages until each delivery [fails](Broker::fail) or is
+    /// [acknowledged](Broker::done).
     pub fn leave(&mut self, consumer: u32) {
         if let Some(Consumer { priority, turn: Some(turn), .. }) = self.consumers.remove(&consumer) {
             self.free.remove(&(Reverse(priority), turn));
         }
     }
 
-    /// A consumer has done what it got: the message is gone, also if it had gone to somebody else in the meantime. Its number.
+    /// Acknowledges a delivery and deletes its message, even if that has since been redelivered to another consumer.
+    /// Returns the message's number.
     pub fn done(&mut self, now: Time, tag: u32) -> u32 {
         let message = self.answered(tag);
         self.remove(message);
@@ -215,20 +218,20 @@ impl Broker {
         self.deliveries.contains_key(&tag)
     }
 
-    /// A consumer refuses a message for good.
+    /// Rejects a delivery without requeueing it, which dead-letters the message.
     pub fn reject(&mut self, now: Time, tag: u32) {
         let message = self.answered(tag);
         self.give_up(message, Why::Rejected);
         self.deliver(now);
     }
 
-    /// Somebody who does not listen asks for one message: its number, and how often it has been delivered by now.
+    /// Fetches one message for a polling consumer. Returns its number and delivery count.
     pub fn receive(&mut self, now: Time) -> Option<(u32, u32)> {
         let number = self.take(now)?;
         Some((number, self.messages[&number].deliveries))
     }
 
-    /// Nobody else gets a message for so long from now, also if it had come back already.
+    /// Hides a message for `by` from now, even if it has already become visible again.
     pub fn extend(&mut self, now: Time, message: u32, by: SimDuration) {
         if let Some(Message { place, .. }) = self.messages.get(&message) {
             self.waiting.remove(place);
@@ -256,7 +259,7 @@ impl Broker {
         head.into_iter().chain(rested).min()
     }
 
-    /// Time passes.
+    /// Advances to `now`: requeues hidden messages that are due, expires old messages and makes deliveries.
     pub fn pass(&mut self, now: Time) {
         while let Some(&(until, number)) = self.hidden.first()
             && until <= now
@@ -271,12 +274,12 @@ impl Broker {
         self.deliver(now);
     }
 
-    /// What it does next.
+    /// Removes and returns the next pending action.
     pub fn next_act(&mut self) -> Option<Act> {
         self.acts.pop_front()
     }
 
-    /// Loses all that consumers do not have.
+    /// Deletes all messages except those held by consumers.
     pub fn flush(&mut self) {
         self.messages.retain(|_, message| message.held.is_some());
         self.waiting.clear();
@@ -284,7 +287,7 @@ impl Broker {
         self.groups.retain(|number| self.messages.contains_key(&number));
     }
 
-    /// Whether a message is there.
+    /// Whether the broker still has a message, in any state.
     pub fn has(&self, message: u32) -> bool {
         self.messages.contains_key(&message)
     }
@@ -299,7 +302,7 @@ impl Broker {
         self.messages.len()
     }
 
-    /// Whether there are none.
+    /// Whether the broker has no messages.
     pub fn is_empty(&self) -> bool {
         self.messages.is_empty()
     }
@@ -325,7 +328,7 @@ impl Broker {
         self.hidden.insert((until, number));
     }
 
-    /// A consumer with room for another message joins the line for one.
+    /// Adds a consumer to the end of the round-robin order, if it is below its prefetch limit.
     fn line_up(&mut self, id: u32) {
         let turn = self.give();
         if let Some(consumer) = self.consumers.get_mut(&id)
@@ -337,7 +340,7 @@ impl Broker {
         }
     }
 
-    /// A delivery has been answered, and its consumer has room for another. Which message it was of.
+    /// Ends a delivery and frees its consumer's prefetch slot. Returns the message's number.
     fn answered(&mut self, tag: u32) -> u32 {
         let (message, id) = self.deliveries.remove(&tag).expect("what is answered was delivered");
         if let Some(consumer) = self.consumers.get_mut(&id) {
@@ -377,7 +380,7 @@ impl Broker {
         }
     }
 
-    /// The oldest go while the line is too long.
+    /// Drops messages from the head while the queue exceeds its maximum length.
     fn shorten(&mut self) {
         while self.settings.max_length.is_some_and(|max| self.waiting.len() > max as usize)
             && let Some((_, &head)) = self.waiting.first_key_value()
@@ -431,7 +434,7 @@ impl Broker {
         }
     }
 
-    /// Who gets the next message.
+    /// Returns the consumer that receives the next message.
     fn next_consumer(&self) -> Option<u32> {
         if self.settings.single_active_consumer {
             self.consumers.first_key_value().filter(|(_, active)| active.turn.is_some()).map(|(id, _)| *id)
@@ -440,7 +443,7 @@ impl Broker {
         }
     }
 
-    /// Hands out messages while there are some, and somebody is free.
+    /// Delivers ready messages while a consumer is below its prefetch limit.
     fn deliver(&mut self, now: Time) {
         while let Some(id) = self.next_consumer()
             && let Some(message) = self.take(now)

@@ -142,10 +142,10 @@ const BUFFERED: u8 = 11;
 const READINGS: &[Reading] = &[
     Reading { name: "published", kind: Kind::Count("messages"), better: Better::Neither },
     Reading { name: "delivered", kind: Kind::Count("messages"), better: Better::Neither },
-    // From being published to being done.
+    // The time from publication to acknowledgement.
     Reading { name: "delay", kind: Kind::Span, better: Better::Lower },
     Reading { name: "waiting", kind: Kind::Level("messages"), better: Better::Lower },
-    // With a consumer, or resting after a failure.
+    // Messages held by a consumer, or waiting out a delay.
     Reading { name: "unacknowledged", kind: Kind::Level("messages"), better: Better::Lower },
     Reading { name: "redelivered", kind: Kind::Count("messages"), better: Better::Lower },
     Reading { name: "flushed", kind: Kind::Count("messages"), better: Better::Lower },
@@ -167,7 +167,7 @@ impl Queue {
         }
     }
 
-    /// Whether a message can end without being done.
+    /// Whether the queue can discard a message without processing it.
     fn gives_up(&self) -> bool {
         self.max_deliveries.is_some() || self.max_length.is_some() || self.message_ttl.is_some()
     }

@@ -91,7 +91,7 @@ pub(in crate::component) struct Outbox {
     settings: Publisher,
     /// The index of [`BUFFERED`] in the component's readings. [`UNSENT`] follows it.
     reading: u8,
-    /// By the time at which the message arrives or expires, and then in the order of publication.
+    /// The buffered messages, ordered by the time at which they arrive or expire, and then by publication.
     messages: BTreeMap<(Time, u64), Buffered>,
     /// The keys of the messages that cannot be sent, and so are due to expire.
     blocked: BTreeSet<(Time, u64)>,

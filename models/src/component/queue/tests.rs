@@ -12,7 +12,8 @@ fn queue(change: impl FnOnce(&mut Queue)) -> Queue {
     queue
 }
 
-/// Consumers come, go, fail and finish at random; then they only finish. Who was given up, and how often the others were done.
+/// Lets consumers join, leave, fail and acknowledge at random, and then drains the queue. Returns the numbers of
+/// published and dead-lettered messages, and how often each message was acknowledged.
 fn play(settings: &Queue, seed: u64) -> (u32, u32, BTreeMap<u32, u32>) {
     let mut rng = Seed::new(seed).stream("consumers");
     let mut broker = Broker::new(settings);
@@ -23,7 +24,7 @@ fn play(settings: &Queue, seed: u64) -> (u32, u32, BTreeMap<u32, u32>) {
         let now = Time::ZERO + SimDuration::from_secs(second);
         broker.pass(now);
         if second > 1_500 {
-            // All that is left is done.
+            // Acknowledge all remaining messages.
             for (tag, message) in std::mem::take(&mut held) {
                 assert_eq!(broker.done(now, tag), message);
                 *done.entry(message).or_default() += 1;

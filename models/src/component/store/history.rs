@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use crate::raft::Index;
 
-/// How many writes to a key are remembered that nobody has heard of. Without the older ones a late reader may pass for one
-/// that saw less; nobody is blamed for that.
+/// The maximum number of writes per key to remember while no client has observed them. Dropping older ones can only
+/// hide a violation, and never reports a false one.
 const UNHEARD_MAX: usize = 10_000;
 
 /// What an operation did: the entry of a write, or the state that a read has seen.
@@ -23,7 +23,7 @@ pub(super) enum Did {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Histories {
     keys: BTreeMap<u64, History>,
-    /// Who waits for an answer, and the newest write to the key that was known when they asked.
+    /// For each pending operation, the newest observed write to its key when the operation started.
     open: BTreeMap<u64, Index>,
 }
 
@@ -31,7 +31,7 @@ pub(super) struct Histories {
 struct History {
     /// The newest write that was acknowledged or seen.
     newest: Index,
-    /// Those after it, in their order.
+    /// The later writes, which no client has observed yet, in log order.
     unheard: VecDeque<Index>,
 }
 
@@ -41,7 +41,7 @@ impl Histories {
         self.open.insert(id, newest);
     }
 
-    /// A write has taken effect.
+    /// Records that a write has taken effect.
     pub(super) fn written(&mut self, key: u64, entry: Index) {
         let history = self.keys.entry(key).or_default();
         history.unheard.push_back(entry);
@@ -50,12 +50,13 @@ impl Histories {
         }
     }
 
-    /// Nobody waits for an answer any more.
+    /// Removes an operation whose client has stopped waiting.
     pub(super) fn abandoned(&mut self, id: u64) {
         self.open.remove(&id);
     }
 
-    /// Somebody has an answer. False if it misses what was known before they asked.
+    /// Records a response. Returns false if it is inconsistent with a write that was observed before the operation
+    /// started.
     pub(super) fn answered(&mut self, id: u64, key: u64, did: Did) -> bool {
         let known = self.open.remove(&id).expect("who is answered has asked");
         let (Did::Write(state) | Did::Read(state)) = did;

@@ -26,45 +26,45 @@ use crate::component::{AccessContext, Env};
 use crate::ids::{ReplicaId, TaskId};
 use crate::raft::{Input, MemberId};
 
-/// Keeps elections apart from the keys of requests.
+/// A hash salt that separates election keys from request keys.
 const ELECTION: u64 = 0x656c_6563_7469_6f6e;
 
-/// So many renewals in a row have failed when the leader of a service steps down: before its lease has run out.
+/// The number of consecutive failed renewals after which a service's leader steps down, before its lease expires.
 const MISSED_MAX: u32 = 2;
 
-/// Who wants what, by the order in which the members have agreed on it.
+/// The claims on all locks, in the order in which the Raft group committed them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Locks {
-    /// By key.
+    /// The queue of claim ids for each lock key.
     lines: BTreeMap<u64, VecDeque<u64>>,
     claims: BTreeMap<u64, Claim>,
-    /// Who does the steps inside.
+    /// The claim of each task that is running the nested steps.
     inside: BTreeMap<TaskId, u64>,
 }
 
-/// A place in a line.
+/// A client's entry in the queue of a lock.
 #[derive(Clone, Debug)]
 struct Claim {
     client: Client,
     holder: Holder,
-    /// When its lease runs out, if it holds the lock.
+    /// When the lease expires, if this claim holds the lock.
     until: Time,
-    /// How often in a row its holder could not renew it.
+    /// The number of consecutive failed lease renewals.
     missed: u32,
-    /// Whether its holder led a service, and does not dare to any more.
+    /// Whether the holder has stepped down as its service's leader after failed renewals.
     has_stepped_down: bool,
     /// Whether its holder declined to lead, and campaigns again once the claim has ended.
     has_declined: bool,
-    /// When its lease is looked at again.
+    /// The timer for the next lease check.
     looks: Option<EventHandle>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Holder {
     Lives,
-    /// It has given the lock back, and the members do not know that yet.
+    /// The holder has released the lock, but the release is not committed yet.
     Left,
-    /// Nobody has kept its lease alive since then.
+    /// The holder died at this time, and its lease is no longer renewed.
     Dead(Time),
 }
 
@@ -73,14 +73,14 @@ impl Locks {
         self.claims.get(&id).is_some_and(|claim| self.lines[&claim.client.key].front() == Some(&id))
     }
 
-    /// A task does the steps inside from now on.
+    /// Records that a task has started the nested steps under claim `id`.
     pub(super) fn go_in(&mut self, id: u64, task: TaskId) {
         self.inside.insert(task, id);
     }
 }
 
 impl Members {
-    /// Somebody has a place in a line.
+    /// Appends a client's claim to the queue of its lock.
     pub(super) fn join(&mut self, env: &mut Env<'_, '_>, id: u64, client: Client, has_left: bool) {
         let holder = if has_left { Holder::Left } else { Holder::Lives };
         let claim = Claim {
@@ -97,7 +97,7 @@ impl Members {
         self.grant(env, client.key);
     }
 
-    /// The first in a line holds the lock, unless it does so already.
+    /// Grants the lock to the first claim in its queue, unless that claim already holds it.
     fn grant(&mut self, env: &mut Env<'_, '_>, key: u64) {
         let Some(&id) = self.locks.lines[&key].front() else {
             self.locks.lines.remove(&key);
@@ -107,12 +107,12 @@ impl Members {
         if claim.until < Time::MAX {
             return;
         }
-        // Who died in the line has a lease too, which has run since.
+        // If the client died while queued, its lease has been running out since then.
         let from = if let Holder::Dead(since) = claim.holder { since } else { env.now };
         claim.until = env.now.max(from + self.settings.lease);
         let mut next = claim.until.since(env.now).min(self.settings.lease / 3);
         if env.now == Time::ZERO {
-            // Who has won before the world began is somewhere between two renewals.
+            // A leader elected before the run starts is at a random point between two renewals.
             let since = next.scale(self.phases.branch(env.identity(claim.client.replica)).unit());
             (claim.until, next) = (env.now + (self.settings.lease - since), next - since);
         }
@@ -128,14 +128,14 @@ impl Members {
         }
     }
 
-    /// Has the members agree that a claim is over.
+    /// Proposes the removal of a claim to the Raft group.
     pub(super) fn end_claim(&mut self, id: u64) {
         if let Some(leader) = self.council.leader() {
             self.council.step(leader, Input::Propose(&[2 * id + 1]));
         }
     }
 
-    /// The members have agreed that a claim is over.
+    /// Applies the committed removal of a claim.
     pub(super) fn ended(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Some(claim) = self.locks.claims.remove(&id) else { return };
         if let Some(ticket) = claim.looks {
@@ -155,7 +155,7 @@ impl Members {
         self.grant(env, client.key);
     }
 
-    /// A lease is renewed by a holder that can, and has run out if none did so for long enough.
+    /// Renews a lease if its holder can do so, and ends the claim if the lease has expired.
     pub(super) fn look_at_lease(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Claim { client, holder, .. } = self.locks.claims[&id];
         let is_awake = holder == Holder::Lives && !env.is_paused(client.replica);
@@ -183,7 +183,7 @@ impl Members {
         }
     }
 
-    /// Whether a replica reaches the member that leads, or one that passes on to it what the replica wants.
+    /// Whether a replica can reach the Raft leader, directly or through a member that forwards its requests.
     fn reaches_leader(&self, env: &Env<'_, '_>, replica: ReplicaId) -> bool {
         let council = &self.council;
         let Some(leader) = council.leader() else { return false };
@@ -192,7 +192,7 @@ impl Members {
         council.ids().any(|id| passes_on(id) && reaches(id))
     }
 
-    /// A task is out again, or will never be.
+    /// Releases the lock of a task that has finished or abandoned the nested steps.
     pub(super) fn give_back(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let id = self.locks.inside.remove(&user.task).expect("who leaves has been inside");
         match self.locks.claims.contains_key(&id) {
@@ -201,7 +201,7 @@ impl Members {
         }
     }
 
-    /// A client tells the members that it wants a lock no more, if it still can.
+    /// Sends the release of a claim to the store, if its client is still alive.
     pub(super) fn let_go(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Some(claim) = self.locks.claims.get_mut(&id).filter(|claim| claim.holder == Holder::Lives) else { return };
         claim.holder = Holder::Left;
@@ -210,7 +210,7 @@ impl Members {
         env.after(way, id * KINDS + LEAVES);
     }
 
-    /// A replica begins to listen: if its service elects a leader, it wants to be that.
+    /// Enters a replica that has started to listen into its service's leader election, if there is one.
     pub(super) fn campaign(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let (service, upstream) = env.upstream(replica);
         if !self.electorates.contains(&service) {
@@ -221,7 +221,7 @@ impl Members {
         if env.now > Time::ZERO || self.locks.lines.contains_key(&key) {
             return self.call(env, client);
         }
-        // The first has won before the world began.
+        // The first candidate is treated as elected before the run starts.
         self.called += 1;
         self.join(env, self.called, client, false);
         env.elect(replica);
@@ -266,7 +266,7 @@ impl Members {
         campaigns.into_iter().for_each(|id| self.give_up(env, id));
     }
 
-    /// Whether a task is inside rather than waiting for an answer.
+    /// Whether a task is running the nested steps, rather than waiting for a response.
     pub(super) fn is_inside(&self, user: &AccessContext) -> bool {
         user.does == LOCK && self.locks.inside.contains_key(&user.task)
     }

@@ -96,10 +96,10 @@ const GET: u8 = 0;
 const PUT: u8 = 1;
 const PEEK: u8 = 2;
 const LOCK: u8 = 3;
-/// What candidates do, and no task.
+/// The operation of a replica that campaigns for leadership. Steps cannot use it.
 const CAMPAIGN: u8 = u8::MAX;
 
-// The first readings are how long each of these took.
+// Metrics 0 to 3 are the latencies of the operations above.
 const STALE: u8 = 4;
 const COMMITTED: u8 = 5;
 const GAVE_UP: u8 = 6;
@@ -112,14 +112,14 @@ const READINGS: [Reading; 10] = [
     Reading { name: "put", kind: Kind::Span, better: Better::Lower },
     Reading { name: "peek", kind: Kind::Span, better: Better::Lower },
     Reading { name: "lock", kind: Kind::Span, better: Better::Lower },
-    // That missed a write which had been acknowledged before they were asked for.
+    // Reads that missed a write acknowledged before they started.
     Reading { name: metric::STALE, kind: Kind::Count("reads"), better: Better::Lower },
     Reading { name: "committed", kind: Kind::Count("writes"), better: Better::Neither },
     Reading { name: "gave_up", kind: Kind::Count("requests"), better: Better::Lower },
     Reading { name: "expired", kind: Kind::Count("leases"), better: Better::Lower },
-    // That were still at work when their lock was somebody else's.
+    // Holders that were still working after they had lost their lock.
     Reading { name: "overrun", kind: Kind::Count("holders"), better: Better::Lower },
-    // Only where they are looked for.
+    // Reported only if `check` is enabled.
     Reading { name: "violations", kind: Kind::Count("promises"), better: Better::Lower },
 ];
 
@@ -141,7 +141,7 @@ impl Settings for Store {
             CandidateChange::new("timeout", format!("\"{soon}\""), format!("a timeout of {soon}")),
             CandidateChange::new("lease", format!("\"{lease}\""), format!("a lease of {lease}")),
         ];
-        // A heartbeat may still be lost without an election.
+        // With a timeout of three heartbeat intervals, one lost heartbeat does not cause an election.
         let (least, most) = (self.group.raft.heartbeat * 3, self.group.raft.heartbeat * 6);
         if least < self.group.raft.election_timeout.0 {
             let about = format!("an election timeout of {least} to {most}");
@@ -200,38 +200,38 @@ impl Settings for Store {
     }
 }
 
-/// The members, and what clients want of them.
+/// A running store: its Raft group and the operations of its clients.
 #[derive(Clone)]
 struct Members {
     settings: Store,
     council: ConsensusGroup,
-    /// Who leads as far as each member knew when it was last looked at, and in which term.
+    /// The leader and term that each member knew at the last check.
     known: Vec<(Option<MemberId>, Term)>,
-    /// Up to where the state of each member goes; its disk keeps that.
+    /// The last entry that each member has applied. This is persisted on its disk.
     reached: Vec<Index>,
-    /// The last entry that any of them has applied.
+    /// The last entry that any member has applied.
     applied: Index,
-    /// What is not answered, and writes that may still take effect though nobody waits any more.
+    /// The pending operations, including abandoned writes that may still take effect.
     operations: BTreeMap<u64, Operation>,
-    /// What each task waits for.
+    /// The id of the operation that each task is waiting for.
     waiting: BTreeMap<TaskId, u64>,
-    /// Writes that nobody waits for any more, by the last entry that may be theirs.
+    /// The abandoned writes, ordered by the last log index that may hold them.
     abandoned: BTreeSet<(Index, u64)>,
     called: u64,
-    /// The last write to each key that somebody was told of.
+    /// The last acknowledged write to each key.
     acknowledged: BTreeMap<u64, Index>,
     locks: Locks,
-    /// How long ago leaders of services had renewed their leases when the world began.
+    /// The random stream for how long before the start of the run each service leader last renewed its lease.
     phases: RequestRng,
     /// Services whose leader holds a lock here.
     electorates: Vec<ServiceId>,
     histories: Option<Histories>,
     is_broken: bool,
-    /// When there has to be a leader, since nothing is broken any more; only where that is watched.
+    /// The time by which there must be a leader, now that all faults have ended. Set only if `check` is enabled.
     healed: Option<Time>,
 }
 
-/// Who wants something: a task, or a replica that wants to lead.
+/// The sender of an operation: a task, or a replica that campaigns for leadership.
 #[derive(Clone, Copy, Debug)]
 struct Client {
     task: Option<TaskId>,
@@ -240,42 +240,42 @@ struct Client {
     key: u64,
 }
 
-/// What a client wants.
+/// A client operation in progress.
 #[derive(Clone)]
 struct Operation {
     client: Client,
     since: Time,
     gives_up: EventHandle,
-    /// The member that it has asked, if it reaches any.
+    /// The member that the client has contacted, if it can reach one.
     member: Option<MemberId>,
     stage: Stage,
-    /// What is on its way: the question, the command to the leader, or the answer.
+    /// The timer of the message in flight: the request, the command forwarded to the leader, or the response.
     message: Option<EventHandle>,
-    /// The last place in a log where a leader has put it; 0 if none did.
+    /// The highest log index at which a leader has appended the command; 0 if none has.
     place: Index,
-    /// The leader that last accepted it.
+    /// The leader that last accepted the command.
     accepted_by: Option<MemberId>,
-    /// Its entry, as soon as it has taken effect.
+    /// The log index at which the command took effect, once it has.
     entry: Option<Index>,
-    /// What a read has to see: the last write that was acknowledged before it was asked for.
+    /// The last write acknowledged before the operation started, which a read must see.
     due: Index,
-    /// The state that it has seen.
+    /// The applied index of the member when it served the read.
     seen: Index,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// It is on its way to the member, or there is none.
+    /// The request is in flight to the member, or no member is reachable.
     Asks,
-    /// The member has it.
+    /// The member is processing the request.
     Waits,
-    /// The answer is on its way.
+    /// The response is in flight.
     Answered,
-    /// Nobody waits for it any more.
+    /// The client has stopped waiting.
     Abandoned,
 }
 
-/// What the store is woken for: something among its members, or an operation, which stands in the bits above.
+/// The kinds of timer. A timer's number is `operation id * KINDS + kind`, and `MEMBERS` is the Raft group's own timer.
 const MEMBERS: u64 = 0;
 const ARRIVES: u64 = 1;
 const FORWARDED: u64 = 2;
@@ -292,13 +292,13 @@ const PAUSE: SimDuration = SimDuration::from_millis(25);
 /// The shortest timeout.
 const TIMEOUT_MIN: SimDuration = SimDuration::from_millis(1);
 
-/// How long a candidate waits at least before it asks again.
+/// The minimum timeout before a candidate repeats its campaign request.
 const CAMPAIGN_MIN: SimDuration = SimDuration::from_secs(1);
 
 /// The shortest lease.
 const LEASE_MIN: SimDuration = SimDuration::from_secs(1);
 
-/// So many election timeouts after everything was mended, there is a leader again.
+/// The number of election timeouts after the last fault ends within which there must be a leader.
 const PATIENCE: u64 = 20;
 
 /// How many entries are applied before members take a snapshot, as etcd does it.
@@ -353,7 +353,7 @@ impl Members {
         self.turn_to(env, id, nearest, after);
     }
 
-    /// The client asks this member, after a while.
+    /// Sends an operation to `member` after a delay.
     fn turn_to(&mut self, env: &mut Env<'_, '_>, id: u64, member: Option<MemberId>, after: SimDuration) {
         let operation = self.operations.get_mut(&id).expect("who asks is there");
         if let Some(ticket) = operation.message.take() {
@@ -366,7 +366,7 @@ impl Members {
         });
     }
 
-    /// A question has arrived at its member.
+    /// Handles the arrival of a request at its member.
     fn arrive(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let operation = self.operations.get_mut(&id).expect("what is over sends nothing");
         let member = operation.member.expect("a member was asked");
@@ -377,7 +377,7 @@ impl Members {
         self.start_operation(env, id);
     }
 
-    /// A member does what it can for somebody who has asked it.
+    /// Processes an operation on the member that received it.
     fn start_operation(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let operation = &self.operations[&id];
         let Operation { entry, member, client, accepted_by, .. } = *operation;
@@ -390,12 +390,12 @@ impl Members {
             // The stalled leader is still connected, so nothing signals that the write needs a retry.
             _ if accepted_by.is_some_and(|by| self.council.is_stalled(by) && self.council.reaches(member, by)) => {}
             _ if self.leads(member) => self.propose(member, id),
-            // Without a leader it waits for the next.
+            // Without a leader, the write waits until one is elected.
             _ => leader.into_iter().for_each(|leader| self.pass_on(env, id, member, leader)),
         }
     }
 
-    /// A leader puts a write into its log.
+    /// Appends a write to the leader's log.
     fn propose(&mut self, leader: MemberId, id: u64) {
         self.council.step(leader, Input::Propose(&[2 * id]));
         let last = self.council.member(leader).log().last_index();
@@ -408,7 +408,7 @@ impl Members {
         self.council.member(member).role() == Role::Leader
     }
 
-    /// A write has come to a member that does not lead.
+    /// Forwards or redirects a write that has arrived at a follower.
     fn pass_on(&mut self, env: &mut Env<'_, '_>, id: u64, member: MemberId, leader: MemberId) {
         let (here, there) = (self.council.place(member), self.council.place(leader));
         let operation = self.operations.get_mut(&id).expect("who asks is there");
@@ -423,7 +423,7 @@ impl Members {
                 }
             }
             AtFollower::Refuse if is_reached => {
-                // Who is sent from one to the other pauses.
+                // A client that is redirected to a stale leader backs off first.
                 let pause = if self.leads(leader) { SimDuration::ZERO } else { PAUSE };
                 self.turn_to(env, id, Some(leader), env.travel(here, home) + pause);
             }
@@ -431,7 +431,7 @@ impl Members {
         }
     }
 
-    /// A write has arrived at whom the member that was asked takes for the leader.
+    /// Handles the arrival of a forwarded write at the member that the follower believes to be the leader.
     fn forwarded(&mut self, id: u64) {
         let member = self.operations[&id].member.expect("a member was asked");
         let leader = self.council.member(member).leader();
@@ -440,7 +440,7 @@ impl Members {
         }
     }
 
-    /// The member that was asked answers.
+    /// Sends the response from the contacted member.
     fn answer(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Some(operation) = self.operations.get_mut(&id).filter(|operation| operation.stage == Stage::Waits) else {
             return;
@@ -461,7 +461,7 @@ impl Members {
         }
     }
 
-    /// An answer has arrived, unless it was lost on its way.
+    /// Delivers a response to its client, which retries if it can no longer reach the member.
     fn returns(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Operation { client, since, gives_up, member, entry, seen, .. } = self.operations[&id];
         let member = member.expect("a member has answered");
@@ -497,7 +497,7 @@ impl Members {
         env.resume(task, Admission::PassOver);
     }
 
-    /// Nobody waits for it any more. A write may still take effect.
+    /// Abandons an operation. An abandoned write may still take effect.
     fn give_up(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let operation = self.operations.get_mut(&id).expect("who gives up has asked");
         env.cancel(operation.gives_up);
@@ -507,7 +507,7 @@ impl Members {
         let was_sent = operation.stage != Stage::Asks;
         operation.stage = Stage::Abandoned;
         let (task, place) = (operation.client.task, operation.place);
-        // Where another entry was applied in its place, no log can bring it back.
+        // Once another entry has been applied at the write's index, the write can never take effect.
         if was_sent && operation.entry.is_none() && place > self.applied {
             self.abandoned.insert((place, id));
         } else {
@@ -522,7 +522,7 @@ impl Members {
         self.let_go(env, id);
     }
 
-    /// A member has the entries up to this one.
+    /// Applies a member's committed entries up to `index`.
     fn apply(&mut self, env: &mut Env<'_, '_>, member: MemberId, index: Index) {
         let log = self.council.member(member).log();
         let command = |entry: Index| match log.get(entry)?.payload {
@@ -552,7 +552,7 @@ impl Members {
         }
     }
 
-    /// The first member has applied a command, which may be in the log more than once.
+    /// Executes a command when the first member applies it. Duplicates in the log are ignored.
     fn take_effect(&mut self, env: &mut Env<'_, '_>, id: u64, entry: Index) {
         let Some(operation) = self.operations.get_mut(&id).filter(|operation| operation.entry.is_none()) else {
             return;
@@ -565,7 +565,7 @@ impl Members {
             self.operations.remove(&id);
         }
         if let LOCK | CAMPAIGN = client.does {
-            // Who has a place in the line waits for as long as it takes.
+            // A client that is queued for a lock waits without a timeout.
             env.cancel(gives_up);
             self.join(env, id, client, is_abandoned);
         } else if let Some(histories) = &mut self.histories {
@@ -573,14 +573,15 @@ impl Members {
         }
     }
 
-    /// What members want done; then those who have asked one that has heard of another leader are passed on once more.
+    /// Handles the members' outputs, and then retries the operations waiting at members that have learnt of a new
+    /// leader.
     fn catch_up(&mut self, env: &mut Env<'_, '_>) {
         loop {
             while let Some((member, output)) = self.council.next(env.now) {
                 match output {
                     Output::Apply(index) => self.apply(env, member, index),
                     Output::Restore(snapshot) => {
-                        // Who has no log has no state either: its disk was empty.
+                        // An empty log means that the member started with an empty disk, so it has no state either.
                         let is_new = self.council.member(member).log().last_index() == 0;
                         let reached = &mut self.reached[member.index()];
                         *reached = if is_new { 0 } else { snapshot.last.index.max(*reached) };
@@ -613,7 +614,7 @@ impl Members {
         }
     }
 
-    /// Where all has been well for long enough, somebody leads.
+    /// Reports a liveness violation if there is still no leader by `liveness_deadline`.
     fn is_lively(&mut self, now: Time) {
         let is_due = self.healed.is_some_and(|due| due <= now);
         if is_due && self.council.leader().is_none() {
@@ -622,7 +623,7 @@ impl Members {
         }
     }
 
-    /// Clients turn to another member where they do not reach the one that they have asked.
+    /// Resends to another member the operations whose clients cannot reach their current member.
     fn ask_others(&mut self, env: &mut Env<'_, '_>) {
         let council = &self.council;
         let is_cut_off = |operation: &Operation| {
@@ -636,7 +637,7 @@ impl Members {
         cut_off.into_iter().for_each(|id| self.ask(env, id, SimDuration::ZERO));
     }
 
-    /// Nothing more happens at this instant but what members do.
+    /// Processes the Raft group's pending work, reports leader changes and violations, and schedules its next event.
     fn schedule_next_step(&mut self, env: &mut Env<'_, '_>) {
         self.catch_up(env);
         if self.council.has_news() {
@@ -644,7 +645,7 @@ impl Members {
         }
         if let Some(rule) = self.council.broken().filter(|_| !self.is_broken) {
             self.is_broken = true;
-            // Answers that were wrong are counted one by one.
+            // Linearizability violations have already been counted per response.
             env.emit(VIOLATIONS, u64::from(rule != Rule::Linearizable));
             env.tell_broken(rule);
         }

@@ -34,21 +34,22 @@ pub enum Assignor {
     CooperativeSticky,
 }
 
-/// A partition of a topic: both by number.
+/// A topic number and a partition number.
 pub type Partition = (u32, u32);
 
-/// Who wants to read.
+/// A member of a consumer group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
-    /// The topics that it reads.
+    /// The topics that the member subscribes to.
     pub topics: BTreeSet<u32>,
-    /// The partitions that it has.
+    /// The partitions currently assigned to the member.
     pub owns: Vec<Partition>,
-    /// When its turn is to keep more than others, where not all can have as much: the lowest first. In Kafka, chance.
+    /// The order in which members may keep an extra partition if the partitions do not divide evenly, lowest first. In
+    /// Kafka, this order is arbitrary.
     pub turn: u32,
 }
 
-/// What the members get, in their order. `topics` are the numbers of partitions.
+/// Returns the partitions assigned to each member. `topics` holds the partition count of each topic.
 pub fn assign(assignor: Assignor, topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     if members.is_empty() {
         return Vec::new();
@@ -59,7 +60,7 @@ pub fn assign(assignor: Assignor, topics: &[u32], members: &[Member]) -> Vec<Vec
         Assignor::Sticky => sticky(topics, members),
         Assignor::CooperativeSticky => {
             let mut assigned = sticky(topics, members);
-            // What somebody else still has has to be given up first.
+            // A partition that another member still owns must be revoked before it can be assigned.
             let owned = members.iter().enumerate();
             let owners: BTreeMap<Partition, usize> =
                 owned.flat_map(|(index, member)| member.owns.iter().map(move |owned| (*owned, index))).collect();
@@ -110,7 +111,7 @@ fn sticky(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     }
 }
 
-/// Members who read the same: shares differ by one partition at most.
+/// Sticky assignment for members with identical subscriptions. Their partition counts differ by at most one.
 fn sticky_alike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     let mut left: BTreeSet<Partition> =
         partitions(topics).filter(|(topic, _)| members[0].topics.contains(topic)).collect();
@@ -131,7 +132,7 @@ fn sticky_alike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
         }
         assigned[index] = owned;
     }
-    // First all up to the smaller share, then one more to so many as there are left for.
+    // Fill every member up to the smaller share, then give out the remaining partitions one per member.
     let mut left = left.into_iter().peekable();
     let mut short: Vec<usize> = (0..members.len()).filter(|&index| assigned[index].len() < least).collect();
     let mut even: Vec<usize> = (0..members.len()).filter(|&index| assigned[index].len() == least).collect();

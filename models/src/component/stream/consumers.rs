@@ -37,7 +37,7 @@ pub(super) struct Consumers {
     topic: Topic,
     group: Group,
     outbox: Outbox,
-    /// By member number. Each process has its own.
+    /// The consumers by member number. Each process gets a new number.
     consumers: BTreeMap<u32, Consumer>,
     last_member: u32,
     /// The member and the partition of each record in progress, by call number.

@@ -20,71 +20,71 @@ use sim_core::{SimDuration, Time};
 
 use super::assign::{self, Assignor};
 
-/// How long the coordinator waits for more members when the first one comes.
+/// How long the coordinator waits for more members after the first one joins.
 const INITIAL_DELAY: SimDuration = SimDuration::from_secs(3);
 
-/// How a group is set.
+/// The settings of a consumer group.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
-    /// Who gets what.
+    /// The partition assignment strategy.
     pub assignor: Assignor,
-    /// How often members tell that they live, and learn of rebalances.
+    /// The interval between heartbeats, through which members also learn of rebalances.
     pub heartbeat_interval: SimDuration,
-    /// How long a member may be silent.
+    /// How long a member may send no heartbeats before it is expelled.
     pub session_timeout: SimDuration,
-    /// How long a member may take for what it has polled, and a rebalance for those who have not joined.
+    /// The maximum time to process a batch, and the maximum time that a rebalance waits for members to rejoin.
     pub max_poll_interval: SimDuration,
-    /// How often members save their positions of their own accord, if they do.
+    /// The interval at which members commit their offsets automatically, if they do.
     pub auto_commit_interval: Option<SimDuration>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    /// It reads.
+    /// The member is consuming.
     Reads,
-    /// It reads, and will then learn of a rebalance.
+    /// The member is consuming, and learns of a rebalance at this time.
     Learns(Time),
-    /// It knows, and joins when it polls.
+    /// The member knows of the rebalance, and rejoins at its next poll.
     Finishes,
-    /// It waits for the others.
+    /// The member has rejoined and is waiting for the other members.
     Joined,
 }
 
 #[derive(Clone, Debug)]
 struct Member {
-    /// When it came: its heartbeats count from there.
+    /// When the member joined. Its heartbeats are timed from then.
     since: Time,
     state: State,
-    /// While it is at what it has polled: when it has to poll again.
+    /// The deadline for the next poll, while the member is processing a batch.
     polls_by: Option<Time>,
-    /// When it saves its positions, if it polls then.
+    /// The time from which the next poll commits the member's offsets.
     saves_at: Time,
     silent_since: Option<Time>,
 }
 
-/// The members of a group and what they read.
+/// The members of a consumer group and their partition assignment.
 #[derive(Clone, Debug)]
 pub struct Group {
     rules: Rules,
     members: BTreeMap<u32, Member>,
-    /// Who reads each partition, or did when it fell silent.
+    /// The owner of each partition, which may have stopped sending heartbeats.
     owners: Vec<Option<u32>>,
-    /// Partitions whose position was saved, and nobody has asked.
+    /// The partitions with an offset commit that [`Group::next_saved`] has not returned yet.
     saved: Vec<usize>,
-    /// While it rebalances: since when, and the earliest end.
+    /// The start time and earliest end of the rebalance in progress, if any.
     rebalances: Option<(Time, Time)>,
-    /// How often partitions were assigned.
+    /// The number of completed rebalances.
     generation: u32,
 }
 
 impl Group {
-    /// Nobody reads these partitions yet.
+    /// Creates a group with no members.
     pub fn new(rules: Rules, partitions: u32) -> Group {
         let owners = vec![None; partitions as usize];
         Group { rules, members: BTreeMap::new(), owners, saved: Vec::new(), rebalances: None, generation: 0 }
     }
 
-    /// A member comes.
+    /// Adds a member, which starts a rebalance.
     pub fn join(&mut self, now: Time, member: u32) {
         let until = if self.members.is_empty() { now + INITIAL_DELAY } else { now };
         let joined =
@@ -94,7 +94,7 @@ impl Group {
         self.proceed(now);
     }
 
-    /// A member goes, after it has saved its positions.
+    /// Removes a member that has committed its offsets, which starts a rebalance.
     pub fn leave(&mut self, now: Time, member: u32) {
         if self.members.remove(&member).is_some() {
             self.rebalance(now, now);
@@ -102,7 +102,7 @@ impl Group {
         }
     }
 
-    /// A member has died, or stands still.
+    /// Records that a member has stopped sending heartbeats, for example because it died or is paused.
     pub fn fall_silent(&mut self, now: Time, member: u32) {
         let Some(known) = self.members.get_mut(&member).filter(|known| known.silent_since.is_none()) else { return };
         known.silent_since = Some(now);
@@ -111,21 +111,21 @@ impl Group {
         }
     }
 
-    /// A member that stood still goes on.
+    /// Records that a silent member has resumed its heartbeats.
     pub fn go_on(&mut self, member: u32) {
         if let Some(member) = self.members.get_mut(&member) {
             member.silent_since = None;
         }
     }
 
-    /// A member that has polled gets records.
+    /// Records that a member starts to process a batch.
     pub fn begin(&mut self, now: Time, member: u32) {
         self.save_in_time(now, member);
         let polls_by = now + self.rules.max_poll_interval;
         self.members.get_mut(&member).expect("only members get records").polls_by = Some(polls_by);
     }
 
-    /// Somebody has done what it got, and polls again. If it is no member any more, it comes back.
+    /// Records that a consumer has finished its batch and polls again. If it was expelled, it rejoins.
     pub fn poll(&mut self, now: Time, member: u32) {
         self.save_in_time(now, member);
         let Some(known) = self.members.get_mut(&member) else { return self.join(now, member) };
@@ -135,31 +135,31 @@ impl Group {
         }
     }
 
-    /// A member that polls saves its positions if it is time.
+    /// Commits a polling member's offsets if its auto-commit interval has passed.
     fn save_in_time(&mut self, now: Time, member: u32) {
         let (Some(interval), Some(known)) = (self.rules.auto_commit_interval, self.members.get_mut(&member)) else {
             return;
         };
         if known.saves_at <= now && matches!(known.state, State::Reads | State::Learns(_)) {
-            // Who waits for records polls all the time, and has saved when it was time.
+            // An idle member polls continuously, so its commits have stayed on schedule.
             let late = if known.polls_by.is_none() { now.since(known.saves_at).as_nanos() } else { 0 };
             known.saves_at = now + (interval - SimDuration::from_nanos(late % interval.as_nanos()));
             self.save(member);
         }
     }
 
-    /// A member saves how far it is with what it owns.
+    /// Commits the offsets of a member's partitions.
     fn save(&mut self, member: u32) {
         let owned = self.owners.iter().enumerate().filter(|(_, owner)| **owner == Some(member));
         self.saved.extend(owned.map(|(partition, _)| partition));
     }
 
-    /// The next partition whose reader has just saved how far it is.
+    /// Removes and returns the next partition whose offset has been committed.
     pub fn next_saved(&mut self) -> Option<usize> {
         self.saved.pop()
     }
 
-    /// Who may poll a partition at present.
+    /// Returns the member that may currently poll a partition.
     pub fn reader(&self, partition: usize) -> Option<u32> {
         let owner = self.owners[partition]?;
         let Member { state, silent_since, .. } = self.members[&owner];
@@ -168,12 +168,12 @@ impl Group {
         (may_read && silent_since.is_none()).then_some(owner)
     }
 
-    /// Who has a partition, silent or not.
+    /// Returns the owner of a partition, even if it is silent.
     pub fn owner(&self, partition: usize) -> Option<u32> {
         self.owners[partition]
     }
 
-    /// How often partitions were assigned.
+    /// Returns the number of completed rebalances.
     pub fn generation(&self) -> u32 {
         self.generation
     }
@@ -186,15 +186,15 @@ impl Group {
         of_members.flatten().chain(ends).min()
     }
 
-    /// When a member is out, if it does not stir before.
+    /// Returns when a member is expelled unless it polls or resumes its heartbeats first.
     fn expelled_at(&self, member: &Member) -> Option<Time> {
         let Some(since) = member.silent_since else { return member.polls_by };
         let missed = since + self.rules.session_timeout;
-        // Who has not joined by the end of a rebalance is not waited for.
+        // A member that has not rejoined by the rebalance timeout is expelled.
         Some(self.rebalances.map_or(missed, |(began, _)| missed.min(began + self.rules.max_poll_interval)))
     }
 
-    /// Time passes. Who was silent or did not poll for too long, and is expelled.
+    /// Advances to `now`. Returns the members expelled for exceeding the session timeout or the poll interval.
     pub fn pass(&mut self, now: Time) -> Vec<u32> {
         let is_out = |member: &Member| self.expelled_at(member).is_some_and(|at| at <= now);
         let expelled: Vec<u32> = self.members.iter().filter(|(_, member)| is_out(member)).map(|(id, _)| *id).collect();
@@ -209,7 +209,7 @@ impl Group {
         expelled
     }
 
-    /// Members are told at their next heartbeats.
+    /// Starts or extends a rebalance. Members learn of it at their next heartbeat.
     fn rebalance(&mut self, now: Time, until: Time) {
         let interval = self.rules.heartbeat_interval;
         for member in self.members.values_mut().filter(|member| member.state == State::Reads) {
@@ -224,7 +224,7 @@ impl Group {
         }
     }
 
-    /// Whoever polls joins, and when all have joined the partitions are assigned.
+    /// Rejoins the members that are ready to poll, and assigns the partitions once all members have rejoined.
     fn proceed(&mut self, now: Time) {
         let joins = |member: &Member| {
             member.state == State::Finishes && member.polls_by.is_none() && member.silent_since.is_none()
@@ -257,7 +257,8 @@ impl Group {
                 self.owners[partition as usize] = Some(*id);
             }
         }
-        // What was only taken away is handed over as soon as whoever had it has polled, and joined again.
+        // Partitions that were only revoked are assigned in a second rebalance, once their previous owners have polled
+        // and rejoined.
         let taken: Vec<u32> =
             self.owners.iter().zip(before).filter_map(|(owner, before)| before.filter(|_| owner.is_none())).collect();
         if !taken.is_empty() {
@@ -271,7 +272,7 @@ impl Group {
 }
 
 impl Member {
-    /// When it learns of a rebalance.
+    /// Returns when the member learns of the pending rebalance.
     fn learns_at(&self) -> Option<Time> {
         if let State::Learns(at) = self.state { Some(at).filter(|_| self.silent_since.is_none()) } else { None }
     }

@@ -23,17 +23,17 @@ pub enum Commit {
     Before,
 }
 
-/// The records of a partition that are still needed, each under its number.
+/// The records of a partition that are still needed, by offset.
 #[derive(Clone, Debug)]
 pub struct Log<R> {
     commit: Commit,
     records: VecDeque<R>,
-    /// The number of the first of them.
+    /// The offset of the first retained record.
     first: u64,
-    /// The next that its reader will have done.
+    /// The offset of the next record for the consumer to process.
     position: u64,
     committed: u64,
-    /// All before this have been done once.
+    /// All records before this offset have been processed at least once.
     done: u64,
 }
 
@@ -43,17 +43,17 @@ impl<R> Log<R> {
         Log { commit, records: VecDeque::new(), first: 0, position: 0, committed: 0, done: 0 }
     }
 
-    /// Somebody publishes a record.
+    /// Appends a published record.
     pub fn append(&mut self, record: R) {
         self.records.push_back(record);
     }
 
-    /// How many records its reader has still to do.
+    /// Returns the number of records that the consumer has yet to process.
     pub fn lag(&self) -> u64 {
         self.first + self.records.len() as u64 - self.position
     }
 
-    /// The reader gets the next records, so many. The number of the first, and all of them.
+    /// Returns the consumer's current offset and the next `count` records.
     pub fn poll(&mut self, count: u64) -> (u64, impl Iterator<Item = &mut R>) {
         if self.commit == Commit::Before {
             self.committed = self.position + count;
@@ -87,25 +87,25 @@ impl<R> Log<R> {
         is_again
     }
 
-    /// The reader saves its position.
+    /// Commits the consumer's position.
     pub fn save(&mut self) {
         self.committed = self.position;
         self.forget();
     }
 
-    /// The next reader begins where the last one saved its position.
+    /// Resets the position to the committed offset, for the next consumer.
     pub fn rewind(&mut self) {
         self.position = self.committed;
         self.forget();
     }
 
-    /// All records are lost.
+    /// Deletes all records.
     pub fn flush(&mut self) {
         self.position += self.lag();
         self.save();
     }
 
-    /// The records that nobody has done yet.
+    /// Returns the records that have never been processed.
     pub fn undone(&self) -> impl Iterator<Item = &R> {
         self.records.range(self.done.saturating_sub(self.first) as usize..)
     }

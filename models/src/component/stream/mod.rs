@@ -104,7 +104,7 @@ fn a_second() -> SimDuration {
     SimDuration::from_secs(1)
 }
 
-/// More partitions than this are a typing error.
+/// An upper limit on the number of partitions, to catch typing errors.
 const PARTITIONS_MAX: u32 = 10_000;
 
 const PUBLISHED: u8 = 0;
@@ -181,17 +181,17 @@ impl Settings for Stream {
             Reading { name: "published", kind: Kind::Count("records"), better: Better::Neither },
             Reading { name: "handled", kind: Kind::Count("records"), better: Better::Neither },
             Reading { name: metric::HANDLED_AGAIN, kind: Kind::Count("records"), better: Better::Lower },
-            // Saved as done by a reader that died before it had done them, or failed.
+            // Records that were committed in advance, and then failed or were lost with their consumer.
             Reading { name: metric::SKIPPED, kind: Kind::Count("records"), better: Better::Lower },
-            // From being published to being done.
+            // The time from publication to the end of processing.
             Reading { name: "delay", kind: Kind::Span, better: Better::Lower },
             Reading { name: "lag", kind: Kind::Level("records"), better: Better::Lower },
-            // Of the partition that is furthest behind.
+            // The lag of the partition that is furthest behind.
             Reading { name: "worst_lag", kind: Kind::Level("records"), better: Better::Lower },
-            // Nobody reads them at present.
+            // Partitions that no consumer is currently reading.
             Reading { name: "stopped", kind: Kind::Level("partitions"), better: Better::Lower },
             Reading { name: "rebalances", kind: Kind::Count("rebalances"), better: Better::Lower },
-            // They live, but stood still or took too long for what they had polled.
+            // Live consumers that exceeded the session timeout or the poll interval.
             Reading { name: "expelled", kind: Kind::Count("readers"), better: Better::Lower },
             Reading { name: "flushed", kind: Kind::Count("records"), better: Better::Lower },
             Reading { name: "retried", kind: Kind::Count("records"), better: Better::Lower },

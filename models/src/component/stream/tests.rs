@@ -14,12 +14,13 @@ fn at(millis: u64) -> Time {
     Time::from_nanos(millis * 1_000_000)
 }
 
-/// A group with twelve partitions whose members take some 90 ms for what they poll, and how long partitions stood still, in ms.
+/// A group with twelve partitions whose members take about 90 ms per batch. It records how long each partition stalls,
+/// in ms.
 struct Day {
     group: Group,
     now: u64,
     stood: [u64; 12],
-    /// Until when each member is at what it has polled.
+    /// When each member finishes its current batch.
     polled: BTreeMap<u32, u64>,
 }
 
@@ -41,7 +42,7 @@ impl Day {
         day
     }
 
-    /// Who was expelled until then.
+    /// Advances to `until`, and returns the members expelled meanwhile.
     fn pass(&mut self, until: u64) -> Vec<u32> {
         let mut expelled = Vec::new();
         while self.now < until {
@@ -75,7 +76,7 @@ impl Day {
         self.group.fall_silent(at(self.now), member);
     }
 
-    /// How many partitions have stood still, and the longest time.
+    /// Returns the number of partitions that have stalled, and the longest stall.
     fn stood(&self) -> (usize, u64) {
         (self.stood.iter().filter(|stood| **stood > 0).count(), self.stood.into_iter().max().expect("there are some"))
     }
@@ -85,7 +86,7 @@ impl Day {
 fn who_comes_stops_everybody_unless_they_cooperate() {
     for assignor in ASSIGNORS {
         let mut day = Day::new(assignor, 3);
-        // The others hear of it at their next heartbeat, two seconds later.
+        // The other members learn of the rebalance at their next heartbeat, two seconds later.
         day.group.join(at(day.now), 4);
         day.pass(30_000);
         let (partitions, longest) = day.stood();
@@ -109,7 +110,8 @@ fn a_dead_member_is_missed_late_and_whoever_comes_meanwhile_waits_for_it() {
         assert!((45_000..=48_200).contains(&longest), "{assignor:?}: {longest}");
         assert_eq!(partitions == 3, assignor == Assignor::CooperativeSticky, "only its own, if they cooperate");
 
-        // It starts again at once, and is a stranger to the group: nobody eager reads until the dead one is missed.
+        // The process restarts at once and joins as a new member. With an eager assignor, all consumption stops until
+        // the old session times out.
         let mut day = Day::new(assignor, 4);
         day.die(4);
         day.group.join(at(day.now), 5);
@@ -159,20 +161,21 @@ fn who_stands_still_is_missed_and_comes_back_when_it_polls() {
 fn positions_are_saved_between_two_batches() {
     let mut day = Day::new(Assignor::Range, 1);
     let saved = |day: &mut Day| std::iter::from_fn(|| day.group.next_saved()).count();
-    // It has read since 3 s, so it has saved at 8 s, and would again at 13 s. But it is at its records until 15 s.
+    // The member has consumed since 3 s and committed at 8 s. Its next commit is due at 13 s, but its batch lasts until
+    // 15 s.
     assert_eq!(saved(&mut day), 12);
     day.group.begin(at(10_000), 1);
     assert_eq!(saved(&mut day), 0);
     day.group.poll(at(15_000), 1);
     assert_eq!(saved(&mut day), 12);
-    // From now on it waits for records, and saves at 20 s and 25 s.
+    // The member is now idle, and commits at 20 s and 25 s.
     day.group.begin(at(26_000), 1);
     assert_eq!(saved(&mut day), 12);
     day.group.poll(at(29_000), 1);
     assert_eq!(saved(&mut day), 0);
     day.group.poll(at(30_000), 1);
     assert_eq!(saved(&mut day), 12);
-    // Who dies at its records has not saved them.
+    // A member that dies during a batch commits nothing.
     day.group.begin(at(31_000), 1);
     day.group.fall_silent(at(40_000), 1);
     assert_eq!(saved(&mut day), 0);
@@ -188,7 +191,7 @@ fn every_partition_has_one_reader_and_all_have_as_many() {
         for _ in 0..4 {
             members.truncate(1 + rng.below(9));
             members.resize(members.len() + rng.below(3), Member { topics: [0].into(), ..Member::default() });
-            // Twice: the cooperative ones only give up at first.
+            // Assign twice, because the cooperative assignor only revokes partitions in the first round.
             for _ in 0..2 {
                 let assigned = assign(assignor, &[partitions], &members);
                 members.iter_mut().zip(assigned).for_each(|(member, owns)| member.owns = owns);

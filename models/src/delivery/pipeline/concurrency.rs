@@ -12,7 +12,7 @@ use sim_core::{SettingsError, forward_check};
 
 use crate::support::refuse::refuse;
 
-/// So many wait at most where all may.
+/// The maximum number of pending runs or jobs with `queue: Max`.
 const PENDING_MAX: usize = 100;
 
 /// A GitHub Actions concurrency group: at most one run or job of the group is in progress, across all pipelines.
@@ -43,7 +43,7 @@ pub enum Queue {
 }
 
 impl Concurrency {
-    /// What is wrong with it, if anything is.
+    /// Validates the settings.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.group.is_empty(), "group", "must not be empty");
         refuse!(
@@ -56,18 +56,18 @@ impl Concurrency {
 
     forward_check!(pub fn check(&self));
 
-    /// Whether both are of one group.
+    /// Whether both settings name the same group.
     pub fn is_same(&self, other: &Concurrency) -> bool {
         self.key() == other.key()
     }
 
-    /// What its group goes by.
+    /// Returns the group's name in lower case, for look-ups.
     pub(super) fn key(&self) -> String {
         self.group.to_lowercase()
     }
 }
 
-/// A group: who is in progress, and who is pending.
+/// The state of a concurrency group: the run or job in progress, and the pending ones.
 #[derive(Clone, Debug)]
 pub struct Group<T> {
     in_progress: Option<T>,
@@ -81,7 +81,8 @@ impl<T> Default for Group<T> {
 }
 
 impl<T: Copy + PartialEq> Group<T> {
-    /// Somebody comes; says who is to be cancelled for it. Who is in progress has to [leave](Group::leave) all the same.
+    /// Adds a run or job, and returns those to cancel as a result. One that is cancelled while in progress must still
+    /// [leave](Group::leave).
     pub fn enter(&mut self, who: T, how: &Concurrency) -> Vec<T> {
         let Some(busy) = self.in_progress else {
             self.in_progress = Some(who);
@@ -95,7 +96,7 @@ impl<T: Copy + PartialEq> Group<T> {
         replaced.into_iter().chain(how.cancel_in_progress.then_some(busy)).collect()
     }
 
-    /// Somebody has ended, or was cancelled; says who is in progress from now on, if that is another.
+    /// Removes a finished or cancelled run or job. Returns the one that starts in its place, if any.
     pub fn leave(&mut self, who: T) -> Option<T> {
         self.pending.retain(|other| *other != who);
         if self.in_progress != Some(who) {
@@ -105,7 +106,7 @@ impl<T: Copy + PartialEq> Group<T> {
         self.in_progress
     }
 
-    /// Whether it is this one's turn.
+    /// Whether this run or job is the one in progress.
     pub fn is_in_progress(&self, who: T) -> bool {
         self.in_progress == Some(who)
     }

@@ -16,7 +16,7 @@ pub struct Condition(Expression);
 enum Expression {
     Value(Value),
     Status(Status),
-    /// `needs.build.result`, or of all of them.
+    /// `needs.<job>.result`, or `needs.*.result` if `None`.
     Result(Option<String>),
     Not(Box<Expression>),
     Binary(Operator, Box<[Expression; 2]>),
@@ -32,7 +32,7 @@ enum Value {
     List(Vec<String>),
 }
 
-/// What has become of a run so far.
+/// A status check function, such as `success()`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Status {
     Success,
@@ -60,7 +60,7 @@ enum Search {
     EndsWith,
 }
 
-/// By how tightly they bind, the loosest first; of two that begin alike the longer one first.
+/// The binary operators by precedence, lowest first. Within a level, `<=` precedes `<` so that the longest match wins.
 const OPERATORS: [&[(&str, Operator)]; 4] = [
     &[("||", Operator::Or)],
     &[("&&", Operator::And)],
@@ -68,25 +68,25 @@ const OPERATORS: [&[(&str, Operator)]; 4] = [
     &[("<=", Operator::LessOrEqual), (">=", Operator::GreaterOrEqual), ("<", Operator::Less), (">", Operator::Greater)],
 ];
 
-/// Nobody nests more in a condition.
+/// The maximum number of parentheses and negations in a condition, which limits its nesting depth.
 const PARTS_MAX: usize = 200;
 
-/// What a condition can ask for.
+/// The context in which a condition is evaluated.
 pub(super) struct Facts<'a> {
-    /// How all jobs ended that this one comes after, at whatever distance.
+    /// The results of all the job's direct and indirect dependencies.
     pub(super) ancestors: &'a [Conclusion],
-    /// How those ended that it names.
+    /// The results of the jobs listed in `needs`.
     pub(super) needs: &'a [(&'a str, Conclusion)],
     /// Whether the run was cancelled.
     pub(super) cancelled: bool,
 }
 
 impl Condition {
-    /// The condition that a file has written, with or without `${{ }}`.
+    /// Parses a condition, with or without `${{ }}`.
     ///
     /// # Errors
     ///
-    /// What cannot be understood, or is not known here.
+    /// Returns a message if the syntax is invalid, or if a name or function is not supported.
     pub fn parse(text: &str) -> Result<Condition, String> {
         let text = text.trim();
         let inner = text.strip_prefix("${{").and_then(|rest| rest.strip_suffix("}}")).unwrap_or(text);
@@ -106,7 +106,7 @@ impl Condition {
         }))
     }
 
-    /// A job that it asks for by name and that is none of `needs`.
+    /// Returns a job that the condition refers to but that is missing from `needs`.
     pub(super) fn stranger(&self, needs: &[String]) -> Option<&str> {
         let mut found = None;
         self.0.walk(&mut |part| match part {
@@ -241,7 +241,7 @@ impl Value {
     }
 }
 
-/// Whether a condition means this job, whose name it may write with other capitals.
+/// Compares two job names case-insensitively.
 fn is_same(job: &str, named: &str) -> bool {
     job.eq_ignore_ascii_case(named)
 }
@@ -296,7 +296,7 @@ impl Parser<'_> {
         if self.takes("(") { self.function(&word) } else { named(&word) }
     }
 
-    /// Text in single quotes, of which two stand for one.
+    /// Parses a single-quoted string, in which `''` stands for one quote.
     fn quoted(&mut self, mut rest: &str) -> Result<Expression, String> {
         let mut text = String::new();
         loop {
@@ -339,7 +339,7 @@ impl Parser<'_> {
     }
 }
 
-/// What a word without parentheses stands for.
+/// Parses a literal or a reference to `needs`.
 fn named(word: &str) -> Result<Expression, String> {
     let value = match word {
         "true" => Value::Bool(true),

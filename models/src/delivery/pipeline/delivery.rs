@@ -20,60 +20,60 @@ use crate::requests::workload::Shares;
 use crate::support::table::Table;
 use crate::world::{Event, Fact, World};
 
-/// Who is not approved by then fails.
+/// A job that is not approved within this time fails.
 const APPROVAL_MAX: SimDuration = SimDuration::from_secs(30 * 24 * 3_600);
 
-/// What the choice of a change is drawn with, and that of an approval.
+/// The random stream branches for choosing a change and for sampling an approval time.
 const CHANGE: u64 = 1;
 const APPROVAL: u64 = 2;
 
-/// What is told of a run, which is numbered as the push that began it.
+/// An event of a pipeline run. A run has the number of the push that started it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum News {
-    /// A team has pushed; this is what goes to production if all goes well.
+    /// The team with this index has pushed. The release is deployed if the run succeeds.
     Pushed(u16, ReleaseId),
-    /// A job has ended so.
+    /// A job has ended with this result.
     Ended(JobId, Conclusion),
-    /// All its jobs are through.
+    /// All jobs of the run have ended.
     Finished(Conclusion),
-    /// It begins to go to production.
+    /// The deployment to production has started.
     Deploying,
-    /// It is through.
+    /// The deployment has completed.
     Deployed,
-    /// It has to go back, or does not get through.
+    /// The deployment is being rolled back, or has stalled.
     Failed,
-    /// Customers have a good version again.
+    /// Production runs a good version again after this run's failed deployment.
     Restored,
-    /// The change is in production, by whichever run.
+    /// The run's change has reached production, through this run or a later one.
     Delivered,
 }
 
-/// A pipeline.
+/// The jobs, teams and current state of a CI/CD pipeline.
 #[derive(Clone)]
 pub struct Pipeline {
     graph: Graph,
     jobs: Vec<Step>,
     concurrency: Option<Concurrency>,
     teams: Vec<Team>,
-    /// Runners that are free; `None` if there are always more.
+    /// The number of free runners, or `None` if runners are unlimited.
     runners: Option<u32>,
-    /// Who waits for one.
+    /// The jobs that are waiting for a runner, each with its run number.
     line: VecDeque<(u32, JobId)>,
-    /// By number.
+    /// The runs in progress, by number.
     runs: BTreeMap<u32, UnderWay>,
     pushes: u32,
-    /// The defects in the branch that nobody has found, newest last. A run has the behaviour of the newest.
+    /// The undetected defects in the branch, newest last. A run has the behaviour of the newest.
     faults: Vec<ReleaseId>,
-    /// What was pushed and is not in production.
+    /// The pushes that have not reached production yet.
     undelivered: Vec<(u32, ReleaseId)>,
-    /// What was last deployed.
+    /// The most recent deployment.
     production: Option<Deployment>,
-    /// The deployments that have failed since customers last had a good version.
+    /// The runs whose deployments have failed since production last ran a good version.
     broken: Vec<u32>,
     rework: Rework,
 }
 
-/// A job with what it draws from.
+/// A job's settings and the samplers for its durations.
 #[derive(Clone)]
 struct Step {
     settings: Job,
@@ -82,54 +82,54 @@ struct Step {
     identity: u64,
 }
 
-/// Who pushes.
+/// A team that pushes changes.
 #[derive(Clone)]
 pub struct Team {
-    /// When.
+    /// The schedule of the team's pushes.
     pub schedule: Box<dyn Recur>,
-    /// What.
+    /// The changes that the team can push, with their probabilities.
     pub changes: Shares<Change>,
-    /// What its times are drawn with.
+    /// The random stream for the times of pushes.
     pub times: Rng,
-    /// What its pushes are drawn with.
+    /// The random stream for the contents of pushes and the outcomes of their jobs.
     pub rng: Rng,
 }
 
-/// What can be pushed.
+/// A change that a team can push.
 #[derive(Clone, Copy, Debug)]
 pub struct Change {
-    /// How it goes to production.
+    /// The release that deploys the change.
     pub release: ReleaseId,
-    /// Whether anything is worse with it.
+    /// Whether the change has a defect.
     pub faulty: bool,
 }
 
-/// A run under way.
+/// A run in progress.
 #[derive(Clone)]
 struct UnderWay {
     run: Run,
     release: ReleaseId,
-    /// Whether anything is worse with that.
+    /// Whether the release has a defect.
     faulty: bool,
-    /// Whether it began, and does not wait for its group.
+    /// Whether the run has started, rather than waiting for its concurrency group.
     begun: bool,
     draws: RequestRng,
     jobs: Vec<Stage>,
 }
 
-/// How far a job is.
+/// The state of a job within a run.
 #[derive(Clone, Copy, Debug, Default)]
 enum Stage {
-    /// It waits for others, or for its group; or it has ended.
+    /// The job is waiting for its dependencies or its concurrency group, or has ended.
     #[default]
     Idle,
-    /// People look at it, and approve it in time or not.
+    /// The job is awaiting manual approval. The flag is whether approval will come in time.
     Approval(EventHandle, bool),
-    /// It waits for a runner.
+    /// The job is waiting for a runner.
     Queued,
-    /// It works until then, and is cancelled at the other time.
+    /// The job is running. The times are its completion and its timeout.
     Working(EventHandle, Time, Time),
-    /// Its release is under way.
+    /// The job's release is being rolled out.
     Deploying(EventHandle),
 }
 
@@ -139,12 +139,12 @@ struct Deployment {
     job: JobId,
     release: ReleaseId,
     faulty: bool,
-    /// The run that first brought what is wrong with it to production.
+    /// The run that first deployed this release's defect.
     culprit: u32,
     failed: bool,
 }
 
-/// Who can be in a group: a run, or a job of it.
+/// A member of a concurrency group: a whole run, or one of its jobs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Contender {
     pipeline: PipelineId,
@@ -161,7 +161,7 @@ pub(crate) struct Pipelines {
 }
 
 impl Pipeline {
-    /// A pipeline of these jobs, which have been checked; `sampler` makes what they draw from.
+    /// Creates a pipeline from validated jobs. `sampler` builds a sampler for each of their distributions.
     pub fn new<'a>(
         jobs: impl IntoIterator<Item = (&'a String, &'a Job)> + Clone,
         sampler: &dyn Fn(&sim_core::Distribution) -> Sampler,
@@ -198,7 +198,7 @@ impl Pipeline {
         self.rework.set(team, takes, changes, rng);
     }
 
-    /// The fault has been found: it is taken out, and what brought it will not be delivered.
+    /// Removes a detected defect from the branch, so that the pushes that introduced it are never delivered.
     fn repair(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, fault: ReleaseId) {
         if self.faults.contains(&fault) {
             self.faults.retain(|other| *other != fault);
@@ -233,7 +233,7 @@ impl World {
         self.pipelines.all.push(pipeline)
     }
 
-    /// A team pushes.
+    /// Handles a team's scheduled push.
     pub(crate) fn push(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, of: u16) {
         self.pipelines.schedule_push(cx, id, of, Some(cx.now));
         let team = &mut self.pipelines.all[id].teams[usize::from(of)];
@@ -282,7 +282,7 @@ impl World {
         self.contend(cx, Contender { pipeline: id, run: number, job: None }, concurrency.as_ref());
     }
 
-    /// Somebody wants to begin, as soon as the group is free if there is one.
+    /// Starts a run or job as soon as its concurrency group, if it has one, is free.
     fn contend(&mut self, cx: &mut Cx<'_, World>, who: Contender, how: Option<&Concurrency>) {
         let Some(how) = how else { return self.admit_contender(cx, who) };
         let group = self.pipelines.groups.entry(how.key()).or_default();
@@ -312,7 +312,7 @@ impl World {
         let pipeline = &mut self.pipelines.all[who.pipeline];
         let Some(run) = pipeline.runs.get_mut(&who.run) else { return };
         if !run.begun {
-            // Of a run that never began no job runs, whatever its condition.
+            // If the run never started, none of its jobs runs, whatever their conditions.
             return self.end_run(cx, who.pipeline, who.run, Conclusion::Cancelled);
         }
         let stopped = run.run.cancel(&pipeline.graph);
@@ -322,7 +322,7 @@ impl World {
         self.go_on_with_run(cx, who.pipeline, who.run);
     }
 
-    /// Whoever waited for this one's group has its turn.
+    /// Removes a run or job from its concurrency group, and starts the next pending one.
     fn leave_group(&mut self, cx: &mut Cx<'_, World>, who: Contender, how: Option<&Concurrency>) {
         let group = how.and_then(|how| self.pipelines.groups.get_mut(&how.key()));
         if let Some(next) = group.and_then(|group| group.leave(who)) {
@@ -330,7 +330,7 @@ impl World {
         }
     }
 
-    /// Jobs begin that have waited for others, or the run is through.
+    /// Starts the jobs whose dependencies have finished, and ends the run once all its jobs have.
     fn go_on_with_run(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32) {
         let pipeline = &mut self.pipelines.all[id];
         let Some(run) = pipeline.runs.get_mut(&number) else { return };
@@ -377,7 +377,7 @@ impl World {
         pipeline.work(cx, id, number, job);
     }
 
-    /// A wait of a job is over.
+    /// Handles a job's timer: its approval, completion or timeout.
     pub(crate) fn go_on_with_job(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
         let pipeline = &mut self.pipelines.all[id];
         let run = pipeline.runs.get_mut(&number).expect("the events of a run end with it");
@@ -402,7 +402,7 @@ impl World {
     }
 
     fn deploy(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId, timeout: Time) {
-        // Who deploys beside another takes over.
+        // A new deployment supersedes one that is still in progress.
         let before = self.pipelines.all[id].production;
         if let Some(before) = before {
             self.end_deployment(cx, id, before, Conclusion::Cancelled);
@@ -419,7 +419,7 @@ impl World {
         self.publish_release(cx, release);
     }
 
-    /// The job that has deployed is through, if it still waits for that.
+    /// Ends the job of a deployment, if it is still waiting for the rollout.
     fn end_deployment(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, of: Deployment, conclusion: Conclusion) {
         let run = self.pipelines.all[id].runs.get(&of.run);
         if run.is_some_and(|run| matches!(run.jobs[usize::from(of.job.0)], Stage::Deploying(_))) {
@@ -458,7 +458,7 @@ impl World {
         self.go_on_with_run(cx, id, number);
     }
 
-    /// A release has come to a phase that a pipeline may wait for.
+    /// Notifies the pipelines that a release has entered a new phase.
     pub(crate) fn tell_pipelines(
         &mut self,
         cx: &mut Cx<'_, World>,
@@ -482,7 +482,8 @@ impl World {
                     self.end_deployment(cx, id, production, Conclusion::Success);
                 }
                 Phase::Promoted | Phase::RolledBack => {
-                    // Who releases another version past the pipeline has a reason.
+                    // If an operator releases another version outside the pipeline, the pipeline's last deployment
+                    // counts as failed.
                     let failed = if is_own { production.run } else { production.culprit };
                     self.pipelines.all[id].fail(cx, id, failed);
                     self.pipelines.all[id].restore(cx, id);
@@ -500,7 +501,7 @@ impl World {
 }
 
 impl Pipeline {
-    /// A job has a runner and works.
+    /// Starts a job that has been given a runner.
     fn work(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
         let run = self.runs.get_mut(&number).expect("a job that waits has a run");
         let step = &self.jobs[usize::from(job.0)];
@@ -510,7 +511,7 @@ impl Pipeline {
         run.jobs[usize::from(job.0)] = Stage::Working(ticket, done, timeout);
     }
 
-    /// How a job has ended that was not stopped.
+    /// Samples the result of a job that ran to completion.
     fn outcome(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) -> Conclusion {
         let (run, step) = (&self.runs[&number], &self.jobs[usize::from(job.0)]);
         let mut draws = run.draws.branch(step.identity).branch(CHANGE);
@@ -523,7 +524,7 @@ impl Pipeline {
         if is_caught || is_flaky { Conclusion::Failure } else { Conclusion::Success }
     }
 
-    /// Customers have what this run brought, and all that was pushed before.
+    /// Records a completed deployment, which delivers the run's change and all earlier pushes.
     fn deliver(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, by: Deployment) {
         cx.emit(Fact::Pipeline { pipeline: id, run: by.run, news: News::Deployed });
         let delivered = self.undelivered.extract_if(.., |(push, _)| *push <= by.run);
@@ -533,7 +534,7 @@ impl Pipeline {
         }
     }
 
-    /// What is in production is not good, because of this run.
+    /// Marks the current deployment as failed, and attributes the failure to `run`.
     fn fail(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, run: u32) {
         let Some(production) = &mut self.production else { return };
         if !std::mem::replace(&mut production.failed, true) {

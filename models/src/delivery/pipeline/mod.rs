@@ -89,7 +89,7 @@ impl Default for Job {
 }
 
 impl Job {
-    /// What is wrong with it, if anything is.
+    /// Validates the settings.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.timeout == SimDuration::ZERO, "timeout", "must be greater than 0s");
         for (field, share) in [("flaky", self.flaky), ("catches", self.catches)] {

@@ -14,18 +14,18 @@ use crate::support::labelled::labelled;
 labelled! {
     /// How a job or a run ended.
     pub enum Conclusion {
-        /// It did what it shall.
+        /// The job or run succeeded.
         Success = "success",
-        /// It did not.
+        /// The job or run failed.
         Failure = "failure",
-        /// It was told to stop, or took too long.
+        /// The job or run was cancelled or timed out.
         Cancelled = "cancelled",
-        /// Its condition did not hold.
+        /// The job was skipped because its condition was false.
         Skipped = "skipped",
     }
 }
 
-/// The jobs of a pipeline as their order sees them: what each needs, by number.
+/// The dependency graph of a pipeline's jobs.
 #[derive(Clone, Debug)]
 pub struct Graph(Vec<Node>);
 
@@ -35,16 +35,16 @@ struct Node {
     condition: Option<Condition>,
     continue_on_error: bool,
     needs: Vec<usize>,
-    /// All that come before it.
+    /// The job's direct and indirect dependencies.
     ancestors: Vec<usize>,
 }
 
 impl Graph {
-    /// The order of these jobs.
+    /// Builds the dependency graph of these jobs.
     ///
     /// # Errors
     ///
-    /// If one needs what is not there, or itself in the end, or has a condition that cannot be understood.
+    /// Fails if a job needs an unknown job, if the dependencies form a cycle, or if a condition is invalid.
     pub fn try_new<'a>(jobs: impl IntoIterator<Item = (&'a String, &'a Job)> + Clone) -> Result<Graph, SettingsError> {
         let names: Vec<&String> = jobs.clone().into_iter().map(|(name, _)| name).collect();
         let mut nodes = Vec::new();
@@ -66,7 +66,7 @@ impl Graph {
             let (name, continue_on_error) = (name.clone(), job.continue_on_error);
             nodes.push(Node { name, condition, continue_on_error, needs, ancestors: Vec::new() });
         }
-        // Those of a job are known once those of all that it needs are.
+        // Compute the ancestors in topological order: a job is visited after all the jobs that it needs.
         let mut known = vec![false; nodes.len()];
         while let Some(next) =
             (0..nodes.len()).find(|job| !known[*job] && nodes[*job].needs.iter().all(|need| known[*need]))
@@ -93,13 +93,13 @@ impl Graph {
         Graph::try_new(jobs).map_err(String::from)
     }
 
-    /// A run in which nothing has happened.
+    /// Creates a run in which no job has started.
     pub fn begin(&self) -> Run {
         Run { results: vec![None; self.0.len()], begun: vec![false; self.0.len()], cancelled: false }
     }
 }
 
-/// A run: how far its jobs are.
+/// The progress of the jobs in one run.
 #[derive(Clone, Debug)]
 pub struct Run {
     results: Vec<Option<Conclusion>>,
@@ -108,7 +108,8 @@ pub struct Run {
 }
 
 impl Run {
-    /// The jobs that begin now; those whose condition does not hold are skipped, with what follows from that.
+    /// Returns the jobs that start now. Jobs whose condition is false are skipped, which can in turn start or skip
+    /// others.
     pub fn next(&mut self, graph: &Graph) -> Vec<usize> {
         let mut next = Vec::new();
         loop {
@@ -123,7 +124,7 @@ impl Run {
         }
     }
 
-    /// Whether the condition of a job holds as things stand.
+    /// Evaluates a job's condition in the current state of the run.
     fn holds(&self, graph: &Graph, job: usize) -> bool {
         let Node { condition, needs, ancestors, .. } = &graph.0[job];
         let ended = |job: &usize| self.results[*job].expect("a job is looked at when all that it needs is through");
@@ -137,13 +138,13 @@ impl Run {
         }
     }
 
-    /// A job has ended.
+    /// Records the result of a job.
     pub fn end(&mut self, graph: &Graph, job: usize, outcome: Conclusion) {
         let forgiven = graph.0[job].continue_on_error && outcome == Conclusion::Failure;
         self.results[job] = Some(if forgiven { Conclusion::Success } else { outcome });
     }
 
-    /// The run is cancelled: says which of its jobs have to stop. One whose condition holds all the same goes on.
+    /// Cancels the run, and returns the jobs that must stop. A job whose condition is still true keeps running.
     pub fn cancel(&mut self, graph: &Graph) -> Vec<usize> {
         self.cancelled = true;
         let under_way = |job: &usize| self.begun[*job] && self.results[*job].is_none();
@@ -155,7 +156,7 @@ impl Run {
         self.results[job]
     }
 
-    /// How the run has ended, once all its jobs are through.
+    /// Returns the result of the run, once all its jobs have ended.
     pub fn conclusion(&self) -> Option<Conclusion> {
         let results = self.results.iter().copied().collect::<Option<Vec<Conclusion>>>()?;
         let has = |conclusion| results.contains(&conclusion);

@@ -38,10 +38,10 @@ use super::{Observed, Phase, Plan, Reason, RollOut, Settings, Traffic, View};
 use crate::script::SavedState;
 use crate::support::refuse::refuse;
 
-/// Below this p-value the arms do not have the sizes that they should have.
+/// The p-value below which the sizes of the arms count as a sample ratio mismatch.
 const MISMATCH: f64 = 0.001;
 
-/// With fewer requests to the new version in an interval a check says nothing.
+/// The minimum number of requests to the new version per interval for a check to be conclusive.
 const LEAST: u64 = 20;
 
 /// An A/B test: both versions serve traffic until one has a significantly higher percentage of good requests.
@@ -106,7 +106,8 @@ impl AbTest {
         1.0 - self.confidence.fraction()
     }
 
-    /// The bounds of the planned looks, and the requests that each of two equal arms needs until the last.
+    /// Returns the boundaries of the planned looks, and the sample size per arm at the last look if both arms are
+    /// equal.
     fn plan(&self) -> (Vec<f64>, f64) {
         let aim = Aim { alpha: self.alpha(), power: self.power.fraction() };
         let baseline = self.baseline.fraction();
@@ -157,7 +158,7 @@ impl Settings for AbTest {
     }
 
     fn demands(&self) -> Vec<Demand> {
-        // Two arms know as much of each other as two equal ones of the harmonic mean of their sizes.
+        // Two unequal arms have the same power as two equal arms whose size is their harmonic mean.
         let requests = (self.plan().1 / (2.0 - f64::from(self.share) / 50.0)).ceil() as u64;
         let (percent, interval) = (self.share.into(), self.duration);
         vec![Demand { place: String::new(), percent, interval, setting: "duration", requests }]
@@ -184,10 +185,10 @@ impl Settings for AbTest {
     }
 }
 
-/// An A/B test at work.
+/// The state of a running A/B test.
 #[derive(Clone)]
 struct Testing {
-    /// By check: what its script has kept.
+    /// The saved script state of each check.
     states: Vec<SavedState>,
     settings: AbTest,
     bounds: Vec<f64>,
@@ -198,14 +199,14 @@ struct Testing {
     reason: Option<Reason>,
     began: Option<Time>,
     next: Option<Time>,
-    /// What control and variant met since the last interval, and in all.
+    /// The observations of control and variant in the current interval. `all` covers the whole test.
     window: [Observed; 2],
     all: [Observed; 2],
-    /// What came of each interval of the test: good answers of all, of control and variant.
+    /// For each interval, the `[good, total]` request counts of control and variant.
     intervals: Vec<[[u64; 2]; 2]>,
-    /// Planned looks that were taken.
+    /// The number of planned looks taken so far.
     looks: usize,
-    /// The least that was found at any time.
+    /// The always-valid p-value: the minimum so far.
     p_value: f64,
 }
 
@@ -224,7 +225,7 @@ impl RollOut for Testing {
         let over = (promoted && view.stable.pods == 0) || (back && view.canary.pods == 0);
         Plan {
             stable: if promoted { 0 } else { view.replicas },
-            // It keeps its pods as long as it may still be sent requests.
+            // The new version keeps its pods for as long as it may still receive requests.
             canary: match back {
                 true if view.weight > 0 => view.canary.spec,
                 true => 0,
@@ -253,16 +254,17 @@ impl Testing {
         }
     }
 
-    /// An interval is over.
+    /// Evaluates the interval that has just ended.
     fn proceed(&mut self, now: Time, is_late: bool, view: &View<'_>) {
         let window = std::mem::take(&mut self.window);
         match self.phase {
             Phase::Progressing if view.canary.available >= view.replicas => self.phase = Phase::Paused,
             Phase::Progressing if is_late => self.end(Err(Reason::ProgressDeadline)),
-            // What the old version had before the test does not count; it has ended by now.
+            // Skip one interval, so that requests sent to the old version before the test have finished and are not
+            // counted.
             Phase::Paused if view.weight > 0 => {
                 self.phase = Phase::Analysing;
-                // The pods took their time to start; the test has all of its own.
+                // The pods' start-up time does not count towards the test's duration.
                 self.began = Some(now);
             }
             Phase::Analysing => {
@@ -279,7 +281,7 @@ impl Testing {
                 match broken.map(Err).or_else(|| self.judge()) {
                     Some(Ok(())) if !self.has_sample_ratio() => self.end(Err(Reason::SampleRatio)),
                     Some(verdict) => self.end(verdict),
-                    // With a bandit nobody promises anything: what seems better stays.
+                    // A bandit gives no statistical guarantee: the version that appears better stays.
                     None if is_late && self.settings.bandit.is_some() => self.end(self.seems_better()),
                     None if is_late => self.end(Err(Reason::Inconclusive)),
                     None => {}
@@ -295,7 +297,7 @@ impl Testing {
         self.phase = if verdict.is_ok() { Phase::Promoting } else { Phase::RolledBack };
     }
 
-    /// Good answers of all, of control and variant.
+    /// Returns the `[good, total]` request counts of control and variant.
     fn arms(&self, seen: &[Observed; 2]) -> [[u64; 2]; 2] {
         seen.each_ref().map(|seen| {
             let late = self.settings.within.map_or(0.0, |within| seen.latency.fraction_above(within.as_nanos()));
@@ -304,7 +306,7 @@ impl Testing {
         })
     }
 
-    /// Whether each version has answered its share of the customers, as far as that can be known.
+    /// Whether each version has completed its planned share of the requests. Always true with sticky users or a bandit.
     fn has_sample_ratio(&self) -> bool {
         let customers = self.all.each_ref().map(|seen| seen.requests - seen.retries);
         let planned = [f64::from(100 - self.share), f64::from(self.share)];
@@ -316,7 +318,7 @@ impl Testing {
         if pooled_z(control, variant) > 0.0 { Ok(()) } else { Err(Reason::NoGain) }
     }
 
-    /// Whether the new version has won, or why not; `None` as long as that is open.
+    /// Returns `Ok` if the new version has won, the reason if it has lost, and `None` while the test is undecided.
     fn judge(&mut self) -> Option<Result<(), Reason>> {
         let [control, variant] = self.arms(&self.all);
         if control[1] == 0 || variant[1] == 0 {
@@ -325,13 +327,13 @@ impl Testing {
         let sizes = [control[1], variant[1]];
         if let Some(bandit) = &self.settings.bandit {
             let arms = [control, variant].map(|[wins, plays]| Arm { plays, wins });
-            // How many of the next hundred it would send to each.
+            // The new percentage is how many of 100 sample requests the bandit sends to the new version.
             let mut draws = RequestRng::new(sizes[0] ^ sizes[1].rotate_left(32));
             self.share = (0..100).map(|_| bandit.pick(&arms, &mut draws) as u32).sum();
             let is_over = (sizes[0] + sizes[1]) as f64 >= 2.0 * self.needed;
             return is_over.then(|| self.seems_better());
         }
-        // Before it is known how much they tell, nobody judges.
+        // Make no decision until the dependence between requests can be estimated.
         let alike = dependence(&self.intervals)?;
         let mut difference = Difference::of_shares(control, variant);
         difference.error *= alike.sqrt();
@@ -365,11 +367,12 @@ impl Testing {
     }
 }
 
-/// Into so many stretches a test is divided, to see how far its share of good answers goes up and down.
+/// The number of batches into which the intervals are grouped to estimate the variance of the good-request ratio.
 const STRETCHES: usize = 10;
 
-/// How many customers tell as much as one would who has nothing to do with the others: the variance of their good answers from
-/// stretch to stretch, over that of a coin. `None` before there are enough intervals to see.
+/// Returns the design effect: how many correlated requests carry the information of one independent request. It is the
+/// variance of the good-request ratio between batches, divided by the binomial variance. `None` if there are too few
+/// intervals.
 fn dependence(intervals: &[[[u64; 2]; 2]]) -> Option<f64> {
     if intervals.len() < STRETCHES / 2 {
         return None;
@@ -392,7 +395,7 @@ fn dependence(intervals: &[[[u64; 2]; 2]]) -> Option<f64> {
         free += apart.count() as f64 - 1.0;
     }
     let found = excess / free;
-    // Chance alone makes it a little more or less than 1.
+    // Sampling noise alone moves the estimate around 1, so only a clear excess counts.
     let is_sure = free > 0.0 && found > 1.0 + 1.5 * (2.0 / free).sqrt();
     Some(if is_sure { found } else { 1.0 })
 }

@@ -27,7 +27,7 @@ pub struct Slots {
     pub empty: u16,
 }
 
-/// How many slots there are.
+/// The number of hash slots in a Redis Cluster.
 const SLOTS: u64 = 16_384;
 
 impl Settings for Slots {
@@ -47,7 +47,7 @@ impl Settings for Slots {
 
     fn build(&self, data: &Data) -> Shards {
         let full = u64::from(self.shards - self.empty);
-        // To the nearest slot, as redis-cli does.
+        // Boundaries are rounded to the nearest slot, as in redis-cli.
         let pieces = (0..full).map(|shard| ((2 * shard * SLOTS + full) / (2 * full), shard as u16)).collect();
         let table = Table::new(Line::Spread(SLOTS), data.records, pieces, self.shards, self.empty);
         let rebalance = Rebalance { draining: table.draining.clone(), goals: Vec::new() };
@@ -55,8 +55,8 @@ impl Settings for Slots {
     }
 }
 
-/// The slot of a key with this name. Of one that has `{...}`, only what is between the braces counts, so that keys can be kept
-/// together.
+/// Returns the hash slot of a key. If the name contains a `{...}` hash tag, only the tag is hashed, so that related
+/// keys can share a slot.
 pub fn slot(name: &[u8]) -> u16 {
     let tag = name.iter().position(|byte| *byte == b'{').and_then(|open| {
         let behind = &name[open + 1..];
@@ -71,7 +71,7 @@ fn checksum(bytes: &[u8]) -> u16 {
     bytes.iter().fold(0, |sum, byte| add(sum, *byte))
 }
 
-/// The checksum of what has this one, and another byte.
+/// Updates the checksum `sum` with one more byte.
 const fn add(sum: u16, byte: u8) -> u16 {
     let (mut sum, mut bit) = (sum ^ (byte as u16) << 8, 0);
     while bit < 8 {
@@ -81,8 +81,8 @@ const fn add(sum: u16, byte: u8) -> u16 {
     sum
 }
 
-/// What `key:` and each digit add to the checksum of a name, by how many digits follow. Their sum, without carry, is the checksum:
-/// so no digit has to wait for the one before.
+/// The contribution of `key:` and of each digit to a key's checksum, indexed by the number of digits that follow. The
+/// checksum is the XOR of the contributions, so the CPU can look up all digits in parallel.
 const PARTS: [[u16; 11]; 21] = {
     let mut parts = [[0; 11]; 21];
     parts[0][10] = add(add(add(add(0, b'k'), b'e'), b'y'), b':');
@@ -101,9 +101,9 @@ const PARTS: [[u16; 11]; 21] = {
 
 #[derive(Clone, Debug)]
 struct Rebalance {
-    /// What it last knew of who drains.
+    /// The shards' draining flags at the time `goals` was computed.
     draining: Vec<bool>,
-    /// How many slots each shard shall have.
+    /// The target number of slots for each shard.
     goals: Vec<u64>,
 }
 
@@ -142,8 +142,8 @@ fn slots(table: &Table) -> Vec<u64> {
     slots
 }
 
-/// How many slots each shard shall have, by the rule of redis-cli: who gives keeps an equal part, rounded down; what that leaves over
-/// goes to those who get, in turn.
+/// Returns the target number of slots for each shard, following redis-cli: a source shard keeps an equal part, rounded
+/// down, and the remainder goes to the receiving shards in round-robin order.
 fn goals(slots: &[u64], draining: &[bool]) -> Vec<u64> {
     let takers = draining.iter().filter(|drains| !**drains).count() as u64;
     let Some(part) = SLOTS.checked_div(takers) else { return slots.to_vec() };

@@ -6,24 +6,24 @@
 /// The ranges of the key space, their shards, and the moves in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Table {
-    /// In the order of their beginnings; the first begins at 0, and each ends where the next begins.
+    /// The segments, sorted by start. The first starts at 0, and each ends where the next starts.
     pieces: Vec<Piece>,
     line: Line,
     records: u64,
-    /// By shard: whether it gives away what it has and takes nothing.
+    /// Whether each shard is draining: it gives up its ranges and receives none.
     pub(super) draining: Vec<bool>,
-    /// What is being copied.
+    /// The moves in progress.
     moves: Vec<Move>,
 }
 
-/// Where records are on the line.
+/// How records are distributed over the key space.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Line {
     /// The nth record at position n.
     InARow,
-    /// Evenly on a line of this length, of which neighbours on one shard are one piece.
+    /// Spread evenly over a key space of this length. Adjacent segments on the same shard are merged.
     Spread(u64),
-    /// Evenly on all numbers.
+    /// Spread evenly over all `u64` values.
     Hashed,
 }
 
@@ -66,7 +66,7 @@ pub struct Range {
 }
 
 impl Table {
-    /// The line with pieces that begin at these positions, on these shards; the last `empty` shards take nothing yet.
+    /// Creates a table from `(start, shard)` pairs. The last `empty` shards receive no data yet.
     pub(super) fn new(line: Line, records: u64, pieces: Vec<(u64, u16)>, shards: u16, empty: u16) -> Table {
         let mut table = Table { pieces: Vec::new(), line, records, draining: Vec::new(), moves: Vec::new() };
         table.draining = (0..shards).map(|shard| shard >= shards - empty).collect();
@@ -74,7 +74,7 @@ impl Table {
         table
     }
 
-    /// Lays all pieces anew.
+    /// Replaces the layout and all segments.
     pub(super) fn lay(&mut self, line: Line, pieces: Vec<(u64, u16)>) {
         self.line = line;
         self.pieces = pieces.into_iter().map(|(start, shard)| Piece { start, shard }).collect();
@@ -90,7 +90,7 @@ impl Table {
         self.pieces[self.index(position)].shard
     }
 
-    /// Where the piece begins that has this position.
+    /// Returns the start of the segment that contains `position`.
     pub(super) fn start(&self, position: u64) -> u64 {
         self.pieces[self.index(position)].start
     }
@@ -111,7 +111,7 @@ impl Table {
         }
     }
 
-    /// The first position with so many records before it.
+    /// Returns the first position that has `records` records before it.
     fn after(&self, records: u64) -> u64 {
         let place = |length: u128| (u128::from(records) * length).div_ceil(self.records.into()) as u64;
         match self.line {
@@ -127,12 +127,12 @@ impl Table {
         Range { start, shard, records: end - self.before(start) }
     }
 
-    /// All pieces with their records, in their order.
+    /// Returns all ranges in key order, with their record counts.
     pub(super) fn ranges(&self) -> impl Iterator<Item = Range> + '_ {
         (0..self.pieces.len()).map(|index| self.range(index))
     }
 
-    /// What each shard keeps.
+    /// Returns the amount of data on each shard.
     pub(super) fn held(&self) -> Vec<Held> {
         let mut all = vec![Held::default(); self.draining.len()];
         for range in self.ranges() {
@@ -143,12 +143,12 @@ impl Table {
         all
     }
 
-    /// The shards that take keys.
+    /// Returns the shards that are not draining.
     pub(super) fn takers(&self) -> impl Iterator<Item = u16> + '_ {
         (0..self.draining.len() as u16).filter(|shard| !self.draining[usize::from(*shard)])
     }
 
-    /// Cuts the line at a position, unless it ends there.
+    /// Splits the segment at `position`, unless there is already a boundary there.
     pub(super) fn cut(&mut self, position: u64) {
         let index = self.index(position);
         let Piece { start, shard } = self.pieces[index];
@@ -158,7 +158,7 @@ impl Table {
         }
     }
 
-    /// Cuts a range behind so many of its records.
+    /// Splits the range that begins at `start` after its first `records` records.
     pub(super) fn cut_behind(&mut self, start: u64, records: u64) {
         self.cut(self.after(self.before(start) + records));
     }
@@ -167,7 +167,7 @@ impl Table {
         self.moves.iter().any(|one| one.start == start)
     }
 
-    /// Whether a shard gives or gets something.
+    /// Whether a shard is the source or destination of a move in progress.
     pub(super) fn is_busy(&self, shard: u16) -> bool {
         self.moves.iter().any(|one| one.from == shard || one.to == shard)
     }
@@ -176,7 +176,7 @@ impl Table {
         self.moves.is_empty()
     }
 
-    /// The piece that begins here begins to move.
+    /// Starts moving the segment that begins at `start` to shard `to`.
     pub(super) fn begin_move(&mut self, start: u64, to: u16) -> Move {
         let Range { shard: from, records, .. } = self.range(self.index(start));
         let one = Move { start, from, to, records };
@@ -189,7 +189,7 @@ impl Table {
         self.moves.remove(index);
         let index = self.index(what.start);
         self.pieces[index].shard = what.to;
-        // Slots have no borders but those between shards; ranges do.
+        // Adjacent slots on the same shard merge into one segment, whereas key ranges stay separate.
         if let Line::Spread(_) = self.line {
             for border in [index + 1, index] {
                 if border > 0 && self.pieces.get(border).is_some_and(|next| next.shard == self.pieces[border - 1].shard)
@@ -200,7 +200,8 @@ impl Table {
         }
     }
 
-    /// Panics unless every position is on one shard, and what moves is there.
+    /// Panics unless every position belongs to exactly one shard, and every moving segment is still on its source
+    /// shard.
     pub(super) fn check(&self) {
         assert_eq!(self.pieces.first().map(|piece| piece.start), Some(0), "the line begins at 0");
         assert!(self.pieces.is_sorted_by(|one, next| one.start < next.start), "pieces follow each other");

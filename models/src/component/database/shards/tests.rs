@@ -15,7 +15,8 @@ fn ranges(shards: u16, empty: u16) -> Ranges {
     Ranges { shards, empty, hashed: false, max_size, split, load_qps_threshold: None, balance }
 }
 
-/// Does all that is due, and looks where some keys live meanwhile; says how many records were copied.
+/// Completes all pending splits and moves, checking the shards of sample keys after each move. Returns the number of
+/// records copied.
 fn settle(shards: &mut Shards, keys: u64) -> u64 {
     let mut copied = 0;
     while let Some(due) = shards.due(Time::ZERO) {
@@ -37,7 +38,7 @@ fn a_new_shard_gets_its_part_and_one_that_leaves_gives_all() {
     const KEYS: u64 = 1_200;
     let strategies: [(&dyn Settings, std::ops::Range<u64>); 5] = [
         (&Slots { shards: 4, empty: 1 }, 299..302),
-        // Nine of twelve remainders are others.
+        // Going from modulo 3 to modulo 4 changes the shard of 9 keys in 12.
         (&Modulo { shards: 4, empty: 1, hashed: true }, 900..901),
         (&Modulo { shards: 4, empty: 1, hashed: false }, 900..901),
         (&ranges(4, 1), 299..302),
@@ -106,7 +107,8 @@ fn a_range_that_moves_is_not_split_and_its_shards_do_nothing_else() {
     assert!(matches!(shards.due(Time::ZERO), Some(Due::Move(_))));
 }
 
-/// Asks for keys at so many requests a second, for a minute, and does what is due every second; says where ranges begin then.
+/// Requests keys at `rate` req/s for a minute, running the pending splits every second. Returns the start of each
+/// range.
 fn under_load(rate: u64, mut key: impl FnMut(&mut RequestRng) -> u64) -> Vec<u64> {
     let load_qps_threshold = Some(Rate::per_second(1_000.0));
     let settings = Ranges { load_qps_threshold, max_size: Bytes::new(1 << 40), ..ranges(1, 0) };

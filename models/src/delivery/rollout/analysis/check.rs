@@ -83,19 +83,19 @@ impl Default for MannWhitney {
     }
 }
 
-/// What a measurement says.
+/// The result of one measurement of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Measured {
-    /// It holds.
+    /// The check passed.
     Successful,
-    /// It does not.
+    /// The check failed for this reason.
     Failed(Reason),
-    /// There was not enough to look at.
+    /// There was too little data to decide.
     Inconclusive,
 }
 
 impl Check {
-    /// What is wrong with the first of the checks that cannot be.
+    /// Validates the checks, and returns the error of the first invalid one.
     pub(in crate::delivery::rollout) fn check_all(checks: &[Check]) -> Result<(), SettingsError> {
         let located = |(index, check): (usize, &Check)| {
             check.validate().map_err(|error| error.under(&format!("checks[{index}]")))
@@ -140,7 +140,8 @@ impl Check {
         }
     }
 
-    /// Looks at stable and canary: what came since the last measurement, and everything.
+    /// Evaluates the check on `[stable, canary]` observations. `window` covers the time since the last measurement, and
+    /// `all` the whole analysis.
     pub(in crate::delivery::rollout) fn measure(
         &self,
         window: &[Observed; 2],
