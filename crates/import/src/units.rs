@@ -3,7 +3,7 @@
 /// The longest duration in a scenario: 10 years, so that sums of durations still fit the simulator's clock.
 pub(crate) const SECONDS_MAX: f64 = 315_360_000.0;
 
-/// Seconds of "90", "1m30s", "500ms", "2h" or "1d"; a number alone is seconds.
+/// Parses a duration such as "90", "1m30s", "500ms", "2h" or "1d" into seconds. A bare number is in seconds.
 pub(crate) fn seconds(text: &str) -> Option<f64> {
     let mut rest = text.trim();
     if let Ok(seconds) = rest.parse::<f64>() {
@@ -33,7 +33,7 @@ pub(crate) fn seconds(text: &str) -> Option<f64> {
     Some(sum)
 }
 
-/// What a quantity of Kubernetes is worth: "100m", "2", "128Mi", "1e3".
+/// Parses a Kubernetes quantity, such as "100m", "2", "128Mi" or "1e3".
 pub(crate) fn quantity(text: &str) -> Option<f64> {
     let text = text.trim();
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
@@ -57,7 +57,7 @@ pub(crate) fn quantity(text: &str) -> Option<f64> {
     digits.parse::<f64>().ok().map(|number| number * factor).filter(|value| value.is_finite() && *value >= 0.0)
 }
 
-/// Bytes as Docker writes them, where k, m and g are powers of 1024 in any case and with any ending.
+/// Parses a Docker size into bytes. Units are case-insensitive powers of 1024, with an optional `b` or `ib`.
 pub(crate) fn docker_bytes(text: &str) -> Option<f64> {
     let text = text.trim().to_ascii_lowercase();
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());

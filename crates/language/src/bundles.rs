@@ -5,17 +5,17 @@ use models::policy::{Bundle, CallPolicy};
 use crate::schema::Scenario;
 use crate::text::{Source, deserialize};
 
-/// A stack that every scenario knows.
+/// A built-in policy bundle, which is available in every scenario.
 pub struct Known {
-    /// Its name.
+    /// The bundle's name.
     pub name: &'static str,
-    /// What it is, and where its settings are from.
+    /// A description of the bundle and the source of its settings.
     pub about: &'static str,
-    /// The policies, as a file would list them.
+    /// The policies, as a RON list.
     pub policies: &'static str,
 }
 
-/// All of them.
+/// All built-in bundles.
 pub const KNOWN: &[Known] = &[
     Known {
         name: "dotnet",
@@ -46,7 +46,7 @@ pub const KNOWN: &[Known] = &[
 ];
 
 impl Scenario {
-    /// These policies, and in the place of a bundle those that it stands for.
+    /// Returns `policies` with each bundle replaced by the policies in it.
     pub fn opened(&self, policies: &[CallPolicy]) -> Vec<CallPolicy> {
         let open = |policy: &CallPolicy| match policy {
             CallPolicy::Bundle(Bundle(name)) => self.bundle(name).unwrap_or_default(),
@@ -55,7 +55,7 @@ impl Scenario {
         policies.iter().flat_map(open).collect()
     }
 
-    /// What a bundle stands for, if there is one of that name: the scenario's own, or one that all know.
+    /// The policies of the bundle `name`. The scenario's own bundles take precedence over the built-in ones.
     pub fn bundle(&self, name: &str) -> Option<Vec<CallPolicy>> {
         let known = || {
             let known = KNOWN.iter().find(|known| known.name == name)?;

@@ -17,7 +17,7 @@ pub struct DataFiles<'a> {
     cache: Option<&'a Cache>,
 }
 
-/// What has been read from data files, by a description of the reading.
+/// The parsed contents of data files, keyed by a description of what was read.
 type Cache = Mutex<BTreeMap<String, Box<dyn Any + Send>>>;
 
 /// Data files that are read and parsed only once, however many variants of a scenario name them.

@@ -22,31 +22,31 @@ use crate::schema::{Monitoring, SLO_PERIODS, Scenario, Step, Workload, walk};
 use crate::series::{Demand, Exports};
 use crate::trace;
 
-/// Alertmanager's settings where a scenario has none.
+/// The default Alertmanager configuration, for a scenario that has none.
 const EVERYBODY: &str = "
 route: { receiver: on-call, group_by: [alertname] }
 receivers: [{ name: on-call, pagerduty_configs: [{}] }]";
 
-/// In place of a column, these mark the failures of an SLO and of an anomaly detector.
+/// Pseudo column names, under which `failures` stores the errors of SLOs and anomaly detectors.
 const SLO: &str = "\0slo";
 const DETECTOR: &str = "\0detector";
 
-/// Everything that was read, and what could not be.
+/// The contents of a scenario's data files, and the errors from reading them.
 #[derive(Clone, Debug, Default)]
 pub struct Inputs {
     /// The recorded traffic.
     pub traces: Traces,
-    /// What empirical distributions draw from.
+    /// The recorded samples for empirical distributions.
     pub recordings: Recordings,
-    /// What watches the system, before it has seen anything.
+    /// The alert rules, anomaly detectors and Alertmanager, in their initial state.
     pub watch: Option<Watch>,
-    /// All files, as the scenario names them.
+    /// The paths of all data files, as written in the scenario.
     pub files: BTreeSet<String>,
     // The text of each script file, which is part of what identifies a stored run.
     scripts: BTreeMap<String, String>,
-    // By file and column.
+    // Read errors, keyed by file and column.
     failures: BTreeMap<(String, String), String>,
-    // What becomes of the scenario with new values, or what is wrong with those.
+    // For each list of overrides that an action or fault sets: the resulting scenario, or the error.
     changed: BTreeMap<Vec<String>, Result<Scenario, String>>,
     // Whether files are only listed, and not read.
     is_listing: bool,
@@ -63,13 +63,13 @@ impl Inputs {
         Inputs::gather(Inputs::default(), scenario, folder)
     }
 
-    /// The files that `scenario` names, as it writes them. None is opened.
+    /// Lists the paths of the data files that `scenario` refers to, without opening them.
     pub fn files(scenario: &Scenario) -> BTreeSet<String> {
         let listing = Inputs { is_listing: true, ..Inputs::default() };
         Inputs::gather(listing, scenario, DataFiles::in_folder(Path::new(""))).files
     }
 
-    /// Notes a file; true if that is all, and it is not to be read.
+    /// Records that the scenario uses `file`. Returns true if files are only being listed, so it must not be read.
     fn lists(&mut self, file: &str) -> bool {
         self.files.insert(file.to_owned());
         self.is_listing
@@ -136,11 +136,11 @@ impl Inputs {
         self.watch.iter().flat_map(Watch::names).map(str::to_owned).collect()
     }
 
-    /// What becomes of the scenario when people give it these values.
+    /// The scenario after an action or fault has applied the overrides in `values`.
     ///
     /// # Errors
     ///
-    /// What is wrong with them.
+    /// If an override is invalid, or if no action or fault sets these values.
     pub fn changed(&self, values: &[String]) -> Result<&Scenario, &str> {
         match self.changed.get(values) {
             Some(changed) => changed.as_ref().map_err(String::as_str),
@@ -148,12 +148,12 @@ impl Inputs {
         }
     }
 
-    /// What a workload's arrivals are built from, in a run of `duration`.
+    /// The context for building a workload's arrival process, in a run of `duration`.
     pub fn surroundings(&self, workload: &Workload, duration: SimDuration) -> BuildContext {
         BuildContext { profile: workload.rate.clone(), traces: self.traces.clone(), end: Some(Time::ZERO + duration) }
     }
 
-    /// Why recorded arrivals are missing, if they are, and which of their settings is to blame.
+    /// Checks that recorded arrivals were loaded. The error has the name of the offending setting and a message.
     pub(crate) fn traffic(&self, arrivals: &Arrivals) -> Result<(), (&'static str, String)> {
         let read = |setting, file: &str, column: &str| self.failure(file, column).map_err(|error| (setting, error));
         match arrivals {
@@ -167,14 +167,14 @@ impl Inputs {
         }
     }
 
-    /// Why a column of a file is missing, if it is.
+    /// Returns the error from reading a column of a file, if there was one.
     pub(crate) fn failure(&self, file: &str, column: &str) -> Result<(), String> {
         self.failures.get(&(file.to_owned(), column.to_owned())).map_or(Ok(()), |failure| Err(failure.clone()))
     }
 
     fn read_monitoring(&mut self, scenario: &Scenario, monitoring: &Monitoring, folder: DataFiles<'_>) {
         let settings = Settings { evaluation_interval: monitoring.evaluation_interval, ..Settings::default() };
-        // `entries` has the entry of each of the first `rules`. Those of the SLOs follow.
+        // `entries[i]` is the source of `rules[i]`. The generated SLO rules come last, and have no entry.
         let (mut rules, mut entries) = (Vec::new(), Vec::new());
         for entry in &monitoring.rules {
             if rules::is_inline(entry) || !self.lists(entry) {
@@ -222,7 +222,7 @@ impl Inputs {
         self.watch = Some(watch);
     }
 
-    /// Remembers the parts of `watch` that would take too much work in a run of `duration`.
+    /// Records an error for each part of `watch` that would be too expensive to evaluate in a run of `duration`.
     fn check_work(&mut self, watch: &Watch, entries: &[&String], monitoring: &Monitoring, duration: SimDuration) {
         // Validation reports an invalid interval once, instead of for each group. That also covers the SLOs.
         if Monitoring::check_interval(monitoring.evaluation_interval, duration).is_err() {
@@ -298,7 +298,7 @@ impl Inputs {
         self.keep(file, column, added);
     }
 
-    /// Remembers why a column could not be read, if it could not.
+    /// Records the error, if any, from reading a column.
     fn keep(&mut self, file: &str, column: &str, read: Result<(), String>) {
         self.failures.extend(read.err().map(|error| ((file.to_owned(), column.to_owned()), error)));
     }

@@ -17,56 +17,56 @@ use models::service::ServiceId;
 use crate::inputs::Inputs;
 use crate::schema::{RaftGroup, Release, Scenario, Target, walk};
 
-/// The names of a scenario, by number.
+/// The mapping between a scenario's names and the simulation's IDs.
 #[derive(Clone, Debug)]
 pub struct Layout<'a> {
-    /// Whose.
+    /// The scenario that the layout describes.
     pub scenario: &'a Scenario,
-    /// By `SiteId`.
+    /// The call sites, indexed by `SiteId`.
     pub sites: Vec<Site>,
-    /// By `ReplicaSetId`.
+    /// The replica sets, indexed by `ReplicaSetId`.
     pub pods: Vec<Pods<'a>>,
-    /// By `FaultId`: "Crash shop"; behind the faults what people do, "Scale shop to 100".
+    /// The titles of faults ("Crash shop") and then of operator actions ("Scale shop to 100"), indexed by `FaultId`.
     pub faults: Vec<String>,
-    /// By `ReleaseId`: "shop v2".
+    /// The release names, such as "shop v2", indexed by `ReleaseId`.
     pub releases: Vec<String>,
 }
 
-/// Where calls come from, and the service that they go to.
+/// A call site: a caller and the service that it calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Site {
-    /// Who calls.
+    /// The source of the calls.
     pub caller: Caller,
-    /// Whom.
+    /// The service that is called.
     pub callee: ServiceId,
 }
 
-/// Who makes calls.
+/// The source of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Caller {
-    /// Customers.
+    /// The clients of a workload.
     Workload(WorkloadId),
     /// An endpoint of a service.
     Service(ServiceId),
-    /// The kubelet, which asks the service's own pods.
+    /// The kubelet, which probes the service's pods.
     Probes,
-    /// A component, on behalf of those who use it.
+    /// A component that makes calls of its own, such as a queue that delivers messages.
     Component(ComponentId),
 }
 
-/// Pods that are alike: a group of a service, or a version that a release brings.
+/// A replica set: the identical pods of one group of a service, or of one released version.
 #[derive(Clone, Debug)]
 pub struct Pods<'a> {
-    /// Their service.
+    /// The service that the pods belong to.
     pub service: ServiceId,
-    /// Its version.
+    /// The version that the pods run.
     pub version: &'a str,
-    /// "shop", `shop[1]` where there are several groups, "shop v2".
+    /// The display name: "shop", `shop[1]` if the service has several groups, or "shop v2" for a released version.
     pub name: String,
 }
 
 impl<'a> Layout<'a> {
-    /// The layout of a scenario. One that is not valid has names without a number.
+    /// Computes the layout of a scenario. In an invalid scenario, some names may have no ID.
     pub fn of(scenario: &Scenario) -> Layout<'_> {
         let groups = scenario.services.iter().enumerate().flat_map(|(index, (name, service))| {
             let groups = service.groups.len();
@@ -79,7 +79,7 @@ impl<'a> Layout<'a> {
         let released = scenario.new_versions().flat_map(|Release { service, version, .. }| {
             let index = scenario.services.get_index_of(service);
             let name = format!("{service} {}", version.name);
-            // What comes again and again has two sets of pods, of which one takes the other's place.
+            // A pipeline can deploy the same version repeatedly, so it needs two replica sets that replace each other.
             let sets = if scenario.is_pushed(&name) { 2 } else { 1 };
             let pods = index.map(|index| Pods { service: ServiceId(index as u16), version: &version.name, name });
             std::iter::repeat_n(pods, sets).flatten()
@@ -93,45 +93,46 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// The number of a service.
+    /// The ID of the service called `name`.
     ///
     /// # Panics
     ///
-    /// Like all that ask for a number by a name: if nothing is called so, which validation finds out.
+    /// If there is no such service, which validation rules out. The other look-ups of an ID by name panic in the same
+    /// way.
     #[inline]
     pub fn service(&self, name: &str) -> ServiceId {
         ServiceId(self.scenario.services.get_index_of(name).expect("validated services exist") as u16)
     }
 
-    /// The number of a workload.
+    /// The ID of the workload called `name`.
     #[inline]
     pub fn workload(&self, name: &str) -> WorkloadId {
         WorkloadId(self.scenario.workloads.get_index_of(name).expect("validated workloads exist") as u16)
     }
 
-    /// The number of a region.
+    /// The ID of the region called `name`.
     pub fn region(&self, name: &str) -> RegionId {
         RegionId(self.scenario.regions.get_index_of(name).expect("validated regions exist") as u16)
     }
 
-    /// The number of a pool of nodes.
+    /// The ID of the node pool called `name`.
     pub fn pool(&self, name: &str) -> PoolId {
         PoolId(self.scenario.nodes.get_index_of(name).expect("validated pools exist") as u16)
     }
 
-    /// The number of a component.
+    /// The ID of the component called `name`.
     #[inline]
     pub fn component(&self, name: &str) -> ComponentId {
         ComponentId(self.scenario.components.get_index_of(name).expect("validated components exist") as u16)
     }
 
-    /// The number of "service/endpoint".
+    /// The ID of the endpoint `to`, which is written as "service/endpoint".
     pub fn endpoint(&self, to: &str) -> EndpointId {
         let (service, endpoint) = self.scenario.resolve(to).expect("validated endpoints exist");
         EndpointId((self.endpoints_before(service) + endpoint) as u16)
     }
 
-    /// The name of who calls.
+    /// The name of a caller.
     pub fn caller(&self, caller: Caller) -> &'a str {
         let Scenario { workloads, services, components, .. } = self.scenario;
         let name = match caller {
@@ -143,7 +144,7 @@ impl<'a> Layout<'a> {
         name.expect("a part of the scenario")
     }
 
-    /// "service/endpoint".
+    /// The name of an endpoint, as "service/endpoint".
     pub fn endpoint_name(&self, service: ServiceId, endpoint: EndpointId) -> String {
         let index = usize::from(service.0);
         let (name, settings) = self.scenario.services.get_index(index).expect("a service of the scenario");
@@ -151,7 +152,7 @@ impl<'a> Layout<'a> {
         format!("{name}/{}", settings.endpoints.get_index(own).expect("an endpoint of the service").0)
     }
 
-    /// Endpoints are counted over all services.
+    /// The number of endpoints in all earlier services. Endpoint IDs are consecutive across services.
     fn endpoints_before(&self, service: usize) -> usize {
         self.scenario.services.values().take(service).map(|one| one.endpoints.len()).sum()
     }
@@ -164,7 +165,7 @@ impl<'a> Layout<'a> {
         zones.map(|zone| (region, ZoneId(zone))).collect()
     }
 
-    /// Whose members these are, and how they agree.
+    /// The name of a consensus group's owner (the control plane or a component), and the group's Raft settings.
     pub fn council(&self, id: ConsensusGroupId) -> (&str, &RaftGroup) {
         let members = "only members have a leader";
         match id {
@@ -179,7 +180,7 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// What a member is called: "member 2", "config member 2".
+    /// The display name of a consensus group member, such as "member 2" or "config member 2".
     pub fn member(&self, of: ConsensusGroupId, id: MemberId) -> String {
         match of {
             ConsensusGroupId::ControlPlane => format!("member {id}"),
@@ -212,14 +213,14 @@ impl<'a> Layout<'a> {
         self.scenario.regions.get_index(usize::from(region.0)).expect("a region of the scenario").0
     }
 
-    /// "europe, zone 1".
+    /// The display name of a zone, such as "europe, zone 1".
     pub fn place(&self, (region, zone): (RegionId, ZoneId)) -> String {
         let (name, _) = self.scenario.regions.get_index(usize::from(region.0)).expect("a region of the scenario");
         format!("{name}, zone {}", zone.0 - self.zones(region)[0].1.0)
     }
 
-    /// Where each member is: regions take one in turn, each in its next zone. Nowhere without
-    /// regions.
+    /// The region and zone of each member of a Raft group. Members are assigned round robin to regions, and then to the
+    /// zones within each region. All entries are `None` if the scenario has no regions.
     pub fn seats(&self, group: &RaftGroup) -> Vec<Option<(RegionId, ZoneId)>> {
         let regions = match group.regions.as_slice() {
             [] => self.scenario.regions.keys().take(1).map(|name| self.region(name)).collect(),
@@ -232,7 +233,7 @@ impl<'a> Layout<'a> {
         (0..group.members as usize).map(seat).collect()
     }
 
-    /// The regions named, or else all, by name: in which order the file has them means nothing.
+    /// The IDs of the `named` regions. If none is named, all regions sorted by name, so that file order has no effect.
     pub fn regions(&self, named: &[String]) -> Vec<RegionId> {
         let mut names: Vec<&String> = named.iter().collect();
         if names.is_empty() {
@@ -242,7 +243,7 @@ impl<'a> Layout<'a> {
         names.into_iter().map(|name| self.region(name)).collect()
     }
 
-    /// The pods of a service, those of each version that releases bring last.
+    /// The replica sets of a service: its initial groups, followed by its released versions.
     pub fn pods_of(&self, service: ServiceId) -> impl Iterator<Item = ReplicaSetId> {
         // The groups are in the order of their services. They are followed by at most two sets for each release.
         let sorted = &self.pods[..self.pods.len().saturating_sub(2 * self.scenario.releases.len())];
@@ -252,19 +253,19 @@ impl<'a> Layout<'a> {
         own.map(|index| ReplicaSetId(index as u16))
     }
 
-    /// The pods that a release brings, or goes back to.
+    /// The replica set that a release deploys or rolls back to.
     pub fn pods_after(&self, release: &Release) -> ReplicaSetId {
         let service = self.service(&release.service);
         let mut pods = self.pods_of(service);
         pods.find(|id| self.pods[usize::from(id.0)].version == release.version.name).expect("each version has pods")
     }
 
-    /// The release that is called so.
+    /// The release with this name.
     pub fn release(&self, name: &str) -> Option<&Release> {
         self.releases.iter().position(|known| known == name).map(|index| &self.scenario.releases[index])
     }
 
-    /// What faults and schedules are built from.
+    /// The context for building faults and schedules.
     pub fn chaos_surroundings(&self, inputs: &Inputs) -> BuildContext {
         BuildContext {
             recordings: inputs.recordings.clone(),
@@ -279,7 +280,7 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// The pods that have all labels of a target, and are of its version.
+    /// The replica sets that match the labels and the version of `target`.
     pub fn labelled(&self, target: &Target) -> Vec<ReplicaSetId> {
         let fits = |pods: &Pods<'_>| {
             let (name, service) =
@@ -295,7 +296,7 @@ impl<'a> Layout<'a> {
     }
 }
 
-/// Where calls are made, as far as they go to what exists.
+/// All call sites whose target endpoint exists.
 fn sites(scenario: &Scenario) -> Vec<Site> {
     let mut sites = Vec::new();
     each_call(scenario, &mut |caller, to, _| {
@@ -305,8 +306,8 @@ fn sites(scenario: &Scenario) -> Vec<Site> {
     sites
 }
 
-/// Shows `visit` all calls that are written down, in the order of `SiteId`: who makes them, endpoints, workloads, probes
-/// or components; whom they call; and what the file has around them.
+/// Visits every call in the scenario, in `SiteId` order: those of endpoints, workloads, probes and components. `visit`
+/// receives the caller, the target endpoint and the call's policies.
 pub fn each_call(scenario: &Scenario, visit: &mut dyn FnMut(Caller, &str, &[CallPolicy])) {
     for (index, service) in scenario.services.values().enumerate() {
         let caller = Caller::Service(ServiceId(index as u16));

@@ -4,7 +4,7 @@ macro_rules! files {
     ($($name:literal),* $(,)?) => { &[$(($name, include_str!(concat!(env!("OUTAGES_FOLDER"), $name, ".ron")))),*] };
 }
 
-/// Name and text of each, the oldest first.
+/// The name and scenario text of each built-in outage, oldest first.
 pub static OUTAGES: &[(&str, &str)] = files![
     "dynamodb-2015",
     "github-2018",
@@ -18,17 +18,18 @@ pub static OUTAGES: &[(&str, &str)] = files![
     "google-2025",
 ];
 
-/// What they are called.
+/// The names of the built-in outages.
 pub fn names() -> impl Iterator<Item = &'static str> + Clone {
     OUTAGES.iter().map(|(name, _)| *name)
 }
 
-/// The file of the one that has this name.
+/// The scenario text of the built-in outage called `name`.
 pub fn text(name: &str) -> Option<&'static str> {
     OUTAGES.iter().find(|(known, _)| *known == name).map(|(_, text)| *text)
 }
 
-/// The change that the comment of such a file names: in words, and as overrides. Tests and pictures take it from there.
+/// Parses the "Prevented by" comment of an outage scenario into a description of the fix and its `--set` overrides.
+/// Tests and the documentation's images use it.
 pub fn remedy(text: &str) -> Option<(&str, Vec<String>)> {
     let mut lines = text.split_once("// Prevented by: ")?.1.lines();
     let words = lines.next()?.trim_end_matches('.');

@@ -28,7 +28,7 @@ pub(super) fn percent(fraction: f64) -> Ron {
     text(format!("{}%", (fraction * 1e8).round() / 1e6))
 }
 
-/// Kubernetes rounds a fraction of a millicore up.
+/// Formats a CPU amount. Fractions of a millicore are rounded up, as in Kubernetes.
 pub(super) fn cores(millis: f64) -> Ron {
     text(Cores::milli(millis.ceil() as u64).to_string())
 }

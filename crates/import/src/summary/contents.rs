@@ -14,11 +14,11 @@ use crate::{Draft, System, Workload};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct ServiceSummary {
-    /// Its name.
+    /// The service's name.
     pub name: String,
-    /// Its initial number of replicas.
+    /// The initial number of replicas.
     pub replicas: u32,
-    /// What it does, such as `server`, `proxy` or `worker`.
+    /// The service's role, such as `server`, `proxy` or `worker`.
     pub role: &'static str,
 }
 
@@ -26,11 +26,11 @@ pub struct ServiceSummary {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct StoreSummary {
-    /// The name of its service.
+    /// The name of the store's service.
     pub name: String,
     /// The product, such as `PostgreSQL`.
     pub engine: &'static str,
-    /// Whether the files only have its address.
+    /// Whether the store is known only from its address.
     pub is_external: bool,
 }
 

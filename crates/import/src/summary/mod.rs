@@ -57,11 +57,11 @@ pub enum ValueOrigin {
     File {
         /// Always `file`.
         kind: &'static str,
-        /// Where it does.
+        /// The position of the value in the file.
         #[serde(flatten)]
         position: Position,
     },
-    /// It is a default, a measurement or a guess.
+    /// The value is a default, a measurement or a guess.
     Other(Origin),
 }
 
@@ -69,15 +69,15 @@ pub enum ValueOrigin {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Value {
-    /// Its path, as `--set` takes it.
+    /// The value's path, in the syntax of `--set`.
     pub path: String,
     /// The value in RON.
     pub value: String,
-    /// Whether any part of it is a guess.
+    /// Whether any part of the value is a guess.
     pub is_guess: bool,
-    /// False if the file omits it, because it is the default of the scenario language.
+    /// False if the file omits the value because it equals the scenario language's default.
     pub is_written: bool,
-    /// What it was derived from.
+    /// The sources of the value.
     pub origins: Vec<ValueOrigin>,
 }
 
@@ -88,17 +88,17 @@ pub struct LeftOut {
     /// Where the field is.
     #[serde(flatten)]
     pub position: Position,
-    /// The kind of its object, such as `Deployment`, `compose` or `nginx`.
+    /// The kind of the object that contains the field, such as `Deployment`, `compose` or `nginx`.
     pub kind: String,
-    /// The name of its object.
+    /// The name of the object that contains the field.
     pub name: String,
-    /// Its path in the object; empty for the whole object.
+    /// The field's path in the object. Empty for the whole object.
     pub field: String,
-    /// Its value, as far as that cannot be a secret.
+    /// The field's value, without anything that could be a secret.
     pub value: Option<String>,
-    /// Why it is left out, if a reader knows the field.
+    /// Why the field is omitted, if a reader recognises it.
     pub reason: Option<String>,
-    /// Whether it can change traffic, scaling or shutdown.
+    /// Whether the field can affect traffic, scaling or shutdown.
     pub affects_traffic: bool,
 }
 
@@ -115,7 +115,7 @@ pub struct SkippedFile {
     pub reason: String,
 }
 
-/// The complete account of an import.
+/// The full report of an import.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Summary {
@@ -127,9 +127,9 @@ pub struct Summary {
     pub renderings: Vec<Rendering>,
     /// The services of the scenario, except its data stores.
     pub services: Vec<ServiceSummary>,
-    /// Its databases, caches and message brokers.
+    /// The scenario's databases, caches and message brokers.
     pub data_stores: Vec<StoreSummary>,
-    /// The calls between all of these.
+    /// The calls between services and data stores.
     pub calls: Vec<CallSummary>,
     /// Where traffic enters.
     pub entry_points: Vec<EntryPoint>,

@@ -1,4 +1,4 @@
-//! The summary as text. Similar items are grouped, and each section is cut off unless everything is asked for.
+//! Formats the summary as text. Unless full output is requested, similar items are grouped and sections are truncated.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use super::{LeftOut, SkippedFile, Summary, ValueOrigin};
 use crate::Origin;
 use crate::layout::SkipKind;
 
-/// The most rows of a section, and the most names in a row.
+/// The maximum number of rows per section, and of names per row.
 const MAX_ROWS: usize = 15;
 const MAX_NAMES: usize = 8;
 /// Labels are aligned up to this width, and a longer value is cut off.
@@ -156,7 +156,7 @@ impl Summary {
             });
             guesses.push((value, reason.unwrap_or_default()));
         }
-        // The load and the SLO decide most, so they come first.
+        // The load and the SLO affect results most, so they come first.
         let sections = ["workloads", "expect", "services"];
         guesses.order_by_key(|(value, _)| {
             sections.iter().position(|name| value.path.starts_with(name)).unwrap_or(sections.len())

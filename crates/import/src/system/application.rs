@@ -85,7 +85,7 @@ pub(crate) struct Capacity {
     pub(crate) cores: Option<Sourced<u32>>,
     /// Set if each process is an event loop.
     pub(crate) event_loop: Option<Origin>,
-    /// The concurrent requests of each process above which it rejects them.
+    /// The per-process concurrency limit, above which requests are rejected.
     pub(crate) limit: Option<Sourced<u32>>,
     /// The connections that the server accepts, including those that wait for a thread.
     pub(crate) accepted: Option<Sourced<u32>>,
@@ -128,16 +128,16 @@ pub(crate) struct Store {
 /// How the replicas of a store relate to each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Topology {
-    /// Each has its own data, so none can stand in for another.
+    /// Each replica has its own data, so none can replace another.
     Independent,
-    /// They follow a primary in another workload, and serve only reads.
+    /// The replicas follow a primary in another workload, and serve only reads.
     ReadReplicas,
-    /// One is the leader, and another is promoted when it fails.
+    /// One replica is the leader, and another is promoted when it fails.
     Failover,
     /// A majority confirms each write and elects the leader.
     Majority,
     RedisCluster,
-    /// Each has a fragment of every object, and a quorum of them serves a request.
+    /// Each replica has a fragment of every object, and a request needs a quorum.
     ErasureCoded,
 }
 

@@ -10,9 +10,9 @@ use crate::origin::Origin;
 /// A workload that has the address of a service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Call {
-    /// The workload.
+    /// The calling workload.
     pub from: String,
-    /// The service whose address it has.
+    /// The service that the address refers to.
     pub to: String,
     /// The variable that holds the address, or `args`.
     pub by: String,
@@ -23,7 +23,7 @@ pub struct Call {
 /// The calls and the traffic of the scenario. The calls have no cycle; those to stores are in `System::store_uses`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CallGraph {
-    /// By the name of the caller.
+    /// The outgoing calls, keyed by the caller's name.
     pub(crate) outgoing: BTreeMap<String, Outgoing>,
     /// The names of all workloads, each before those that it calls.
     pub(crate) order: Vec<String>,
@@ -45,7 +45,7 @@ pub(crate) struct Outgoing {
     pub(crate) is_router: bool,
     /// One in this many requests makes the calls.
     pub(crate) period: u32,
-    /// Sentences on addresses that did not become calls.
+    /// Explanations of why some addresses did not become calls.
     pub(crate) remarks: Vec<String>,
 }
 
@@ -56,7 +56,7 @@ pub(crate) struct Edge {
     pub(crate) host: String,
     /// The variable that has the address, or the kind of place that has it.
     pub(crate) variable: String,
-    /// The workloads behind it, each with its share of the calls, from 0 to 1.
+    /// The workloads behind the host, each with its fraction of the calls.
     pub(crate) callees: Vec<(f64, String)>,
     /// The evidence, and the reasons for which the call is a guess.
     pub(crate) origins: Vec<Origin>,
@@ -67,7 +67,7 @@ pub(crate) struct Edge {
 #[derive(Clone, Debug)]
 pub(crate) struct EntryPoint {
     pub(crate) workload: String,
-    /// Its Service, or its own name.
+    /// The name of the workload's Service, or else of the workload itself.
     pub(crate) front: String,
     pub(crate) arrival: Arrival,
 }
@@ -75,13 +75,13 @@ pub(crate) struct EntryPoint {
 /// Why a workload gets traffic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Arrival {
-    /// An Ingress, a gateway, a Service or a published port exposes it.
+    /// An Ingress, a gateway, a Service or a published port exposes the workload.
     Exposed,
-    /// This load generator calls it.
+    /// The named load generator calls the workload.
     Generated(String),
-    /// It has a Service, but no known caller.
+    /// The workload has a Service, but no known caller.
     UnknownCallers,
-    /// It cannot be called, so it starts its own work.
+    /// The workload cannot be called, so it is assumed to start its own work.
     Background,
 }
 

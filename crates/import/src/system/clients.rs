@@ -11,13 +11,13 @@ const ADDRESSES: &str = "ADDR ADDRESS DSN ENDPOINT HOST HOSTNAME URI URL";
 /// What a variable sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClientOption {
-    /// The limit on each attempt.
+    /// The timeout of each attempt.
     Timeout,
-    /// The attempts after the first.
+    /// The number of attempts after the first.
     Retries,
-    /// All attempts.
+    /// The total number of attempts.
     Attempts,
-    /// The first wait before a retry, which grows.
+    /// The initial delay of an exponential backoff.
     Backoff,
     /// The wait before each retry.
     RetryDelay,
@@ -26,13 +26,13 @@ pub(crate) enum ClientOption {
     PoolTimeout,
 }
 
-/// One variable.
+/// A client setting that was read from one environment variable.
 #[derive(Clone, Debug)]
 pub(crate) struct ClientSetting {
     pub(crate) option: ClientOption,
-    /// The [words] of its name before the option.
+    /// The [words] of the variable's name that precede the option.
     pub(crate) prefix: Vec<String>,
-    /// Whether it applies to all calls to services that have no setting of their own.
+    /// Whether this is the default for calls to services that have no setting of their own.
     pub(crate) is_general: bool,
     /// A count, or a time in seconds.
     pub(crate) value: f64,

@@ -17,7 +17,7 @@ pub(crate) struct Requirement {
     pub(crate) values: Vec<String>,
 }
 
-/// The variants have the same names in Kubernetes and in a scenario.
+/// A label selector operator. The variants have the same names in Kubernetes and in a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Operator {
     In,
@@ -86,12 +86,12 @@ pub(crate) struct Pool {
     pub(crate) cpu_millis: Sourced<f64>,
     pub(crate) memory_bytes: Sourced<f64>,
     pub(crate) pods: Option<Sourced<u32>>,
-    /// The zones that its nodes take in turn; empty for all.
+    /// The zones to which nodes are assigned round robin. Empty means all zones.
     pub(crate) zones: Vec<usize>,
-    /// Only those that a pod selects by.
+    /// The node labels, limited to those that some pod selects on.
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) taints: Vec<Taint>,
-    /// The objects that describe it.
+    /// The origins of the objects that define the pool.
     pub(crate) origins: Vec<Origin>,
 }
 
@@ -102,7 +102,7 @@ pub(crate) struct Taint {
     pub(crate) effect: &'static str,
 }
 
-/// A part that is missing matches anything.
+/// A toleration of node taints. A field that is `None` matches anything.
 #[derive(Clone, Debug)]
 pub(crate) struct Toleration {
     pub(crate) key: Option<String>,
@@ -115,9 +115,9 @@ pub(crate) struct Toleration {
 pub(crate) struct Placement {
     /// Labels that a node must have.
     pub(crate) selector: Vec<Sourced<Requirement>>,
-    /// Terms of which a node must meet one.
+    /// Required node affinity terms. A node must match at least one.
     pub(crate) required: Vec<Sourced<Vec<Requirement>>>,
-    /// Terms with their weights.
+    /// Preferred node affinity terms, with their weights.
     pub(crate) preferred: Vec<Sourced<(u32, Vec<Requirement>)>>,
     pub(crate) tolerations: Vec<Sourced<Toleration>>,
     /// How long its pods stay on a node that is unreachable or not ready.
@@ -131,7 +131,7 @@ pub(crate) struct Placement {
     pub(crate) priority: Option<Sourced<i32>>,
 }
 
-/// The variants have the same names in a scenario.
+/// A topology domain. The variants have the same names in a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
     Node,
@@ -165,7 +165,7 @@ pub(crate) struct Neighbours {
 }
 
 impl Placement {
-    /// The alternatives that a node can meet, each with the node selector.
+    /// The required node affinity terms, each combined with the node selector. A node must match at least one.
     pub(crate) fn terms(&self) -> Vec<Vec<Requirement>> {
         let selector = || self.selector.iter().map(|one| one.value.clone());
         match self.required.is_empty() {

@@ -21,7 +21,7 @@ pub(crate) struct Injection {
     /// The workload that sends the affected messages. `None` stands for all.
     pub(crate) from: Option<String>,
     pub(crate) is_both_ways: bool,
-    /// From the start of the experiment.
+    /// The start time, in seconds from the start of the experiment.
     pub(crate) start_seconds: f64,
     pub(crate) lasts_seconds: Option<f64>,
 }
@@ -40,12 +40,12 @@ pub(crate) enum Disruption {
     Kill,
     Delete,
     Pause,
-    /// Busy loops, each of which wants this fraction of a core.
+    /// CPU stress: `workers` busy loops, each demanding the fraction `load` of a core.
     Cpu {
         workers: u32,
         load: f64,
     },
-    /// So many bytes, and this fraction of the memory limit.
+    /// Memory stress: allocates `bytes`, plus the fraction `of_limit` of the memory limit.
     Memory {
         bytes: f64,
         of_limit: f64,
@@ -57,7 +57,7 @@ pub(crate) enum Disruption {
     /// The fraction of the packets that is lost.
     Loss(f64),
     Partition,
-    /// Bytes per second, and the bytes that can wait.
+    /// A bandwidth limit: `rate` in bytes per second, and the `queue` size in bytes.
     Bandwidth {
         rate: f64,
         queue: Option<u32>,

@@ -36,36 +36,36 @@ use crate::ImportError;
 use crate::ledger::Ledger;
 use crate::origin::Origins;
 
-/// Everything that was found in some files.
+/// A description of the system that the imported files define.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct System {
-    /// What runs.
+    /// The workloads, such as Deployments and Compose services.
     pub workloads: Vec<Workload>,
-    /// Names under which workloads are called.
+    /// The services through which workloads are called.
     pub services: Vec<Service>,
     /// Servers that a proxy lists by their addresses.
     pub upstreams: Vec<Upstream>,
-    /// How requests are led to services.
+    /// The rules that route requests to services.
     pub routes: Vec<Route>,
-    /// What makes workloads larger and smaller.
+    /// The autoscalers of the workloads.
     pub autoscalers: Vec<Autoscaler>,
-    /// How many pods may be missing on purpose.
+    /// The PodDisruptionBudgets.
     pub budgets: Vec<Budget>,
-    /// Who calls whom, as far as addresses tell.
+    /// The calls between workloads that are inferred from addresses.
     pub calls: Vec<Call>,
     /// Alerting and recording rules.
     pub groups: Vec<RuleGroup>,
-    /// The files that hold rules which can be followed, as the scenario names them.
+    /// The paths of the valid rule files that the scenario refers to.
     #[serde(skip)]
     pub rule_files: Vec<String>,
     #[serde(skip)]
     pub(crate) embedded_rules: Vec<EmbeddedRules>,
-    /// Services that a profile keeps off.
+    /// The Compose services that are disabled by their profiles.
     pub not_started: Vec<String>,
-    /// Objects without a counterpart, by kind.
+    /// The number of objects of each kind that is not modelled.
     pub ignored_kinds: BTreeMap<String, u32>,
-    /// What is wrong in the files, or left out.
+    /// Notes on mistakes in the files, and on what was left out.
     pub notes: Vec<Note>,
     /// The errors of files and objects that were skipped.
     #[serde(skip)]
@@ -103,18 +103,18 @@ pub struct System {
     pub(crate) proxies: Proxies,
     #[serde(skip)]
     pub(crate) experiments: Vec<Experiment>,
-    /// The ports in the addresses that a workload has of a service, by their names.
+    /// The ports in a workload's addresses for a service, keyed by (workload, service).
     #[serde(skip)]
     pub(crate) called_ports: BTreeMap<(String, String), Vec<String>>,
-    /// The addresses that workloads have of Services, except those for telemetry.
+    /// The Service addresses found in the workloads' settings, except those for telemetry.
     #[serde(skip)]
     pub(crate) used_addresses: Vec<crate::kubernetes::UsedAddress>,
 }
 
-/// Something that is worth saying, and about what.
+/// A note to the user about the imported files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Note {
-    /// The name of a workload, a service or whatever else it is about; empty for the files as a whole.
+    /// The name of the workload, service or other object that the note is about. Empty for a general note.
     pub about: String,
     /// A sentence without its full stop.
     pub text: String,

@@ -30,7 +30,7 @@ pub(crate) struct Process {
 pub(crate) struct Program {
     pub(crate) name: String,
     pub(crate) image: String,
-    /// Whether it must exit before the other containers start.
+    /// Whether this is an init container, which must exit before the other containers start.
     pub(crate) is_init: bool,
     /// Its own variables, which override those of `lists`. Each name occurs once.
     pub(crate) variables: Vec<Variable>,

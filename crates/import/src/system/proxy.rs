@@ -10,19 +10,19 @@ use crate::origin::{Location, Origin, Sourced};
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Upstream {
-    /// Its name.
+    /// The upstream's name.
     pub name: String,
     /// The balancing method, in words.
     pub balancer: &'static str,
     /// `http`, or `tcp` in a `stream` block.
     pub layer: &'static str,
-    /// Its servers.
+    /// The upstream's servers.
     pub servers: Vec<Server>,
     /// The number of idle connections that each worker process keeps.
     pub keepalive: Option<u32>,
     /// The number of requests that may wait for a server.
     pub queue: Option<u32>,
-    /// How long they may wait.
+    /// How long a request may wait in the queue.
     pub queue_timeout_seconds: Option<f64>,
 }
 
@@ -30,19 +30,19 @@ pub struct Upstream {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Server {
-    /// Its address.
+    /// The server's address.
     pub to: String,
-    /// Its share of the requests, relative to the other servers.
+    /// The server's weight, relative to the other servers.
     pub weight: u32,
-    /// The number of failures that ejects it; 0 for never.
+    /// The number of failures after which the server is ejected. 0 disables ejection.
     pub max_fails: u32,
-    /// How long it stays ejected.
+    /// How long the server stays ejected.
     pub fail_timeout_seconds: f64,
-    /// Whether it is used only when no other server is available.
+    /// Whether the server is used only when no other server is available.
     pub backup: bool,
-    /// Whether it is never used.
+    /// Whether the server is marked as down, and never used.
     pub down: bool,
-    /// Its limit of concurrent requests; 0 for none.
+    /// The maximum number of concurrent requests. 0 means no limit.
     pub max_conns: u32,
 }
 
@@ -50,7 +50,7 @@ pub struct Server {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Proxies {
     by_workload: BTreeMap<String, Proxy>,
-    /// By the name of the workload.
+    /// The balancing settings of each backend workload, keyed by its name.
     pub(crate) backends: BTreeMap<String, ProxyBackend>,
     /// The servers of each workload that stands for addresses outside the files.
     pub(crate) placeholders: BTreeMap<String, Vec<PoolServer>>,
@@ -70,7 +70,7 @@ pub(crate) struct Proxy {
     pub(crate) processes: Sourced<u32>,
     /// nginx: the limit of each process on all its connections. HAProxy: the limit on clients, or 0 for none.
     pub(crate) connections: Sourced<u32>,
-    /// Empty if it only serves files.
+    /// The endpoints. Empty if the proxy only serves files.
     pub(crate) endpoints: Vec<ProxyEndpoint>,
     pub(crate) pools: Vec<ServerPool>,
 }
@@ -85,7 +85,7 @@ pub(crate) struct ProxyEndpoint {
     /// The alternatives for a call that must succeed first, such as for authentication.
     pub(crate) subrequests: Vec<Forward>,
     pub(crate) cache: Option<ProxyCache>,
-    /// Each request takes one of them.
+    /// The alternative destinations. Each request goes to one of them.
     pub(crate) forwards: Vec<Forward>,
     pub(crate) recovery: Option<Recovery>,
     pub(crate) origins: Vec<Origin>,
@@ -105,7 +105,7 @@ pub(crate) struct Forward {
     pub(crate) retry_on: Sourced<Vec<Failure>>,
     /// Whether a request that is not idempotent stays with the server that it was sent to, as in nginx.
     pub(crate) is_idempotent_only: bool,
-    /// The most servers that a request tries; 0 for all.
+    /// The maximum number of servers tried per request. 0 means all.
     pub(crate) tries: Sourced<u32>,
     /// The time after which no further server is tried; 0 for no limit.
     pub(crate) retry_seconds: Option<Sourced<f64>>,
@@ -139,7 +139,7 @@ pub(crate) enum Failure {
 #[derive(Clone, Debug)]
 pub(crate) struct Recovery {
     pub(crate) on: Vec<Failure>,
-    /// Where it comes from; `None` if the proxy has it itself.
+    /// The source of the fallback response. `None` if the proxy serves it itself.
     pub(crate) forward: Option<Forward>,
     pub(crate) origins: Vec<Origin>,
 }
@@ -147,7 +147,7 @@ pub(crate) struct Recovery {
 /// A limit on the requests of one or more endpoints.
 #[derive(Clone, Debug)]
 pub(crate) struct ProxyLimit {
-    /// Limits with the same zone count together: its definition, and the virtual server if each has its own count.
+    /// Identifies a shared counter: the zone's definition, and the virtual server if the zone counts per server.
     pub(crate) zone: (Origin, Option<Location>),
     /// Whether each client has its own count.
     pub(crate) per_key: bool,
@@ -166,7 +166,7 @@ pub(crate) enum Allowance {
         no_delay: Option<Origin>,
     },
     Concurrency(u32),
-    /// A limit on concurrent requests, beyond which as many again can wait.
+    /// A limit on concurrent requests, with a queue of the same size.
     Backlog(u32),
 }
 
@@ -186,7 +186,7 @@ pub(crate) struct ProxyCache {
     /// How long an unused entry is kept, which bounds the use of stale ones.
     pub(crate) inactive_seconds: Sourced<f64>,
     pub(crate) stale_on_error: Option<Origin>,
-    /// Set if a stale entry is served during its update: whether that runs in the background.
+    /// Set if stale entries are served during a refresh. The value is whether the refresh runs in the background.
     pub(crate) stale_on_update: Option<Sourced<bool>>,
     /// How long a miss waits for a fetch that is in progress.
     pub(crate) lock_seconds: Option<Sourced<f64>>,
@@ -197,7 +197,7 @@ pub(crate) struct ProxyCache {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerPool {
     pub(crate) name: String,
-    /// False if it is only an address, which is also its name.
+    /// False for an implicit pool, which is a single address and is named after it.
     pub(crate) is_declared: bool,
     /// Whether the worker processes count its connections together.
     pub(crate) is_shared: bool,
@@ -210,7 +210,7 @@ pub(crate) struct ServerPool {
     pub(crate) queue_timeout_seconds: Option<Sourced<f64>>,
     /// The statuses that count as failures of a server.
     pub(crate) statuses: Vec<u16>,
-    /// The workloads that its servers are, backups last.
+    /// The workloads that the servers resolve to, with backups last.
     pub(crate) targets: Vec<PoolTarget>,
     pub(crate) origins: Vec<Origin>,
 }

@@ -45,13 +45,13 @@ pub(crate) enum Check {
     Latency { quantile: f64, seconds: f64 },
 }
 
-/// When an analysis measures, and how many results decide it.
+/// The measurement interval of an analysis, and its limits for success and failure.
 #[derive(Clone, Debug)]
 pub(crate) struct Schedule {
     pub(crate) interval_seconds: Option<Sourced<f64>>,
-    /// `None` continues until the release ends.
+    /// The number of measurements. `None` continues until the release ends.
     pub(crate) count: Sourced<Option<u32>>,
-    /// -1 for no limit.
+    /// The number of failed measurements allowed. -1 means no limit.
     pub(crate) failure_limit: Option<Sourced<i32>>,
     pub(crate) inconclusive_limit: Option<Sourced<u32>>,
     pub(crate) success_limit: Option<Sourced<u32>>,

@@ -22,18 +22,18 @@ use crate::origin::Origins;
 /// A name under which workloads are called: a Kubernetes Service, or a service of Compose.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Service {
-    /// Its name in the scenario.
+    /// The service's name in the scenario.
     pub name: String,
     /// ClusterIP, LoadBalancer, NodePort, ExternalName.
     #[serde(rename = "type")]
     pub kind: String,
     /// The workloads that it selects.
     pub workloads: Vec<String>,
-    /// Its ports.
+    /// The service's ports.
     pub ports: Vec<Port>,
     /// The subsets that DestinationRules define.
     pub subsets: Vec<Subset>,
-    /// The origins of its plain fields. The name "" has that of the object itself.
+    /// The origins of the fields, by field name. The name "" holds the origin of the object itself.
     #[serde(skip)]
     pub origins: Origins,
     #[serde(skip)]
@@ -75,7 +75,7 @@ pub struct Route {
     pub path: Option<String>,
     /// Whether it has conditions that requests must match.
     pub matches: bool,
-    /// Its destinations.
+    /// The route's destinations.
     pub split: Vec<Share>,
     /// The timeout of a request, including its retries.
     pub timeout_seconds: Option<f64>,
@@ -85,7 +85,7 @@ pub struct Route {
     pub send_timeout_seconds: Option<f64>,
     /// The longest pause while a response is read.
     pub read_timeout_seconds: Option<f64>,
-    /// Its retry policy.
+    /// The route's retry policy.
     pub retries: Option<Retries>,
     /// The errors that it injects.
     pub abort: Option<Abort>,
@@ -93,7 +93,7 @@ pub struct Route {
     pub delay: Option<Delay>,
     /// The statuses that it replaces, each with its replacement.
     pub on_error: BTreeMap<String, u32>,
-    /// The origins of its plain fields. The name "" has that of the object itself.
+    /// The origins of the fields, by field name. The name "" holds the origin of the object itself.
     #[serde(skip)]
     pub origins: Origins,
     /// The proxy's active health check.
@@ -137,7 +137,7 @@ pub struct Abort {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Delay {
-    /// Its duration.
+    /// The duration of the delay.
     pub fixed_delay_seconds: f64,
     /// The percentage of requests.
     pub percent: f64,

@@ -36,8 +36,8 @@ pub struct Rule {
     pub for_seconds: f64,
     /// The `severity` label.
     pub severity: Option<String>,
-    /// The metrics that it needs.
+    /// The metrics that the rule's query uses.
     pub metrics: Vec<String>,
-    /// The functions and aggregations that it needs.
+    /// The functions and aggregations that the rule's query uses.
     pub functions: Vec<String>,
 }

@@ -12,7 +12,7 @@ use crate::units::quantity;
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Autoscaler {
-    /// Its name.
+    /// The autoscaler's name.
     pub name: String,
     /// The workload that it scales.
     pub target: String,
@@ -92,7 +92,7 @@ pub struct Pace {
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Budget {
-    /// Its name.
+    /// The budget's name.
     pub name: String,
     /// The workloads whose pods it selects.
     pub workloads: Vec<String>,
@@ -102,7 +102,7 @@ pub struct Budget {
     pub max_unavailable: Option<String>,
 }
 
-/// What the public types lack, and where the autoscaler and the budgets of each workload are in their lists.
+/// Private details of autoscalers and budgets, and indices for looking them up by workload.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scaling {
     /// In the order of `System::autoscalers`.
@@ -133,7 +133,7 @@ pub(crate) enum Controller {
     Kpa(Box<Kpa>),
 }
 
-/// How KEDA scales between no pod and one.
+/// KEDA's settings for scaling to and from zero.
 #[derive(Clone, Debug)]
 pub(crate) struct Keda {
     pub(crate) polling_seconds: Option<Sourced<f64>>,
@@ -251,8 +251,8 @@ impl System {
         self.budgets.push(budget);
     }
 
-    /// The first autoscaler of a workload, whether or not it can work. It has no details if a program has changed the
-    /// public list.
+    /// The first autoscaler of a workload, even if it cannot work. The details are `None` if a library user has changed
+    /// the length of `System::autoscalers`.
     pub(crate) fn first_autoscaler(&self, workload: &str) -> Option<(&Autoscaler, Option<&ScalerDetails>)> {
         if self.scaling.autoscalers.len() != self.autoscalers.len() {
             return self.autoscalers.iter().find(|one| one.target == workload).map(|one| (one, None));

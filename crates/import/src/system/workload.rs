@@ -11,7 +11,7 @@ use crate::origin::Origins;
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Workload {
-    /// Its name.
+    /// The workload's name in the scenario.
     pub name: String,
     /// Its Kubernetes kind, such as Deployment, or `KnativeService`; `Container` in Compose; `Proxy` for nginx itself,
     /// and `Server` for servers that only an upstream names.
@@ -45,7 +45,7 @@ pub struct Workload {
     pub(crate) image: String,
     #[serde(skip)]
     pub(crate) stateful: Option<crate::kubernetes::Stateful>,
-    /// The origins of its plain fields. The name "" has that of the object itself.
+    /// The origins of the fields, by field name. The name "" holds the origin of the object itself.
     #[serde(skip)]
     pub origins: Origins,
     #[serde(skip)]
@@ -89,7 +89,7 @@ pub struct Dependency {
 /// A container of a pod.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Container {
-    /// Its name.
+    /// The container's name.
     pub name: String,
     /// Its resource requests. A missing request equals the limit, if there is one.
     pub requests: Resources,
@@ -177,13 +177,13 @@ pub enum Strategy {
         threshold: u32,
         /// The percentage of the traffic that each step adds.
         step_weight: Option<u32>,
-        /// The percentage of each step, as an alternative.
+        /// The traffic percentage at each step, as an alternative to `step_weight`.
         step_weights: Vec<u32>,
         /// The percentage at which the new version is promoted.
         max_weight: Option<u32>,
         /// The number of evaluations, as an alternative to weights.
         iterations: u32,
-        /// Whether it first gets a copy of the traffic.
+        /// Whether the new version first receives mirrored traffic.
         mirror: bool,
         /// The metrics that the new version must pass.
         metrics: Vec<Threshold>,
@@ -211,9 +211,9 @@ pub enum Step {
 pub struct Threshold {
     /// The name of the metric.
     pub name: String,
-    /// Its minimum.
+    /// The minimum allowed value.
     pub min: Option<f64>,
-    /// Its maximum.
+    /// The maximum allowed value.
     pub max: Option<f64>,
 }
 

@@ -10,7 +10,7 @@
 //! | [`Node::omit`] | what cannot be modelled | reports it with the reason |
 //! | [`Node::accept`] | a value without effect | takes it as used, with all that is below it |
 //!
-//! [`Node::key`], [`Node::at`], [`Node::peek`] and the iterators only look.
+//! [`Node::key`], [`Node::at`], [`Node::peek`] and the iterators do not mark a value as read.
 
 mod parse;
 
@@ -29,7 +29,7 @@ pub(crate) struct Wrong {
     pub(crate) message: String,
 }
 
-/// A value with its position, which in a map is that of its key.
+/// A YAML value with its position. A map entry has the position of its key.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) location: Location,
@@ -138,7 +138,7 @@ impl Node {
         }
     }
 
-    /// The text, without accounting for it.
+    /// The scalar's text, without marking it as read.
     pub(crate) fn peek(&self) -> Option<&str> {
         match &self.value {
             Value::Plain(text) => Some(text),
@@ -176,7 +176,7 @@ impl Node {
         self.read("a whole number", whole)
     }
 
-    /// The origin of a setting, which the scenario must cite. For a map or a list, what is below must be read too.
+    /// Marks the node as a setting that the scenario must cite, and returns its origin. Children are not marked.
     pub(crate) fn origin(&self) -> Origin {
         self.origin_or("the product")
     }
@@ -190,7 +190,7 @@ impl Node {
         self.place()
     }
 
-    /// The position as an origin, without accounting for the node: for an object as a whole.
+    /// The node's position as an origin, without marking the node. Use it for an object as a whole.
     pub(crate) fn place(&self) -> Origin {
         Origin::File(self.location.clone())
     }
@@ -230,7 +230,7 @@ impl Node {
         Ok(setting.map(|setting| setting.map(|seconds| seconds.min(SECONDS_MAX))))
     }
 
-    /// Accounts for a value that has no effect, with all that is below it.
+    /// Marks the node and all its children as having no effect, so that they are not reported.
     pub(crate) fn accept(&self) {
         self.mark(Use::Accepted);
     }

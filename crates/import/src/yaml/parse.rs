@@ -11,7 +11,7 @@ use crate::origin::Location;
 const DEPTH_MAX: usize = 128;
 /// The most bytes that the aliases of one file may expand to.
 const EXPANDED_MAX: usize = 100 << 20;
-/// The most values of one file, without keys and discarded values. Each takes about 150 bytes.
+/// The maximum number of values per file, not counting keys and discarded values. Each takes about 150 bytes.
 const VALUES_MAX: usize = 8_000_000;
 /// Keys whose large values no reader needs: the API server's bookkeeping, and the schemas of custom resources.
 const DISCARDED: [&str; 3] = ["managedFields", "openAPIV3Schema", "kubectl.kubernetes.io/last-applied-configuration"];
@@ -24,10 +24,10 @@ pub(crate) fn documents(file: &str, text: &str) -> Result<Vec<Node>, Wrong> {
     builder.documents().map_err(|wrong| explained(wrong, text))
 }
 
-/// A syntax error, with its cause if the lines up to it show a common one.
+/// Replaces the message of a syntax error if the nearby lines show a common cause.
 fn explained(wrong: Wrong, text: &str) -> Wrong {
     let line = |number: u64| text.lines().nth(number.saturating_sub(1) as usize).unwrap_or_default();
-    // A key without a proper space is only noticed on the next line.
+    // The parser reports a no-break space after a key only on the next line.
     let spaced = [wrong.line, wrong.line.saturating_sub(1)].into_iter().find(|number| line(*number).contains('\u{a0}'));
     let (line, message) = match spaced {
         _ if line(wrong.line).contains("{{") => {

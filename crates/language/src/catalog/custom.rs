@@ -34,7 +34,7 @@ fn add(strategy: &Registration, types: &mut Value) {
     types[strategy.family]["oneOf"].as_array_mut().expect("a family is an enum").push(variant);
 }
 
-/// Puts `prefix` before each of these `names`, and makes it the name of the root.
+/// Prepends `prefix` to each `$ref` to one of `names`. A reference to the root becomes a reference to `prefix`.
 fn rename_references(schema: &mut Value, prefix: &str, names: &[String]) {
     match schema {
         Value::Array(items) => items.iter_mut().for_each(|item| rename_references(item, prefix, names)),

@@ -9,7 +9,7 @@ use sim_core::order::Order;
 use crate::files::DataFiles;
 use crate::trace;
 
-/// The most problems of one file that a message lists.
+/// The maximum number of problems listed per file.
 const PROBLEMS_MAX: usize = 20;
 
 /// Whether an entry is the text of a rule file, not its path.

@@ -12,7 +12,7 @@ use crate::schema::{Scenario, Step, walk};
 use crate::trace;
 
 impl Inputs {
-    /// Gives each script of `scenario` its program, or the error that validation reports.
+    /// Compiles each script in `scenario`, and attaches the result. Validation reports any error.
     pub(super) fn read_scripts(&mut self, scenario: &Scenario, folder: DataFiles<'_>) {
         for script in scripts(scenario) {
             let text = match (script.code, script.file) {

@@ -56,7 +56,7 @@ impl Action {
             .collect()
     }
 
-    /// What it is called: "Scale shop to 1000", unless it has a name of its own.
+    /// The action's `name`, or else a generated title such as "Scale shop to 1000".
     pub(super) fn title(&self) -> String {
         let title = || {
             let what = self.deed.words().or_else(|| self.target.words()).unwrap_or_default();
@@ -93,7 +93,7 @@ impl Scenario {
         self.services_changed_by(action).into_iter().find(is_managed)
     }
 
-    /// What it becomes when people change settings, by the values that they give.
+    /// The scenario that results from each list of overrides that an action or fault sets, keyed by that list.
     pub(crate) fn changed(&self) -> BTreeMap<Vec<String>, Result<Scenario, String>> {
         let sets = self.strikes().filter_map(|strike| match strike.what.names() {
             Named::Values(set) => Some(set),

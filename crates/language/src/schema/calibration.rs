@@ -59,8 +59,9 @@ impl Calibration {
         Calibration { verdict, summary, rates, peaks: IndexMap::new(), unknowns }
     }
 
-    /// The highest mean rate over 30 s of a stepped load, or over all `seconds` if they are fewer. A shorter spike does
-    /// not show that a system sustains its rate. `steps` has each step's start in seconds, from 0, and its rate.
+    /// The highest mean rate of a stepped load over any 30 s window, or over all `seconds` if that is shorter. A brief
+    /// spike does not show that a system sustains its rate. `steps` has each step's start in seconds, from 0, and its
+    /// rate.
     pub fn sustained_rate(steps: &[(f64, f64)], seconds: f64) -> f64 {
         let window = seconds.min(30.0);
         let mut before = vec![0.0];

@@ -43,7 +43,7 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// What it is called: "LoseNodes europe", unless it has a name of its own.
+    /// The fault's `name`, or else a generated title such as "LoseNodes europe".
     pub fn title(&self) -> String {
         if let Some(name) = &self.name {
             return name.clone();
@@ -88,11 +88,11 @@ pub struct InjectionSpec<'a> {
     pub until: Option<&'a Trigger>,
 }
 
-/// Where the messages come from that an action is about, which is about none.
+/// The empty `from` selector for operator actions, which do not select network traffic.
 static ANYWHERE: LazyLock<Target> = LazyLock::new(Target::default);
 
 impl Scenario {
-    /// All its faults, and behind them what people do.
+    /// All faults, followed by all operator actions.
     pub fn strikes(&self) -> impl Iterator<Item = InjectionSpec<'_>> {
         let faults = self.faults.iter().enumerate().map(|(index, fault)| InjectionSpec {
             path: format!("faults[{index}]"),
@@ -136,13 +136,13 @@ impl Scenario {
         self.regions.keys().map(String::as_str).find(|region| used.is_empty() || used.contains(region))
     }
 
-    /// What its faults are called, and behind them what people do. Those without a name that do the same in the same
-    /// place are numbered from the second on: "Crash shop", "Crash shop (2)".
+    /// The titles of all faults, followed by those of all operator actions. Duplicate generated titles are numbered:
+    /// "Crash shop", "Crash shop (2)".
     pub(crate) fn fault_titles(&self) -> Vec<String> {
         let faults = self.faults.iter().map(|fault| (fault.title(), fault.name.is_some()));
         let actions = self.actions.iter().map(|action| (action.title(), action.name.is_some()));
         let mut titles: Vec<String> = Vec::with_capacity(self.faults.len() + self.actions.len());
-        // How often a title has been given: one look each, since there may be thousands of faults.
+        // Count titles in a map to avoid a quadratic search, since there may be thousands of faults.
         let mut given: BTreeMap<String, u32> = BTreeMap::new();
         for (title, is_named) in faults.chain(actions) {
             let times = given.entry(title.clone()).or_default();
@@ -194,7 +194,7 @@ pub struct Target {
 }
 
 impl Target {
-    /// "2 of shop europe".
+    /// A short description, such as "2 of shop europe". `None` for an empty target.
     pub(super) fn words(&self) -> Option<String> {
         let Target {
             service,

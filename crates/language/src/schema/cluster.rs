@@ -70,7 +70,7 @@ impl Default for Cluster {
 }
 
 impl Cluster {
-    /// Changes worth trying where there are nodes.
+    /// Candidate changes to the cluster settings, for scenarios that have node pools.
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let soon = CandidateChange::new("node_lifecycle.toleration", "30s", "replace the pods of lost nodes after 30s");
         vec![soon]
@@ -213,7 +213,7 @@ pub struct Neighbour {
 }
 
 impl Pod {
-    /// Changes worth trying.
+    /// Candidate changes to the pod's termination settings.
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let hook = || CandidateChange::new("termination.pre_stop", "6s", "add a 6s preStop hook");
         let mut levers = Vec::from_iter((self.termination.pre_stop == SimDuration::ZERO).then(hook));
@@ -243,7 +243,7 @@ pub struct Probes {
 }
 
 impl Probes {
-    /// Changes worth trying.
+    /// Candidate changes to the probes.
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let mut levers = Vec::new();
         if let Some(liveness) = &self.liveness {
@@ -331,7 +331,7 @@ pub struct PoolScale {
 }
 
 impl PoolScale {
-    /// Changes worth trying, also where the pool may have no nodes so far.
+    /// A candidate change that doubles the maximum, to at least 10 nodes so that a maximum of 0 also grows.
     pub(super) fn levers(&self) -> Vec<CandidateChange> {
         let most = self.max.saturating_mul(2).max(10);
         vec![CandidateChange::new("max", most, format!("allow up to {most} nodes"))]

@@ -122,7 +122,7 @@ impl PodContainer {
         }
     }
 
-    /// Candidate changes, with paths relative to the container. `title` names it.
+    /// Candidate changes, with paths relative to the container. `title` names the container in descriptions.
     fn changes(&self, title: &str) -> Vec<Vec<CandidateChange>> {
         let mut all = Vec::new();
         let mut offer = |field: &str, value: String, about: String| {
@@ -212,8 +212,8 @@ impl Service {
         )
     }
 
-    /// The highest CPU utilisation that its pods can reach, as a fraction of their request, if the requests of sidecars
-    /// keep that from ever making `hpa` scale up.
+    /// The highest CPU utilisation that the pods can reach, as a fraction of their request. Returns `Some` only if the
+    /// sidecars' CPU requests keep it too low for `hpa` to ever scale up.
     pub fn unreachable_cpu_target(&self, hpa: &Hpa) -> Option<f64> {
         let metrics = hpa.resource_metrics();
         let is_cpu = |metric: &&ResourceMetric<'_>| metric.resource == Resource::Cpu;

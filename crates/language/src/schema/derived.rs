@@ -18,7 +18,7 @@ use super::{
 };
 
 impl Scenario {
-    /// It without anything that happens: nothing breaks, nobody acts, and nothing new comes.
+    /// A copy of the scenario without faults, operator actions, releases or pipelines.
     pub fn uneventful(&self) -> Scenario {
         let (faults, actions, releases, pipelines) = Default::default();
         Scenario { faults, actions, releases, pipelines, ..self.clone() }
@@ -30,7 +30,7 @@ impl Scenario {
         self.services[name.map_or(0..self.services.len(), only)].iter()
     }
 
-    /// All autoscalers that are named.
+    /// The autoscalers of all services and their groups.
     pub fn autoscalers(&self) -> impl Iterator<Item = &Autoscaler> {
         self.services.values().flat_map(|service| {
             std::iter::once(&service.autoscaler)
@@ -38,7 +38,7 @@ impl Scenario {
         })
     }
 
-    /// What these steps do with a component: indices in its uses.
+    /// The operations that `steps` perform on a component, as indices into the component's `uses()`.
     pub fn uses(&self, steps: &[Step], component: &str) -> impl Iterator<Item = usize> + use<> {
         let mut found = Vec::new();
         walk("", steps, &mut |_, step| {
@@ -52,8 +52,8 @@ impl Scenario {
         found.into_iter()
     }
 
-    /// How many GPUs each server of a service needs for its models, of this new version or of the first; those that share some need
-    /// them once.
+    /// The number of GPUs that each replica of a service needs for its models. Uses the initial version if `version` is
+    /// `None`. GPUs that several models share are counted once.
     pub fn gpus_of(&self, name: &str, version: Option<&Version>) -> u32 {
         let endpoints = &self.services[name].endpoints;
         let asked = endpoints.keys().filter(|endpoint| self.version_with(name, endpoint).is_none());
@@ -70,7 +70,7 @@ impl Scenario {
         needed.values().sum()
     }
 
-    /// How many tokens a prompt and its answer have on average, if the workloads ask so often.
+    /// The mean prompt length and output length in tokens, weighted by the workloads' request `rates`.
     pub fn tokens(&self, rates: impl Iterator<Item = f64> + Clone) -> (f64, f64) {
         let all: f64 = rates.clone().sum();
         let mean = |of: &dyn Fn(&Workload) -> Tokens| {
@@ -82,19 +82,19 @@ impl Scenario {
         (prompt, mean(&|workload| workload.output.unwrap_or(Tokens::OUTPUT)))
     }
 
-    /// Whether some answers can be wrong.
+    /// Whether any service has a `Predict` step, whose predictions can be wrong.
     pub fn predicts(&self) -> bool {
         self.services.values().any(Service::predicts)
     }
 
-    /// The component on which another lives, and which of its guests that is.
+    /// The name of the component that hosts `component`, and the index of `component` among those that it hosts.
     pub fn host(&self, component: &str) -> Option<(&str, u8)> {
         let host = self.components.get(component)?.on().filter(|host| self.components.contains_key(*host))?;
         let place = self.guests(host).iter().position(|guest| *guest == component)?;
         Some((host, place as u8))
     }
 
-    /// The components that live on another, in the order of their names.
+    /// The names of the components hosted on `host`, sorted.
     pub fn guests(&self, host: &str) -> Vec<&str> {
         let guests = self.components.iter().filter(|(_, component)| component.on() == Some(host));
         let mut names: Vec<&str> = guests.map(|(name, _)| name.as_str()).collect();
@@ -102,14 +102,14 @@ impl Scenario {
         names
     }
 
-    /// All that is told of a component: by itself, then by whoever it lives on.
+    /// The metrics of a component: its own, followed by those that its host reports for it.
     pub fn readings(&self, component: &str) -> impl Iterator<Item = &'static Reading> + use<> {
         let of_host = self.host(component).map_or(&[][..], |(host, _)| self.components[host].readings_of_guests());
         self.components[component].readings().iter().chain(of_host)
     }
 
-    /// Whether the servers of a service keep the data of a component: it is they who do something with it by itself, and not around
-    /// other steps.
+    /// Whether the replicas of `service` store the data of `component`. They do if one of their steps performs an
+    /// operation on it that does not wrap nested steps.
     pub fn keeps(&self, service: &Service, component: &str) -> bool {
         let data = self.components.get_full(component).filter(|(.., component)| component.divides(1).is_some());
         data.is_some_and(|(index, ..)| self.kept_by(service).contains(&index))
@@ -132,7 +132,7 @@ impl Scenario {
         kept
     }
 
-    /// How the data of a component divide the servers of the service that keeps them, if one does.
+    /// How a component's data is sharded over the replicas of the service that stores it. `None` if no service does.
     pub fn division(&self, component: &str) -> Option<Division<'_>> {
         self.components.get(component)?.divides(1)?;
         let keeper = self.services.values().find(|service| self.keeps(service, component))?;
@@ -148,7 +148,7 @@ impl Scenario {
         self.regions.keys().filter(is_in).map(String::as_str).collect()
     }
 
-    /// How many calls are made at once where a step has this one.
+    /// The fan-out of a call: `times`, multiplied by the number of shards for `EachShard`.
     pub fn times(&self, call: &Call) -> u32 {
         let times = u32::from(call.times);
         if call.key != Key::EachShard {
@@ -157,7 +157,7 @@ impl Scenario {
         times * u32::from(self.shards_of(split_reference(&call.to).0))
     }
 
-    /// Into how many shards the data divide the servers of a service; 1 where they keep none.
+    /// The number of shards of the data that a service stores, or 1 if it stores none.
     pub fn shards_of(&self, service: &str) -> u16 {
         // In a valid scenario, no other service keeps the same data.
         let division = |service| {
@@ -167,18 +167,18 @@ impl Scenario {
         self.services.get(service).and_then(division).map_or(1, |division| division.shards)
     }
 
-    /// Whether the servers of a service keep data, so that not each of them can answer everything.
+    /// Whether a service stores a component's data, so that not every replica can serve every request.
     pub fn keeps_data(&self, service: &Service) -> bool {
         !self.kept_by(service).is_empty()
     }
 
-    /// The most nodes that there can be at a time.
+    /// The maximum total number of nodes.
     pub(crate) fn nodes_max(&self) -> u32 {
         let most = |pool: &NodePool| pool.scale.map_or(pool.count, |scale| scale.max.max(pool.count));
         self.nodes.values().map(most).fold(0, u32::saturating_add)
     }
 
-    /// How its cluster works.
+    /// The cluster settings, or the defaults if the scenario has none.
     pub fn cluster(&self) -> Cow<'_, Cluster> {
         self.cluster.as_ref().map_or_else(Default::default, Cow::Borrowed)
     }
@@ -188,7 +188,7 @@ impl Scenario {
         self.scorecard || self.min_resilience_score.is_some()
     }
 
-    /// The members of its control plane, if decisions wait for any.
+    /// The Raft group of the control plane, if it uses Raft.
     pub fn raft_group(&self) -> Option<&RaftGroup> {
         match &self.cluster.as_ref()?.control_plane {
             ControlPlane::Raft(group) => Some(group),
@@ -196,12 +196,12 @@ impl Scenario {
         }
     }
 
-    /// What decisions have to get through, if anything.
+    /// The API server's capacity settings, if the scenario has any.
     pub fn api(&self) -> Option<&ApiSettings> {
         self.cluster.as_ref()?.api.as_ref()
     }
 
-    /// Whether anything about replicas or nodes can change, or about who decides.
+    /// Whether the cluster must be simulated, because replicas, nodes or the control plane can change during a run.
     pub fn has_cluster(&self) -> bool {
         let is_static = |service: &Service| {
             !self.is_scaled(service)
@@ -219,14 +219,14 @@ impl Scenario {
             && self.services.values().all(is_static))
     }
 
-    /// Whether an autoscaler sees to a service, or to a group of it.
+    /// Whether the service, or any of its groups, has an autoscaler.
     pub fn is_scaled(&self, service: &Service) -> bool {
         let groups = service.all_groups();
         let mut scaled = groups.iter().map(|group| group.autoscaler.as_ref().unwrap_or(&service.autoscaler));
         scaled.any(|autoscaler| autoscaler.limits().is_some())
     }
 
-    /// Puts in every default that depends on other fields, so that nothing is left to be guessed.
+    /// Fills in every default that depends on other fields.
     pub fn fill_in(&mut self) {
         self.sample_every = Some(self.step());
         if !self.regions.is_empty() {
@@ -268,7 +268,8 @@ impl Scenario {
         Some((service, endpoint))
     }
 
-    /// The step of all series: as given, or the roundest with at most 360 of them.
+    /// The sampling interval: `sample_every`, or else the shortest round interval that gives at most 360 samples, up to
+    /// 1h.
     pub fn step(&self) -> SimDuration {
         let short = [1, 5, 10, 50, 100, 500].into_iter().map(SimDuration::from_millis);
         let long = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800].into_iter().map(SimDuration::from_secs);
@@ -278,13 +279,13 @@ impl Scenario {
     }
 }
 
-/// "service/endpoint" in its two parts; the endpoint may be left out where there is only one.
+/// Splits "service/endpoint" into its two parts. The endpoint is optional.
 pub fn split_reference(reference: &str) -> (&str, Option<&str>) {
     reference.split_once('/').map_or((reference, None), |(service, endpoint)| (service, Some(endpoint)))
 }
 
 impl Service {
-    /// Whether some of its endpoints answer questions, rightly or wrongly.
+    /// Whether any endpoint has a `Predict` step.
     fn predicts(&self) -> bool {
         let mut found = false;
         for steps in self.endpoints.values() {
@@ -293,7 +294,7 @@ impl Service {
         found
     }
 
-    /// What each pod is like, with the defaults that depend on the rest of the service.
+    /// The pod template, with the defaults that depend on the service's other fields filled in.
     pub fn filled_pod(&self) -> Pod {
         let cores = self.cores().map(|cores| Cores::milli((cores * 1e3) as u64));
         let usable = cores.into_iter().chain(self.pod.cpu_limit).min();
@@ -301,7 +302,7 @@ impl Service {
         Pod { cpu: self.pod.cpu.or(usable), memory: self.pod.memory.or(memory), ..self.pod.clone() }
     }
 
-    /// Its probes: the field of each, what it is for, and what it says.
+    /// The field name, kind and settings of each probe.
     pub fn probes(&self) -> [(&'static str, ProbeKind, Option<&ProbeSettings>); 4] {
         [
             ("startup", ProbeKind::Startup, self.probes.startup.as_ref()),
@@ -316,17 +317,17 @@ impl Service {
         if self.endpoints.len() == 1 { Some(0) } else { self.endpoints.get_index_of("request") }
     }
 
-    /// Its endpoints that probes ask.
+    /// The endpoints that the service's probes call.
     pub(crate) fn probed(&self) -> impl Iterator<Item = &String> {
         self.probes().into_iter().filter_map(|(.., probe)| probe?.endpoint.as_ref())
     }
 
-    /// The regions that a group of it is bound to; none means all.
+    /// The regions that one of the service's groups runs in. An empty list means all regions.
     pub fn regions_of(&self, group: &Group) -> Vec<String> {
         group.region.clone().map_or_else(|| self.regions.clone(), |region| vec![region])
     }
 
-    /// The groups of a service; where its replicas are all alike, there is one.
+    /// The replica groups of the service. A service without `groups` has one implicit group.
     pub fn all_groups(&self) -> Vec<Group> {
         if !self.groups.is_empty() {
             return self.groups.clone();
@@ -367,23 +368,23 @@ impl Service {
 }
 
 impl Workload {
-    /// Whether the action `Load` can make more or fewer of its customers come.
+    /// Whether the `Load` action can scale this workload's traffic.
     pub fn takes_load(&self) -> bool {
         self.users.is_none() && self.clients.is_none() && !matches!(self.arrivals, models::traffic::Arrivals::Times(_))
     }
 
-    /// The endpoints that its customers call, by weight.
+    /// The endpoints that the workload calls, each with its weight.
     pub fn targets(&self) -> Vec<(f64, &String)> {
         self.to.iter().map(|to| (1.0, to)).chain(by_name(&self.mix)).collect()
     }
 
-    /// Whether its requests bring keys that come again: those of `keys`, or each client's own.
+    /// Whether request keys repeat, because they come from `keys` or identify persistent clients.
     pub fn has_keys(&self) -> bool {
         self.keys.is_some() || self.clients.is_some()
     }
 }
 
-/// Weights in the order of their names: who is drawn does not depend on the order in the file.
+/// Sorts weighted entries by name, so that random selection does not depend on their order in the file.
 pub fn by_name(weights: &IndexMap<String, f64>) -> Vec<(f64, &String)> {
     let mut list: Vec<(f64, &String)> = weights.iter().map(|(name, weight)| (*weight, name)).collect();
     list.sort_by_key(|(_, name)| *name);

@@ -39,14 +39,14 @@ pub struct Expect {
 pub const LIMIT_DEFAULT: SimDuration = SimDuration::from_secs(1);
 
 impl Scenario {
-    /// How soon a good answer to a workload's requests comes, as an objective or else a check of the steady state says.
+    /// A workload's latency threshold, from its SLO or else from a steady-state check.
     pub fn limit(&self, workload: &str) -> Option<SimDuration> {
         let objectives = self.expect.iter().filter(|expect| expect.slo.as_deref() == Some(workload));
         let checks = self.steady_state.values().filter(|check| check.workload.as_deref() == Some(workload));
         objectives.filter_map(|expect| expect.within).chain(checks.filter_map(|check| check.within)).next()
     }
 
-    /// The same for all requests; `None` where workloads differ in it.
+    /// The latency threshold that all workloads share, or `None` if their thresholds differ.
     pub fn limit_of_all(&self) -> Option<SimDuration> {
         let mut limits = self.workloads.keys().map(|name| self.limit(name).unwrap_or(LIMIT_DEFAULT));
         let first = limits.next()?;
@@ -76,7 +76,7 @@ pub enum During {
 }
 
 impl During {
-    /// Whether faults say when it is.
+    /// Whether the window is defined relative to the faults.
     pub fn follows_faults(self) -> bool {
         !matches!(self, During::Whole | During::Between(..))
     }
@@ -179,7 +179,7 @@ impl Bound {
     }
 }
 
-/// A finite number, its unit behind it or not.
+/// Parses a finite number, optionally followed by `unit`.
 fn number(text: &str, unit: &str) -> Result<f64, ()> {
     let digits = text.strip_suffix(unit).unwrap_or(text).trim_end();
     digits.parse::<f64>().ok().filter(|number| number.is_finite()).ok_or(())

@@ -125,7 +125,7 @@ impl Scenario {
         }
     }
 
-    /// Those of `levers` that change something where `service` is called: among one server there is no choice.
+    /// Removes the changes that affect only replica selection if `service` has a single replica and no autoscaler.
     fn useful(&self, levers: Vec<CandidateChange>, service: &str) -> Vec<CandidateChange> {
         let is_alone = self.services.get(service).is_some_and(|service| {
             !self.is_scaled(service) && service.all_groups().iter().map(|group| group.replicas).sum::<u32>() <= 1
@@ -133,7 +133,8 @@ impl Scenario {
         levers.into_iter().filter(|lever| !(lever.is_choice && is_alone)).collect()
     }
 
-    /// From a minute before traffic rises until it has fallen again, but for a twentieth of the rise, if it does not begin so.
+    /// The peak traffic period, starting a minute early. Traffic counts as peak while it exceeds its minimum by more
+    /// than 5% of its range. `None` if there is no peak, or if it starts within the first minute.
     fn rush(&self) -> Option<(SimDuration, SimDuration)> {
         let step = self.step();
         let profiles = || self.workloads.values().filter_map(|workload| workload.rate.as_ref());
@@ -255,7 +256,7 @@ mod tests {
         "#);
     }
 
-    /// Each lever, which has to be such that it can be set.
+    /// Lists the candidate changes of a scenario, and checks that each gives a valid scenario when applied.
     fn told(text: &str) -> String {
         let source = Source::new("shop.ron", text);
         let scenario = crate::parse(&source, Path::new("")).unwrap().scenario;

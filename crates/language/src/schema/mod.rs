@@ -191,7 +191,7 @@ impl Clone for Scenario {
     }
 }
 
-/// The default of what is said in ones.
+/// The serde default for numeric fields that default to 1.
 fn one<T: From<u8>>() -> T {
     T::from(1)
 }
@@ -406,7 +406,7 @@ impl Service {
     }
 }
 
-/// Writes `None` as people do, not as the name of a variant that RON has to escape.
+/// Serialises `Autoscaler::None` as a plain `None`. RON would otherwise escape the variant's name.
 fn plain_none<S: Serializer>(autoscaler: &Autoscaler, serializer: S) -> Result<S::Ok, S::Error> {
     match autoscaler {
         Autoscaler::None(_) => serializer.serialize_none(),
@@ -414,7 +414,7 @@ fn plain_none<S: Serializer>(autoscaler: &Autoscaler, serializer: S) -> Result<S
     }
 }
 
-/// The same of a group, where `None` is a choice too: whatever the service says, it is not scaled.
+/// Like `plain_none`, for a group. There, an explicit `None` overrides the service's autoscaler.
 fn plain_none_of_some<S: Serializer>(autoscaler: &Option<Autoscaler>, serializer: S) -> Result<S::Ok, S::Error> {
     plain_none(autoscaler.as_ref().expect("what is not there is skipped"), serializer)
 }

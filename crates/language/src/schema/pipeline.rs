@@ -60,7 +60,7 @@ impl Team {
 }
 
 impl Scenario {
-    /// Whether a pipeline brings the release that is called so.
+    /// Whether a team of any pipeline can push the release with this name.
     pub fn is_pushed(&self, release: &str) -> bool {
         let teams = self.pipelines.values().flat_map(|pipeline| pipeline.teams.values());
         teams.flat_map(Team::releases).any(|change| change == release)
@@ -68,7 +68,7 @@ impl Scenario {
 }
 
 impl Version {
-    /// Whether anything is worse with it than with the one that the service describes.
+    /// Whether the version is slower than the service's definition, or differs in more than its speed and startup time.
     pub fn is_faulty(&self) -> bool {
         let harmless = Version { latency: 1.0, startup: None, ..self.clone() };
         self.latency > 1.0 || !harmless.is_bare()

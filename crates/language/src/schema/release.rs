@@ -69,7 +69,7 @@ pub struct Version {
 }
 
 impl Version {
-    /// Whether it says nothing but its name.
+    /// Whether every field except `name` has its default.
     pub fn is_bare(&self) -> bool {
         let Version { name: _, latency, error_rate, leak, crash_after, startup, under_load, bad_keys, .. } = self;
         *latency == 1.0
@@ -81,21 +81,21 @@ impl Version {
 }
 
 impl Release {
-    /// Whether it is of the same version as another one.
+    /// Whether both releases deploy the same version of the same service.
     pub fn is_of(&self, other: &Release) -> bool {
         (&self.service, &self.version.name) == (&other.service, &other.version.name)
     }
 }
 
 impl Scenario {
-    /// The new version that has this endpoint to answer another with, if one does: no other server has it.
+    /// The released version that uses `endpoint` as a replacement, if any. Replicas of other versions do not serve it.
     pub fn version_with(&self, service: &str, endpoint: &str) -> Option<&Version> {
         let versions =
             self.releases.iter().filter(|release| release.service == service).map(|release| &release.version);
         versions.into_iter().find(|version| version.endpoints.values().any(|other| other == endpoint))
     }
 
-    /// What each release is called in results: "shop v2", and "shop v2 (2)" when the same comes again.
+    /// The name of each release in results: "shop v2", or "shop v2 (2)" for the second release of that version.
     pub(crate) fn release_names(&self) -> Vec<String> {
         let name = |(index, release): (usize, &Release)| {
             let before = self.releases[..index].iter().filter(|other| other.is_of(release)).count();
@@ -105,13 +105,12 @@ impl Scenario {
         self.releases.iter().enumerate().map(name).collect()
     }
 
-    /// How the version of a release changes data, be it there for the first time or again.
+    /// The schema migration of a release's version. It can be declared on any release of that version.
     pub fn migration(&self, release: &Release) -> Option<&Migration> {
         self.releases.iter().filter(|other| other.is_of(release)).find_map(|other| other.version.migration.as_ref())
     }
 
-    /// The releases that bring a version which was not there before; each has a replica set of its own, after those
-    /// that there are from the beginning.
+    /// The releases that introduce a new version. Each has its own replica set, numbered after the initial ones.
     pub fn new_versions(&self) -> impl Iterator<Item = &Release> + Clone {
         let is_new = |(index, release): &(usize, &Release)| {
             let present = self.services.get(&release.service).is_some_and(|service| service.is_at(release));
@@ -122,12 +121,12 @@ impl Scenario {
 }
 
 impl Service {
-    /// What the version is called that it begins with.
+    /// The name of the version that runs at the start.
     pub fn first_version(&self) -> &str {
         self.version.as_deref().unwrap_or("v1")
     }
 
-    /// Whether it has the version of a release from the beginning.
+    /// Whether `release` deploys the version that the service runs at the start.
     pub fn is_at(&self, release: &Release) -> bool {
         self.first_version() == release.version.name
     }

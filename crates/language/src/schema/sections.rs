@@ -81,7 +81,7 @@ impl Scenario {
     /// The message for the first invalid path, or for the first value of the wrong type.
     pub(super) fn with(&self, values: &[String]) -> Result<Scenario, String> {
         let (sections, mut excerpt) = (Sections::of(values), self.clone());
-        // Unlike the file, this text has every default, so a path can lead into one.
+        // Unlike the original file, the serialised text includes all defaults, so an override can address any field.
         excerpt.services.retain(|name, _| sections.contains("services", name));
         let source = Source::new("settings", excerpt.written()).set_all(values);
         let excerpt = source.and_then(|source| Scenario::from_source(&source)).map_err(|error| error.message)?;

@@ -227,7 +227,7 @@ pub(super) fn more_around(policies: &[CallPolicy], workers: Option<u32>) -> Vec<
         levers.push(with("CircuitBreaker(wait: \"10s\")", "add a circuit breaker"));
     }
     let is_unlimited = lacks(|policy| matches!(policy, CallPolicy::Bulkhead(_) | CallPolicy::AdaptiveConcurrency(_)));
-    // Three quarters of the workers are left for all else.
+    // Leave three quarters of the workers for other work.
     if let Some(most) = workers.map(|workers| workers / 4).filter(|most| is_unlimited && *most > 0) {
         levers.push(with(&format!("Bulkhead(at_once: {most})"), &format!("limit concurrency to {most}")));
     }
@@ -274,7 +274,7 @@ pub struct Short {
     pub steps: Vec<Step>,
 }
 
-/// Of Mixtral 8x7B and GPT-4 Turbo on 14,042 questions of MMLU, as RouteLLM publishes their answers.
+/// The error correlation of Mixtral 8x7B and GPT-4 Turbo on 14,042 MMLU questions, from RouteLLM's published answers.
 fn correlation() -> Ratio {
     Ratio::new(0.43)
 }
@@ -296,7 +296,7 @@ impl Step {
         }
     }
 
-    /// Where the call with this index stands, in a step at `path`.
+    /// The path of the step's call at `index`, given the step's own `path`.
     pub fn path_of_call(&self, path: &str, index: usize) -> String {
         match self {
             Step::Call(_) | Step::Mirror(_) => path.to_owned(),
@@ -305,7 +305,7 @@ impl Step {
         }
     }
 
-    /// The steps inside of it, each way's by itself, and where they stand in a step at `path`.
+    /// The nested step lists, one per branch, each with its path. `path` is the step's own path.
     pub fn inside(&self, path: &str) -> Vec<(String, &[Step])> {
         match self {
             Step::Branch(ways) => numbered(path, ways.iter().map(|way| &way.steps)),
@@ -321,7 +321,7 @@ fn numbered<'a>(path: &str, ways: impl Iterator<Item = &'a Vec<Step>>) -> Vec<(S
     ways.enumerate().map(|(number, steps)| (format!("{path}[{number}].steps"), &steps[..])).collect()
 }
 
-/// Shows `visit` every step below `path`, those inside of others too, each with its own path.
+/// Calls `visit` with each step and its path, including nested steps. `path` is the path of the list.
 pub fn walk<'a>(path: &str, steps: &'a [Step], visit: &mut dyn FnMut(&str, &'a Step)) {
     for (index, step) in steps.iter().enumerate() {
         let path = format!("{path}[{index}]");

@@ -22,12 +22,12 @@ const ERASURE_SET_MAX: u32 = 16;
 #[derive(Clone, Copy)]
 pub(super) struct Layout {
     pub(super) shards: u32,
-    /// The replicas of each shard.
+    /// The number of replicas per shard.
     copies: u32,
 }
 
 impl Layout {
-    /// `None` if every replica can serve every request.
+    /// Computes the layout of a store. Returns `None` if every replica can serve every request.
     pub(super) fn of(store: &Store, role: Role, replicas: u32) -> Option<Layout> {
         let factor = store.replication.as_ref().map_or(1, |factor| factor.value);
         let shards = match store.topology.value {
@@ -51,7 +51,7 @@ impl Layout {
 fn erasure_quorums(drives: u32) -> (u32, u32) {
     let parity = (drives / 2).min(4);
     let data = drives - parity;
-    // Otherwise both halves of the set could accept writes.
+    // With equal data and parity, one more drive is needed, or both halves of the set could accept writes.
     (data, data + u32::from(data == parity))
 }
 
@@ -76,7 +76,7 @@ impl Stores<'_> {
                 field("replicas", plain(1)).guessed("the files do not show whether it has a standby"),
             ];
             all.extend(capacity_of(plan.application, None, None));
-            // It runs on none of the cluster's nodes.
+            // An external store uses no CPU on the cluster's nodes.
             all.push(field("pod", fields("", vec![field("cpu", text("0")), startup_of(plan.application, None)])));
             all.push(field("endpoints", map(plan.endpoints())));
             let comment = format!("Outside the imported files; its address suggests {}.", plan.application.runtime);

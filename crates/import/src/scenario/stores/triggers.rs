@@ -4,7 +4,7 @@ use super::{Link, Stores};
 use crate::origin::Origin;
 use crate::system::Engine;
 
-/// Parts of the types of the triggers for brokers without an engine of their own.
+/// Substrings of the KEDA trigger types that map to `Engine::OtherBroker`.
 const OTHER_BROKERS: [&str; 7] = ["mq", "queue", "nats", "pulsar", "pubsub", "servicebus", "eventhub"];
 
 /// The kind of store that a trigger measures; `None` if its type does not say, as with `prometheus`.
@@ -17,7 +17,7 @@ pub(super) fn engine(trigger: &str) -> Option<Engine> {
 /// The component whose backlog an autoscaler measures.
 pub(in crate::scenario) struct MeasuredQueue {
     pub(in crate::scenario) name: String,
-    /// Why it is a guess, if it is.
+    /// Why the choice of queue is a guess, if it is.
     pub(in crate::scenario) doubt: Option<Origin>,
 }
 

@@ -7,7 +7,7 @@ use super::{Caller, Cluster, Leg, ResolvedRoute, Service};
 use crate::origin::Sourced;
 use crate::system::System;
 
-/// The entry points of gateways. Rules that lead to a common workload form one.
+/// The entry points of gateways. Rules that share a workload belong to the same entry point.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entrances {
     routes: Vec<Vec<ResolvedRoute>>,
@@ -73,7 +73,7 @@ impl System {
 }
 
 impl Entrances {
-    /// Adds a route to the entry point of its workloads, and joins those that it has workloads of.
+    /// Adds a route, merging all entry points that share a workload with it.
     fn add(&mut self, route: ResolvedRoute, system: &System) {
         let own: Vec<&String> = system.workloads_of(&route).collect();
         if own.is_empty() || !system.is_served(&route.rule) {

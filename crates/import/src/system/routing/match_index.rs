@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{PathMatch, RequestMatch};
 
-/// Matches by the first part of their scope, and then by their path. Both are empty where a match has none.
+/// Request matches, indexed by the first part of their scope and then by path. A missing part has the key "".
 #[derive(Default)]
 pub(super) struct MatchIndex {
     by_scope: BTreeMap<String, BTreeMap<String, Vec<RequestMatch>>>,

@@ -21,13 +21,13 @@ pub(crate) struct Network {
     pub(crate) has_istio: bool,
     /// Whether a DestinationRule balances by a hash.
     pub(crate) has_hashing: bool,
-    /// Each Kubernetes workload, with its mesh if the files tell.
+    /// The mesh membership of each Kubernetes workload, if the files determine it.
     pub(crate) members: BTreeMap<String, Option<Sourced<Membership>>>,
     /// The Services whose traffic passes through a waypoint in Istio's ambient mode.
     pub(crate) waypoints: BTreeSet<String>,
     /// The hosts of ServiceEntries, by their names in the scenario.
     pub(crate) externals: BTreeMap<String, Service>,
-    /// The same names by host. A wildcard is stored without its `*`.
+    /// The scenario name of each ServiceEntry host. A wildcard is stored without its `*`.
     pub(crate) external_hosts: BTreeMap<String, String>,
     pub(super) entrances: OnceLock<Entrances>,
     /// How each workload or external host is reached by known callers.
@@ -38,15 +38,15 @@ pub(crate) struct Network {
 #[derive(Clone, Debug)]
 pub(crate) struct ByHost<T> {
     exact: BTreeMap<String, Vec<T>>,
-    /// By the text after the `*`.
+    /// Objects for wildcard hosts, keyed by the text after the `*`.
     wildcards: BTreeMap<String, Vec<T>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Membership {
-    /// It has Istio's sidecar.
+    /// The pod has Istio's sidecar.
     Istio,
-    /// Its calls pass through Istio's ztunnel, which sees only connections.
+    /// The pod's calls pass through Istio's ztunnel, which works at layer 4.
     Ambient,
     Linkerd,
     OtherMesh,
@@ -66,7 +66,7 @@ pub(crate) struct Access {
     pub(crate) is_external: bool,
     /// Set if `trafficDistribution` keeps calls in the caller's zone.
     pub(crate) prefers_zone: Option<Origin>,
-    /// What its annotations tell a cloud load balancer.
+    /// The cloud load balancer settings from the Service's annotations.
     pub(crate) cloud: TrafficPolicy,
 }
 
@@ -126,7 +126,7 @@ impl<T> ByHost<T> {
         }
     }
 
-    /// The objects that `applies` to a caller, of the most specific host that has any.
+    /// The objects that satisfy `applies`, taken from the most specific matching host that has any.
     pub(super) fn find(&self, service: &Service, applies: &dyn Fn(&T) -> bool) -> Vec<&T> {
         let wildcards = self.wildcards.iter().filter(|(suffix, _)| service.access.ends_with(suffix));
         let exact = self.exact.get(&service.name).map(|all| (usize::MAX, all));

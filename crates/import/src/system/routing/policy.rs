@@ -30,7 +30,7 @@ pub(crate) struct Balancing {
 pub(crate) enum Algorithm {
     Random,
     RoundRobin,
-    /// Envoy's: the less loaded of two pods.
+    /// Envoy's least request: picks the less loaded of two random pods.
     LeastRequest,
     /// The least loaded of all pods.
     LeastOutstanding,
@@ -62,7 +62,7 @@ pub(crate) struct ConnectionPool {
     pub(crate) requests_per_connection: Option<Sourced<u32>>,
     pub(crate) connect_timeout: Option<Sourced<f64>>,
     pub(crate) idle_timeout: Option<Sourced<f64>>,
-    /// Whether the proxy uses HTTP/2 to a port that is not declared so.
+    /// Whether the proxy upgrades to HTTP/2 on a port that is not declared as HTTP/2.
     pub(crate) upgrades: Option<Sourced<bool>>,
 }
 
@@ -83,7 +83,7 @@ pub(crate) struct OutlierDetection {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PortPolicies {
     pub(crate) all: TrafficPolicy,
-    /// By the number of the port. These inherit nothing from `all`.
+    /// Port-level policies, keyed by port number. They inherit nothing from `all`.
     pub(crate) ports: BTreeMap<String, TrafficPolicy>,
 }
 

@@ -29,14 +29,14 @@ pub(crate) struct ResolvedRoute {
     pub(crate) router: Sourced<Router>,
     pub(crate) rule: RouteRule,
     pub(crate) legs: Vec<Leg>,
-    /// Each with the percentage of requests that it gets a copy of.
+    /// The mirror destinations, each with the percentage of requests that is copied to it.
     pub(crate) mirrors: Vec<(Sourced<f64>, Vec<Leg>)>,
 }
 
 /// A part of the requests of a route.
 #[derive(Clone, Debug)]
 pub(crate) struct Leg {
-    /// From 0 to 1, with the origin of the backend's weight.
+    /// The fraction of the route's requests, with the origin of the backend's weight.
     pub(crate) share: Sourced<f64>,
     pub(crate) target: LegTarget,
 }
@@ -113,7 +113,7 @@ impl Caller<'_> {
     }
 }
 
-/// The rules that requests of `caller` can reach, each with only the matches by which they can.
+/// The rules that requests from `caller` can reach, with inapplicable and shadowed matches removed.
 pub(super) fn reachable<'a>(
     rules: impl Iterator<Item = &'a RouteRule>,
     caller: Caller<'_>,
@@ -152,7 +152,7 @@ impl System {
             let rules = reachable(table.rules.iter().filter(|rule| rule.is_opaque == is_opaque), caller, port);
             routes.extend(rules.into_iter().map(|rule| self.route(&table.source, &router, rule, caller, port)));
         }
-        // A path that the proxy answers by itself, or whose Service is in other files, is not taken to be in use.
+        // Assume no traffic on paths that the proxy serves itself, or whose Service is not in the files.
         let has_backend = |route: &ResolvedRoute| self.is_served(&route.rule);
         if routes.iter().any(has_backend) {
             routes.retain(has_backend);
@@ -315,7 +315,7 @@ impl System {
             false => (0..service.ports.len()).filter(is_wanted).collect(),
         };
         let (port, mut protocol) = port_of(service, known);
-        // A rule of a gateway or a VirtualService speaks HTTP whatever the port is called, if only inside TLS.
+        // An HTTP rule of a gateway or VirtualService implies HTTP, possibly inside TLS, whatever the port's name.
         if protocol.value == Protocol::Opaque && backend.is_http {
             protocol.value = Protocol::Http;
         }
@@ -341,8 +341,8 @@ fn is_hashed(legs: &[Leg]) -> bool {
     !legs.is_empty() && legs.iter().all(is_hash)
 }
 
-/// The number and the protocol of the port that requests use, given the positions of those that they are `known` to.
-/// Without any, gRPC is assumed, because it spreads load worst.
+/// The number and protocol of the port that requests use. `known` has the indices of the ports known to be called. If
+/// it is empty, a gRPC port is preferred, because gRPC is the worst case for load balancing.
 fn port_of(service: &Service, known: Vec<usize>) -> (Option<&str>, Sourced<Protocol>) {
     let ports = &service.access.ports;
     let is_known = !known.is_empty();

@@ -40,21 +40,21 @@ pub(crate) struct RouteRule {
     pub(crate) backends: Vec<Backend>,
     /// The status with which the proxy responds by itself.
     pub(crate) response: Option<Sourced<u16>>,
-    /// In seconds, for all attempts together.
+    /// The timeout for all attempts together, in seconds.
     pub(crate) timeout: Option<Sourced<f64>>,
-    /// In seconds, for each attempt.
+    /// The timeout for each attempt, in seconds.
     pub(crate) attempt_timeout: Option<Sourced<f64>>,
     pub(crate) retry: Option<RetryPolicy>,
     /// An injected delay in seconds, and the percentage of requests that get it.
     pub(crate) delay: Option<(Sourced<f64>, Sourced<f64>)>,
     /// An injected status, and the percentage of requests that get it.
     pub(crate) abort: Option<(Sourced<u16>, Sourced<f64>)>,
-    /// The weight of each is the percentage of requests that are copied to it.
+    /// The mirror backends. Each weight is the percentage of requests that is copied.
     pub(crate) mirrors: Vec<Backend>,
     pub(crate) rate_limits: Vec<RateLimit>,
     /// The most concurrent requests of each client.
     pub(crate) client_concurrency: Option<Sourced<u32>>,
-    /// Settings that have decided the rule without a value of their own.
+    /// The origins of settings that influenced the rule but have no field of their own.
     pub(crate) origins: Vec<Origin>,
 }
 
@@ -93,15 +93,15 @@ pub(crate) struct Backend {
     pub(crate) port: Option<String>,
     /// The position of the reference.
     pub(crate) location: Option<Location>,
-    /// Relative to the rule's other backends.
+    /// The weight, relative to the rule's other backends.
     pub(crate) weight: Sourced<f64>,
-    /// Whether an HTTP rule names it.
+    /// Whether the backend belongs to an HTTP rule.
     pub(crate) is_http: bool,
     /// Why the proxy rejects the reference, if it does.
     pub(crate) rejection: Option<&'static str>,
     /// The status of the response if the reference cannot be resolved.
     pub(crate) missing_status: u16,
-    /// The policy of a router other than Istio, which has DestinationRules.
+    /// The traffic policy for routers other than Istio. Istio uses DestinationRules instead.
     pub(crate) policy: TrafficPolicy,
 }
 

@@ -62,7 +62,7 @@ impl Scenario {
     }
 }
 
-/// Whether a client reuses idle connections whose close the server cannot announce.
+/// Whether a client is exposed to the keep-alive race: it reuses idle connections that the server closes unannounced.
 fn races(client: &ClientConnections) -> bool {
     !client.is_multiplexed() && client.keepalive != Some(0)
 }
@@ -78,7 +78,7 @@ fn closes_first(from: &str, to: &str, own: Option<SimDuration>, server: &ServerC
     own.is_none_or(|own| own > half).then(|| duration("idle_timeout", half, about))
 }
 
-/// `idle_timeouts` are those of the clients that can lose the keep-alive race.
+/// Candidate changes to a server. `idle_timeouts` are those of the clients exposed to the keep-alive race.
 fn of_server(
     name: &str,
     server: &ServerConnections,

@@ -26,8 +26,8 @@ const EJECT_AFTER: u32 = 5;
 type Changes = Vec<CandidateChange>;
 
 impl Scenario {
-    /// Returns the candidates that raise or remove a limit, in addition to [`levers`](Self::levers). Each is a list of
-    /// changes that apply together, with full paths. The changed scenario is not validated.
+    /// Returns the candidates that raise or remove a limit, in addition to [`Self::candidate_changes`]. Each is a list
+    /// of changes that apply together, with full paths. The changed scenario is not validated.
     pub fn raised_limits(&self) -> Vec<Vec<CandidateChange>> {
         let (mut all, has_cluster) = (Vec::new(), self.has_cluster());
         let requested = self.services.values().map(requested_cpu).sum();
@@ -126,7 +126,7 @@ impl Scenario {
         2.0 * total > self.nodes.values().map(|pool| f64::from(pool.count) * pool.cpu.as_milli() as f64).sum()
     }
 
-    /// Relaxes what takes the replicas of a service out of use: ejection, probes, termination and eviction.
+    /// Relaxes the settings that take replicas out of service: ejection, probes, termination and eviction.
     fn lifecycle_limits(name: &str, service: &Service, has_cluster: bool) -> Vec<Changes> {
         let change = |field: &str, value: &str, about: String| {
             CandidateChange::new(field, value, about).below(&format!("services.{}", key(name)))
