@@ -93,7 +93,7 @@ impl Policy for Following {
     }
 
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
-        // What failed at once says nothing of how long an answer takes.
+        // Other failures can be immediate, so they would understate the latency.
         if outcome.is_ok() || outcome == Outcome::Timeout {
             self.seen.record(now.since(Time::ZERO + call.memo.span).as_nanos());
         }
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
     use crate::policy::tests::Passing;
 
-    /// The limit after lessons of calls that would take so long, most of them exactly that.
+    /// The timeout after `batches` batches of calls that each need `millis` milliseconds.
     fn limit_after(lessons: u32, millis: u64, settings: AdaptiveTimeout) -> SimDuration {
         let mut policy = settings.build();
         let (mut now, mut limit) = (Time::ZERO, SimDuration::ZERO);
@@ -142,7 +142,7 @@ mod tests {
         assert_eq!(limit_after(0, 100, AdaptiveTimeout::default()), SimDuration::from_secs(30));
         assert!(near(limit_after(1, 100, AdaptiveTimeout::default()), 150.0));
         assert_eq!(limit_after(1, 1, AdaptiveTimeout::default()), SimDuration::from_millis(10));
-        // Calls that are all cut short still say that the limit is too low: it grows until they fit.
+        // Timed-out calls count as samples too, so the timeout stays at its maximum.
         let tight = AdaptiveTimeout { max: SimDuration::from_secs(1), ..AdaptiveTimeout::default() };
         assert_eq!(limit_after(3, 5_000, tight), SimDuration::from_secs(1));
     }

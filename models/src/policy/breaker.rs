@@ -139,24 +139,24 @@ impl Settings for CircuitBreaker {
     }
 }
 
-/// What a breaker lets through.
+/// The state of a circuit breaker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// Everything.
+    /// All calls are allowed.
     Closed,
-    /// Nothing, until then.
+    /// All calls are rejected.
     Open {
-        /// When it begins to try again, at the next call.
+        /// The end of the wait. The first call after it makes the breaker half-open.
         until: Time,
     },
-    /// So many calls more, as trials.
+    /// A limited number of trial calls is allowed.
     HalfOpen {
-        /// How many.
+        /// The number of trial calls that remain.
         left: u32,
     },
 }
 
-/// What became of a call.
+/// Counts of completed, failed and slow calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Tally {
     calls: u32,
@@ -178,7 +178,7 @@ impl Tally {
     }
 }
 
-/// What has ended lately: call by call, or second by second.
+/// The sliding window of completed calls, with one entry per call or per second.
 #[derive(Clone, Debug)]
 struct Record {
     window: Window,
@@ -189,7 +189,7 @@ struct Record {
 
 impl Record {
     fn new(window: Window, minimum: u32) -> Record {
-        // More than there is room for never come together.
+        // A minimum above the window size could never be reached.
         let minimum = if let Window::Calls(calls) = window { minimum.min(calls) } else { minimum };
         Record { window, minimum, entries: VecDeque::new(), sum: Tally::default() }
     }
@@ -212,7 +212,7 @@ impl Record {
         }
     }
 
-    /// The shares that failed and that were slow, in percent, once enough have ended.
+    /// The percentages of failed and slow calls, or `None` until the minimum number of calls has completed.
     fn rates(&self) -> Option<[f32; 2]> {
         let Tally { calls, failed, slow } = self.sum;
         let rate = |of: u32| of as f32 * 100.0 / calls as f32;
@@ -220,31 +220,31 @@ impl Record {
     }
 }
 
-/// A breaker at work.
+/// A running circuit breaker.
 #[derive(Clone, Debug)]
 pub struct Breaker {
     settings: CircuitBreaker,
-    /// The shares of failed and of slow calls with which it opens, in percent.
+    /// The percentages of failed and slow calls at which the breaker opens.
     most: [f32; 2],
     state: State,
     record: Record,
-    /// Failures in a row while it is closed, successes while it tries again.
+    /// The consecutive failures while closed, or the consecutive successes while half-open.
     in_a_row: u32,
     refused: u64,
     opened: u64,
-    /// What its seconds are counted from: they begin where those of the clock on the wall do.
+    /// The origin of the one-second buckets, which aligns them with wall-clock seconds.
     epoch: Time,
 }
 
 impl Breaker {
-    /// A closed one that knows of no calls. Its seconds begin at `epoch`, or a whole number of them later.
+    /// Creates a closed breaker with an empty window. Its one-second buckets are aligned to `epoch`.
     pub fn new(settings: CircuitBreaker, epoch: Time) -> Breaker {
         let record = Record::new(settings.window, settings.minimum_calls);
         let most = [settings.failures, settings.slow_calls].map(|share| (100.0 * share.fraction()) as f32);
         Breaker { settings, most, state: State::Closed, record, in_a_row: 0, refused: 0, opened: 0, epoch }
     }
 
-    /// Tells if its state is another than before.
+    /// Emits a transition effect if the state differs from `before`.
     #[inline]
     fn tell(&self, before: State, call: &mut CallContext<'_>) {
         if matches!((before, self.state), (State::Closed, State::Closed)) {
@@ -259,22 +259,22 @@ impl Breaker {
         call.effects.push(Effect::Turns(turn));
     }
 
-    /// What it lets through.
+    /// Returns the current state.
     pub fn state(&self) -> State {
         self.state
     }
 
-    /// The shares of calls that failed and that were slow, in percent, once enough have ended.
+    /// Returns the percentages of failed and slow calls, or `None` until the minimum number of calls has completed.
     pub fn rates(&self) -> Option<[f32; 2]> {
         self.record.rates()
     }
 
-    /// How many calls it looks back on.
+    /// Returns the number of calls in the sliding window.
     pub fn calls(&self) -> u32 {
         self.record.sum.calls
     }
 
-    /// Whether a call may go on.
+    /// Returns whether a call may proceed. While half-open, this uses up one trial call.
     pub fn permits(&mut self, now: Time) -> bool {
         if let State::Open { until } = self.state
             && now > until
@@ -294,7 +294,7 @@ impl Breaker {
         }
     }
 
-    /// A call that was permitted has ended, after so long.
+    /// Records the result and latency of a permitted call.
     pub fn ended(&mut self, now: Time, failed: bool, took: SimDuration) {
         if let Window::InARow(most) = self.settings.window {
             return self.ended_in_a_row(now, failed, most);
@@ -331,13 +331,13 @@ impl Breaker {
         self.opened += 1;
     }
 
-    /// It knows of no calls any more.
+    /// Closes the breaker and clears its sliding window.
     fn close(&mut self) {
         let Breaker { refused, opened, .. } = *self;
         *self = Breaker { refused, opened, ..Breaker::new(self.settings, self.epoch) };
     }
 
-    /// A call that was permitted tells nothing: nobody waited for its end.
+    /// Records that a permitted call was cancelled. It is not counted, and a half-open breaker gets its trial back.
     pub fn called_off(&mut self) {
         if let State::HalfOpen { left } = &mut self.state {
             *left = (*left + 1).min(self.settings.trials);
@@ -347,7 +347,7 @@ impl Breaker {
 
 impl Policy for Breaker {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
-        // When it began is all that is needed of a call.
+        // The only per-call state is the start time.
         call.memo.span = now.since(Time::ZERO);
         let (before, permits) = (self.state, self.permits(now));
         self.tell(before, call);
@@ -409,7 +409,7 @@ mod tests {
         };
         assert_eq!(ends(&mut breaker, "xxxx.xxxx."), State::Closed);
         assert!(matches!(ends(&mut breaker, "xxxxx"), State::Open { .. }));
-        // For a minute nothing passes, then two trials go well and the third fails.
+        // All calls are rejected for a minute. Then two trial calls succeed and the third fails.
         let minute = ".".repeat(60);
         assert!(matches!(ends(&mut breaker, &minute), State::Open { .. }));
         assert_eq!(ends(&mut breaker, ".."), State::HalfOpen { left: 1 });

@@ -56,16 +56,16 @@ fn three() -> u32 {
     3
 }
 
-/// Slices of Finagle's ten seconds.
+/// The number of slices into which Finagle's ten-second window is divided.
 const SLICES: usize = 10;
 const WINDOW: SimDuration = SimDuration::from_secs(10);
-/// What a call brings there, and a retry costs at 100 %.
+/// One token in fixed-point units: what a call deposits in Finagle's budget, and what a retry costs at 100%.
 const UNIT: i64 = 1_000;
-/// Retries that are there without any call.
+/// The number of retries per window that Finagle's budget allows regardless of traffic.
 const RESERVE: i64 = 100;
 
 impl Budget {
-    /// Whether the settings make sense; the error says what does not.
+    /// Returns an error if the settings are invalid.
     pub fn validate(&self) -> Result<(), SettingsError> {
         let (Budget::Tokens { per_call: share, .. }
         | Budget::Throttle { per_success: share, .. }
@@ -87,7 +87,7 @@ impl Budget {
 
     forward_check!(pub fn check(&self));
 
-    /// What there is in the beginning.
+    /// Returns the initial balance.
     pub(super) fn open(self) -> BudgetBalance {
         let left = match self {
             Budget::Tokens { size, .. } | Budget::Throttle { size, .. } => i64::from(size) * UNIT,
@@ -111,18 +111,18 @@ impl Budget {
 pub(super) struct BudgetBalance {
     budget: Budget,
     left: i64,
-    /// What came and went in each slice of the last ten seconds, and which is the present one.
+    /// The net deposits in each slice of the last ten seconds, and the number of the current slice.
     slices: [i64; SLICES],
     slice: u64,
     attempts: u64,
     failures: u64,
-    /// Under way, and how many of them have been sent again.
+    /// The calls in flight, and how many of them are being retried.
     calls: u32,
     retries: u32,
 }
 
 impl BudgetBalance {
-    /// A call begins.
+    /// Records the start of a call.
     pub(super) fn began(&mut self, now: Time) {
         self.calls += 1;
         match self.budget {
@@ -134,17 +134,17 @@ impl BudgetBalance {
         }
     }
 
-    /// A call is over.
+    /// Records the end of a call, after its last attempt.
     pub(super) fn over(&mut self) {
         self.calls -= 1;
     }
 
-    /// A retry has ended.
+    /// Records the end of a retry.
     pub(super) fn retried(&mut self) {
         self.retries -= 1;
     }
 
-    /// An attempt has ended.
+    /// Records the outcome of an attempt.
     pub(super) fn ended(&mut self, ok: bool) {
         self.attempts += 1;
         self.failures += u64::from(!ok);
@@ -154,7 +154,7 @@ impl BudgetBalance {
         }
     }
 
-    /// Whether one more attempt is within it, which is then spent.
+    /// Returns whether the budget allows a retry, and if so charges for it.
     pub(super) fn spend(&mut self, now: Time) -> bool {
         let may = self.pays(now);
         self.retries += u32::from(may);
@@ -181,7 +181,7 @@ impl BudgetBalance {
         }
     }
 
-    /// The present slice; those that are more than ten seconds old are empty again.
+    /// Returns the current slice, after clearing those older than ten seconds.
     fn slice(&mut self, now: Time) -> &mut i64 {
         let present = now.as_nanos() / (WINDOW / SLICES as u64).as_nanos();
         for passed in (self.slice + 1..=present).rev().take(SLICES) {

@@ -144,10 +144,10 @@ impl Policy for PerKey {
     }
 }
 
-/// A place in the line: the most important first, and of equals the first that came. A call keeps its number in its memo.
+/// A position in the queue: by descending priority, then by arrival. A call stores its arrival number in its memo.
 type Turn = (std::cmp::Reverse<u8>, u64);
 
-/// The places, and who waits for one.
+/// A running bulkhead: its concurrency slots and its queue.
 #[derive(Clone, Debug)]
 struct Places {
     settings: Bulkhead,
@@ -159,7 +159,7 @@ struct Places {
     came: u64,
     refused: u64,
     line: BTreeMap<Turn, CallId>,
-    /// Who had to leave the line; their end frees no place.
+    /// The calls displaced from the queue. They hold no slot, so settling them frees none.
     left: Vec<CallId>,
 }
 
@@ -202,7 +202,7 @@ impl Policy for Places {
             self.left.swap_remove(index);
         } else if self.line.remove(&(std::cmp::Reverse(call.priority), call.memo.span.as_nanos())).is_none() {
             match self.line.pop_first() {
-                // The place goes from one to the other.
+                // Hand the slot directly to the next queued call.
                 Some((_, next)) => call.effects.push(Effect::Frees(next, None)),
                 None => self.taken -= 1,
             }

@@ -18,7 +18,7 @@ impl Settings for Bundle {
 
     forward_check!();
 
-    /// Panics: there is nothing to build but what the name stands for.
+    /// Panics, because a bundle must be expanded into its policies before they are built.
     fn build(&self) -> Box<dyn Policy> {
         unreachable!("{:?} stands for other policies", self.0)
     }

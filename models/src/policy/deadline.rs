@@ -34,7 +34,7 @@ impl Settings for Deadline {
 
 impl Policy for Deadline {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
-        // Kept for what is outside this layer: a retry around it gives each attempt its own limit.
+        // Save the outer deadline for `settle` to restore, so that an outer retry gives each attempt its own limit.
         call.memo.span = call.deadline.since(Time::ZERO);
         *call.deadline = (*call.deadline).min(now + self.0);
         let left = call.deadline.since(now);

@@ -40,9 +40,9 @@ impl Default for Hedge {
     }
 }
 
-/// More attempts than anyone wants; a backstop against typing errors.
+/// A generous upper limit on `attempts`, to catch typing errors.
 const ATTEMPTS_MAX: u16 = 100;
-/// Calls from which is learnt how long they take.
+/// The number of calls from which each latency percentile is estimated.
 const LESSON: u64 = 1_000;
 
 impl Settings for Hedge {
@@ -79,13 +79,13 @@ impl Settings for Hedge {
 #[derive(Clone)]
 struct Hedging {
     settings: Hedge,
-    /// Not known until there was a first lesson.
+    /// The hedging delay. If it is not configured, it is `None` until the first estimate.
     after: Option<SimDuration>,
     hedges: u64,
     seen: Histogram,
 }
 
-/// Attempts that were made, and those of them that are under way.
+/// The number of attempts made for a call, and how many of them are in flight.
 #[derive(Clone, Copy)]
 struct Attempts {
     made: u16,

@@ -348,14 +348,14 @@ crate::plugin::open_strategies! {
 }
 
 impl CallPolicy {
-    /// The running policy around the calls of all who make them.
+    /// Builds the policy for a call site, with one instance per caller if the settings require that.
     pub fn for_all_callers(&self) -> Box<dyn Policy> {
         let policy = self.build();
         if self.is_per_caller() { Box::new(per_caller::PerCaller::new(policy)) } else { policy }
     }
 }
 
-/// Half and twice a `limit` of that name.
+/// The candidate changes that halve and double the `limit` of the policy called `name`.
 fn other_limits(name: &str, limit: SimDuration) -> [CandidateChange; 2] {
     let lever = |span| {
         CandidateChange::new("", format!("{name}(\"{span}\")"), format!("set the {} to {span}", name.to_lowercase()))
@@ -363,7 +363,7 @@ fn other_limits(name: &str, limit: SimDuration) -> [CandidateChange; 2] {
     [limit / 2, limit * 2].map(lever)
 }
 
-/// A span after which a call ends.
+/// Checks that a timeout is longer than zero.
 fn check_limit(limit: SimDuration) -> Result<(), SettingsError> {
     match limit {
         SimDuration::ZERO => Err(SettingsError::new(format_args!("must be longer than 0s"))),

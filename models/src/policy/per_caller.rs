@@ -16,7 +16,7 @@ use crate::outcome::{ErrorDetail, Outcome};
 #[derive(Clone)]
 pub(super) struct PerCaller {
     new: Box<dyn Policy>,
-    /// By the caller's number.
+    /// The instances, indexed by caller number.
     own: Vec<Option<Box<dyn Policy>>>,
 }
 
@@ -25,7 +25,7 @@ impl PerCaller {
         PerCaller { new: policy, own: Vec::new() }
     }
 
-    /// Somebody calls for the first time.
+    /// Creates the instance for a caller's first call.
     #[cold]
     fn meet(&mut self, caller: usize) {
         if caller >= self.own.len() {
@@ -61,7 +61,7 @@ impl Policy for PerCaller {
         self.of(call).wake(now, call)
     }
 
-    /// Of all callers together.
+    /// Sums the metrics of all callers.
     fn report(&self) -> Option<Report> {
         let new = self.new.report()?;
         Some(

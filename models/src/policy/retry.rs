@@ -98,7 +98,7 @@ pub enum Memory {
     PerClient,
 }
 
-/// More attempts than anyone wants; a backstop against typing errors.
+/// A generous upper limit on `attempts`, to catch typing errors.
 const ATTEMPTS_MAX: u32 = 1_000;
 
 impl Default for Retry {
@@ -132,8 +132,8 @@ impl Default for Retry {
 }
 
 impl Retry {
-    /// The wait before retry number `retry` (from 1). `last` is what the jitter remembers: zero
-    /// before the first wait, and then the last one.
+    /// Returns the backoff before retry number `retry` (from 1). `last` holds the previous backoff for decorrelated
+    /// jitter, and is zero before the first retry.
     pub fn wait(&self, retry: u32, last: &mut SimDuration, draws: &mut impl Draw) -> SimDuration {
         let plain = match retry {
             0 | 1 => self.first,
@@ -262,14 +262,14 @@ struct Retrying {
     settings: Retry,
     retried: [bool; Outcome::ALL.len()],
     last_by_client: Vec<SimDuration>,
-    /// The budget of all, or by client.
+    /// The retry budgets: a single shared one, or one per client.
     purses: Vec<BudgetBalance>,
     retries: u64,
     over_budget: u64,
 }
 
 impl Retrying {
-    /// What a call may spend, if that is limited.
+    /// Returns the balance of the retry budget that applies to `client`, if a budget is configured.
     fn purse(&mut self, client: u32) -> Option<&mut BudgetBalance> {
         let budget = self.settings.budget?;
         let index = if self.settings.memory == Memory::PerClient { client as usize } else { 0 };

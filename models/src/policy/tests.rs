@@ -9,7 +9,7 @@ use super::{Admit, Budget, Bulkhead, CallContext, CallState, Effect, Jitter, Ret
 use crate::ids::CallId;
 use crate::outcome::Outcome;
 
-/// A call that passes one layer.
+/// The state of a test call through a single policy layer.
 pub(super) struct Passing {
     id: CallId,
     priority: u8,
@@ -32,7 +32,7 @@ impl Passing {
     }
 }
 
-/// Instants, each some milliseconds after the one before.
+/// Generates non-decreasing call times in milliseconds.
 fn instants() -> impl Strategy<Value = Vec<u64>> {
     collection::vec(0u64..60, 0..400).prop_map(|steps| {
         let mut now = 0;
@@ -73,7 +73,7 @@ proptest! {
     fn a_token_bucket_is_a_number_that_grows(asked in instants(), size in 1u32..9, between in 1u64..100) {
         let rate = Rate::per_second(1_000.0 / between as f64);
         let mut bucket = TokenBucket { rate, size: Some(size) }.build();
-        // In milliseconds' worth of tokens, so that nothing is rounded; what is within one of a token may go either way.
+        // The level is in milliseconds of refill, to avoid rounding. At exactly one token, either result is accepted.
         let (mut level, mut last) = (u64::from(size) * between, 0);
         for now in asked {
             level = (level + now - last).min(u64::from(size) * between);
@@ -91,7 +91,7 @@ proptest! {
         steps in collection::vec((any::<bool>(), 0u8..4, 0usize..100), 0..300), at_once in 1u32..4, queue in 0u32..5,
     ) {
         let mut bulkhead = Bulkhead { at_once, queue, ..Bulkhead::default() }.build();
-        // Who is inside, and who waits in the order in which they came.
+        // The reference model: the admitted calls, and the queued calls in order of arrival.
         let (mut inside, mut line, mut number) = (Vec::<Passing>::new(), Vec::<Passing>::new(), 0);
         for (comes, priority, which) in steps {
             let (mut told, mut freed) = (Vec::new(), Vec::new());

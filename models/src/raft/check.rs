@@ -23,39 +23,39 @@ use super::member::{Input, Member, Output, Role};
 use crate::support::labelled::labelled;
 
 labelled! {
-    /// What must hold.
+    /// A property that Raft guarantees.
     pub enum Rule {
         /// A term has one leader at most.
         ElectionSafety = "election safety",
         /// A leader never changes or removes entries of its log.
         LeaderAppendOnly = "leader append-only",
-        /// Where two logs have an entry of the same place and term, they are the same up to there.
+        /// If two logs have an entry with the same index and term, they are identical up to that entry.
         LogMatching = "log matching",
-        /// What was committed is in the logs of all later leaders.
+        /// A committed entry is in the logs of all later leaders.
         LeaderCompleteness = "leader completeness",
-        /// Nobody commits another entry at the same place.
+        /// No two members commit different entries at the same index.
         StateMachineSafety = "state machine safety",
-        /// What is committed is on the disks of a quorum.
+        /// A committed entry is on the disks of a quorum.
         CommittedOnQuorum = "committed on a quorum",
-        /// Term, commit and applied never go back while a member lives, and applied <= committed <= last.
+        /// A running member's term, commit index and applied index never decrease, and applied <= committed <= last.
         Order = "order",
-        /// What a client was told to be done is committed.
+        /// Every write acknowledged to a client is committed.
         Acknowledged = "acknowledged writes",
-        /// All that clients saw could have happened one after another.
+        /// The history of client operations is linearizable.
         Linearizable = "linearizability",
-        /// Once nothing is broken any more, there is a leader, and everybody catches up.
+        /// Once all faults are cleared, a leader is elected and all members catch up.
         Liveness = "liveness",
     }
 }
 
-/// A promise that was broken.
+/// A violation of a Raft guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Which one.
+    /// The violated property.
     pub rule: Rule,
-    /// When.
+    /// The time of the violation.
     pub at: Time,
-    /// By whom and how.
+    /// A description that names the members and entries involved.
     pub what: String,
 }
 
@@ -65,7 +65,7 @@ impl fmt::Display for Violation {
     }
 }
 
-/// What was last seen of a member.
+/// The last observed state of a member.
 #[derive(Clone, Copy, Debug, Default)]
 struct Seen {
     term: Term,
@@ -73,11 +73,11 @@ struct Seen {
     applied: Index,
     last: Index,
     leads: bool,
-    /// Who belongs to the group by its log, and since which entry.
+    /// The latest configuration in the member's log, and the index of its entry.
     configuration: (Index, Configuration),
 }
 
-/// An entry as it was first seen at its place, and the term of the one that is committed there.
+/// The first entry observed at an index, and the term of the entry committed there, if any.
 #[derive(Clone, Copy, Debug)]
 struct Known {
     entry: Entry,
@@ -85,32 +85,32 @@ struct Known {
     committed: Option<Term>,
 }
 
-/// Watches a group.
+/// An observer that checks the safety properties of a Raft group.
 #[derive(Clone, Debug, Default)]
 pub struct Checks {
     members: Vec<Seen>,
     leaders: BTreeMap<Term, MemberId>,
-    /// Entries by their place, from `first` on; what all have committed long ago is forgotten.
+    /// The entries by index, starting at `first`. Old entries that all members have committed are discarded.
     known: VecDeque<Known>,
     first: Index,
-    /// Those that others had at the same place in other terms.
+    /// The entries observed at the same indices with other terms.
     others: BTreeMap<(Index, Term), (Entry, Term)>,
-    /// The last entry that anybody committed, and the latest term in which that was done.
+    /// The highest index that any member has committed, and the latest term in which it advanced.
     committed: Index,
     committed_in: Term,
     violation: Option<Violation>,
 }
 
-/// How many committed entries are remembered before a look at which can be forgotten.
+/// The number of stored entries above which old ones are discarded.
 const FORGET_EVERY: usize = 4_096;
 
 impl Checks {
-    /// The first promise that was broken, if any was.
+    /// Returns the first violation, if any.
     pub fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
     }
 
-    /// A client was told that its command is done, which was entry `index`.
+    /// Checks that a command acknowledged to a client is committed as entry `index`.
     pub fn acknowledged(&mut self, now: Time, index: Index, command: u64) {
         let is_committed = index <= self.committed;
         let known = index.checked_sub(self.first).and_then(|place| self.known.get(place as usize));
@@ -125,21 +125,21 @@ impl Checks {
         }
     }
 
-    /// Something else was seen to be broken.
+    /// Records a violation, unless an earlier one has been recorded.
     pub fn report(&mut self, at: Time, rule: Rule, what: impl FnOnce() -> String) {
         if self.violation.is_none() {
             self.violation = Some(Violation { rule, at, what: what() });
         }
     }
 
-    /// Somebody begins to lead.
+    /// Checks election safety and leader completeness when a member becomes leader.
     fn elected(&mut self, now: Time, member: &Member) {
         let (id, term) = (member.id(), member.term());
         let first = *self.leaders.entry(term).or_insert(id);
         if first != id {
             self.report(now, Rule::ElectionSafety, || format!("{first} and {id} lead in term {term}"));
         }
-        // One who was elected before that commit, and finds out only now, cannot have it.
+        // Exempt a stale leader, which won an election before that commit but learns of it only now.
         if term > self.committed_in
             && let Some(Known { committed: Some(committed), .. }) = self.known(self.committed).copied()
             && self.committed > member.log().start().index
@@ -154,7 +154,7 @@ impl Checks {
         self.known.get(index.checked_sub(self.first)? as usize)
     }
 
-    /// The member has written the last `count` entries of its log.
+    /// Checks log matching for the last `count` entries of the member's log, which it has just written.
     fn written(&mut self, now: Time, member: &Member, count: u64) {
         let log = member.log();
         let from = log.last_index() - count;
@@ -188,7 +188,7 @@ impl Checks {
         }
     }
 
-    /// The member knows that more is committed than before.
+    /// Checks the entries that the member has newly committed.
     fn committed(&mut self, now: Time, hosts: &[Host], member: &Member, seen: &Seen) {
         let log = member.log();
         for index in (seen.commit + 1).max(log.start().index).max(self.first)..=member.commit() {
@@ -210,7 +210,7 @@ impl Checks {
             if before == after {
                 self.check_quorum(now, hosts, member, member.commit(), &before);
             } else {
-                // Old and new voters have agreed in this very step, and the new ones have gone on alone.
+                // The joint configuration committed in this step, so later entries need only the new voters.
                 self.check_quorum(now, hosts, member, since.min(member.commit()), &before);
                 self.check_quorum(now, hosts, member, member.commit(), &after);
             }

@@ -16,10 +16,10 @@ use super::log::Index;
 pub struct MemberId(pub u8);
 
 impl MemberId {
-    /// How many ids there are.
+    /// The number of possible member IDs.
     pub const LIMIT: usize = 32;
 
-    /// Its place in lists that have one for each id.
+    /// Returns the index into per-member lists.
     pub const fn index(self) -> usize {
         self.0 as usize
     }
@@ -36,61 +36,61 @@ impl fmt::Display for MemberId {
 pub struct Members(u32);
 
 impl Members {
-    /// Nobody.
+    /// The empty set.
     pub const NONE: Members = Members(0);
 
-    /// Those with the ids below `count`.
+    /// Returns the set of all IDs below `count`.
     pub fn first(count: usize) -> Members {
         (0..count as u8).map(MemberId).collect()
     }
 
-    /// Whether `id` is one of them.
+    /// Whether the set contains `id`.
     pub const fn contains(self, id: MemberId) -> bool {
         self.0 >> id.0 & 1 == 1
     }
 
-    /// These and `id`.
+    /// Returns the set with `id` added.
     #[must_use]
     pub fn with(self, id: MemberId) -> Members {
         assert!(id.index() < MemberId::LIMIT, "member {id} is one too many");
         Members(self.0 | 1 << id.0)
     }
 
-    /// These but for `id`.
+    /// Returns the set with `id` removed.
     #[must_use]
     pub const fn without(self, id: MemberId) -> Members {
         Members(self.0 & !(1 << id.0))
     }
 
-    /// These but for `others`.
+    /// Returns the set with all of `others` removed.
     #[must_use]
     pub const fn without_all(self, others: Members) -> Members {
         Members(self.0 & !others.0)
     }
 
-    /// Those in either set.
+    /// Returns the union of the two sets.
     #[must_use]
     pub const fn or(self, others: Members) -> Members {
         Members(self.0 | others.0)
     }
 
-    /// Those in both sets.
+    /// Returns the intersection of the two sets.
     #[must_use]
     pub const fn and(self, others: Members) -> Members {
         Members(self.0 & others.0)
     }
 
-    /// How many.
+    /// Returns the number of members.
     pub const fn len(self) -> usize {
         self.0.count_ones() as usize
     }
 
-    /// Whether there is nobody.
+    /// Whether the set is empty.
     pub const fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// Each of them, in ascending order.
+    /// Iterates over the members in ascending order.
     pub fn iter(self) -> impl Iterator<Item = MemberId> {
         let mut left = self.0;
         std::iter::from_fn(move || {
@@ -116,14 +116,14 @@ impl fmt::Display for Members {
     }
 }
 
-/// Who votes and who learns.
+/// The membership of a group: its voters and learners.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Configuration {
-    /// Those who vote, and will.
+    /// The voters, or the new voters during a membership change.
     pub voters: Members,
-    /// Those who voted before, while the group changes from them to `voters`; nobody otherwise.
+    /// The old voters during a membership change. Otherwise empty.
     pub outgoing: Members,
-    /// Those who get the log without a vote. One who is in `outgoing` as well still votes there.
+    /// The members that receive the log but do not vote. A learner that is also in `outgoing` still votes there.
     pub learners: Members,
 }
 
@@ -138,12 +138,12 @@ impl Configuration {
         !self.outgoing.is_empty()
     }
 
-    /// All who vote.
+    /// Returns all voters, both new and outgoing.
     pub const fn electorate(&self) -> Members {
         self.voters.or(self.outgoing)
     }
 
-    /// All who get the log.
+    /// Returns all members that receive the log: voters and learners.
     pub const fn members(&self) -> Members {
         self.electorate().or(self.learners)
     }
@@ -157,7 +157,7 @@ impl Configuration {
     /// The highest value that a quorum has reached, where `reached` says how far each voter is.
     pub fn reached_by_quorum<T: Ord + Copy + Default>(&self, reached: impl Fn(MemberId) -> T) -> T {
         let by_majority = |voters: Members| {
-            // Kept in order while it grows: groups are small.
+            // Insertion sort, because groups are small.
             let mut values = [T::default(); MemberId::LIMIT];
             for (count, id) in voters.iter().enumerate() {
                 let value = reached(id);
@@ -168,7 +168,7 @@ impl Configuration {
                 }
                 values[place] = value;
             }
-            // Of five, the third lowest is reached by three.
+            // The lower median: with five voters, three have reached the third-lowest value.
             values[voters.len().saturating_sub(1) / 2]
         };
         match self.outgoing.is_empty() {
@@ -191,7 +191,7 @@ impl fmt::Display for Configuration {
     }
 }
 
-/// Configurations by the index of the entry that brought them, for as long as that entry could still be taken back.
+/// The configurations in the log with the indices of their entries, kept so that a truncation can revert them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Configurations(Vec<(Index, Configuration)>);
 
@@ -209,23 +209,23 @@ impl Configurations {
         self.0.push((index, configuration));
     }
 
-    /// The one in force at `index`.
+    /// The configuration in force at `index`.
     pub(super) fn at(&self, index: Index) -> Configuration {
         self.0.iter().rfind(|(since, _)| *since <= index).expect("what is older is in the snapshot").1
     }
 
-    /// Whether `id` votes in one that may be in force when all is committed up to `commit`.
+    /// Whether `id` is a voter in the configuration at `commit` or in any later one.
     pub(super) fn may_vote(&self, id: MemberId, commit: Index) -> bool {
         let committed = self.0.iter().rposition(|(since, _)| *since <= commit).unwrap_or(0);
         self.0[committed..].iter().any(|(_, configuration)| configuration.electorate().contains(id))
     }
 
-    /// Takes back those that came after `index`.
+    /// Removes the configurations added after `index`.
     pub(super) fn truncate(&mut self, index: Index) {
         self.0.retain(|(since, _)| *since <= index);
     }
 
-    /// Forgets those that were over before `index`.
+    /// Discards the configurations that had been superseded by `index`.
     pub(super) fn compact(&mut self, index: Index) {
         let over = self.0.iter().filter(|(since, _)| *since <= index).count().saturating_sub(1);
         self.0.drain(..over);
@@ -243,7 +243,7 @@ mod tests {
         assert!(joint.is_quorum(members(&[0, 1, 3])));
         assert!(!joint.is_quorum(members(&[1, 2, 3])) && !joint.is_quorum(members(&[0, 3, 4])));
         let reached = [7, 3, 5, 9, 1u64];
-        // Of 7, 9 and 1 two have 7; of 7, 3 and 5 two have 5.
+        // A majority of the new voters (7, 9, 1) has reached 7, and a majority of the old ones (7, 3, 5) has reached 5.
         assert_eq!(joint.reached_by_quorum(|id| reached[id.index()]), 5);
         assert!(!Configuration::default().is_quorum(members(&[0])), "a member that knows no group elects nobody");
     }

@@ -41,30 +41,31 @@ use super::message::Message;
 use super::settings::Settings;
 use crate::support::slots::{SlotId, Slots};
 
-/// What a group is like.
+/// The settings of a simulated Raft group, including its network and disks.
 #[derive(Clone, Debug, PartialEq)]
 pub struct GroupSettings {
-    /// How many members it begins with; those that join later need an id below this as well.
+    /// The number of members to create, including those that join the group later.
     pub members: usize,
-    /// How many of them vote in the beginning; the others wait to be told that they belong to it.
+    /// The number of initial voters. The other members wait to be added to the group.
     pub voters: usize,
-    /// What the members are set to.
+    /// The Raft settings of every member.
     pub raft: Settings,
-    /// How long a message takes.
+    /// The one-way latency of a message.
     pub delay: Distribution,
-    /// The share of messages that are lost.
+    /// The fraction of messages that are lost.
     pub loss: f64,
-    /// The share of messages that arrive twice.
+    /// The fraction of messages that arrive twice.
     pub duplicates: f64,
     /// Whether messages from one member to another arrive in order, as through one connection.
     pub ordered: bool,
     /// How long it takes to hand a write to the operating system.
     pub write: Distribution,
-    /// How long it takes until the disk has it.
+    /// The time to sync a write to disk.
     pub sync: Distribution,
-    /// Whether heartbeats of a group at rest are left out. It assumes that none of them takes as long as an election timeout.
+    /// Whether an idle group's heartbeats are skipped. This assumes that no heartbeat takes as long as an election
+    /// timeout.
     pub rests: bool,
-    /// The same for a candidate's vote for itself, where that was measured apart.
+    /// The sync time of a candidate's vote for itself, if it was measured separately from `sync`.
     pub sync_candidate: Option<Distribution>,
 }
 
@@ -87,22 +88,22 @@ impl Default for GroupSettings {
     }
 }
 
-/// Sees each step of each member, and changes nothing.
+/// A read-only observer of every step of every member.
 pub trait Watch {
-    /// `input` is about to happen to the member.
+    /// Called before a member handles an input.
     fn before(&mut self, _now: Time, _member: &Member, _input: &Input<'_>) {}
 
-    /// It has happened to the member `id`, with these outputs.
+    /// Called after a member has handled an input, with the outputs that it produced.
     fn after(&mut self, _now: Time, _hosts: &[Host], _id: MemberId, _outputs: &[Output]) {}
 
-    /// The member has died; its disk is what is left of it.
+    /// Called after a member has crashed, when it holds only the state that survived on disk.
     fn crashed(&mut self, _now: Time, _member: &Member, _loss: Loss) {}
 }
 
-/// Nobody watches.
+/// The observer that does nothing.
 impl Watch for () {}
 
-/// Somebody may.
+/// An optional observer.
 impl<W: Watch> Watch for Option<Box<W>> {
     #[inline]
     fn before(&mut self, now: Time, member: &Member, input: &Input<'_>) {
@@ -125,7 +126,7 @@ impl<W: Watch> Watch for Option<Box<W>> {
     }
 }
 
-/// Both do.
+/// A pair of observers, which are called in order.
 impl<A: Watch, B: Watch> Watch for (A, B) {
     fn before(&mut self, now: Time, member: &Member, input: &Input<'_>) {
         self.0.before(now, member, input);
@@ -151,7 +152,7 @@ enum Event {
     Synced { id: MemberId, write: WriteId },
 }
 
-/// What a disk does.
+/// A kind of disk operation.
 #[derive(Clone, Copy, Debug)]
 enum Disk {
     Write,
@@ -166,12 +167,12 @@ struct Parcel {
     message: Message,
 }
 
-/// A clock that may go wrong: what it shows since some instant, and how fast it runs.
+/// A member's clock, which can be skewed and can drift. It read `showed` at simulated time `since`.
 #[derive(Clone, Copy, Debug)]
 struct Clock {
     since: Time,
     showed: Time,
-    /// Seconds that it counts in a second.
+    /// Clock seconds per simulated second.
     rate: f64,
 }
 
@@ -193,7 +194,7 @@ impl Clock {
         (self.showed, self.since) = (self.shows(now), now + span);
     }
 
-    /// When it will show `time`, or a little later.
+    /// The simulated time at which the clock reads `time`, rounded up.
     #[inline]
     fn when(&self, time: Time) -> Time {
         match self.rate == 1.0 {
@@ -210,44 +211,44 @@ pub struct Host {
     is_up: bool,
     clock: Clock,
     wake: Option<EventHandle>,
-    /// By how much its disk is slower than it should be.
+    /// The factor applied to the duration of disk operations.
     disk_slowness: f64,
     main_loop: MainLoop,
 }
 
 impl Host {
-    /// The member; if it is down, what is left of it.
+    /// Returns the member. While it is down, this is the state that survived the crash.
     #[inline]
     pub fn member(&self) -> &Member {
         &self.member
     }
 
-    /// Whether it runs.
+    /// Whether the member is running.
     #[inline]
     pub fn is_up(&self) -> bool {
         self.is_up
     }
 }
 
-/// Members and what is between them. A clone goes on as the original does.
+/// The members of a Raft group and the network between them. A clone behaves exactly like the original.
 #[derive(Clone, Debug)]
 pub struct Group<W = ()> {
     hosts: Vec<Host>,
     now: Time,
     queue: Queue<Event>,
     mail: Slots<Option<Parcel>>,
-    /// What the owner has to do, in order.
+    /// The outputs that the owner has yet to handle, in order.
     for_owner: std::collections::VecDeque<(MemberId, Output)>,
     outputs: Vec<Output>,
     network: Network,
-    /// How long disks take for each of [`Disk`].
+    /// The duration of each [`Disk`] operation.
     disks: [Sampler; 3],
     disk_draws: RequestRng,
     /// Whether a member's main loop waits for its syncs.
     blocks_on_sync: bool,
     rests: bool,
     heartbeat: SimDuration,
-    /// When the first heartbeat was left out, if the group rests.
+    /// The time of the first skipped heartbeat, while the group is idle.
     resting: Option<Time>,
     watch: W,
 }
@@ -258,9 +259,9 @@ struct Network {
     loss: f64,
     duplicates: f64,
     draws: RequestRng,
-    /// Whom each member cannot reach.
+    /// For each member, the members that it cannot reach.
     cut: Vec<Members>,
-    /// What a message takes longer from one to another: a row for each sender.
+    /// The extra latency between each pair of members, with one row per sender.
     distances: Vec<SimDuration>,
     /// When the last message of each pair arrives, where messages stay in order.
     arrivals: Vec<Time>,
@@ -334,7 +335,7 @@ impl<W: Watch> Group<W> {
         group
     }
 
-    /// The present.
+    /// Returns the current simulated time.
     pub fn now(&self) -> Time {
         self.now
     }
@@ -344,28 +345,28 @@ impl<W: Watch> Group<W> {
         &self.hosts
     }
 
-    /// A member.
+    /// Returns the member with this ID.
     pub fn member(&self, id: MemberId) -> &Member {
         &self.hosts[id.index()].member
     }
 
-    /// Who leads: of several that think so, the one that is right.
+    /// Returns the leader. If several running members claim to lead, it is the one with the highest term.
     pub fn leader(&self) -> Option<MemberId> {
         let leads = |host: &&Host| host.is_up && host.member.role() == Role::Leader;
         self.hosts.iter().filter(leads).max_by_key(|host| host.member.term()).map(|host| host.member.id())
     }
 
-    /// Who watches.
+    /// Returns the observer.
     pub fn watch(&self) -> &W {
         &self.watch
     }
 
-    /// Who watches, to be told of what the group does not know.
+    /// Returns the observer mutably, so that the owner can report events that the group cannot see.
     pub fn watch_mut(&mut self) -> &mut W {
         &mut self.watch
     }
 
-    /// Who watched, at the end.
+    /// Consumes the group and returns its observer.
     pub fn into_watch(self) -> W {
         self.watch
     }
@@ -382,7 +383,7 @@ impl<W: Watch> Group<W> {
 
     // ---- Running
 
-    /// Runs until there is something for the owner to do, and returns it; or until `end`, and returns nothing.
+    /// Runs until an output needs the owner, and returns it. Returns `None` on reaching `end`.
     #[inline]
     pub fn next(&mut self, end: Time) -> Option<(MemberId, Output)> {
         loop {
@@ -395,7 +396,7 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Lets the next event happen, if it is due at `end` or before; otherwise it is `end`.
+    /// Handles the next event if it is due by `end`. Otherwise advances the time to `end` and returns false.
     #[inline]
     fn turn(&mut self, end: Time) -> bool {
         let next = self.queue.pop_until(end);
@@ -409,7 +410,7 @@ impl<W: Watch> Group<W> {
         next.is_some()
     }
 
-    /// Runs until `end` with an owner that applies at once and cares for nothing else.
+    /// Runs until `end`, applying committed entries immediately and ignoring the other outputs.
     pub fn run_until(&mut self, end: Time) {
         while let Some((id, output)) = self.next(end) {
             if let Output::Apply(index) = output {
@@ -418,14 +419,14 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Runs event by event as long as `go_on` says so, for whoever has nothing to apply.
+    /// Handles events while `go_on` returns true, discarding the outputs for the owner.
     pub fn run_while(&mut self, mut go_on: impl FnMut(&Self) -> bool) {
         while go_on(self) && self.turn(Time::MAX) {
             self.for_owner.clear();
         }
     }
 
-    /// When something happens next, at the earliest.
+    /// Returns the earliest time of the next event or output.
     pub fn next_at(&mut self) -> Time {
         match self.for_owner.is_empty() {
             true => self.queue.next_at(),
@@ -481,7 +482,7 @@ impl<W: Watch> Group<W> {
     /// Whether nothing would happen now but a round of heartbeats of `leader`.
     fn is_at_rest(&self, leader: MemberId) -> bool {
         let member = self.member(leader);
-        // Nothing may be under way but the wishes to be woken.
+        // The only pending events must be the members' timers.
         let wishes = self.hosts.iter().filter(|host| host.wake.is_some()).count();
         if member.role() != Role::Leader || self.queue.len() > wishes || self.network.loss > 0.0 {
             return false;
@@ -509,7 +510,7 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Ends a rest: members learn of the last heartbeat that was left out.
+    /// Leaves idle mode, and updates the members as if the last skipped heartbeat had been sent.
     fn rouse(&mut self) {
         let Some(since) = self.resting.take() else { return };
         let every = self.heartbeat.as_nanos();
@@ -520,7 +521,7 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Lets something happen to a member now; nothing happens to one that is down.
+    /// Passes an input to a member at the current time. A member that is down ignores it.
     pub fn step(&mut self, id: MemberId, input: Input<'_>) {
         self.rouse();
         let mut next = Some(input);
@@ -559,7 +560,7 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// How long a member's disk takes.
+    /// Samples the duration of a disk operation on a member.
     fn disk(&mut self, id: MemberId, what: Disk) -> SimDuration {
         let span = self.disks[what as usize].draw(&mut self.disk_draws);
         match self.hosts[id.index()].disk_slowness {
@@ -591,7 +592,7 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    // ---- What can go wrong
+    // ---- Fault injection
 
     /// Starts a member that is down.
     pub fn start(&mut self, id: MemberId) {
@@ -603,7 +604,7 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Kills a member. What the owner was still to do for it is void.
+    /// Crashes a member, and discards its outputs that the owner has not handled.
     pub fn crash(&mut self, id: MemberId, loss: Loss) {
         self.rouse();
         let host = &mut self.hosts[id.index()];
@@ -623,13 +624,13 @@ impl<W: Watch> Group<W> {
         self.watch.crashed(self.now, &self.hosts[id.index()].member, loss);
     }
 
-    /// Whom `from` cannot reach from now on; messages under way to them are lost.
+    /// Sets the members that `from` cannot reach. Messages in flight to them are lost.
     pub fn cut(&mut self, from: MemberId, to: Members) {
         self.rouse();
         self.network.cut[from.index()] = to;
     }
 
-    /// Only members of the same part reach each other; who is in none reaches nobody.
+    /// Partitions the network into `parts`. A member that is in no part is isolated.
     pub fn partition(&mut self, parts: &[Members]) {
         let all = Members::first(self.hosts.len());
         for id in all.iter() {
@@ -638,31 +639,31 @@ impl<W: Watch> Group<W> {
         }
     }
 
-    /// Everybody reaches everybody again.
+    /// Removes all network partitions.
     pub fn heal(&mut self) {
         self.network.cut.fill(Members::NONE);
     }
 
-    /// How long messages take from now on, and the shares of them that are lost or arrive twice.
+    /// Sets the message latency, and the fractions of messages that are lost or duplicated.
     pub fn set_links(&mut self, delay: &Distribution, loss: f64, duplicates: f64) {
         self.rouse();
         self.network.delay = delay.sampler(&Recordings::default());
         (self.network.loss, self.network.duplicates) = (loss, duplicates);
     }
 
-    /// What a message takes longer between two members, in both directions.
+    /// Sets the extra latency between two members, in both directions.
     pub fn set_distance(&mut self, one: MemberId, other: MemberId, distance: SimDuration) {
         let count = self.hosts.len();
         self.network.distances[one.index() * count + other.index()] = distance;
         self.network.distances[other.index() * count + one.index()] = distance;
     }
 
-    /// A member's disk takes so many times as long as it should.
+    /// Multiplies the duration of a member's disk operations by `slowness`.
     pub fn slow_disk(&mut self, id: MemberId, slowness: f64) {
         self.hosts[id.index()].disk_slowness = slowness;
     }
 
-    /// Sets a member's clock to `shows`, from where it counts `rate` seconds in a second.
+    /// Sets a member's clock to `shows`, after which it advances `rate` seconds per simulated second.
     ///
     /// # Panics
     /// If `rate` is not positive.
@@ -677,7 +678,7 @@ impl<W: Watch> Group<W> {
         self.step(id, Input::Wake);
     }
 
-    /// What a member's clock shows.
+    /// Returns the time on a member's clock.
     pub fn clock(&self, id: MemberId) -> Time {
         self.hosts[id.index()].clock.shows(self.now)
     }

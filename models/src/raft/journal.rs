@@ -21,17 +21,17 @@ use super::log::{Entry, Index, Log, Term};
 /// The number of a write to the disk of one member, from 1.
 pub type WriteId = u64;
 
-/// What a crash takes.
+/// The kind of crash, which determines the writes that are lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Loss {
-    /// The program died: what it had handed to the operating system is there.
+    /// A process crash: writes already handed to the operating system survive.
     Process,
-    /// The machine died: only what was synced is there.
+    /// A power failure: only synced writes survive.
     Power,
-    /// The same, but so many entries of the write after that had reached the disk.
+    /// A power failure with a torn write: this many entries of the first unsynced write also survive.
     Torn(u32),
-    /// The disk is empty. The member has forgotten what it promised, so it must be taken out of the group before it comes
-    /// back: one that votes twice can elect two leaders.
+    /// The disk is lost. The member has forgotten its votes, so it must be removed from the group before it restarts.
+    /// Otherwise it could vote twice in a term and elect two leaders.
     Disk,
 }
 
@@ -46,19 +46,19 @@ pub(super) struct Ballot {
 #[derive(Clone, Debug)]
 pub(super) struct Undo {
     pub(super) ballot: Ballot,
-    /// The log up to here was left as it was.
+    /// The last index that the write left unchanged.
     pub(super) kept: Index,
-    /// What came after that.
+    /// The entries after `kept` that the write removed.
     pub(super) removed: Vec<Entry>,
     /// The log that a snapshot took the place of.
     pub(super) replaced: Option<Box<Log>>,
 }
 
-/// The writes that are not safe yet.
+/// The writes that have not been synced yet.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Journal {
     undos: VecDeque<Undo>,
-    /// The last write that will survive anything; the next one is the first of `undos`.
+    /// The last synced write. The write after it is the first of `undos`.
     pub(super) synced: WriteId,
     /// The last write that the operating system has.
     pub(super) written: WriteId,
@@ -81,7 +81,7 @@ impl Journal {
         self.synced = write;
     }
 
-    /// Up to which entry the log would survive anything.
+    /// The highest log index that would survive a power failure.
     pub(super) fn safe(&self, log: &Log) -> Index {
         let replaced = self.undos.iter().any(|undo| undo.replaced.is_some());
         match replaced {
@@ -90,7 +90,7 @@ impl Journal {
         }
     }
 
-    /// Makes term, vote and log what the disk holds after a crash.
+    /// Rolls the term, vote and log back to what the disk holds after a crash.
     pub(super) fn recover(&mut self, loss: Loss, ballot: &mut Ballot, log: &mut Log) {
         let survives = match loss {
             Loss::Process => self.written,
@@ -101,7 +101,7 @@ impl Journal {
         while self.last() > survives {
             let undo = self.undos.pop_back().expect("what is not synced can be undone");
             let torn = match loss {
-                // Of a snapshot that is half there nothing is used, and a write without entries is there or not.
+                // A partly written snapshot is discarded, and a write without entries is atomic.
                 Loss::Torn(entries) if self.last() == survives && undo.replaced.is_none() => {
                     let added = (log.last_index() - undo.kept).min(u64::from(entries));
                     (added > 0).then(|| (*ballot, log.copy(undo.kept + 1, added as usize)))
@@ -125,7 +125,7 @@ impl Journal {
         self.restart(end);
     }
 
-    /// Forgets what was under way. Numbers go on, so that whatever the disk still says of earlier writes is no news.
+    /// Discards the pending writes. Write IDs keep counting up, so that late completions of earlier writes are ignored.
     pub(super) fn restart(&mut self, last: WriteId) {
         self.undos.clear();
         (self.synced, self.written) = (last, last);
@@ -140,7 +140,7 @@ mod tests {
     use super::*;
     use crate::raft::{Body, Payload};
 
-    /// A follower whose disk has three entries of term 1 and is told, in two writes, to replace the last by two of term 2.
+    /// A follower with three synced entries of term 1. Two unsynced writes replace the last with two entries of term 2.
     fn overwritten() -> Member {
         let configuration = Configuration::of(Members::first(3));
         let mut member = Member::new(MemberId(0), Settings::default(), configuration, RequestRng::new(1));

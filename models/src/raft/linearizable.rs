@@ -10,22 +10,23 @@
 
 use std::collections::BTreeSet;
 
-/// What a client asked and what it saw. Instants are any numbers that grow from one call or answer to the next.
+/// A client operation and its result. Timestamps can be any numbers that increase with each call and response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Operation<T> {
-    /// When it was called.
+    /// The timestamp of the call.
     pub called: u64,
-    /// When it was answered; [`u64::MAX`] if never: then it may have acted or not.
+    /// The timestamp of the response. [`u64::MAX`] if there was none, in which case it may or may not have taken
+    /// effect.
     pub answered: u64,
-    /// What it was, and what it answered.
+    /// The operation and its result.
     pub what: T,
 }
 
-/// How many beginnings of an order are looked at. Some histories have too many for any machine.
+/// The maximum number of prefixes to explore, because the search space of some histories is too large.
 const BUDGET: usize = 200_000;
 
-/// Whether `history` can be put in an order; `None` if that would take too long to find out. `act` says what an operation makes of a state, or `None` if it could not have
-/// been answered so in that state.
+/// Returns whether `history` is linearizable, or `None` if the search exceeds its budget. `apply` returns the state
+/// after an operation, or `None` if the operation's result is impossible in the given state.
 ///
 /// # Panics
 /// If the history is not in the order of calls.
@@ -60,11 +61,11 @@ pub fn is_linearizable<S: Clone + Ord, T>(
     Some(false)
 }
 
-/// A beginning of an order.
+/// A prefix of a linearization.
 struct Order<S> {
-    /// A bit for each operation that is in it.
+    /// The operations in the prefix, as a bit set.
     done: Vec<u64>,
-    /// How many of them were answered.
+    /// The number of operations in the prefix that received a response.
     answered: usize,
     state: S,
 }

@@ -85,14 +85,14 @@ impl EstimateSettings for EnvoyGradient {
     }
 }
 
-/// Windows at the lowest limit after which the time without a line is doubted.
+/// The number of consecutive windows at the minimum limit after which minRTT is measured again.
 const DOUBTED: u32 = 5;
 
-/// The time without a line is being measured.
+/// A minRTT measurement in progress.
 #[derive(Clone, Copy)]
 struct Measuring {
     since: Time,
-    /// The limit before.
+    /// The limit to restore after the measurement.
     before: u32,
 }
 
@@ -102,16 +102,16 @@ struct Controller {
     limit: u32,
     measures: Option<Measuring>,
     without_line: SimDuration,
-    /// How long calls took since the last change.
+    /// The latencies sampled since the last update.
     seen: Histogram,
     changes_at: Time,
     measures_at: Time,
-    /// Windows in a row with the lowest limit.
+    /// The number of consecutive windows at the minimum limit.
     at_least: u32,
 }
 
 impl Controller {
-    /// Does what has been due.
+    /// Performs the limit updates and starts the minRTT measurement that were due by `now`.
     fn catch_up(&mut self, now: Time) {
         while self.measures.is_none() && self.changes_at.min(self.measures_at) <= now {
             if self.measures_at <= self.changes_at {
@@ -120,7 +120,7 @@ impl Controller {
                 self.at_least = 0;
                 self.seen.clear();
             } else if self.seen.is_empty() {
-                // Nothing comes of windows without a call.
+                // Skip empty windows, which do not change the limit.
                 let interval = self.settings.interval;
                 let windows = now.min(self.measures_at).since(self.changes_at).as_nanos() / interval.as_nanos() + 1;
                 self.changes_at = self.changes_at + interval * windows;
@@ -166,7 +166,7 @@ impl Estimate for Controller {
         let Some(Measuring { since, before }) = self.measures else {
             return self.seen.record(sample.latency.as_nanos());
         };
-        // Who set out before knew a line.
+        // Ignore calls that started before the measurement, because they may have queued.
         if now < since + sample.latency {
             return;
         }

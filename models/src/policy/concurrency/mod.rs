@@ -36,7 +36,7 @@ pub trait Estimate: DynClone {
         false
     }
 
-    /// Returns the maximum number of calls in flight. It is called before each call is admitted; `draws` is that call's
+    /// Returns the maximum number of calls in flight. It is called before each call is admitted; `rng` is that call's
     /// random number generator.
     fn limit(&mut self, now: Time, draws: &mut RequestRng) -> u32;
 
@@ -142,7 +142,7 @@ impl Settings for AdaptiveConcurrency {
 #[derive(Clone)]
 struct Places {
     estimate: Box<dyn Estimate>,
-    /// When the last call came.
+    /// The limit when the latest call arrived.
     limit: u32,
     taken: u32,
     refused: u64,
@@ -165,7 +165,7 @@ impl Policy for Places {
         self.taken -= 1;
         let late = matches!(outcome, Outcome::Timeout | Outcome::DeadlineExceeded);
         let dropped = late || outcome.is_refusal() || outcome == Outcome::Throttled;
-        // A call that somebody further out gave up tells nothing.
+        // A call cancelled by an outer layer is not a sample.
         if dropped || outcome.is_ok() || (outcome.is_failure() && self.estimate.heeds_errors()) {
             let latency = now.since(Time::ZERO + call.memo.span);
             self.estimate.ended(now, Sample { latency, in_flight: call.memo.count, dropped }, call.draws);

@@ -119,10 +119,10 @@ impl EstimateSettings for Gradient2 {
     }
 }
 
-/// Calls of which a plain mean is made before they are weighted.
+/// The number of initial samples that are averaged without exponential weighting.
 const WARM_UP: u32 = 10;
 
-/// A mean that forgets.
+/// An exponentially weighted moving average.
 #[derive(Clone, Copy, Default)]
 struct Mean {
     count: u32,
@@ -160,11 +160,11 @@ impl Estimate for GradientLimit {
         let Gradient2 { min, max, smoothing, queue, tolerance, long_run, .. } = self.settings;
         let short = (sample.latency.as_nanos() as f64).max(1.0);
         let long = self.long.add(short, long_run);
-        // Far slower than now: that was an overload, which is forgotten sooner.
+        // A long-term average far above the current latency stems from a past overload, so decay it faster.
         if long / short > 2.0 {
             self.long.value *= 0.95;
         }
-        // Who does not use what he has learns nothing of where it ends.
+        // With less than half of the limit in use, the sample says nothing about the capacity.
         if f64::from(sample.in_flight) < self.limit / 2.0 {
             return;
         }
@@ -216,9 +216,9 @@ struct VegasLimit {
     settings: Vegas,
     limit: f64,
     fastest: Option<SimDuration>,
-    /// Since the fastest was forgotten.
+    /// The number of calls since the lowest latency was reset.
     calls: u64,
-    /// When it is forgotten next, as a share of the longest time; drawn when it is needed.
+    /// The random factor, from 0.5 to 1, on the interval until the next reset. It is sampled on demand.
     jitter: Option<f64>,
 }
 

@@ -4,12 +4,12 @@ use sim_core::{RequestRng, SimDuration, Time};
 
 use super::{Estimate, Sample};
 
-/// Calls that make a window.
+/// The minimum number of calls for a window to produce a sample.
 const CALLS: u32 = 10;
-/// Calls that are quicker than this have done nothing.
+/// Calls faster than this are ignored, because they did no real work.
 const QUICKEST: SimDuration = SimDuration::from_micros(100);
 
-/// An estimator that is told of windows.
+/// Wraps an estimator, and passes it one aggregated sample per window.
 #[derive(Clone)]
 pub(super) struct Windowed {
     estimate: Box<dyn Estimate>,

@@ -42,7 +42,7 @@ pub struct LeakyBucket {
     pub delay: Option<u32>,
 }
 
-/// From one call to the next.
+/// The interval between calls at `rate`.
 fn between(rate: Rate) -> SimDuration {
     SimDuration::from_secs(1).scale(1.0 / rate.as_per_second())
 }

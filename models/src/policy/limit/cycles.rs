@@ -53,17 +53,17 @@ impl LimitSettings for Cycles {
 pub struct Permits {
     settings: Cycles,
     cycle: u64,
-    /// Below zero, some of later cycles are taken.
+    /// The remaining permits. Negative if permits of later cycles are reserved.
     left: i64,
 }
 
 impl Permits {
-    /// All of the first cycle, which begins at [`Time::ZERO`].
+    /// Creates a limiter with all permits of the first cycle, which begins at [`Time::ZERO`].
     pub fn new(settings: Cycles) -> Permits {
         Permits { settings, cycle: 0, left: i64::from(settings.limit) }
     }
 
-    /// How long who asks now for so many waits; `None` refuses him.
+    /// Reserves `wanted` permits and returns the wait for them, or `None` if that would exceed the timeout.
     pub fn reserve(&mut self, now: Time, wanted: u32) -> Option<SimDuration> {
         let Cycles { limit, period, timeout } = self.settings;
         let limit = i64::from(limit);
@@ -75,7 +75,7 @@ impl Permits {
         let missing = i64::from(wanted) - self.left;
         let wait = match missing {
             ..=0 => SimDuration::ZERO,
-            // The next cycle brings so many, each after it as many again.
+            // Each later cycle adds `limit` permits.
             _ => {
                 let cycles = (missing - limit + limit - 1).max(0) / limit;
                 SimDuration::from_nanos((self.cycle + 1) * period - nanos + cycles as u64 * period)

@@ -24,7 +24,7 @@ use super::{Admit, CallContext, Policy, Report, Settings, Settle};
 use crate::outcome::Outcome;
 use crate::reading::{Kind, Reading};
 
-/// Keys that are told apart before those are forgotten that have all their room back.
+/// The number of keys tracked before the limiters of idle keys are discarded.
 const KEYS: usize = 1_024;
 
 /// A rate-limiting algorithm. A per-key limit uses one clone for each key.
@@ -58,7 +58,7 @@ pub trait LimitSettings {
     fn build(&self) -> Box<dyn Limit>;
 }
 
-/// Half and twice as many calls as `rate` lets through.
+/// The candidate changes that halve and double `rate`.
 fn other_rates(rate: Rate) -> Vec<CandidateChange> {
     let rates = [0.5, 2.0].map(|times| Rate::per_second(times * rate.as_per_second()));
     rates
@@ -66,7 +66,7 @@ fn other_rates(rate: Rate) -> Vec<CandidateChange> {
         .into()
 }
 
-/// The same where `limit` is for a span.
+/// The candidate changes that halve and double a limit of `limit` calls per `span`.
 fn other_limits(limit: u32, span: SimDuration) -> Vec<CandidateChange> {
     let limits = [(limit / 2).max(1), limit.saturating_mul(2)];
     limits.map(|limit| CandidateChange::new("limit", limit, format!("set the rate limit to {limit} per {span}"))).into()
@@ -149,7 +149,7 @@ struct Gate {
     by_key: Option<BTreeMap<u64, Box<dyn Limit>>>,
     room: usize,
     refused: u64,
-    /// Who waited for their turn.
+    /// The number of calls that were delayed.
     held: u64,
 }
 

@@ -77,12 +77,12 @@ impl LimitSettings for SlidingWindow {
     }
 }
 
-/// How many came in the last window and in this one.
+/// The call counts of the previous and the current window.
 #[derive(Clone, Copy, Debug)]
 struct Counts {
     limit: u32,
     window: SimDuration,
-    /// Whether the last one still counts, as far as the time just passed reaches into it.
+    /// Whether the previous window counts, in proportion to its overlap with the sliding window.
     slides: bool,
     number: u64,
     counts: [u32; 2],
@@ -120,7 +120,7 @@ impl Limit for Counts {
     }
 }
 
-/// When each call came.
+/// A sliding-window log, which stores the time of each admitted call.
 #[derive(Clone, Debug)]
 struct Log {
     limit: u32,
