@@ -51,7 +51,7 @@ impl Harm {
         &self.metric()["harm.".len()..]
     }
 
-    /// The name for people, such as "dead letters".
+    /// The human-readable name, such as "dead letters".
     pub fn label(self) -> String {
         match self {
             Harm::Requests => "failed or slow requests".to_owned(),

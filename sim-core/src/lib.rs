@@ -11,7 +11,7 @@
 //! - [`Seed`] derives named random streams ([`Rng`]), and [`Draw`] samples from them.
 //! - [`Distribution`] and [`Keys`] describe random durations and request keys.
 //! - [`stats`] has histograms, confidence intervals and hypothesis tests.
-//! - [`results`], [`figure`] and [`study`] define the data that simulations produce and reports read.
+//! - [`results`], [`metric_value`] and [`study`] define the data that simulations produce and reports read.
 //!
 //! # Example
 //!

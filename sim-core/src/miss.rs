@@ -75,7 +75,7 @@ impl Missed {
         found.into_iter().filter(|(_, share)| *share > 1.0 - 1e-9).map(|(missed, _)| missed).collect()
     }
 
-    /// A clause for people: "the fault Crash web hit nothing: nothing matched its target when it fired".
+    /// A human-readable clause: "the fault Crash web hit nothing: nothing matched its target when it fired".
     pub fn describe(&self) -> String {
         format!("the {} {} hit nothing: {}", self.kind, self.name, self.reason.explanation())
     }

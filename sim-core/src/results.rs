@@ -183,7 +183,7 @@ impl DegradedPeriod {
 /// Cumulative request counters of one subject, sampled over time. They include the warm-up.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Counters {
-    /// The kind of the subject, as in [`Metric::kind`](crate::figure::Metric::kind).
+    /// The kind of the subject, as in [`Metric::kind`](crate::metric_value::Metric::kind).
     pub kind: String,
     /// The name of the subject.
     pub subject: String,
@@ -279,7 +279,7 @@ pub struct Check {
     pub low: Option<f64>,
     /// The upper bound of the 95% confidence interval, if there is one.
     pub high: Option<f64>,
-    /// The unit of the value, as in [`Metric::unit`](crate::figure::Metric::unit).
+    /// The unit of the value, as in [`Metric::unit`](crate::metric_value::Metric::unit).
     pub unit: String,
     /// Whether the expectation held.
     pub verdict: Verdict,
@@ -384,7 +384,7 @@ pub struct Table {
 /// A named histogram of durations, in nanoseconds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
-    /// The kind of the subject, as in [`Metric::kind`](crate::figure::Metric::kind).
+    /// The kind of the subject, as in [`Metric::kind`](crate::metric_value::Metric::kind).
     pub kind: String,
     /// The name of the subject.
     pub subject: String,

@@ -97,12 +97,12 @@ impl RequestRng {
         RequestRng(seed)
     }
 
-    /// The number that the sequence goes on from: another for another request, and for each part of it.
+    /// The generator's current state, which differs between requests and between the branches of a request.
     pub const fn number(self) -> u64 {
         self.0
     }
 
-    /// An independent sequence for the part of this request's work called `part`; does not draw.
+    /// Derives an independent generator for the part of the request's work numbered `part`, without advancing this one.
     #[inline]
     pub const fn branch(self, part: u64) -> RequestRng {
         RequestRng(mix(self.0 ^ mix(part.wrapping_add(GOLDEN))))
@@ -117,7 +117,7 @@ impl Draw for RequestRng {
     }
 }
 
-/// Spreads every input bit over all output bits; [`hash_words`] and the streams stand on it.
+/// Mixes every input bit into all output bits. [`hash_words`] and the derivation of streams are built on it.
 #[inline]
 pub const fn mix(word: u64) -> u64 {
     finish(word.wrapping_add(GOLDEN))

@@ -20,7 +20,7 @@ const FRESH: f64 = 0.25;
 
 /// A search space: the cases that an [`Explorer`] can try.
 ///
-/// Both methods must take all their randomness from `draws`, so that a search is reproducible.
+/// Both methods must take all their randomness from `rng`, so that a search is reproducible.
 pub trait Space {
     /// One test case, such as a fault schedule.
     type Case: Clone;
@@ -146,7 +146,7 @@ pub fn fewer<T: Clone>(items: &[T]) -> Vec<Vec<T>> {
 mod tests {
     use super::*;
 
-    /// Six digits, which open it if all are 7; it clicks for each one that is right so far.
+    /// A combination lock that opens at 777777. The number of correct leading digits is its coverage signal.
     struct Lock;
 
     impl Space for Lock {

@@ -355,15 +355,15 @@ mod tests {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
     enum Event {
         Note(u32),
-        /// Schedules a note for this very instant.
+        /// Schedules a note with zero delay.
         NoteNow(u32),
-        /// Schedules a note for this very instant and takes it back.
+        /// Schedules a note with zero delay, and cancels it.
         NoteNowAndCancel(u32),
         /// Ends the run.
         Halt,
     }
 
-    /// Keeps what happened, and tells it.
+    /// A world that records each note and emits it as a fact.
     #[derive(Default)]
     struct Notes(Vec<(u64, u32)>);
 
@@ -446,7 +446,7 @@ mod tests {
         let events = [(1, Event::Note(1)), (1, Event::Note(2)), (2, Event::Note(3))];
         let (mut parts, mut whole) = (sim(&events), sim(&events));
         whole.run_until(at(9));
-        // An event and the fact that it tells are two pieces of work.
+        // An event and the fact that it emits count as two units of work.
         assert!(parts.run_some(at(9), 3) && parts.now() == at(1));
         assert!(!parts.run_some(at(9), 3) && parts.now() == at(9));
         assert_eq!(parts.digest(), whole.digest());
@@ -475,7 +475,7 @@ mod tests {
         sim.prime(|_, cx| _ = cx.at(at(1), Event::Note(1)));
     }
 
-    /// Writes what it sees into a shared log.
+    /// An observer that writes events and facts to a shared log.
     struct Log<'a>(&'a std::cell::RefCell<Vec<String>>, &'static str);
 
     impl Observer<Notes> for Log<'_> {

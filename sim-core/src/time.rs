@@ -53,45 +53,45 @@ impl Time {
 }
 
 impl SimDuration {
-    /// No time at all.
+    /// A duration of zero.
     pub const ZERO: SimDuration = SimDuration(0);
     /// Longer than any run.
     pub const MAX: SimDuration = SimDuration(u64::MAX);
 
-    /// A span of whole nanoseconds.
+    /// A duration of whole nanoseconds.
     pub const fn from_nanos(nanos: u64) -> SimDuration {
         SimDuration(nanos)
     }
 
-    /// A span of whole microseconds.
+    /// A duration of whole microseconds.
     pub const fn from_micros(micros: u64) -> SimDuration {
         SimDuration(micros * 1_000)
     }
 
-    /// A span of whole milliseconds.
+    /// A duration of whole milliseconds.
     pub const fn from_millis(millis: u64) -> SimDuration {
         SimDuration(millis * 1_000_000)
     }
 
-    /// A span of whole seconds.
+    /// A duration of whole seconds.
     pub const fn from_secs(secs: u64) -> SimDuration {
         SimDuration(secs * 1_000_000_000)
     }
 
-    /// A span of `secs` seconds, rounded to the nearest nanosecond; negative and not-a-number give
-    /// zero, what is too long gives [`SimDuration::MAX`].
+    /// A duration of `secs` seconds, rounded to the nearest nanosecond. Negative values and NaN give zero, and overflow
+    /// gives [`SimDuration::MAX`].
     pub fn from_secs_f64(secs: f64) -> SimDuration {
         SimDuration::from_nanos_f64(secs * 1e9)
     }
 
-    /// A span of `nanos` nanoseconds, rounded to the nearest; negative and not-a-number give zero,
-    /// what is too long gives [`SimDuration::MAX`].
+    /// A duration of `nanos` nanoseconds, rounded to the nearest integer. Negative values and NaN give zero, and
+    /// overflow gives [`SimDuration::MAX`].
     pub fn from_nanos_f64(nanos: f64) -> SimDuration {
         // `as` saturates, and maps NaN to zero.
         SimDuration((nanos + 0.5) as u64)
     }
 
-    /// Nanoseconds.
+    /// The duration in nanoseconds.
     pub const fn as_nanos(self) -> u64 {
         self.0
     }

@@ -52,7 +52,7 @@ pub enum Status {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Event {
-    /// A description for people, such as "fault Slow database".
+    /// A human-readable description, such as "fault Slow database".
     pub description: String,
     /// Where the scenario defines it, such as `faults[0]`, `releases[1]` or `workloads.users`.
     pub path: String,

@@ -7,7 +7,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// What is said of a quantity that could not be read: what was found and what would have been right.
+/// The error message for a quantity that cannot be parsed.
 pub(crate) fn unfit(found: &str, expected: &str) -> String {
     format!("found {found:?}, expected {expected}")
 }
@@ -62,7 +62,7 @@ macro_rules! serde_as_text {
                         text.parse().map_err(E::custom)
                     }
                 }
-                // Not deserialize_str: a number found here shall be named in the message.
+                // Not `deserialize_str`, so that the error message can quote a bare number.
                 deserializer.deserialize_any(Text)
             }
         }
@@ -70,18 +70,18 @@ macro_rules! serde_as_text {
 }
 pub(crate) use serde_as_text;
 
-/// Events a second; written `"40/s"`, `"2400/min"` or `"1.2/h"`.
+/// Events per second, written as `"40/s"`, `"2400/min"` or `"1.2/h"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd)]
 pub struct Rate(f64);
 
 impl Rate {
-    /// A rate of `per_second` events a second; panics if it is negative or not finite.
+    /// Creates a rate in events per second. Panics if it is negative or not finite.
     pub fn per_second(per_second: f64) -> Rate {
         assert!(per_second.is_finite() && per_second >= 0.0, "a rate must be finite and not negative: {per_second}");
         Rate(per_second)
     }
 
-    /// Events a second.
+    /// The rate in events per second.
     pub const fn as_per_second(self) -> f64 {
         self.0
     }
@@ -111,23 +111,23 @@ impl fmt::Display for Rate {
 
 serde_as_text!(Rate, "a rate with a unit, such as \"40/s\"");
 
-/// A share, written as a percentage: `"70%"` is 0.7. May exceed 100 %.
+/// A ratio, written as a percentage: `"70%"` is 0.7. It may exceed 100%.
 #[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd)]
 pub struct Ratio(f64);
 
 impl Ratio {
-    /// Nothing.
+    /// A ratio of 0%.
     pub const ZERO: Ratio = Ratio(0.0);
-    /// All of it, 100 %.
+    /// A ratio of 100%.
     pub const ONE: Ratio = Ratio(1.0);
 
-    /// The share `fraction` (0.7 for 70 %); panics if it is negative or not finite.
+    /// Creates a ratio from a fraction, such as 0.7 for 70%. Panics if it is negative or not finite.
     pub fn new(fraction: f64) -> Ratio {
         assert!(fraction.is_finite() && fraction >= 0.0, "a ratio must be finite and not negative: {fraction}");
         Ratio(fraction)
     }
 
-    /// The share as a fraction: 0.7 for 70 %.
+    /// The ratio as a fraction, such as 0.7 for 70%.
     pub const fn fraction(self) -> f64 {
         self.0
     }
@@ -169,7 +169,7 @@ const BYTE_UNITS: &[(&str, u64)] = &[
     ("B", 1),
 ];
 
-/// The same as Kubernetes writes them; read, and written in full.
+/// Kubernetes' short forms of the binary units. They are accepted as input, but never written.
 const SHORT_BYTE_UNITS: &[(&str, u64)] = &[("Ti", 1 << 40), ("Gi", 1 << 30), ("Mi", 1 << 20), ("Ki", 1 << 10)];
 
 impl Bytes {
@@ -211,12 +211,12 @@ impl fmt::Display for Bytes {
 
 serde_as_text!(Bytes, "a size with a unit, such as \"512MiB\"");
 
-/// Processor time a unit of time, in thousandths of a core; written `"500m"` or `"2"`.
+/// An amount of CPU in millicores, written as `"500m"` or `"2"`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Cores(u64);
 
 impl Cores {
-    /// So many thousandths of a core.
+    /// Creates an amount from millicores.
     pub const fn milli(milli: u64) -> Cores {
         Cores(milli)
     }
@@ -250,7 +250,7 @@ impl fmt::Display for Cores {
 
 serde_as_text!(Cores, "cores as text, such as \"2\" or \"500m\"");
 
-/// A decimal number without sign or exponent, and not beyond all bounds.
+/// Parses a finite decimal number without a sign or an exponent.
 fn plain_number(text: &str) -> Option<f64> {
     let text = text.trim();
     let plain = !text.is_empty() && text.chars().all(|c| c.is_ascii_digit() || c == '.');

@@ -25,7 +25,7 @@ pub struct Cause {
     pub kind: String,
     /// The name of the service or component at which it occurred.
     pub at: String,
-    /// A description for people, such as "stock is saturated".
+    /// A human-readable description, such as "stock is saturated".
     pub claim: String,
     /// The start time in simulated seconds, if it was observed.
     pub from_s: Option<f64>,

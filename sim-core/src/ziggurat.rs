@@ -57,7 +57,7 @@ const fn layers(tail: f64, area: f64, height: f64, is_normal: bool) -> Layers {
     layers
 }
 
-/// The natural logarithm for 0 < y <= 1, at compile time, where libm cannot go.
+/// The natural logarithm for 0 < y <= 1. libm's cannot be called at compile time.
 const fn const_ln(y: f64) -> f64 {
     let (mut mantissa, mut halvings) = (y, 0.0);
     while mantissa < 0.75 {
@@ -105,7 +105,7 @@ pub fn exponential(draws: &mut impl Draw) -> f64 {
 #[inline(never)]
 fn exponential_edge(draws: &mut impl Draw, layer: usize, x: f64) -> f64 {
     if layer == 0 {
-        // The exponential has no memory: its tail is the whole again, further out.
+        // The exponential distribution is memoryless, so its tail is the same distribution, shifted.
         return EXPONENTIAL_TAIL + exponential(draws);
     }
     if height(&EXPONENTIAL, layer, draws.unit()) < libm::exp(-x) { x } else { exponential(draws) }
@@ -140,7 +140,7 @@ fn normal_tail(draws: &mut impl Draw) -> f64 {
     }
 }
 
-/// The height at the share `along` of a layer's thickness.
+/// The height at the fraction `along` of a layer's thickness.
 fn height(layers: &Layers, layer: usize, along: f64) -> f64 {
     layers.y[layer] + along * (layers.y[layer + 1] - layers.y[layer])
 }
@@ -180,7 +180,7 @@ mod tests {
         distance * n.sqrt()
     }
 
-    // 1.95 is exceeded by chance once in a thousand; the seeds are fixed, so never.
+    // The critical value at the 0.1% level. The seeds are fixed, so the tests cannot be flaky.
     const KS_LIMIT: f64 = 1.95;
     const MANY: usize = 1_000_000;
 
@@ -204,7 +204,7 @@ mod tests {
         let expected = 2.0 * MANY as f64 * libm::exp(-EXPONENTIAL_TAIL);
         assert!((beyond.len() as f64 - expected).abs() < 4.0 * expected.sqrt(), "{} {expected}", beyond.len());
         assert!(kolmogorov_smirnov(beyond, |x| -libm::expm1(-x)) < KS_LIMIT);
-        // The normal's tail is one draw in 3,900: draw it by itself.
+        // Only 1 in 3,900 normal samples is in the tail, so sample the tail directly.
         let survivors = |x: f64| libm::erfc(x * std::f64::consts::FRAC_1_SQRT_2);
         let sample = (0..20_000).map(|_| normal_tail(&mut draws)).collect();
         assert!(kolmogorov_smirnov(sample, |x| 1.0 - survivors(x) / survivors(NORMAL_TAIL)) < KS_LIMIT);

@@ -14,7 +14,7 @@ use super::{Error, Scenario};
 #[must_use]
 pub struct Sweep {
     request: Request,
-    /// Each as the argument of `--param`.
+    /// The varied parameters, in the syntax of `--param`.
     parameters: Vec<String>,
 }
 

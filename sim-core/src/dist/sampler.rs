@@ -161,8 +161,8 @@ fn draw_log_normal(mu: f64, sigma: f64, draws: &mut impl Draw) -> SimDuration {
     SimDuration::from_nanos_f64(exp2(mu + sigma * normal(draws)))
 }
 
-/// `2^x`, to 14 digits: the power series of the fraction, which is at most half, times a power of two.
-/// libm's would wait for a table.
+/// `2^x` to 14 digits: a power series of the fractional part, which is at most 0.5, times a power of two. Unlike libm's
+/// version, it needs no table lookup.
 #[inline(always)]
 fn exp2(x: f64) -> f64 {
     /// Adding this rounds to a whole number, which is then in the low bits.
@@ -183,7 +183,7 @@ fn exp2(x: f64) -> f64 {
     let rounded = x + ROUND;
     let power = f64::from_bits(rounded.to_bits().wrapping_add(1_023) << 52);
     let f = x - (rounded - ROUND);
-    // In pairs, which do not wait for one another.
+    // Estrin's scheme: the pairs are independent, so the CPU can evaluate them in parallel.
     let f2 = f * f;
     let f4 = f2 * f2;
     let low = (C[0] + C[1] * f) + (C[2] + C[3] * f) * f2;
@@ -196,7 +196,7 @@ fn nanos(span: SimDuration) -> f64 {
     span.as_nanos() as f64
 }
 
-/// The parts that can be drawn, each with the share of draws that go to it or to one before it.
+/// The components of a mixture that have a positive weight, each with its cumulative probability.
 fn mixture(parts: &[(f64, Distribution)], recordings: &Recordings) -> Arc<[(f64, Sampler)]> {
     let present = || parts.iter().filter(|(weight, _)| *weight > 0.0);
     let total: f64 = present().map(|(weight, _)| weight).sum();
@@ -208,7 +208,8 @@ fn mixture(parts: &[(f64, Distribution)], recordings: &Recordings) -> Arc<[(f64,
     cumulative.collect()
 }
 
-/// The part at `point` in [0, 1). The sums are added in one order, so the last share is exactly 1.
+/// The component at `point` in [0, 1). The last cumulative probability is exactly 1, because it is summed in the same
+/// order as the total.
 fn pick(parts: &[(f64, Sampler)], point: f64) -> &Sampler {
     let index = parts.iter().position(|(share, _)| point < *share);
     &parts[index.expect("the last share is 1")].1
@@ -224,8 +225,8 @@ fn gamma(mean: f64, cv: f64) -> Kind {
     }
 }
 
-/// A chance drawn from Beta(`a`, `b`), both at least 1: what one that is unknown may be, after `a` - 1 successes and
-/// `b` - 1 failures.
+/// Samples from Beta(`a`, `b`), where both are at least 1. This is the posterior of an unknown probability after `a` -
+/// 1 successes and `b` - 1 failures.
 pub fn beta(a: f64, b: f64, draws: &mut impl Draw) -> f64 {
     let (for_it, against) = (Gamma::new(a).draw(draws), Gamma::new(b).draw(draws));
     for_it / (for_it + against)
@@ -239,7 +240,7 @@ struct Gamma {
 }
 
 impl Gamma {
-    /// For a shape of at least 1.
+    /// `shape` must be at least 1.
     fn new(shape: f64) -> Gamma {
         let d = shape - 1.0 / 3.0;
         Gamma { d, c: 1.0 / (9.0 * d).sqrt() }
@@ -255,7 +256,7 @@ impl Gamma {
             let v = root * root * root;
             let u = draws.unit_open();
             let square = z * z;
-            // The squeeze spares both logarithms for most draws.
+            // The squeeze test avoids both logarithms for most samples.
             if u < 1.0 - 0.0331 * square * square || libm::log(u) < 0.5 * square + self.d * (1.0 - v + libm::log(v)) {
                 return self.d * v;
             }

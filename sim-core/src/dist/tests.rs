@@ -63,7 +63,7 @@ fn means_and_squares_are_those_of_many_draws() {
             let raised = seconds.iter().map(|x| if power == 1 { *x } else { x * x });
             let sample: crate::stats::Welford = raised.collect();
             let (exact, error) = (exact.unwrap(), sample.standard_error().unwrap());
-            // Rounding to nanoseconds moves a constant by half of one.
+            // Rounding can move a constant by half a nanosecond.
             let slack = 4.0 * error + 1e-9;
             assert!((sample.mean() - exact).abs() <= slack, "{text}^{power}: {} is not {exact}", sample.mean());
         }
@@ -72,16 +72,16 @@ fn means_and_squares_are_those_of_many_draws() {
 
 #[test]
 fn shapes_have_their_exact_quantiles() {
-    // Share of draws below a point, where the distribution function is simple.
+    // The fraction of samples below a point at which the distribution function has a simple value.
     for (text, point, exact) in [
         (r#"Uniform(low:"1ms",high:"5ms")"#, "2ms", 0.25),
         (r#"Exponential(mean:"5ms")"#, "10ms", -libm::expm1(-2.0)),
         (r#"LogNormal(mean:"20ms",cv:1.0)"#, "14142136ns", 0.5),
         // Two stages of 10 ms: 1 - e^-x (1 + x).
         (r#"Gamma(mean:"20ms",cv:0.7071067811865476)"#, "10ms", 1.0 - 2.0 * libm::exp(-1.0)),
-        // Half a degree of freedom is the square of a normal number: its median is 0.4549 of its mean.
+        // With shape 1/2, this is the square of a normal variate, whose median is 0.4549 times its mean.
         (r#"Gamma(mean:"20ms",cv:1.4142135623730951)"#, "9098728ns", 0.5),
-        // Shape 2 has the mean scale sqrt(pi) / 2.
+        // With shape 2, the mean is sqrt(pi) / 2 times the scale.
         (r#"Weibull(mean:"20ms",shape:2.0)"#, "20ms", -libm::expm1(-std::f64::consts::FRAC_PI_4)),
         (r#"Pareto(low:"10ms",alpha:0.5)"#, "40ms", 0.5),
         (r#"Pareto(low:"100ms",alpha:1.0,high:"400ms")"#, "200ms", 2.0 / 3.0),
@@ -131,7 +131,7 @@ fn bounds_are_kept_and_draws_depend_on_the_seed_alone() {
     assert_ne!(all(1), all(2));
     let nearly_constant = read(r#"Gamma(mean:"20ms",cv:1e-200)"#).unwrap().sampler(&recordings());
     assert_eq!(nearly_constant.draw(&mut RequestRng::new(1)), SimDuration::from_millis(20));
-    // Every extreme word gives a length, not a panic.
+    // Extreme random words must not cause a panic.
     for word in [0, u64::MAX] {
         struct Stuck(u64, u32);
         impl Draw for Stuck {

@@ -7,7 +7,7 @@
 //! Source: the layout of Tene's HdrHistogram. Not supported: values above `u64`, removal, and correction for
 //! coordinated omission, which does not affect open-loop arrivals in simulated time.
 
-/// log2 of the buckets a doubling.
+/// The base-2 logarithm of the number of buckets per doubling.
 const PRECISION: u32 = 7;
 const BUCKETS_PER_DOUBLING: usize = 1 << PRECISION;
 
@@ -16,7 +16,7 @@ const BUCKETS_PER_DOUBLING: usize = 1 << PRECISION;
 /// Values are whole numbers, by convention nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Histogram {
-    /// From the doubling of the least value to that of the greatest, whole doublings.
+    /// The bucket counts. They cover whole doublings, from that of the minimum to that of the maximum.
     counts: Vec<u64>,
     /// The index of the first of `counts`; a multiple of [`BUCKETS_PER_DOUBLING`].
     first: usize,
@@ -26,7 +26,7 @@ pub struct Histogram {
     max: u64,
 }
 
-/// A bucket that holds something.
+/// A non-empty bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bucket {
     /// The least value that falls in this bucket.
@@ -44,7 +44,7 @@ impl Histogram {
         self.record_n(value, 1);
     }
 
-    /// Counts `value` as often as `n` says.
+    /// Records `n` occurrences of `value`.
     #[inline(always)]
     pub fn record_n(&mut self, value: u64, n: u64) {
         if n == 0 {
@@ -90,7 +90,7 @@ impl Histogram {
         self.sum += other.sum;
     }
 
-    /// Forgets everything but keeps the memory, to start anew after a warm-up or an interval.
+    /// Removes all values but keeps the allocated memory, for reuse after a warm-up or an interval.
     pub fn clear(&mut self) {
         let mut counts = std::mem::take(&mut self.counts);
         counts.clear();
@@ -127,9 +127,8 @@ impl Histogram {
         self.max
     }
 
-    /// The value that the share `q` of the values does not exceed, by nearest rank: the middle of the
-    /// bucket that holds value number ceil(q n), kept between least and greatest. At most 1 % off;
-    /// exact below 256. 0 if nothing was counted.
+    /// The `q` quantile by nearest rank: the midpoint of the bucket that holds value number ceil(q n), clamped to the
+    /// minimum and maximum. The error is at most 1%, and zero below 256. Returns 0 if the histogram is empty.
     ///
     /// # Panics
     ///
@@ -142,7 +141,7 @@ impl Histogram {
     ///
     /// # Panics
     ///
-    /// As for one, and if they are not in order.
+    /// If `qs` is not sorted, or a value is not between 0 and 1.
     pub fn quantiles<const N: usize>(&self, qs: [f64; N]) -> [u64; N] {
         assert!(
             qs.is_sorted() && qs.iter().all(|q| (0.0..=1.0).contains(q)),
@@ -152,7 +151,7 @@ impl Histogram {
         self.ranked(qs.map(|q| (q * self.count as f64 * (1.0 - 4.0 * f64::EPSILON)).ceil() as u64))
     }
 
-    /// The share of the values above `value`, interpolated within its bucket; 0 if nothing was counted.
+    /// The fraction of values above `value`, interpolated within its bucket. Returns 0 if the histogram is empty.
     pub fn fraction_above(&self, value: u64) -> f64 {
         if value >= self.max {
             return 0.0;
@@ -167,7 +166,7 @@ impl Histogram {
         (share * self.counts[slot] as f64 + higher as f64) / self.count as f64
     }
 
-    /// The buckets that hold something, from small to large.
+    /// The non-empty buckets, in ascending order.
     pub fn buckets(&self) -> impl Iterator<Item = Bucket> + '_ {
         let held = self.counts.iter().enumerate().filter(|(_, count)| **count > 0);
         held.map(|(slot, &count)| {
@@ -176,7 +175,7 @@ impl Histogram {
         })
     }
 
-    /// The values of ascending ranks from 1 to the count (others are taken as the nearest of these).
+    /// The values at the given ascending `ranks`, which are clamped to between 1 and the count.
     fn ranked<const N: usize>(&self, ranks: [u64; N]) -> [u64; N] {
         let (mut slot, mut counted) = (0, self.counts.first().copied().unwrap_or(0));
         ranks.map(|rank| {
@@ -210,7 +209,7 @@ impl Histogram {
     }
 }
 
-/// The bucket of a value: its doubling above the bits that a bucket ignores, and the 7 bits after its first.
+/// The bucket index of a value, formed from its doubling and the 7 bits after its leading bit.
 #[inline(always)]
 fn index_of(value: u64) -> usize {
     let shift = ((value >> PRECISION) | 1).ilog2();
@@ -230,7 +229,7 @@ mod tests {
 
     use super::*;
 
-    /// Values of every magnitude, many of them alike.
+    /// Values of every magnitude, with many duplicates.
     fn values() -> impl Strategy<Value = Vec<u64>> {
         let value = (0u32..64, any::<u64>()).prop_map(|(shift, word)| word >> shift);
         prop::collection::vec(prop_oneof![value, 0u64..300, Just(u64::MAX)], 1..200)

@@ -5,8 +5,8 @@
 //! Bonferroni's. The smallest p-value is multiplied by the number of comparisons, the next by one less, and so on. No
 //! adjusted value may be smaller than the previous one.
 
-/// The p-values adjusted for there being so many of them, in the order given; claim a difference
-/// where the adjusted value is below the level.
+/// Adjusts p-values for multiple comparisons, keeping their order. A difference is significant if its adjusted value is
+/// below the significance level.
 pub fn holm(p_values: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..p_values.len()).collect();
     order.sort_by(|&a, &b| p_values[a].total_cmp(&p_values[b]));
@@ -46,7 +46,7 @@ mod tests {
         };
         let corrected = (0..2_000).filter(|_| family(true)).count();
         let naive = (0..2_000).filter(|_| family(false)).count();
-        // 5 % of 2,000 is 100, give or take 4 standard errors of 10; without it 64 %.
+        // 5% of 2,000 is 100, with a tolerance of four standard errors of 10. Without the correction, the rate is 64%.
         assert!((60..=140).contains(&corrected), "{corrected}");
         assert!(naive > 1_150, "{naive}");
     }

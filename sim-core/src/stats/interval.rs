@@ -10,14 +10,14 @@
 use super::student::{binomial_below, normal_quantile};
 use super::{Welford, student};
 
-/// A figure and the ends of its confidence interval.
+/// An estimate and the bounds of its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Interval {
-    /// The figure itself.
+    /// The point estimate.
     pub value: f64,
-    /// The lower end.
+    /// The lower bound.
     pub low: f64,
-    /// The upper end.
+    /// The upper bound.
     pub high: f64,
 }
 
@@ -60,8 +60,8 @@ impl Interval {
         Interval::of(&values, level)
     }
 
-    /// The median with an interval between order statistics that covers with `level` at least; `None`
-    /// if the samples are too few for any two of them to do so.
+    /// The median, with an interval between two order statistics whose coverage is at least `level`. `None` if there
+    /// are too few samples for that coverage.
     pub fn median(samples: &[f64], level: f64) -> Option<Interval> {
         let n = samples.len() as u64;
         let miss = (1.0 - level) / 2.0;
@@ -72,8 +72,8 @@ impl Interval {
         Some(Interval { value: middle, low: sorted[rank - 1], high: sorted[sorted.len() - rank] })
     }
 
-    /// The chance of what came true `times` of `n`, with Wilson's score interval at `level`; `None` if
-    /// `n` is zero.
+    /// The proportion of `times` successes in `n` trials, with Wilson's score interval at `level`. `None` if `n` is
+    /// zero.
     ///
     /// # Panics
     ///
@@ -88,13 +88,13 @@ impl Interval {
         let shrunk = 1.0 + z * z / all;
         let middle = (share + z * z / (2.0 * all)) / shrunk;
         let half = z / shrunk * (share * (1.0 - share) / all + z * z / (4.0 * all * all)).sqrt();
-        // Exact at the ends, where rounding would leave a trace.
+        // Set the bounds 0 and 1 exactly, because the formula would leave a rounding error.
         let low = if times == 0 { 0.0 } else { middle - half };
         let high = if times == n { 1.0 } else { middle + half };
         Some(Interval { value: share, low, high })
     }
 
-    /// How far the ends are from each other, halved.
+    /// Half the distance between the bounds.
     pub fn half_width(&self) -> f64 {
         (self.high - self.low) / 2.0
     }
@@ -150,8 +150,8 @@ mod tests {
 
     #[test]
     fn paired_intervals_cover_as_often_as_they_say() {
-        // 1,000 experiments: two strategies that differ by 0.3 on ten common days, each day with its own
-        // luck, and scatter that is not the same for both.
+        // 1,000 experiments of ten paired replications. The strategies differ by 0.3, share each replication's noise,
+        // and have unequal noise of their own.
         let mut draws = RequestRng::new(1);
         let mut covered = 0;
         for _ in 0..1_000 {

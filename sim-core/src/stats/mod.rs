@@ -6,7 +6,7 @@
 //! - [`holm()`] corrects for multiple comparisons, and [`Selection`] selects the best of several alternatives.
 //! - [`mser()`] detects the end of the warm-up.
 //! - [`redundancy`] computes the theoretical durability and availability of replicated data.
-//! - [`answers`] computes the accuracy of model ensembles and routers.
+//! - [`ensemble`] computes the accuracy of model ensembles and routers.
 //! - [`experiment`] analyses A/B tests.
 
 pub mod answers;

@@ -14,7 +14,7 @@ pub fn mser(values: &[f64]) -> Option<usize> {
     if n < 4 {
         return None;
     }
-    // From the end, so that each tail's mean and scatter come from the one before.
+    // Iterate backwards, so that each tail's mean and variance can be updated from the previous tail's.
     let (mut mean, mut squares) = (0.0, 0.0);
     let mut best = (f64::INFINITY, 0);
     for (index, value) in values.iter().enumerate().rev() {
@@ -23,7 +23,7 @@ pub fn mser(values: &[f64]) -> Option<usize> {
         mean += before / count;
         squares += before * (value - mean);
         let error = squares / (count * count);
-        // The last few values are alike by chance, as in every published use of the rule.
+        // Skip very short tails, as published uses of the rule do, because a few values can be similar by chance.
         if n - index > LAST && error <= best.0 {
             best = (error, index);
         }
@@ -41,7 +41,7 @@ mod tests {
     use crate::stats::Welford;
     use crate::ziggurat::normal;
 
-    /// The rule as it is written, tail by tail.
+    /// A direct implementation of MSER, which recomputes every tail.
     fn naive(values: &[f64]) -> Option<usize> {
         let n = values.len();
         let error = |cut: usize| {
@@ -60,7 +60,7 @@ mod tests {
             let values: Vec<f64> =
                 (0..400).map(|i| 10.0 * libm::exp(-f64::from(i) / 20.0) + 0.5 * normal(&mut draws)).collect();
             assert_eq!(mser(&values), naive(&values));
-            // After 30 values the start adds 2.2, after 80 it adds 0.2.
+            // The initial bias is 2.2 after 30 values and 0.2 after 80.
             let cut = mser(&values).unwrap();
             assert!((30..=130).contains(&cut), "run {run}: {cut}");
         }

@@ -12,43 +12,44 @@
 
 use crate::time::SimDuration;
 
-/// The mean one: 365.25 days.
+/// A mean year of 365.25 days.
 pub const YEAR: SimDuration = SimDuration::from_secs(8766 * 3600);
 
-/// Data on several pieces, of which some may be missing: copies of it, or parts and what completes them.
+/// Data stored as several fragments (replicas or erasure-coded shards), some of which may be missing.
 #[derive(Clone, Copy, Debug)]
 pub struct Redundancy {
-    /// How many pieces there are.
+    /// The number of fragments.
     pub pieces: u32,
-    /// How many of them may be missing at the same time; less than all.
+    /// The number of fragments that may be missing at once. It must be less than `pieces`.
     pub may_miss: u32,
-    /// How often each one fails in a year; above 0.
+    /// The failure rate of each fragment, per year. It must be positive.
     pub failures_a_year: f64,
-    /// How long it takes on average until one that has failed is replaced; not zero.
+    /// The mean time to replace a failed fragment. It must not be zero.
     pub repair: SimDuration,
-    /// Whether one is replaced after the other, rather than all at once.
+    /// Whether fragments are repaired one at a time, rather than in parallel.
     pub one_at_a_time: bool,
 }
 
 impl Redundancy {
-    /// Failures and repairs a year while so many pieces are missing.
+    /// The total failure and repair rates, per year, while `missing` fragments are missing.
     fn rates(&self, missing: u32) -> (f64, f64) {
         let repaired = if self.one_at_a_time { missing.min(1) } else { missing };
         let repairs = YEAR.as_secs_f64() / self.repair.as_secs_f64();
         (f64::from(self.pieces - missing) * self.failures_a_year, f64::from(repaired) * repairs)
     }
 
-    /// The share of time in which too many pieces are missing, where each comes back by itself and with its data, as
-    /// after a restart.
+    /// The unavailability: the fraction of time in which too many fragments are missing, if each returns independently
+    /// with its data, as after a restart.
     pub fn down(&self) -> f64 {
         let up = YEAR.as_secs_f64() / self.failures_a_year;
         let repair = self.repair.as_secs_f64();
         down(&vec![repair / (up + repair); self.pieces as usize], self.may_miss as usize)
     }
 
-    /// Years until the data is lost, on average.
+    /// The mean time to data loss, in years.
     pub fn mean_years_to_loss(&self) -> f64 {
-        // To have one missing more takes one failure, and after each repair before that the way back.
+        // The time to reach the next state is the wait for a failure, plus the time to return after each earlier
+        // repair.
         let longer = |(total, last): (f64, f64), missing| {
             let (fails, repaired) = self.rates(missing);
             let next = (1.0 + repaired * last) / fails;
@@ -57,7 +58,7 @@ impl Redundancy {
         (0..=self.may_miss).fold((0.0, 0.0), longer).0
     }
 
-    /// The chance to lose the data within a year that begins with all pieces.
+    /// The probability of data loss within a year, starting with all fragments intact.
     pub fn loss_within_a_year(&self) -> f64 {
         let lost = self.may_miss as usize + 1;
         let rates: Vec<(f64, f64)> = (0..=self.may_miss).map(|missing| self.rates(missing)).collect();
@@ -67,7 +68,8 @@ impl Redundancy {
             changes /= 2.0;
             doublings += 1;
         }
-        // From each state to each: where a change leads that comes as often from everywhere, and may lead nowhere.
+        // The transition matrix after uniformisation: all states have the same jump rate, and a jump may stay in its
+        // state.
         let mut change = vec![vec![0.0; lost + 1]; lost + 1];
         change[lost][lost] = 1.0;
         for (missing, (fails, repaired)) in rates.into_iter().enumerate() {
@@ -77,8 +79,8 @@ impl Redundancy {
                 change[missing][missing - 1] = repaired / fastest;
             }
         }
-        // Within that part of a year come 0, 1, 2... changes, by Poisson's chances; after some, more are too rare to
-        // matter.
+        // The number of jumps in the short interval is Poisson distributed. The series is cut off where terms are
+        // negligible.
         let mut after = vec![vec![0.0; lost + 1]; lost + 1];
         for count in (1..=lost + 20).rev() {
             after = product(&after, &change);
@@ -101,7 +103,7 @@ fn product(one: &[Vec<f64>], other: &[Vec<f64>]) -> Vec<Vec<f64>> {
     one.iter().map(|row| (0..row.len()).map(|column| cell(row, column)).collect()).collect()
 }
 
-/// Chances add up to one; else errors would double too.
+/// Normalises each row to sum to one. Otherwise each doubling would also double the rounding errors.
 fn settle(chances: &mut [Vec<f64>]) {
     for row in chances {
         let sum: f64 = row.iter().sum();
@@ -109,10 +111,10 @@ fn settle(chances: &mut [Vec<f64>]) {
     }
 }
 
-/// The share of time in which more than `may_miss` parts are down, of which each is down for a share of its own. Parts
-/// that all are needed may miss none; of those that stand in for each other all but one may be down.
+/// The fraction of time in which more than `may_miss` independent parts are down, given the unavailability of each. Use
+/// 0 if all parts are required, and one less than their number if any one is enough.
 pub fn down(parts: &[f64], may_miss: usize) -> f64 {
-    // By how many are down; in the end, more than may be.
+    // The probability of each number of failed parts. The last entry covers all numbers above `may_miss`.
     let mut chances = vec![0.0; may_miss + 2];
     chances[0] = 1.0;
     for part in parts {
@@ -128,16 +130,16 @@ pub fn down(parts: &[f64], may_miss: usize) -> f64 {
 /// Backups, and a log of changes that is shipped between them.
 #[derive(Clone, Copy, Debug)]
 pub struct Backups {
-    /// From the beginning of one to that of the next.
+    /// The interval between the starts of two backups.
     pub every: SimDuration,
-    /// How long one takes. It has the data of its beginning, and is worth nothing before it is whole.
+    /// The duration of a backup. It captures the data as of its start, and is unusable until it completes.
     pub takes: SimDuration,
-    /// How often the log is shipped, if it is: more often than there are backups.
+    /// The interval of log shipping, if any. It must be shorter than the backup interval.
     pub log_every: Option<SimDuration>,
 }
 
 impl Backups {
-    /// The changes of how long are lost in a disaster: at worst, and on average.
+    /// The data loss window (recovery point) in a disaster: the worst case and the mean.
     pub fn loss(&self) -> (SimDuration, SimDuration) {
         match self.log_every {
             Some(every) => (every, every / 2),
@@ -150,7 +152,7 @@ impl Backups {
 mod tests {
     use super::*;
 
-    /// Two copies, which fail as often as they are repaired in a year.
+    /// Two replicas, each with a failure rate and a repair rate of one per year.
     const LIVELY: Redundancy =
         Redundancy { pieces: 2, may_miss: 1, failures_a_year: 1.0, repair: YEAR, one_at_a_time: false };
 

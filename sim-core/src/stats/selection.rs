@@ -15,13 +15,13 @@
 
 use super::Welford;
 
-/// A race in progress; the greatest mean wins.
+/// A selection in progress. The alternative with the highest mean wins.
 #[derive(Clone, Debug)]
 pub struct Selection {
     indifference: f64,
     /// `h²` of the procedure.
     spread: f64,
-    /// Variances of the differences of the first stage, by alternative and alternative.
+    /// The first-stage variance of the difference between each pair of alternatives.
     variances: Vec<Vec<f64>>,
     sums: Vec<f64>,
     survivors: Vec<usize>,
@@ -58,7 +58,7 @@ impl Selection {
         selection
     }
 
-    /// Those still in the race, in the order given; a single one is the selected.
+    /// The alternatives that have not been eliminated, in their original order. The selection ends when one is left.
     pub fn survivors(&self) -> &[usize] {
         &self.survivors
     }
@@ -68,13 +68,13 @@ impl Selection {
         self.replications
     }
 
-    /// The one with the greatest mean so far: the selected, once it is alone.
+    /// The alternative with the highest mean so far. It is the winner once it is the only survivor.
     pub fn leader(&self) -> usize {
         let better = |a: usize, b: usize| if self.sums[b] > self.sums[a] { b } else { a };
         self.survivors.iter().copied().reduce(better).expect("never empty")
     }
 
-    /// One more replication of every survivor, in their order.
+    /// Records one more replication of every survivor, in the order of [`survivors`](Self::survivors).
     ///
     /// # Panics
     ///
@@ -91,25 +91,25 @@ impl Selection {
     fn eliminate(&mut self) {
         let stays = |one: &usize| self.survivors.iter().all(|&other| !self.is_beaten(*one, other));
         self.survivors = self.survivors.iter().copied().filter(stays).collect();
-        // Ties with no variance at all beat nobody; rounding may not beat everybody.
+        // Neither exact ties nor rounding errors may eliminate every alternative.
         assert!(!self.survivors.is_empty(), "the leader is never eliminated");
     }
 
-    /// Whether `one` is further behind `other` than chance explains.
+    /// Whether `candidate` trails `other` by more than the current margin.
     fn is_beaten(&self, one: usize, other: usize) -> bool {
         if one == other {
             return false;
         }
         let zone = self.indifference;
         let allowed = self.spread * self.variances[one][other] / (zone * zone) - f64::from(self.replications);
-        // Once nothing is allowed any more, all but the leader are out; of equals the first stays.
+        // Once the margin is zero, only the leader survives. A tie goes to the lower index.
         let behind = self.sums[other] - self.sums[one];
         let allowed = (zone / 2.0 * allowed).max(0.0);
         behind > allowed || (allowed == 0.0 && behind == 0.0 && other < one)
     }
 }
 
-/// `h²` for `alternatives` and a first stage of `first` replications, dependent between alternatives.
+/// The constant `h²` for a first stage of `first` replications. It allows dependence between the alternatives.
 fn spread(alternatives: usize, first: usize, probability: f64) -> f64 {
     assert!(probability > 0.0 && probability < 1.0, "the selection probability must be between 0 and 1: {probability}");
     if alternatives < 2 {
@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn the_stated_probability_is_met_in_the_least_favourable_case() {
-        // All others are worse by exactly the zone: the hardest case that the promise covers.
+        // All others are worse by exactly the indifference zone, which is the hardest case that the guarantee covers.
         for (common, seed) in [(0.0, 1), (3.0, 2)] {
             let mut draws = RequestRng::new(seed);
             let means = [0.0, 0.0, 1.0, 0.0, 0.0];
@@ -185,8 +185,8 @@ mod tests {
 
     #[test]
     fn the_longest_queue_is_told_from_simulated_queues() {
-        // M/M/1 waits by Lindley's recursion at loads 0.50, 0.55 and 0.60: the exact mean waits are
-        // rho / (1 - rho) services; the shortest is best. Common customers, 500 a replication.
+        // M/M/1 waits by Lindley's recursion at loads 0.50, 0.55 and 0.60. The exact mean wait is rho / (1 - rho)
+        // service times, and the shortest is best. Each replication has 500 requests, with common random numbers.
         let waits = |draws: RequestRng| -> Vec<f64> {
             [0.5, 0.55, 0.6]
                 .map(|load| {

@@ -8,7 +8,7 @@
 use std::cell::RefCell;
 use std::f64::consts::{FRAC_1_SQRT_2, PI};
 
-/// The x that a standard normal number stays below with probability `p`.
+/// The `p` quantile of the standard normal distribution.
 ///
 /// # Panics
 ///
@@ -21,7 +21,7 @@ pub fn normal_quantile(p: f64) -> f64 {
     lower_normal_quantile(p)
 }
 
-/// For p up to one half.
+/// The normal quantile for `p` up to 0.5.
 fn lower_normal_quantile(p: f64) -> f64 {
     let tail = |x: f64| 0.5 * libm::erfc(x * FRAC_1_SQRT_2);
     let density = |x: f64| libm::exp(-0.5 * x * x) / (2.0 * PI).sqrt();
@@ -37,7 +37,7 @@ fn lower_normal_quantile(p: f64) -> f64 {
 pub fn student(df: f64, level: f64) -> f64 {
     assert!(df > 0.0, "degrees of freedom must be positive: {df}");
     assert!(level > 0.0 && level < 1.0, "the confidence level must be between 0 and 1: {level}");
-    // The thousands of metrics of a large system ask for the same few quantiles.
+    // Cache the results, because the thousands of metrics of a large system need the same few quantiles.
     thread_local!(static KNOWN: RefCell<[(f64, f64, f64); 64]> = const { RefCell::new([(0.0, 0.0, 0.0); 64]) });
     KNOWN.with_borrow_mut(|known| {
         let entry = &mut known[(crate::rng::mix(df.to_bits() ^ crate::rng::mix(level.to_bits())) % 64) as usize];
@@ -75,7 +75,7 @@ pub fn normal_p_value(z: f64) -> f64 {
 
 /// The probability that the squares of `df` standard normal numbers add up to `x` or more.
 pub(super) fn chi_square_p_value(df: usize, x: f64) -> f64 {
-    // From one degree of freedom or two in steps of two, each of which adds a term.
+    // Start from one or two degrees of freedom, and add one term for every two more.
     let half = x / 2.0;
     let (mut tail, mut a) = if df % 2 == 1 { (libm::erfc(half.sqrt()), 0.5) } else { (libm::exp(-half), 1.0) };
     while 2.0 * a < df as f64 {
@@ -85,7 +85,8 @@ pub(super) fn chi_square_p_value(df: usize, x: f64) -> f64 {
     tail
 }
 
-/// The x >= `from` where the falling convex `tail`, whose slope is `-density`, comes down to `target`.
+/// Solves `tail(x) = target` for x >= `from` by Newton's method. `tail` is decreasing and convex, with slope
+/// `-density`.
 fn climb(from: f64, target: f64, tail: impl Fn(f64) -> f64, density: impl Fn(f64) -> f64) -> f64 {
     let mut x = from;
     // Each step at least adds one to ln(1 / tail): a tail of 1e-300 takes 700.
@@ -110,7 +111,7 @@ pub(super) fn binomial_below(k: u64, n: u64, p: f64) -> f64 {
     }
 }
 
-/// The regularised incomplete beta function I_x(a, b); `y` is 1 - `x`, given to keep its digits.
+/// The regularised incomplete beta function I_x(a, b). `y` is 1 - `x`, passed separately to keep its precision.
 pub(super) fn incomplete_beta(a: f64, b: f64, x: f64, y: f64) -> f64 {
     if x <= 0.0 {
         return 0.0;
@@ -195,7 +196,7 @@ mod tests {
             // One degree of freedom is Cauchy; two have t = level sqrt(2 / (1 - level^2)).
             assert!(close(student(1.0, level), libm::tan(PI / 2.0 * level), 1e-9), "df 1, {level}");
             assert!(close(student(2.0, level), level * (2.0 / (1.0 - level * level)).sqrt(), 1e-9), "df 2, {level}");
-            // Many are normal: Cornish-Fisher's first correction is z (z² + 1) / 4 df.
+            // For large df, t is nearly normal. The first Cornish-Fisher correction is z (z² + 1) / 4 df.
             let z = normal_quantile(0.5 + level / 2.0);
             assert!(close(student(1e7, level), z + z * (z * z + 1.0) / 4e7, 1e-8), "df 1e7, {level}");
         }

@@ -13,7 +13,7 @@ use crate::time::Time;
 pub struct TimeWeighted {
     value: u64,
     began: Time,
-    /// What the integral falls short of value times now.
+    /// The sum of each change times its time. The integral is `value * now - shortfall`.
     shortfall: i128,
 }
 

@@ -12,12 +12,12 @@ pub struct Welford {
 }
 
 impl Welford {
-    /// What is known of values that others have summed up; `variance` is the sample's.
+    /// Creates an accumulator from summary statistics. `variance` is the sample variance.
     pub fn new(count: u64, mean: f64, variance: f64) -> Welford {
         Welford { count, mean, squares: variance * count.saturating_sub(1) as f64 }
     }
 
-    /// Takes in one value.
+    /// Records a value.
     pub fn record(&mut self, value: f64) {
         self.count += 1;
         let before = value - self.mean;
@@ -25,7 +25,7 @@ impl Welford {
         self.squares += before * (value - self.mean);
     }
 
-    /// Takes in all the values of `other`; equal to recording them but for rounding.
+    /// Adds all values of `other`. Apart from rounding, this equals recording each of them.
     pub fn merge(&mut self, other: &Welford) {
         if other.count == 0 {
             return;

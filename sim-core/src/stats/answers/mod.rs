@@ -14,22 +14,22 @@ pub use votes::{log_odds, majority, weighted_vote};
 
 use super::student::binomial_below;
 
-/// How many questions two models have answered rightly and wrongly: an old version and its shadow, or a weak model
-/// and a strong one.
+/// A contingency table of two models' correct and wrong predictions, such as those of a version and its shadow, or of a
+/// weak and a strong model.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Answers {
-    /// Both were right.
+    /// The questions on which both models were correct.
     pub both: u64,
-    /// Only the first was.
+    /// The questions on which only the first model was correct.
     pub first: u64,
-    /// Only the second was.
+    /// The questions on which only the second model was correct.
     pub second: u64,
-    /// Neither was.
+    /// The questions on which neither model was correct.
     pub neither: u64,
 }
 
 impl Answers {
-    /// All questions.
+    /// The total number of questions.
     pub fn count(self) -> u64 {
         self.both + self.first + self.second + self.neither
     }
@@ -38,12 +38,12 @@ impl Answers {
         count as f64 / self.count() as f64
     }
 
-    /// The shares that the first and the second have right.
+    /// The accuracy of the first and of the second model.
     pub fn accuracy(self) -> [f64; 2] {
         [self.share(self.both + self.first), self.share(self.both + self.second)]
     }
 
-    /// The share on which only one of them was right.
+    /// The fraction of questions on which exactly one model was correct.
     pub fn disagreement(self) -> f64 {
         self.share(self.first + self.second)
     }
@@ -51,19 +51,19 @@ impl Answers {
     /// Cohen's kappa: how far they agree beyond chance, from 0 to 1; `None` if both are always right, or always wrong.
     pub fn kappa(self) -> Option<f64> {
         let [first, second] = self.accuracy();
-        // By chance, models as good as these disagree so often.
+        // The expected disagreement of independent models with these accuracies.
         let chance = first * (1.0 - second) + second * (1.0 - first);
         (chance > 0.0).then(|| 1.0 - self.disagreement() / chance)
     }
 
-    /// McNemar's exact p-value: how often chance alone makes one of two equally good models better by as much. Only
-    /// questions on which one was right count.
+    /// The p-value of McNemar's exact test that both models are equally accurate. Only the questions on which exactly
+    /// one was correct count.
     pub fn p_value(self) -> f64 {
         let fewer = self.first.min(self.second);
         (2.0 * binomial_below(fewer + 1, self.first + self.second, 0.5)).min(1.0)
     }
 
-    /// McNemar's statistic, corrected for continuity: one degree of freedom of chi-square.
+    /// McNemar's statistic with continuity correction. It is chi-square distributed with one degree of freedom.
     pub fn chi_square(self) -> f64 {
         let apart = self.first.abs_diff(self.second) as f64 - 1.0;
         apart * apart / (self.first + self.second) as f64
@@ -78,7 +78,7 @@ mod tests {
     fn two_models_that_never_err_agree_by_chance_alone() {
         let always = Answers { both: 10, ..Answers::default() };
         assert_eq!((always.kappa(), always.p_value()), (None, 1.0));
-        // A textbook's: 40 of 100 on which they differ, ten one way.
+        // A textbook example: the models disagree on 40 of 100 questions, split 30 to 10.
         let apart = Answers { both: 30, first: 30, second: 10, neither: 30 };
         assert!(apart.p_value() < 0.003 && (apart.chi_square() - 9.025).abs() < 1e-12);
     }
@@ -87,7 +87,7 @@ mod tests {
     fn whoever_errs_with_the_others_adds_nothing() {
         assert_eq!(majority(0.8, 1.0, 11), 0.8);
         assert!((majority(0.8, 0.0, 3) - 0.896).abs() < 1e-12);
-        // Equal voters, weighed or counted.
+        // With equal weights, a weighted vote is a majority vote.
         assert!((weighted_vote(&[0.8; 5], &[log_odds(0.8); 5]) - majority(0.8, 0.0, 5)).abs() < 1e-12);
         assert!((weighted_vote(&[0.7; 4], &[1.0; 4]) - majority(0.7, 0.0, 4)).abs() < 1e-12);
     }

@@ -4,19 +4,19 @@
 //! achieves most of its accuracy with a fraction of its calls. The order of the groups defines the router: ordering by
 //! accuracy gain is an oracle, and ordering by confidence is a cascade, which calls the weak model first.
 
-/// Questions that go the same way.
+/// A group of questions that are routed to the same model.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Group {
-    /// Their share of all.
+    /// The group's fraction of all questions.
     pub share: f64,
-    /// The share of them that the weak model has right.
+    /// The weak model's accuracy on this group.
     pub weak: f64,
-    /// The share that the strong one has right.
+    /// The strong model's accuracy on this group.
     pub strong: f64,
 }
 
-/// What comes of sending no group to the strong model, the first, the first two, and so on: the share of all
-/// questions that it gets, and the share that is answered rightly.
+/// The result of sending the first 0, 1, 2, ... groups to the strong model. Each entry is the fraction of questions
+/// that it receives and the overall accuracy.
 pub fn escalate(groups: &[Group]) -> Vec<[f64; 2]> {
     let mut now = [0.0, groups.iter().map(|group| group.share * group.weak).sum()];
     let mut all = vec![now];

@@ -8,22 +8,22 @@ use std::sync::Arc;
 
 use crate::stats::student::incomplete_beta;
 
-/// Grades of difficulty that are told apart.
+/// The number of difficulty levels.
 const GRADES: usize = 1000;
 
-/// Below this correlation a model is as good on all questions, within half a point.
+/// Below this correlation, accuracy varies by about half a percentage point, so difficulty is ignored.
 const LEAST: f64 = 1e-4;
 
-/// What a model is worth on easy questions and on hard ones. Cloning shares it.
+/// A model's accuracy as a function of difficulty. Clones share the table.
 #[derive(Clone, Debug)]
 pub struct Skill {
-    /// Its chance of being right on questions of each grade, the easiest first.
+    /// The probability of a correct prediction at each difficulty level, easiest first.
     chances: Arc<[f64]>,
 }
 
 impl Skill {
-    /// A model that is right with probability `accuracy`. `correlation` is that between its being right and that of
-    /// another one like it.
+    /// A model with the given overall `accuracy`. `correlation` is the correlation between the errors of two such
+    /// models.
     pub fn new(accuracy: f64, correlation: f64) -> Skill {
         let grades = (0..GRADES).map(|number| (number as f64 + 0.5) / GRADES as f64);
         let spread = (1.0 - correlation) / correlation;
@@ -36,14 +36,16 @@ impl Skill {
         Skill { chances }
     }
 
-    /// How often it is right on questions of this difficulty, from 0 for the easiest to less than 1.
+    /// The accuracy on questions of this `difficulty`, in [0, 1), where 0 is the easiest.
     pub fn on(&self, difficulty: f64) -> f64 {
         self.chances[(difficulty * self.chances.len() as f64) as usize]
     }
 
-    /// Whether it is right with this `luck`, uniform from 0 to less than 1, and how far its score is from a toss-up, from 0 to 1.
+    /// Returns whether a prediction is correct, and its confidence from 0 to 1, given a uniform random `sample` in [0,
+    /// 1).
     ///
-    /// The log-odds that it gives the right answer are those of its chance, plus logistic noise: it errs more often by little than by much.
+    /// The model's score is the log-odds of its accuracy plus logistic noise, so wrong predictions tend to have low
+    /// confidence.
     pub fn answer(&self, difficulty: f64, luck: f64) -> (bool, f64) {
         let chance = self.on(difficulty);
         let (right, wrong) = (chance * (1.0 - luck), luck * (1.0 - chance));
@@ -51,7 +53,7 @@ impl Skill {
     }
 }
 
-/// Below this value is the share `of` a Beta distribution.
+/// The `p` quantile of Beta(`a`, `b`), found by bisection.
 fn quantile(a: f64, b: f64, of: f64) -> f64 {
     let (mut least, mut most) = (0.0, 1.0);
     for _ in 0..40 {

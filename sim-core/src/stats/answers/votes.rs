@@ -6,11 +6,11 @@
 //!
 //! Predictions are binary, and ties are broken at random.
 
-/// How often most of so many `voters` are right, each of whom is with probability `accuracy`. `correlation` is that
-/// between two of them: each question has a difficulty of its own, from a Beta distribution.
+/// The accuracy of a majority vote of `voters` models, each with the given `accuracy`. `correlation` is that between
+/// the errors of any two: each question's difficulty follows a Beta distribution.
 pub fn majority(accuracy: f64, correlation: f64, voters: u32) -> f64 {
-    // By how many are right so far. The next is drawn as from Pólya's urn: the more were right, the easier the
-    // question.
+    // The probability of each number of correct votes so far. Votes follow a Pólya urn: the more are correct, the
+    // easier the question is likely to be.
     let mut chances = vec![1.0];
     for asked in 0..voters {
         let right = |so_far: usize| match asked {
@@ -31,8 +31,7 @@ pub fn majority(accuracy: f64, correlation: f64, voters: u32) -> f64 {
     chances.into_iter().enumerate().map(worth).sum()
 }
 
-/// How often the greater weight is on the right side, where each voter is right with their own probability,
-/// independently of the others. Tries all that can happen: for two dozen voters at most.
+/// The accuracy of a weighted vote of independent voters. It enumerates all outcomes, so use at most about 24 voters.
 pub fn weighted_vote(accuracies: &[f64], weights: &[f64]) -> f64 {
     fn rest(voters: &[(f64, f64)], lead: f64) -> f64 {
         match voters {
@@ -45,12 +44,12 @@ pub fn weighted_vote(accuracies: &[f64], weights: &[f64]) -> f64 {
     rest(&accuracies.iter().copied().zip(weights.iter().copied()).collect::<Vec<_>>(), 0.0)
 }
 
-/// The weight that a voter deserves who is right so often; below zero for one who is worse than a coin.
+/// The optimal weight of a voter with this accuracy. It is negative for an accuracy below 50%.
 pub fn log_odds(accuracy: f64) -> f64 {
     libm::log(accuracy / (1.0 - accuracy))
 }
 
-/// How often the right side wins that is ahead by `lead`.
+/// The probability that the correct side wins when it is ahead by `lead`.
 fn decides(lead: f64) -> f64 {
     // Sums of weights that are equal may differ by rounding.
     if lead.abs() < 1e-9 { 0.5 } else { f64::from(u8::from(lead > 0.0)) }

@@ -8,52 +8,53 @@
 use super::pooled_z;
 use crate::stats::{normal_quantile, student};
 
-/// How often an experiment may err.
+/// The significance level and the power of an experiment.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Aim {
-    /// The chance to find a difference where there is none, such as 0.05.
+    /// The false positive rate, such as 0.05.
     pub alpha: f64,
-    /// The chance to find the difference that is there, such as 0.8.
+    /// The probability of detecting a real effect, such as 0.8.
     pub power: f64,
 }
 
 impl Aim {
-    /// Customers that each arm needs to tell two shares apart.
+    /// The sample size per arm that is needed to distinguish two proportions.
     pub fn shares(self, control: f64, variant: f64) -> f64 {
         let sd = (control * (1.0 - control) + variant * (1.0 - variant)).sqrt();
         self.closed(sd, sd, variant - control)
     }
 
-    /// The same for the test that takes both arms together to find its standard error, [`pooled_z`].
+    /// The sample size per arm for two proportions, when testing with the pooled standard error of [`pooled_z`].
     pub fn shares_pooled(self, control: f64, variant: f64) -> f64 {
         let mean = (control + variant) / 2.0;
         let sd = (control * (1.0 - control) + variant * (1.0 - variant)).sqrt();
         self.closed((2.0 * mean * (1.0 - mean)).sqrt(), sd, variant - control)
     }
 
-    /// The same by Cohen's h, the difference of arcs, which scatter alike for all shares.
+    /// The sample size per arm for two proportions by Cohen's h, whose arcsine transform stabilises the variance.
     pub fn shares_by_arcs(self, control: f64, variant: f64) -> f64 {
         self.means(2.0 * (libm::asin(variant.sqrt()) - libm::asin(control.sqrt())))
     }
 
-    /// Customers that each arm needs to tell two means apart, whose difference is given in standard deviations.
+    /// The sample size per arm that is needed to distinguish two means that differ by `effect` standard deviations.
     pub fn means(self, effect: f64) -> f64 {
         let z = normal_quantile(1.0 - self.alpha / 2.0);
         self.least(1.0, |n| outside(z, effect * (n / 2.0).sqrt()))
     }
 
-    /// The same for Student's test, which has to estimate the standard deviation.
+    /// The sample size per arm for two means with Student's t-test, which estimates the standard deviation.
     pub fn means_by_student(self, effect: f64) -> f64 {
         self.least(2.0, |n| student_power(2.0 * n - 2.0, effect * (n / 2.0).sqrt(), self.alpha))
     }
 
-    /// `sd_null` and `sd` are those of the difference of two customers, without and with the effect.
+    /// The closed-form sample size. `sd_null` and `sd` are the standard deviations of the difference between one sample
+    /// from each arm, without and with the effect.
     fn closed(self, sd_null: f64, sd: f64, effect: f64) -> f64 {
         let reach = normal_quantile(1.0 - self.alpha / 2.0) * sd_null + normal_quantile(self.power) * sd;
         (reach / effect * (reach / effect)).ceil()
     }
 
-    /// The least whole number from `first` on that has the power.
+    /// The smallest sample size, from `first` on, that reaches the required power.
     fn least(self, first: f64, power: impl Fn(f64) -> f64) -> f64 {
         let (mut few, mut enough) = (first - 1.0, first);
         while power(enough) < self.power && enough < 1e15 {
@@ -67,21 +68,21 @@ impl Aim {
     }
 }
 
-/// The chance that a normal number around `mean` is `z` or more away from zero.
+/// The probability that a normal variate with this `mean` and unit variance is at least `z` away from zero.
 fn outside(z: f64, mean: f64) -> f64 {
     let tail = |x: f64| 0.5 * libm::erfc(x * std::f64::consts::FRAC_1_SQRT_2);
     tail(z - mean) + tail(z + mean)
 }
 
-/// The power of Student's test with `df` degrees of freedom, where the difference is `mean` standard errors: the
-/// estimated standard deviation may come out as any multiple of the true one, and each has its own bound.
+/// The power of Student's t-test with `df` degrees of freedom, for a true difference of `mean` standard errors. It
+/// integrates over the ratio of the estimated to the true standard deviation.
 fn student_power(df: f64, mean: f64, alpha: f64) -> f64 {
     const STEPS: u32 = 2_000;
     let t = student(df, 1.0 - alpha);
     let reach = 12.0 / (2.0 * df).sqrt();
     let (from, to) = ((1.0 - reach).max(0.0), 1.0 + reach);
     let (mut found, mut all) = (0.0, 0.0);
-    // Both ends of the range have next to no weight, so that a plain sum is as good as any rule.
+    // The integrand is almost zero at both ends, so a plain sum is as accurate as any quadrature rule.
     for step in 1..STEPS {
         let times = from + (to - from) * f64::from(step) / f64::from(STEPS);
         let weight = libm::exp(df * (libm::log(times) - (times * times - 1.0) / 2.0)) / times;
@@ -91,8 +92,8 @@ fn student_power(df: f64, mean: f64, alpha: f64) -> f64 {
     found / all
 }
 
-/// How often [`pooled_z`] finds a difference at the level `alpha` between two arms of `n` customers each: exactly, by
-/// all that can happen. With few successes it is not `alpha`, even if both are alike.
+/// The exact probability that [`pooled_z`] is significant at level `alpha`, with `n` samples per arm. With few
+/// successes it differs from `alpha` even if the arms are identical.
 pub fn rejects(n: u64, control: f64, variant: f64, alpha: f64) -> f64 {
     let z = normal_quantile(1.0 - alpha / 2.0);
     let (control, variant) = (binomial(n, control), binomial(n, variant));
@@ -103,7 +104,7 @@ pub fn rejects(n: u64, control: f64, variant: f64, alpha: f64) -> f64 {
     control.iter().map(found).sum()
 }
 
-/// How many of `n` succeed, and how likely that is; what is as good as impossible is left out.
+/// The binomial distribution: each number of successes in `n` trials with its probability, unless that is negligible.
 fn binomial(n: u64, p: f64) -> Vec<(u64, f64)> {
     const NOTHING: f64 = 1e-18;
     let mode = (((n + 1) as f64 * p) as u64).min(n);

@@ -7,7 +7,7 @@
 
 use crate::stats::{Interval, Welford, normal_quantile};
 
-/// The variant less the control, with its standard error.
+/// The variant minus the control, with its standard error.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Difference {
     /// The difference itself.
@@ -17,24 +17,24 @@ pub struct Difference {
 }
 
 impl Difference {
-    /// Of two shares, each given as so many of so many.
+    /// The difference of two proportions, each given as `[successes, trials]`.
     pub fn of_shares(control: [u64; 2], variant: [u64; 2]) -> Difference {
         let variance = |arm: [u64; 2]| share(arm) * (1.0 - share(arm)) / arm[1] as f64;
         Difference { value: share(variant) - share(control), error: (variance(control) + variance(variant)).sqrt() }
     }
 
-    /// Of two means.
+    /// The difference of two means.
     pub fn of_means(control: &Welford, variant: &Welford) -> Difference {
         let variance = |arm: &Welford| arm.variance() / arm.count() as f64;
         Difference { value: variant.mean() - control.mean(), error: (variance(control) + variance(variant)).sqrt() }
     }
 
-    /// In standard errors; zero where nothing differs at all.
+    /// The z-score: the difference in standard errors. It is zero if the difference is zero.
     pub fn z(self) -> f64 {
         if self.value == 0.0 { 0.0 } else { self.value / self.error }
     }
 
-    /// With its normal interval at `level` (for shares called Wald's).
+    /// The normal confidence interval at `level`. For proportions, this is the Wald interval.
     ///
     /// # Panics
     ///
@@ -49,16 +49,15 @@ fn share([times, of]: [u64; 2]) -> f64 {
     times as f64 / of as f64
 }
 
-/// The difference of two shares, each given as so many of so many, in standard errors, if both arms were alike: the
-/// classical z test.
+/// The statistic of the classical two-proportion z-test, which pools both arms. Each is given as `[successes, trials]`.
 pub fn pooled_z(control: [u64; 2], variant: [u64; 2]) -> f64 {
     let both = share([control[0] + variant[0], control[1] + variant[1]]);
     let error = (both * (1.0 - both) * (1.0 / control[1] as f64 + 1.0 / variant[1] as f64)).sqrt();
     Difference { value: share(variant) - share(control), error }.z()
 }
 
-/// The difference of two shares with an interval put together from Wilson's two: right for rare things too. `None`
-/// without trials.
+/// The difference of two proportions with Newcombe's interval, which combines two Wilson intervals and also suits rare
+/// events. `None` without trials.
 ///
 /// # Panics
 ///
@@ -74,7 +73,7 @@ pub fn newcombe(control: [u64; 2], variant: [u64; 2], level: f64) -> Option<Inte
     })
 }
 
-/// Welch's t of two means, and its degrees of freedom: arms may scatter differently.
+/// Welch's t statistic for two means with possibly unequal variances, and its degrees of freedom.
 pub fn welch(control: &Welford, variant: &Welford) -> (f64, f64) {
     let difference = Difference::of_means(control, variant);
     let square = |x: f64| x * x;
@@ -82,8 +81,8 @@ pub fn welch(control: &Welford, variant: &Welford) -> (f64, f64) {
     (difference.z(), square(difference.error * difference.error) / (part(control) + part(variant)))
 }
 
-/// By how much the second value of a pair rises with the first. Less so many times what each customer did before,
-/// both arms' results scatter least (CUPED).
+/// The regression slope of each pair's second value on its first. Subtracting this multiple of each user's
+/// pre-experiment value minimises the variance (CUPED).
 pub fn slope(pairs: &[[f64; 2]]) -> f64 {
     let mean = |index: usize| pairs.iter().map(|pair| pair[index]).sum::<f64>() / pairs.len() as f64;
     let (before, during) = (mean(0), mean(1));

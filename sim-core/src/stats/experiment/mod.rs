@@ -17,21 +17,21 @@ pub use ranks::{mann_whitney, mann_whitney_exact};
 
 use super::student::chi_square_p_value;
 
-/// How likely chance alone strays as far from the planned ratio of the arms as these `counts` do. Below 0.001 something
-/// treats them differently, and no result of the experiment can be trusted.
+/// The p-value of a sample ratio mismatch between the arms' `counts` and their `planned` ratio. A value below 0.001
+/// indicates biased assignment, which invalidates the experiment.
 ///
 /// # Panics
 ///
-/// If there are not as many counts as parts of the ratio, or fewer than two.
+/// If `counts` and `planned` differ in length, or have fewer than two entries.
 pub fn sample_ratio(counts: &[u64], planned: &[f64]) -> f64 {
     chi_square_p_value(counts.len() - 1, chi_square(counts, planned))
 }
 
-/// Pearson's distance between counts and the ratio that they should have.
+/// Pearson's chi-square statistic of `counts` against the `planned` ratio.
 ///
 /// # Panics
 ///
-/// If there are not as many of one as of the other.
+/// If `counts` and `planned` differ in length.
 pub fn chi_square(counts: &[u64], planned: &[f64]) -> f64 {
     assert_eq!(counts.len(), planned.len(), "each arm must have a planned weight");
     let each = counts.iter().sum::<u64>() as f64 / planned.iter().sum::<f64>();

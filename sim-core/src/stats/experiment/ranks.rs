@@ -28,8 +28,8 @@ pub fn mann_whitney(control: &[f64], variant: &[f64]) -> (f64, f64) {
 
 /// The exact p-value of a `u` between arms of `n` and `m` values, none of them equal.
 pub fn mann_whitney_exact(u: f64, n: usize, m: usize) -> f64 {
-    // Ways to have each U, as shares of all: the greatest value belongs to the variant and beats all n, or to the
-    // control.
+    // The probability of each U, by recursion: the largest value either belongs to the variant and beats all controls,
+    // or belongs to the control.
     let mut rows: Vec<Vec<f64>> = vec![vec![1.0]; n + 1];
     for variants in 1..=m {
         for controls in 1..=n {
@@ -52,7 +52,7 @@ mod tests {
 
     #[test]
     fn few_values_are_counted_one_by_one() {
-        // Of the 20 ways to deal six values into two threes, one has the variant on top and one below.
+        // Of the 20 ways to split six values into two arms of three, one gives U = 9 and one gives U = 0.
         let (control, variant) = ([1.0, 2.0, 3.0], [4.0, 5.0, 6.0]);
         assert_eq!(mann_whitney(&control, &variant).0, 9.0);
         assert_eq!(mann_whitney(&variant, &control).0, 0.0);

@@ -41,13 +41,13 @@ impl Rule {
             (1..=looks).map(bound).collect::<Vec<f64>>()
         };
         let excess = |last: f64| libm::log(stops(&bounds(last), 0.0).iter().sum::<f64>() / alpha);
-        // As for a single look at least; at most as if each look had its own share of alpha.
+        // The boundary lies between that of a single analysis and the Bonferroni boundary.
         let (mut low, mut high) =
             (normal_quantile(1.0 - alpha / 2.0), normal_quantile(1.0 - alpha / 2.0 / f64::from(looks)));
         if looks == 1 {
             return vec![low];
         }
-        // Secants; the end that stays is weighed less each time, so that both come closer (the Illinois method).
+        // The Illinois method: regula falsi that halves the value at the retained end, so that both ends converge.
         let (mut above, mut below) = (excess(low), excess(high));
         while high - low > 1e-9 {
             let middle = (low * below - high * above) / (below - above);
@@ -64,15 +64,14 @@ impl Rule {
     }
 }
 
-/// How likely an experiment stops at each look, if it does where |z| reaches the bound of the look. `mean` is that of
-/// z at the last look: 0 without a difference, about 2.8 where a single look would find it in four of five
-/// experiments.
+/// The probability that an experiment stops at each analysis, because |z| reaches its boundary. `mean` is the expected
+/// z at the last analysis: 0 without an effect, and about 2.8 where a single test has 80% power.
 pub fn stops(bounds: &[f64], mean: f64) -> Vec<f64> {
     const STEP: f64 = 0.2;
     let drift = mean / (bounds.len() as f64).sqrt();
     let tail = |x: f64| 0.5 * libm::erfc(x * std::f64::consts::FRAC_1_SQRT_2);
     let density = |x: f64| libm::exp(-0.5 * x * x) / (2.0 * std::f64::consts::PI).sqrt();
-    // Where the sum of all steps so far may be, and how likely: in the beginning, at zero.
+    // The distribution of the cumulative sum, as grid points with probabilities. It starts at zero.
     let mut places = vec![(0.0, 1.0)];
     let mut look = |(index, bound): (usize, &f64)| {
         let edge = bound * ((index + 1) as f64).sqrt();
@@ -94,8 +93,8 @@ pub fn stops(bounds: &[f64], mean: f64) -> Vec<f64> {
 }
 
 impl Difference {
-    /// How much better a difference explains what is seen than none does. `spread` is the variance of the differences
-    /// that one thinks possible. One over the greatest value so far is a p-value that is valid at any time.
+    /// The likelihood ratio of an effect to no effect. `spread` is the prior variance of the effect. The reciprocal of
+    /// the largest ratio so far is an always-valid p-value.
     pub fn likelihood_ratio(self, spread: f64) -> f64 {
         let variance = self.error * self.error;
         let both = variance + spread;
@@ -103,7 +102,7 @@ impl Difference {
     }
 }
 
-/// How many times as many customers planned looks at these bounds need as a single one at their end, for the same
+/// The factor by which interim analyses with these `bounds` increase the sample size of a single test with the same
 /// power.
 pub fn inflation(bounds: &[f64], aim: Aim) -> f64 {
     let needed = |bounds: &[f64]| {
@@ -130,7 +129,7 @@ mod tests {
         let aim = Aim { alpha: 0.05, power: 0.9 };
         let single = normal_quantile(0.975) + normal_quantile(aim.power);
         let information = inflation(&Rule::Pocock.bounds(4, aim.alpha), aim) * single * single / 0.16;
-        // On a finer grid it is 77.6936: they integrate less exactly.
+        // A finer grid gives 77.6936, so the published value comes from a coarser integration.
         assert!((information / 77.6984 - 1.0).abs() < 1e-4, "{information}");
     }
 
@@ -146,7 +145,7 @@ mod tests {
             })
         };
         let fooled = (0..2_000).filter(fooled).count();
-        // Each time z is looked at alone it is 100.
+        // A false positive rate of 5% allows at most 100 of the 2,000 experiments.
         assert!((20..=100).contains(&fooled), "{fooled}");
     }
 }
