@@ -20,7 +20,7 @@ use crate::series::{Retention, Store};
 
 /// How often an alert is posted again.
 const RESEND: SimDuration = SimDuration::from_secs(60);
-/// For so many of those it counts.
+/// How long a post stays valid, in resend intervals or evaluation intervals, whichever are longer.
 const COUNTS_FOR: u64 = 4;
 
 /// A part of a [`Watch`] that would take too much work in a run. See [`Watch::excesses`].
@@ -35,19 +35,19 @@ pub enum Excess {
     Alertmanager(String),
 }
 
-/// What watches a system, with all that it has seen.
+/// A complete monitoring stack and its state: the series store, rules, anomaly detectors and Alertmanager.
 #[derive(Clone, Debug)]
 pub struct Watch {
-    /// What was scraped.
+    /// The scraped and recorded series.
     pub store: Store,
     settings: Settings,
     rules: Vec<Rules>,
     anomalies: Vec<Anomalies>,
-    /// When detectors look next.
+    /// The next evaluation time of the anomaly detectors.
     next: Time,
     alertmanager: Alertmanager,
     notifications: Vec<Notification>,
-    /// One for each rule file, followed by one for each detector.
+    /// The posting state of each rule file, followed by that of each detector.
     posted: Vec<Posts>,
     /// The coverage and history of each detector, once the rules are [restricted](Watch::restrict).
     coverages: Option<Vec<(Coverage, History)>>,
@@ -58,7 +58,7 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Follows these files of rules and these detectors, and calls people by this configuration.
+    /// Creates a monitoring stack from rule files, anomaly detectors and an Alertmanager configuration.
     pub fn new(
         settings: Settings,
         rules: Vec<Rules>,
@@ -128,18 +128,18 @@ impl Watch {
         self.store.retention = Some(retention);
     }
 
-    /// Keeps [`Watch::look`] from returning the alerts that coincide with one of `alerts`, which are of another run.
-    /// They still fire and notify.
+    /// Keeps [`Watch::evaluate`] from returning the alerts that coincide with one of `alerts`, which come from another
+    /// run. They still fire and notify.
     pub fn disregard(&mut self, alerts: Vec<Alert>) {
         self.disregarded = Firings::of(&alerts);
     }
 
-    /// Somebody silences alerts, now or for later.
+    /// Adds a silence, which may start in the future.
     pub fn silence(&mut self, silence: alertmanager::Silence) {
         self.alertmanager.silence(silence);
     }
 
-    /// When it wants to look next.
+    /// The time of the next evaluation of any rule group or detector.
     pub fn next(&self) -> Option<Time> {
         let detectors = (!self.anomalies.is_empty()).then_some(self.next);
         self.rules.iter().map(Rules::next).chain(detectors).min()
@@ -172,18 +172,18 @@ impl Watch {
         begun
     }
 
-    /// The run is over: what Alertmanager has still said until `now`.
+    /// Ends the run at `now`, and collects the notifications that are due by then.
     pub fn finish(&mut self, now: Time) {
         self.end = Some(now);
         self.notifications.extend(self.alertmanager.advance(now));
     }
 
-    /// All alerts that there ever were.
+    /// All alerts so far, including resolved ones.
     pub fn alerts(&self) -> impl Iterator<Item = &Alert> {
         self.rules.iter().flat_map(Rules::alerts).chain(self.anomalies.iter().flat_map(Anomalies::alerts))
     }
 
-    /// Whom it has told of what.
+    /// The notifications that Alertmanager has sent.
     pub fn notifications(&self) -> &[Notification] {
         &self.notifications
     }
@@ -258,7 +258,8 @@ impl Watch {
         flaws
     }
 
-    /// What of `selector` matches nothing in the store. A healthy system has no series for most statuses and reasons.
+    /// Describes the part of `selector` that matches no stored series. Status and reason labels are ignored, because a
+    /// healthy system has no series for most of their values.
     fn lacks(&self, selector: &Selector) -> Option<String> {
         let name = selector.matchers().iter().find(|matcher| matcher.label == "__name__")?;
         if !self.store.has(&[name]) {
@@ -269,7 +270,7 @@ impl Watch {
         Some(format!("no series matched {}{{{unmet}}}", name.value))
     }
 
-    /// What its rules ask for that is neither `known` nor recorded by them, each with the rule's name.
+    /// The queried metrics that are neither `known` nor recorded by a rule, as pairs of rule name and metric.
     pub fn unknown(&self, known: &dyn Fn(&str) -> bool) -> Vec<(&str, &str)> {
         let by_detectors = self.anomalies.iter().map(|one| (one.name.as_str(), &one.query));
         let asked = self.rules.iter().flat_map(Rules::queries).chain(by_detectors);
@@ -277,7 +278,7 @@ impl Watch {
         asked.filter(|(_, metric)| !known(metric) && !self.rules.iter().any(|rules| rules.records(metric))).collect()
     }
 
-    /// Whether it has rule files, and no alert that could fire.
+    /// Whether there are rule files, but no alerting rule or detector.
     pub fn lacks_alerts(&self) -> bool {
         !self.rules.is_empty() && self.names().next().is_none()
     }
@@ -288,23 +289,23 @@ impl Watch {
         of_rules.chain(self.anomalies.iter().map(|one| &one.query)).flat_map(Query::selectors)
     }
 
-    /// What is not followed of Alertmanager's file.
+    /// Descriptions of the Alertmanager settings that are not modelled.
     pub fn left_out(&self) -> &[String] {
         self.alertmanager.left_out()
     }
 
-    /// The names of its alerts that there could be, in the files' order.
+    /// The names of all alerting rules in file order, followed by those of the detectors.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.rules.iter().flat_map(Rules::names).chain(self.anomalies.iter().map(|one| one.name.as_str()))
     }
 }
 
-/// The alerts of one rule file or detector that Alertmanager may still have to hear of.
+/// The alerts of one rule file or detector that may still need to be posted to Alertmanager.
 #[derive(Clone, Debug, Default)]
 struct Posts {
     /// Each alert that has not ended, with the time of its last post if it fires.
     open: Vec<(usize, Option<Time>)>,
-    /// The number of alerts that there were at the last look.
+    /// The number of alerts at the last evaluation.
     seen: usize,
 }
 
@@ -317,7 +318,7 @@ fn post_all(to: &mut Alertmanager, now: Time, alerts: &[Alert], posts: &mut Post
     });
 }
 
-/// Posts an alert if it is time to; `posted` says when that was done last, while it fires.
+/// Posts an alert if a post is due. `posted` holds the time of the last post while the alert fires.
 fn post(to: &mut Alertmanager, now: Time, alert: &Alert, posted: &mut Option<Time>) {
     let Some(starts_at) = alert.firing_since else { return };
     let is_due = match (alert.ended, *posted) {
@@ -335,7 +336,7 @@ fn post(to: &mut Alertmanager, now: Time, alert: &Alert, posted: &mut Option<Tim
 mod tests {
     use super::*;
 
-    /// Who hears what if `up` is 0 from the third minute to the ninth, and somebody looks so often.
+    /// The notifications sent if `up` is 0 from minute 3 to minute 18, with this evaluation interval.
     fn told(interval: &str) -> Vec<String> {
         let file = format!(
             "groups: [{{ name: shop, interval: {interval}, rules: [{{ alert: Down, expr: up == 0, for: 2m }}] }}]"

@@ -1,4 +1,4 @@
-//! Names the part that sets a limit, by giving each suspect more capacity.
+//! Identifies the service or component that limits capacity, by giving each suspect more capacity.
 //!
 //! The suspects are the causes of the incident above the limit, and the busiest services. A caller whose workers wait
 //! for a dependency looks as busy as that dependency, but relieving it raises the limit less.
@@ -17,7 +17,7 @@ use crate::system::{FEW, Point, System};
 const OVERLOAD: f64 = 1.25;
 /// The factor by which a suspect's capacity grows.
 pub(crate) const RELIEF: f64 = 4.0;
-/// The multiples of the limit at which relieved suspects compete.
+/// The loads, as multiples of the limit, at which each suspect is tested with more capacity. Those that fail drop out.
 const ROUNDS: [f64; 4] = [1.1, 1.3, 1.7, 2.5];
 const SUSPECTS_MAX: usize = 4;
 /// The utilisation, in percent, below which neither the workers nor the CPU of a bottleneck set the limit.
@@ -59,13 +59,13 @@ pub(crate) fn find(
             break;
         }
         (rivals, is_confirmed) = (passing, true);
-        // More replicas of a pool's user also have more connections, but the pool is the more exact answer.
+        // Scaling a pool's client also adds connections, but the pool is the more precise bottleneck.
         if rivals.len() == 1 || scenario.components.contains_key(rivals[0]) {
             break;
         }
     }
     let name = if is_confirmed { rivals.first() } else { suspects.first() };
-    // A part that is not busy holds back the load with a setting, such as the rate limit of its calls.
+    // A bottleneck that is not busy limits the load through a setting, such as a rate limit on its calls.
     let is_idle = |name: &str| limit.below.trial.utilisation(name).is_some_and(|percent| percent < IDLE);
     let cause = |name: &str| if is_idle(name) { causes().next() } else { causes().find(|(at, _)| at == name) };
     Ok(name.map(|name| Bottleneck {

@@ -1,4 +1,4 @@
-//! Answers a question part by part, the most important first, so that a stop keeps what is known.
+//! Runs the stages of a capacity analysis, most important first, so that an interrupted analysis keeps its results.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -114,7 +114,7 @@ fn assumptions(system: &System<'_>) -> Vec<String> {
 
 struct Inquiry<'a> {
     system: &'a System<'a>,
-    /// The trial of the scenario as it is.
+    /// The trial of the unchanged scenario.
     today: Rc<Trial>,
     grid: Grid,
     knobs: Knobs,
@@ -165,7 +165,7 @@ impl<'a> Inquiry<'a> {
         limit.map_or(Ok(()), |limit| self.curve(&limit, capacity))
     }
 
-    /// The rate that today's load would have, judging by an outcome. Only users that wait for responses make it differ.
+    /// The request rate per unit of load factor in `outcome`. It differs from today's rate only for closed-loop users.
     fn unit_rate(&self, outcome: &Outcome) -> f64 {
         self.system.load.rate(outcome.factor, &outcome.trial) / outcome.factor
     }
@@ -231,7 +231,7 @@ impl<'a> Inquiry<'a> {
         }
         capacity.bottleneck = Some(first.name.clone());
         capacity.bottlenecks.push(first);
-        // The search with more capacity must not change which losses the first limit has.
+        // Clone the system, so that this search does not change the active losses of the first limit.
         let system = self.system.clone();
         let search = Search { system: &system, grid: &self.grid, set: &self.knobs.relieve(&relieved) };
         if self.knobs.has(&relieved[0])

@@ -11,7 +11,7 @@ use crate::tree::Item;
 
 /// The most guesses that are varied.
 const VARIED_MAX: usize = 100;
-/// The most replications that decide about a varied guess.
+/// The maximum number of replications for testing one varied guess.
 const REPLICATIONS_MAX: u32 = 8;
 /// The fields whose whole numbers are varied.
 const COUNTS: [&str; 6] = ["workers", "cores", "replicas", "max", "queue", "partitions"];

@@ -14,7 +14,7 @@ use sim_core::rng::{hash_name, mix};
 
 use crate::trial::Trial;
 
-/// Where runs are kept, who is told of them, and what stops them.
+/// The execution context of an analysis: the run store, the progress reporter and the stop flag.
 #[derive(Clone, Copy)]
 pub struct Runner<'a> {
     store: &'a dyn Store,
@@ -29,7 +29,7 @@ impl<'a> Runner<'a> {
     }
 }
 
-/// Why a question has no answer.
+/// An error that prevents a capacity analysis or a review.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Error {
@@ -86,7 +86,7 @@ impl<'a> Lab<'a> {
         if self.runner.stop.load(Ordering::Relaxed) { Err(Halt::Stopped) } else { Ok(()) }
     }
 
-    /// The trial of each list of overrides. An invalid variant gives a failed one.
+    /// Runs one trial for each list of overrides. An invalid variant gives a failed trial.
     pub(crate) fn run(
         &self,
         template: &Template,

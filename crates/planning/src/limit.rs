@@ -14,13 +14,13 @@ use crate::system::{FEW, Outcome, Point, System};
 const FACTORS: RangeInclusive<f64> = 1.0 / 1_024.0..=65_536.0;
 /// The load is not lowered to fewer requests in a run than this.
 const REQUESTS_MIN: f64 = 50.0;
-/// It is not raised beyond this number of requests in a run, or beyond `FACTOR_MIN` times today's load if that is more.
+/// The load is not raised beyond this many requests per run, or `FACTOR_MIN` times today's load if that is higher.
 const REQUESTS_MAX: f64 = 4e6;
 const FACTOR_MIN: f64 = 16.0;
-/// The farthest step from the limit at which the ends of its interval are looked for.
+/// How many grid steps from the limit to search for the ends of its confidence interval.
 const INTERVAL_STEPS_MAX: i32 = 32;
 
-/// Loads in equal ratios. Index 0 is today's.
+/// A geometric grid of load factors. Index 0 is today's load.
 #[derive(Clone)]
 pub(crate) struct Grid {
     log_ratio: f64,
@@ -179,8 +179,8 @@ impl Search<'_> {
         }
     }
 
-    /// The first load, at most `steps` from the index `start` in a `direction`, that certainly passes if the direction
-    /// is downwards and otherwise certainly fails.
+    /// Searches up to `steps` from the index `start` for a load with a statistically certain result: a pass if
+    /// `direction` is downwards, or a failure if it is upwards.
     fn certain(&self, start: i32, direction: i32, steps: i32, replications: u32) -> Result<Option<f64>, Halt> {
         for offset in [0, 1, 2, 4, 8, 16, 32].into_iter().filter(|offset| *offset <= steps) {
             let Outcome { factor, trial, .. } =

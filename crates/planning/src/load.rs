@@ -15,7 +15,7 @@ pub(crate) struct Load<'a> {
 }
 
 impl<'a> Load<'a> {
-    /// The workload with this `name`, or else all.
+    /// Selects the workload with this `name`, or all workloads if it is `None`.
     pub(crate) fn of(scenario: &'a Scenario, name: Option<&str>) -> Result<Load<'a>, Error> {
         let workloads: Vec<_> =
             scenario.workloads.iter().filter(|(own, _)| name.is_none_or(|name| name == *own)).collect();

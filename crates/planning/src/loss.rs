@@ -9,7 +9,7 @@ use crate::question::Survive;
 
 /// The time in which a lost node is detected and its pods leave the load balancers. It is not measured.
 pub(crate) const SETTLING: SimDuration = SimDuration::from_secs(90);
-/// The longest measured time after that. Later, Kubernetes would replace the pods of the lost nodes.
+/// The maximum measured time after [`SETTLING`]. Any later, Kubernetes would replace the pods of the lost nodes.
 pub(crate) const MEASURED_MAX: SimDuration = SimDuration::from_secs(180);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(crate) enum Loss {
 }
 
 impl Loss {
-    /// Each way in which `scenario` can suffer the loss.
+    /// All losses of the kind `survive` that are possible in `scenario`.
     pub(crate) fn all(scenario: &Scenario, survive: Option<Survive>) -> Result<Vec<Loss>, Error> {
         let mut all = Vec::new();
         match survive {
@@ -60,12 +60,12 @@ impl Loss {
         })
     }
 
-    /// Whether it is a fault, which takes time to be detected.
+    /// Whether the loss is injected as a fault, which takes time to be detected.
     pub(crate) fn is_fault(&self) -> bool {
         matches!(self, Loss::Node(_) | Loss::Zone(..))
     }
 
-    /// The overrides that make `scenario` suffer it from the start.
+    /// The overrides that apply the loss to `scenario` from the start of the run.
     pub(crate) fn overrides(&self, scenario: &Scenario) -> Vec<String> {
         let (what, target) = match self {
             Loss::Nothing => return Vec::new(),

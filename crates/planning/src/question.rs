@@ -1,4 +1,4 @@
-//! What is asked about a scenario.
+//! The input of a capacity analysis: the scenario and the search settings.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use sim_core::{Rate, Ratio};
 pub struct Question {
     /// The only workload whose load changes. By default all scale together.
     pub workload: Option<String>,
-    /// What is lost while the checks must pass.
+    /// The loss of a pod, node or zone under which the checks must still pass.
     pub survive: Option<Survive>,
     /// The load for which to size the system.
     pub target: Option<Target>,

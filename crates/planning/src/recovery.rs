@@ -22,13 +22,14 @@ const OVERLOAD: SimDuration = SimDuration::from_secs(10);
 const WITHIN: SimDuration = SimDuration::from_secs(300);
 /// The overload as a multiple of the load that saturates the busiest service.
 const OVERLOAD_FACTOR: f64 = 2.0;
-/// A system has recovered unless its error rate is this many points higher, or its mean latency this many times.
+/// A system has not recovered if its error rate has risen by more than this many percentage points, or its mean latency
+/// by more than `LATENCY_FACTOR_MAX` times.
 const ERROR_POINTS_MAX: f64 = 5.0;
 const LATENCY_FACTOR_MAX: f64 = 4.0;
-/// It is also recovering if the latency has fallen to this part of that in a window halfway.
+/// A queue counts as draining if the final latency is below this fraction of the latency halfway through the recovery.
 const DRAINING: f64 = 0.95;
-/// Close to its limit, a stable system can fail these tests by chance. One is metastable if it recovers only below this
-/// part of its limit.
+/// A system is metastable if it recovers only below this fraction of its limit. Closer to the limit, even a stable
+/// system can fail these tests by chance.
 const METASTABLE: f64 = 0.9;
 const REPLICATIONS: u32 = 3;
 
@@ -65,7 +66,7 @@ pub(crate) fn find(
             Located::UpTo(index) => (grid.factor(index), Some(index + 1)),
             Located::None => (0.0, Some(*below.range.start())),
         };
-    // The overload itself is no news.
+    // Skip causes at a workload, because they only describe the injected overload.
     let sustaining =
         |trial: Rc<Trial>| trial.causes.iter().find(|(at, _)| !scenario.workloads.contains_key(at)).cloned();
     let cause = failing.map(test).transpose()?.and_then(sustaining).map(|(_, claim)| claim);

@@ -30,9 +30,9 @@ pub struct Capacity {
     pub checks: Vec<CheckValue>,
     /// Whether the scenario has no checks, so that a default SLO was used.
     pub default_checks: bool,
-    /// The loss that sets the limit, such as "zone 1 of europe". If no load passes, each loss that alone causes that.
+    /// The loss that sets the limit, such as "zone 1 of europe". If no load passes, every loss that fails by itself.
     pub worst_losses: Vec<String>,
-    /// The bottleneck, and then the one behind it.
+    /// The first bottleneck, followed by the one that appears once the first has more capacity.
     pub bottlenecks: Vec<Bottleneck>,
     /// The limit of recovery after an overload.
     pub recovery: Option<Recovery>,
@@ -42,13 +42,13 @@ pub struct Capacity {
     pub guesses: Option<Guesses>,
     /// The metrics at a range of loads, in ascending order.
     pub curve: Vec<CurvePoint>,
-    /// What qualifies the answer, in sentences.
+    /// Caveats about the result, as complete sentences.
     pub notes: Vec<String>,
     /// The replications of each load around the limit.
     pub replications: u32,
     /// The runs that were needed to find the limit.
     pub limit_runs: u64,
-    /// All runs.
+    /// The total number of simulation runs.
     pub runs: u64,
     /// Whether the work was stopped before all parts of the answer were known.
     pub stopped_early: bool,
@@ -61,9 +61,9 @@ pub struct Capacity {
 pub enum Status {
     /// The checks pass up to a load, and fail above it.
     Limited,
-    /// They fail even at the lowest load that was tried.
+    /// The checks fail even at the lowest load that was tried.
     FailsAtAnyLoad,
-    /// They pass even at the highest load that was tried.
+    /// The checks pass even at the highest load that was tried.
     PassesAtEveryLoad,
     /// The work was stopped too early.
     #[default]
@@ -82,7 +82,7 @@ pub struct CheckValue {
     pub unit: String,
     /// Whether the value meets the requirement.
     pub passes: bool,
-    /// Whether that holds beyond sampling error.
+    /// Whether the pass or failure is statistically significant.
     pub is_certain: bool,
     /// The part of the limit or error budget that is unused. It is negative if the value misses the limit.
     pub margin: Option<f64>,
@@ -94,7 +94,7 @@ pub struct CheckValue {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Bottleneck {
-    /// Its name.
+    /// The name of the service or component.
     pub name: String,
     /// The rate at which it makes the checks fail, once the bottlenecks before it have more capacity.
     pub rate: f64,
@@ -102,7 +102,7 @@ pub struct Bottleneck {
     pub cause: Option<String>,
     /// The percentage of its workers or CPU that is busy at that rate, whichever is higher.
     pub utilisation: Option<f64>,
-    /// Whether that is so low that something else holds back its requests.
+    /// Whether the utilisation is so low that something other than workers or CPU must be the limit.
     pub is_idle: bool,
     /// Whether more replicas, connections or partitions of it raised the limit. Absent if it has no such setting.
     pub is_confirmed: Option<bool>,
@@ -112,17 +112,17 @@ pub struct Bottleneck {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Recovery {
-    /// That rate, up to the capacity. It is 0 if the system recovered at no load.
+    /// The highest rate at which the system recovers, up to its capacity. It is 0 if the system never recovered.
     pub max_rate: f64,
-    /// Whether it is clearly below the capacity, so that the system is metastable in between.
+    /// Whether `max_rate` is clearly below the capacity, so that the system is metastable between the two.
     pub is_metastable: bool,
     /// The rate of the overload.
     pub overload_rate: f64,
-    /// Its length in seconds.
+    /// The duration of the overload, in seconds.
     pub overload_s: f64,
     /// The time that the system had to recover, in seconds.
     pub within_s: f64,
-    /// The root cause of the incident just above that rate.
+    /// The root cause of the incident just above `max_rate`.
     pub cause: Option<String>,
 }
 
@@ -166,9 +166,9 @@ pub struct Change {
 pub struct Cost {
     /// The first of these that the scenario defines: "$/h", "nodes", "cores" that pods request, or "replicas".
     pub unit: &'static str,
-    /// With today's sizes and load.
+    /// The cost with today's sizes and load.
     pub today: f64,
-    /// With the new sizes, at the target load.
+    /// The cost with the new sizes, at the target load.
     pub sized: f64,
 }
 
@@ -180,7 +180,7 @@ pub struct Guesses {
     pub count: usize,
     /// How many of them were varied. The others have no time or size, or were beyond the budget.
     pub varied: usize,
-    /// Those that change the answer.
+    /// The guesses that change the result.
     pub decisive: Vec<GuessEffect>,
 }
 
@@ -198,7 +198,7 @@ pub struct GuessEffect {
     pub is_worse: bool,
 }
 
-/// The requests at one load.
+/// The request metrics at one load.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct CurvePoint {
@@ -208,6 +208,6 @@ pub struct CurvePoint {
     pub good_share: Option<f64>,
     /// The median latency of successful requests, in milliseconds.
     pub p50_ms: Option<f64>,
-    /// Their 99th percentile.
+    /// The p99 latency of successful requests, in milliseconds.
     pub p99_ms: Option<f64>,
 }

@@ -9,7 +9,7 @@ use crate::tree::Item;
 
 /// The fields that are replaced even if the configuration gives them, besides [`TRAFFIC`].
 const ALWAYS: [&str; 5] = ["to", "mix", "duration", "warm_up", "calibration"];
-/// A field, and one that cannot stand beside it.
+/// Pairs of mutually exclusive fields. Setting the first removes the second.
 const EXCLUSIVE: [(&str, &str); 4] = [("to", "mix"), ("mix", "to"), ("users", "rate"), ("clients", "rate")];
 
 struct Merge<'a> {
@@ -122,7 +122,7 @@ fn references(scenario: &Item) -> BTreeSet<String> {
     endpoints.chain(scenario.all("components")).chain(scenario.all("workloads")).flat_map(references_in).collect()
 }
 
-/// The same for the endpoints of one service, or for one component or workload.
+/// The call targets and components that one service's endpoints, one component or one workload refer to.
 pub(crate) fn references_in(part: &Item) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     part.walk(&mut |item| {
@@ -133,7 +133,7 @@ pub(crate) fn references_in(part: &Item) -> BTreeSet<String> {
     found
 }
 
-/// Replaces the checks that are about the same as an assumed one, and drops the SLOs of removed workloads.
+/// Adds the assumed checks, replacing those with the same SLO or metric, and drops the SLOs of removed workloads.
 fn checks(scenario: &mut Item, assumed: &[Item]) {
     let subject = |check: &Item| ["slo", "metric"].map(|name| check.get(name).map(Item::compact));
     let workloads: BTreeSet<String> = scenario.all("workloads").iter().map(|one| one.name.clone()).collect();

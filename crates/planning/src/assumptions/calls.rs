@@ -23,7 +23,7 @@ fn policies<'a>(endpoints: &'a Item, name: &str) -> BTreeMap<&'a str, &'a [Item]
     found
 }
 
-/// Lets `change` edit the policies of each call in `item` that has some in `configured`.
+/// Applies `change` to the policies of each call in `item` whose callee has policies in `configured`.
 fn edit(item: &mut Item, configured: &BTreeMap<&str, &[Item]>, change: fn(&mut Vec<Item>, &[Item])) {
     let mut is_affected = false;
     item.walk(&mut |inner| is_affected |= callee(inner).is_some_and(|to| configured.contains_key(to)));

@@ -103,7 +103,7 @@ impl Assumptions {
         Ok(apply::apply(self, Item::parse(scenario)?))
     }
 
-    /// Whether they describe a service or a component with this name.
+    /// Whether the assumptions describe a service or component with this name.
     pub(crate) fn mentions(&self, name: &str) -> bool {
         ["services", "components"].iter().any(|section| self.root.at(&[section, name]).is_some())
     }
@@ -141,8 +141,8 @@ pub(crate) fn rename_workloads(scenario: &mut Item, names: &[(String, String)]) 
 /// Whether two workloads correspond.
 type Rule<'a> = &'a dyn Fn(&Item, &Item) -> bool;
 
-/// For the workloads in `own` that correspond to one in `other`, both names. An import calls its only workload
-/// `customers`, and names each after its service once there are two.
+/// Pairs the names of corresponding workloads in `own` and `other`. The names can differ: an import calls a single
+/// workload `customers`, but names each after its service if there are several.
 pub(crate) fn match_workloads(own: &[Item], other: &[Item]) -> Vec<(String, String)> {
     let is_alias = |short: &Item, long: &Item| short.name == "customers" && long.name.ends_with("-customers");
     let rules: [Rule<'_>; 4] = [

@@ -14,13 +14,14 @@ use super::scope::Scope;
 use super::versions::{Versions, new_flaws};
 use crate::lab::{Halt, Lab};
 
-/// The part of a difference that reverting a change must remove, and that applying it alone must give.
+/// The fractions of a difference that a change must account for to be blamed: when it is reverted, and when it is
+/// applied alone.
 const SHARES: (f64, f64) = (0.25, 0.5);
 const LEVEL: f64 = 0.9;
 /// The most seeds with which a change is tested.
 const SEEDS_MAX: usize = 30;
 
-/// The versions between the old and the new one.
+/// Builds and caches the intermediate versions, which have only some of the changes.
 pub(super) struct Lineup<'a> {
     pub(super) versions: &'a Versions<'a>,
     conditions: &'a Conditions<'a>,
@@ -48,8 +49,8 @@ impl<'a> Lineup<'a> {
         self.known.borrow_mut().entry(indices.to_vec()).or_insert_with(|| self.build(indices).map(Rc::new)).clone()
     }
 
-    /// Those of the changes at `indices` that the simulated system or its mistakes depend on. Changes are reverted in
-    /// groups, because most of a large set are labels and versions.
+    /// Returns the changes among `indices` that affect the simulated system or its configuration mistakes. It bisects,
+    /// because most changes in a large set affect only labels and versions.
     pub(super) fn modelled(&self, lab: &Lab<'_>, indices: &[usize]) -> Result<Vec<usize>, Halt> {
         lab.go_on()?;
         let is_like_head = |one: Candidate| {
@@ -66,13 +67,14 @@ impl<'a> Lineup<'a> {
         Ok([self.modelled(lab, first)?, self.modelled(lab, second)?].concat())
     }
 
-    /// A version in between, unless it is broken in a way that neither the old nor the new one is.
+    /// The new version without the changes at `indices`. `None` if it is invalid, or has a mistake that neither version
+    /// has.
     pub(super) fn sound(&self, indices: &[usize]) -> Option<Rc<Candidate>> {
         let known = [&self.versions.base.mistakes[..], &self.head.mistakes].concat();
         self.without(indices).filter(|one| one.loaded.is_ok() && new_flaws(&one.mistakes, &known).is_empty())
     }
 
-    /// Those of the `modelled` changes that are responsible for a difference, and how that was confirmed.
+    /// Finds the `modelled` changes that are responsible for a difference, and returns how that was confirmed.
     pub(super) fn blame(
         &self,
         contest: &Contest<'_>,

@@ -1,4 +1,4 @@
-//! Says where a changed field can affect traffic in a way that no drill shows, which makes a review inconclusive.
+//! Detects changed fields that can affect traffic in ways that no drill shows, which make a review inconclusive.
 
 use import::changes::{Action, Change};
 
@@ -13,7 +13,7 @@ const RENAMEABLE: &str = "Deployment Rollout DaemonSet PodDisruptionBudget Horiz
 const DESCRIPTIVE: &str = "LOG_LEVEL LOGLEVEL LOG_FORMAT RUST_LOG APP_VERSION SERVICE_VERSION DD_VERSION \
                            SENTRY_RELEASE GIT_SHA GIT_COMMIT COMMIT_SHA BUILD_NUMBER OTEL_RESOURCE_ATTRIBUTES";
 
-/// Why no drill shows what a change does, if it can do anything.
+/// Explains why the drills cannot show the effect of a change. `None` if they can, or if the change is harmless.
 pub(super) fn of_change(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option<&'static str> {
     let (kind, section) = (change.object.split(' ').next()?, change.field.split(['.', '[']).next()?);
     let (is_removed, is_renamed) = (change.action == Action::Removed, change.field == "metadata.name");

@@ -18,7 +18,7 @@ use crate::tree::Item;
 
 /// The guessed memory usage of a pod, as a fraction of its request in the old version.
 const MEMORY_USED: f64 = 0.6;
-/// The most nodes of a guessed pool that is enlarged.
+/// The maximum size to which a guessed node pool is enlarged.
 const NODES_MAX: u32 = 3_000;
 
 /// A version that is ready for drills.
@@ -71,7 +71,7 @@ pub(super) struct Conditions<'a> {
     /// Whether the assumptions apply.
     is_assumed: bool,
     base: Item,
-    /// The guessed zones of the version that has some.
+    /// The guessed regions of whichever version has more zones.
     regions: Option<Item>,
     /// The checks of the old version, and then those that only the new one has.
     checks: Vec<Expect>,
@@ -139,7 +139,7 @@ impl<'a> Conditions<'a> {
         Ok((Item::parse(&source)?, added, unused))
     }
 
-    /// `version` under the conditions. Its data files are in `folder`.
+    /// Applies the shared conditions to `version`, whose data files are in `folder`.
     pub(super) fn prepare(&self, version: &Version, name: &str, folder: &Path) -> Result<Candidate, Diagnostics> {
         let (mut scenario, added, unused) = self.assumed(version, name)?;
         self.same_traffic(&mut scenario);

@@ -12,10 +12,10 @@ use super::results::{Effect, Finding};
 use crate::lab::{Halt, Lab};
 use crate::trial::Trial;
 
-/// After the first look, a comparison goes on with at least this many seeds, and then with three times as many each time.
+/// The number of seeds in the round that confirms a first result. Each further round triples the number.
 const CONFIRMING: u32 = 10;
 
-/// The trials of one version in one drill: for each seed, that of each part.
+/// The trials of one version in one drill, indexed by seed and then by the part of the drill.
 pub(super) struct Runs(Vec<Vec<Rc<Trial>>>);
 
 impl Runs {
@@ -52,12 +52,12 @@ impl Difference {
     }
 }
 
-/// What is the same in all comparisons of a review.
+/// Compares two versions in drills, with the settings that all comparisons of a review share.
 #[derive(Clone)]
 pub(super) struct Contest<'a> {
     pub(super) lab: &'a Lab<'a>,
     pub(super) seed: u64,
-    /// The most seeds of a drill.
+    /// The maximum number of seeds per drill.
     pub(super) cap: u32,
     pub(super) is_imported: bool,
     /// The workloads that both versions have.
@@ -69,7 +69,7 @@ pub(super) struct Contest<'a> {
 impl Contest<'_> {
     /// The overrides of each part of a drill, with the seed of this number.
     fn overrides(&self, parts: &[Vec<String>], number: u32) -> Vec<Vec<String>> {
-        // Small enough to be read and typed.
+        // Keep the seed short enough to read and type.
         let seed = format!("seed={}", mix(mix(self.seed) ^ u64::from(number)) % 1_000_000_000);
         parts.iter().map(|part| [&part[..], &[seed.clone(), "replications=1".to_owned()]].concat()).collect()
     }
@@ -104,7 +104,7 @@ impl Contest<'_> {
         (mean(runs.values(&all)), mean(self.values(runs, &Measure::Requests)))
     }
 
-    /// The measures that differ in a drill, or why it cannot be run. The first look takes `seeds`.
+    /// Returns the measures that differ in a drill, or why it cannot be run. The first round uses `seeds` seeds.
     pub(super) fn compare(
         &self,
         sides: [&Candidate; 2],
@@ -134,7 +134,7 @@ impl Contest<'_> {
                 false
             });
             if measures.is_empty() {
-                // A drain or a rollout that never happens harms no request, which is no gain.
+                // A blocked drain or rollout harms no requests, but that must not count as an improvement.
                 if found.iter().any(|one| one.effect == Effect::Worse && one.measure.is_blockage()) {
                     found.retain(|one| one.effect != Effect::Better);
                 }

@@ -18,11 +18,11 @@ const START: SimDuration = SimDuration::from_secs(20);
 const SETTLED: SimDuration = SimDuration::from_secs(420);
 /// How long a fault of a dependency lasts.
 pub(super) const FAULT: SimDuration = SimDuration::from_secs(60);
-/// How long all pods of a service stand still, as in a long garbage collection.
+/// How long all pods of a service are paused, as in a long garbage collection.
 const STALL: SimDuration = SimDuration::from_secs(3);
 /// The delay of a slow dependency, as a fraction of the shortest latency threshold.
 const DELAY: f64 = 0.3;
-/// The zones of a scenario that has none.
+/// The number of zones given to a scenario that declares none.
 const ZONES: u16 = 3;
 /// The most zones that are lost in turn.
 const ZONES_MAX: usize = 6;
@@ -46,7 +46,7 @@ pub(super) enum Kind {
     Crashes,
     Fails,
     Surge(Surge),
-    /// These have the parts whose calls are affected.
+    /// Holds the callers whose calls to the dependency are delayed.
     SlowDependency(BTreeSet<Part>),
     FailingDependency,
     LostDependency,
@@ -70,7 +70,7 @@ impl Drill {
         Drill { kind, subject: None, is_of_caller: false, start: START, delay: SimDuration::ZERO, zones: Vec::new() }
     }
 
-    /// The drills of the services in `scope`, the most telling first. `surge` sizes the surge of a service.
+    /// The drills for the services in `scope`, most informative first. `surges` has the traffic surge of each service.
     pub(super) fn all(scope: &Scope, sides: [&Scenario; 2], has_cluster: bool, surges: &[Surge]) -> Vec<Drill> {
         let [base, head] = sides;
         let zones =
@@ -107,7 +107,7 @@ impl Drill {
         all.extend(
             surges.iter().map(|surge| drill(Kind::Surge(surge.clone()), Part::Service(surge.service.clone()), false)),
         );
-        // At a guessed load, a single pod is enough.
+        // A single pod can handle a guessed load, so also drain at a higher one.
         for surge in surges.iter().filter(|surge| has_cluster && surge.is_guessed && !surge.is_scaled) {
             all.push(drill(Kind::BusyDrain(surge.clone()), Part::Service(surge.service.clone()), false));
         }
@@ -183,7 +183,8 @@ impl Drill {
         matches!(self.kind, Kind::NeverStarts | Kind::Crashes | Kind::Fails)
     }
 
-    /// The overrides of each of its parts. A version that lacks the subject runs without the fault.
+    /// The overrides for each part of the drill, such as each lost zone. A version that lacks the subject runs without
+    /// the fault.
     pub(super) fn overrides(&self, loaded: &Loaded, is_imported: bool) -> Vec<Vec<String>> {
         let scenario = &loaded.scenario;
         if self.kind == Kind::AsWritten {
@@ -208,7 +209,7 @@ impl Drill {
         (0..parts).map(|part| common.iter().cloned().chain(events(part)).collect()).collect()
     }
 
-    /// How long it is watched. A drain or a rollout counts as blocked after two minutes.
+    /// How long the drill is observed, in seconds. A drain or a rollout counts as blocked after two minutes.
     fn seconds(&self) -> u64 {
         match self.kind {
             Kind::NoFault => 460,
@@ -220,7 +221,7 @@ impl Drill {
         }
     }
 
-    /// The override with its faults or its release.
+    /// The override that adds the drill's faults or release.
     fn events(&self, scenario: &Scenario, subject: &Part, part: usize) -> String {
         let (target, when) = (subject.selector(), format!("when: At(\"{}\")", self.start));
         let fault = |what: &str, narrowed: &str, more: &str| {

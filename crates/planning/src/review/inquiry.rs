@@ -1,4 +1,4 @@
-//! Runs the drills of a review part by part, the most important first, so that a stop keeps what is known.
+//! Runs the stages of a review, most important first, so that an interrupted review keeps its results.
 
 use std::collections::BTreeMap;
 
@@ -20,11 +20,11 @@ use crate::load::rounded;
 use crate::tree::Item;
 use crate::trial::Trial;
 
-/// The seeds of the first look at a drill of a changed service, and at one of a caller.
+/// The number of seeds in the first round of a drill: for a changed service, and for one of its callers.
 const FIRST_SEEDS: (u32, u32) = (3, 2);
-/// The drills that are started together.
+/// The number of drills that are started together.
 const BATCH: usize = 8;
-/// A loss is a trade-off if the same change saves this many times the requests in other drills.
+/// A regression counts as a trade-off if the same change saves this many times as many requests in other drills.
 const TRADE: f64 = 3.0;
 
 pub(super) struct Inquiry<'a> {
@@ -202,8 +202,8 @@ impl<'a> Inquiry<'a> {
                 finding.changes.iter().map(|index| Some(*index)).chain(finding.changes.is_empty().then_some(None));
             changes.for_each(|change| regressions.entry(change).or_default().push(difference.drill.clone()));
         }
-        // A trade-off would be found again with every guess. A release with errors races with the probes, so any change
-        // of timing wins or loses with some guess.
+        // Skip drills that already differ, because every guess would show the same trade-off. Also skip the release
+        // with errors: it races with the probes, so any timing change looks better or worse under some guess.
         let is_open = |drill: &&Drill| {
             !drill.is_of_caller && drill.kind != Kind::Fails && differences.iter().all(|one| one.drill != **drill)
         };
@@ -222,8 +222,9 @@ impl<'a> Inquiry<'a> {
     }
 }
 
-/// Marks the losses of each change that gains far more elsewhere. A readiness probe, for example, delays a restart by
-/// a few seconds. A slow rollout limits the harm of a release with errors, so that gain does not count.
+/// Marks the regressions of a change as trade-offs if it gains far more in other drills. A readiness probe, for
+/// example, delays a restart by a few seconds. Gains in a bad release do not count, because any slower rollout limits
+/// that harm.
 fn excuse_trade_offs(differences: &[Difference], review: &mut Review) {
     let mut balance: BTreeMap<usize, f64> = BTreeMap::new();
     for (difference, finding) in differences.iter().zip(&review.findings) {
@@ -243,7 +244,7 @@ fn excuse_trade_offs(differences: &[Difference], review: &mut Review) {
     }
 }
 
-/// What the `scenario` of a version takes in `trial`. A CPU request counts only if the file gives it or a limit.
+/// The resources that a version uses in `trial`. A CPU request counts only if the file sets a request or a limit.
 fn resources(version: &Candidate, scenario: &Scenario, trial: &Trial) -> Resources {
     let (mut total, written) = (Resources::default(), Item::parse(version.template.source()).unwrap_or_default());
     for (name, service) in &scenario.services {

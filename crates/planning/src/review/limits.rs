@@ -1,4 +1,5 @@
-//! Finds new limits that only another load than that of the drills would reach, which makes a review inconclusive.
+//! Finds new limits that the load of the drills does not reach but real traffic could, which make a review
+//! inconclusive.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +13,7 @@ use super::conditions::Candidate;
 use crate::guesses::has_guessed_rate;
 use crate::tree::Item;
 
-/// A sentence on each such limit.
+/// Returns a one-sentence warning for each new limit that the drills cannot test.
 pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
     let Some((old, loaded)) = base.scenario().zip(head.loaded.as_ref().ok()) else { return Vec::new() };
     let (new, mut doubts) = (&loaded.scenario, Vec::new());

@@ -17,12 +17,14 @@ const HARMS: [Harm; 7] = [
     Harm::BlockedDrain,
     Harm::BlockedRollout,
 ];
-/// The increase that makes a difference. A third replica, for example, takes a third less from a crash.
+/// The smallest relative increase that counts as a difference. For scale, a third replica cuts the impact of a crash by
+/// a third.
 const MARGIN: f64 = 0.25;
-/// The least increase of bad requests: in each run, and as a fraction of those that reach the subject of the drill.
+/// The smallest increase in bad requests that counts: per run, and as a fraction of the requests that reach the drill's
+/// subject.
 const REQUESTS_MIN: (f64, f64) = (0.25, 2e-4);
-/// That fraction in a zone loss. Until it is detected, a balancer that avoids busy pods loses some calls to each lost
-/// one, so more replicas would count as worse.
+/// The larger fraction that applies in a zone loss. Until the loss is detected, a balancer that avoids busy pods loses
+/// some calls to each lost pod, so more replicas would otherwise count as worse.
 const ZONE_MIN: f64 = 0.03;
 /// The least increase of the time that requests hang, in seconds.
 const HANGING_MIN: f64 = 5.0;
@@ -46,16 +48,16 @@ pub(super) enum Measure {
 pub(super) enum Judgement {
     Same,
     Differs(Effect),
-    /// More seeds are needed. It has whether the means differ by more than the margin, for the worse.
+    /// More seeds are needed. Holds whether the new version's mean is worse by more than the margin.
     Open(bool),
 }
 
 impl Measure {
-    /// Those of a drill, of which `trial` is a run of the old version.
+    /// The measures that apply to a drill. `trial` is a run of the old version in that drill.
     pub(super) fn all(drill: &Drill, trial: &Trial) -> Vec<Measure> {
         let mut all = vec![Measure::Requests];
         all.extend((drill.kind == Kind::LostDependency).then_some(Measure::Hanging));
-        // It is right for a bad release to stall.
+        // A bad release is supposed to stall, so a blocked rollout is not harm.
         let counts = |harm: &Harm| *harm != Harm::BlockedRollout || !drill.is_bad_release();
         all.extend(HARMS.into_iter().filter(counts).map(Measure::Harm));
         let has_checks = matches!(drill.kind, Kind::AsWritten | Kind::NoFault);
@@ -84,7 +86,7 @@ impl Measure {
         matches!(self, Measure::Harm(Harm::BlockedDrain | Harm::BlockedRollout))
     }
 
-    /// Its value in a run. Only the requests of `workloads` count.
+    /// The value of the measure in one run. Only the requests of `workloads` count.
     pub(super) fn of(&self, trial: &Trial, workloads: &[String]) -> f64 {
         let of = |name: &str, metric| trial.metric("workload", name, metric).unwrap_or(0.0);
         let value = match self {
@@ -98,8 +100,8 @@ impl Measure {
         if self.is_share() { value.min(1.0) } else { value }
     }
 
-    /// The least increase that counts in a drill. In a run of the old version, `reached` requests reach its subject and
-    /// `bad` ones are bad, `background` of them without a fault too.
+    /// The smallest absolute increase that counts in a drill. In a run of the old version, `reached` requests reach the
+    /// subject and `bad` requests miss their SLO. `background` requests miss it even without a fault.
     pub(super) fn floor(&self, drill: &Drill, (reached, bad): (f64, f64), background: f64) -> f64 {
         let share = if drill.kind == Kind::Zone { ZONE_MIN } else { REQUESTS_MIN.1 };
         match self {

@@ -44,11 +44,11 @@ pub struct Proposal {
     pub base: Side,
     /// The new version.
     pub head: Side,
-    /// What is known about both.
+    /// The assumptions to apply to both versions.
     pub assumptions: Option<Assumptions>,
     /// Overrides of both, each written "path=value".
     pub overrides: Vec<String>,
-    /// The seed from which those of the runs are derived. By default it is that of the old version.
+    /// The base seed from which each run's seed is derived. It defaults to the seed of the old version.
     pub seed: Option<u64>,
     /// The most seeds on which a drill is run.
     pub cap: u32,
@@ -66,7 +66,7 @@ impl Proposal {
     ///
     /// If either version is invalid, or if the store cannot be written.
     pub fn review(&self, runner: &Runner<'_>) -> Result<Review, Error> {
-        // Later errors would cite the lines of a rewritten text.
+        // Validate the original files first, because later errors would cite the lines of a rewritten text.
         for side in
             [&self.base, &self.head].into_iter().filter(|_| self.assumptions.is_none() && self.overrides.is_empty())
         {

@@ -28,7 +28,7 @@ impl Rename {
     }
 }
 
-/// The parts of the scenario `base` that `head` calls differently.
+/// Finds the services and components of `base` that have a different name in `head`.
 pub(super) fn find(base: &Item, head: &Item, assumptions: Option<&Assumptions>) -> Vec<Rename> {
     let names = |scenario: &Item| -> BTreeSet<String> {
         SECTIONS.iter().flat_map(|section| scenario.all(section)).map(|part| part.name.clone()).collect()
@@ -62,7 +62,8 @@ pub(super) fn find(base: &Item, head: &Item, assumptions: Option<&Assumptions>) 
     renames
 }
 
-/// The parts that refer to each part. Workloads, and parts that are not `common` to both versions, have no name.
+/// The callers of each part. Workloads, and parts that are not `common` to both versions, are listed under the empty
+/// name.
 fn callers(scenario: &Item, common: &BTreeSet<String>) -> BTreeMap<String, BTreeSet<String>> {
     let mut callers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for section in ["services", "components", "workloads"] {

@@ -24,7 +24,7 @@ pub struct Review {
     pub guesses: Option<GuessReport>,
     /// Why the verdict can be a false pass, in sentences.
     pub doubts: Vec<String>,
-    /// What else qualifies the answer, in sentences.
+    /// Other caveats about the result, as complete sentences.
     pub notes: Vec<String>,
     /// The number of simulations.
     pub runs: u64,
@@ -63,11 +63,11 @@ pub struct ReviewedChange {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Mistake {
-    /// Where it is, if it has a place.
+    /// The file and line of the mistake, if known.
     pub position: Option<Position>,
     /// What is wrong.
     pub message: String,
-    /// The indices of the changes without any one of which it is gone.
+    /// The indices of the changes that cause the mistake. Reverting any one of them removes it.
     pub changes: Vec<usize>,
 }
 
@@ -104,7 +104,7 @@ pub struct Finding {
     pub seeds: u32,
     /// The indices of the changes that are responsible.
     pub changes: Vec<usize>,
-    /// How these were confirmed. Absent if no single change is responsible.
+    /// How the responsible changes were confirmed. Absent if no single change is responsible.
     pub confirmed_by: Option<Confirmation>,
     /// The root cause of the worst incident on the worse side.
     pub cause: Option<String>,
@@ -118,13 +118,13 @@ pub struct Finding {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Effect {
-    /// It is clearly worse.
+    /// The new version is significantly worse.
     Worse,
-    /// It seems worse, but varies too much to tell.
+    /// The new version seems worse, but the results vary too much to be sure.
     Undecided,
-    /// It is worse, but the same change gains far more in other drills.
+    /// The new version is worse, but the same change gains far more in other drills.
     TradeOff,
-    /// It is clearly better.
+    /// The new version is significantly better.
     Better,
 }
 
@@ -139,7 +139,7 @@ pub enum Confirmation {
     Applying,
 }
 
-/// What the pods of a system take, on average.
+/// The mean resources that the pods of a system use.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Resources {
@@ -161,7 +161,7 @@ pub struct GuessReport {
     pub count: usize,
     /// The kinds that were varied, such as "start-up times".
     pub varied: Vec<&'static str>,
-    /// Those that change the answer.
+    /// The kinds of guess that change the verdict.
     pub decisive: Vec<DecisiveGuess>,
 }
 
@@ -169,12 +169,12 @@ pub struct GuessReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct DecisiveGuess {
-    /// The kind.
+    /// The kind of guess, such as "start-up times".
     pub guess: &'static str,
     /// Whether it is doubled, which for a start-up time means at least 30 s. Otherwise it is halved.
     pub is_doubled: bool,
-    /// The drill that is then worse. Absent if the regression of `change` is then gone.
+    /// The drill that becomes worse with the varied guess. Absent if the regression of `change` disappears instead.
     pub worse: Option<DrillName>,
-    /// The index of the change that is then no regression, if one is responsible.
+    /// The index of the change whose regression disappears with the varied guess, if one change is responsible.
     pub change: Option<usize>,
 }

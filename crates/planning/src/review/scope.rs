@@ -22,7 +22,7 @@ impl Part {
         name
     }
 
-    /// As the field of a fault's target.
+    /// The field that selects this part in a fault's `target`.
     pub(super) fn selector(&self) -> String {
         match self {
             Part::Service(name) => format!("service: {name:?}"),
@@ -34,7 +34,7 @@ impl Part {
 
 #[derive(Debug, Default)]
 pub(super) struct Scope {
-    /// The services of the new version whose settings differ, or those of the calls to them.
+    /// The services of the new version whose own settings, or the policies of the calls to them, have changed.
     pub(super) changed: Vec<String>,
     /// The other services that call these directly.
     pub(super) callers: Vec<String>,
@@ -84,7 +84,7 @@ fn is_same(one: &Service, other: &Service) -> bool {
 }
 
 impl Scope {
-    /// What differs between two versions. Nothing does if either is invalid.
+    /// The scope of the differences between two versions. It is empty if either version is invalid.
     pub(super) fn of(base: &Candidate, head: &Candidate) -> Scope {
         let has_real_nodes = base.has_real_nodes || head.has_real_nodes;
         let Some((base, head)) = base.scenario().zip(head.scenario()) else { return Scope::default() };

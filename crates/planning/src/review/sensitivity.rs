@@ -15,7 +15,7 @@ use crate::lab::Halt;
 /// A kind of guess.
 struct Guess {
     name: &'static str,
-    /// The words of which its lines have one.
+    /// The keywords that identify a line with this kind of guess.
     words: &'static [&'static str],
     /// Multiplies its values in a line.
     scale: fn(&str, f64) -> String,
@@ -29,7 +29,7 @@ const GUESSES: [Guess; 5] = [
     Guess { name: "worker counts", words: &["workers:", "cores:"], scale: scaled },
     Guess { name: "memory usage", words: &["base:"], scale: scaled_amounts },
 ];
-/// A longer start-up takes at least this long, as that of a pod does whose node must first pull its image.
+/// The minimum for a doubled start-up time. It models a pod whose node must first pull the image.
 const SLOW_STARTUP: SimDuration = SimDuration::from_secs(30);
 /// The fraction of bad requests without a fault, above which the old version is too broken to compare with.
 pub(super) const BROKEN: f64 = 0.2;
@@ -38,7 +38,7 @@ const SEEDS_MAX: u32 = 10;
 /// The seeds on which such a drill must be worse to cast doubt on a pass.
 const SEEDS_CONFIRMING: u32 = 40;
 
-/// What could change the answer.
+/// The review's result so far, with the drills in which a varied guess could reverse it.
 pub(super) enum Stakes<'a> {
     /// No regression was found, but one of these drills could show one.
     Passed(&'a [Drill]),
@@ -104,9 +104,10 @@ struct Variation<'a> {
 }
 
 impl Variation<'_> {
-    /// The first of `drills` that is worse. If they `were_worse`, one that seems to be still counts.
+    /// The first of `drills` in which the new version is worse. If they `were_worse` originally, an undecided result
+    /// also counts.
     fn first_worse<'a>(&self, drills: &'a [Drill], were_worse: bool) -> Result<Option<&'a Drill>, Halt> {
-        // A guessed surge is sized by its utilisation, so only the rate says anything new about it.
+        // A guessed surge is sized to a fixed utilisation, so only varying the request rate can change its result.
         let is_fixed = |drill: &Drill| match &drill.kind {
             Kind::Surge(surge) => surge.is_guessed && !self.is_of_rates,
             kind => matches!(kind, Kind::BusyDrain(_)),

@@ -16,14 +16,14 @@ use crate::trial::Trial;
 
 /// The utilisation of a service at its peak, with all the replicas that it can have.
 const PEAK: f64 = 0.7;
-/// The surge of a load that is known.
+/// The load multiplier of a surge when the load is measured.
 const FACTOR: f64 = 2.0;
 const FACTOR_MAX: f64 = 100.0;
 /// A guessed service time is stretched until a replica can take this many requests per second, which keeps runs short.
 const REPLICA_RATE: f64 = 20.0;
 /// The most that a guessed service time is stretched.
 const STRETCH_MAX: f64 = 100.0;
-/// The runs with which the peak is approached.
+/// The maximum number of trial runs for tuning the surge to the peak utilisation.
 const PROBES: usize = 3;
 
 #[derive(Clone, Debug, PartialEq)]

@@ -12,7 +12,7 @@ use super::renames::{self, Rename};
 use crate::assumptions::Assumptions;
 use crate::tree::Item;
 
-/// The kind of a file or an object that cannot be read.
+/// The [`Flaw`] kind of a file or object that cannot be read.
 pub(super) const UNREADABLE: &str = "error";
 
 /// One side of a review.
@@ -37,7 +37,7 @@ pub(super) struct Version {
 /// A mistake in a configuration.
 #[derive(Clone)]
 pub(super) struct Flaw {
-    /// What two mistakes of the same kind have in common, whatever their objects are called.
+    /// The kind of object and the field, which identify similar mistakes regardless of object names.
     pub(super) kind: String,
     /// The name of its object.
     name: String,
@@ -64,7 +64,7 @@ impl Flaw {
     }
 }
 
-/// Those of `own` that `other` does not have.
+/// The flaws in `own` that are not in `other`.
 pub(super) fn new_flaws<'a>(own: &'a [Flaw], other: &[Flaw]) -> Vec<&'a Flaw> {
     // A renamed object keeps its line, and an edited one its name.
     let is_same = |new: &Flaw, old: &Flaw| {

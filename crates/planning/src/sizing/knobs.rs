@@ -30,7 +30,8 @@ pub(crate) struct Knob {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Kind {
     Replicas,
-    /// The minimum of an autoscaler. The replicas at these paths start there, each with today's number.
+    /// The minimum of an autoscaler. `starts` has the path and current value of each initial replica count that follows
+    /// it.
     Minimum {
         starts: Vec<(String, u32)>,
     },
@@ -45,7 +46,7 @@ pub(super) enum Kind {
     Nodes,
 }
 
-/// The knobs of a scenario. A list of values has one for each.
+/// The sizing knobs of a scenario. Lists of knob values use the same order.
 pub(crate) struct Knobs(pub(super) Vec<Knob>);
 
 impl Knobs {

@@ -16,7 +16,7 @@ use crate::results::{Change, Cost, Sizing};
 use crate::system::{FEW, Outcome, Point, System};
 use crate::trial::Trial;
 
-/// The multiples of the proportional size that are tried as generous ones.
+/// The multiples of the load-proportional size that are tried in order to find an overprovisioned starting point.
 const GENEROUS: [f64; 6] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0];
 /// The most fresh seeds on which a result is tested.
 const CONFIRMATIONS_MAX: u64 = 3;
@@ -85,7 +85,8 @@ fn has_room(outcome: &Outcome) -> bool {
     outcome.loss.is_fault() || outcome.trial.metric("cluster", "", "pods.pending").is_none_or(|pending| pending < 0.5)
 }
 
-/// Generous values and the cheapest ones, under every loss. If no size passes, the outcome of the largest valid one.
+/// Returns overprovisioned knob values and the cheapest ones that pass under every loss. If no size passes, returns the
+/// outcome of the largest valid size.
 fn size_pods(pods: &Optimiser<'_>) -> Result<Result<(Vec<u32>, Tried), Outcome>, Halt> {
     loop {
         let generous = generous(pods)?;

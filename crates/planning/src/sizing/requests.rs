@@ -11,13 +11,14 @@ use crate::lab::Halt;
 use crate::results::Change;
 use crate::system::{FEW, Point, System};
 
-/// The part of its request that a pod uses at the peak.
+/// The target peak CPU usage of a pod, as a fraction of its request.
 const USED: f64 = 0.7;
 /// Requests are multiples of this many millicores.
 const GRAIN: f64 = 10.0;
-/// A request changes only by more than this fraction.
+/// A CPU request is changed only if it differs by more than this fraction.
 const CHANGE_MIN: f64 = 0.1;
-/// CPU use is a percentage of a replica's cores. One without cores gets this many for the measurement.
+/// CPU usage is reported as a percentage of a replica's cores, so a replica with unlimited cores gets this many for the
+/// measurement.
 const UNLIMITED: u32 = 1_024;
 
 /// The changes to the requests and CPU targets of a system that has the knob `values` at `point`.
