@@ -1,7 +1,7 @@
 //! Reviews a change to a system: runs the same drills on the old and the new version, and names the responsible lines.
 //!
 //! ```text
-//! versions ──▶ conditions ──▶ scope ──▶ drill, surge ──▶ contest (measure) ──▶ blame ──▶ sensitivity ──▶ results
+//! versions ──▶ conditions ──▶ scope ──▶ drill, surge ──▶ comparison (measure) ──▶ blame ──▶ sensitivity ──▶ results
 //! ```
 
 mod blame;
