@@ -21,13 +21,13 @@ const WITH_VALUE: [&str; 10] = [
 /// Flags that do not affect results.
 const ALONE: [&str; 6] = ["--quiet", "--verbose", "-q", "-v", "--dry-run", "--no-fail"];
 
-/// The command of this process, which was given `files`, ready for a shell.
+/// The shell command that reproduces this invocation, whose input files are `files`.
 pub(crate) fn command(files: &[String]) -> String {
     let arguments = std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
     repeated(arguments, files, &names(files))
 }
 
-/// What to call files in reports: by their paths from the folder that they have in common, wherever that is.
+/// The names of `files` in reports: their paths relative to their closest common folder.
 pub(crate) fn names(files: &[String]) -> Vec<String> {
     let real = |file: &String| {
         let path = std::path::absolute(file).unwrap_or_else(|_| PathBuf::from(file));
@@ -41,14 +41,14 @@ pub(crate) fn names(files: &[String]) -> Vec<String> {
     files.iter().map(|file| file.strip_prefix(folder).unwrap_or(file).to_string_lossy().into_owned()).collect()
 }
 
-/// `gameday` with those of `arguments` that decide the results, and `files` by their `names`.
+/// Builds a `gameday` command from the `arguments` that affect results, replacing each of `files` with its name.
 fn repeated(arguments: impl Iterator<Item = String>, files: &[String], names: &[String]) -> String {
     let mut words = vec!["gameday".to_owned()];
     let mut arguments = arguments;
     while let Some(argument) = arguments.next() {
         let name = argument.split_once('=').map_or(argument.as_str(), |(name, _)| name);
         if WITH_VALUE.contains(&argument.as_str()) {
-            // Its value goes with it.
+            // Skip the option's value too.
             arguments.next();
         } else if !WITH_VALUE.contains(&name) && !ALONE.contains(&name) {
             let file = files.iter().position(|file| *file == argument);

@@ -22,7 +22,7 @@ use crate::importable;
 pub(crate) struct Console {
     quiet: bool,
     verbose: bool,
-    /// Whether colours are wanted; `None` leaves it to whether there is a terminal.
+    /// Whether to use colour. `None` uses it only on a terminal.
     color: Option<bool>,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct Console {
 const WIDTH_DEFAULT: usize = 100;
 
 impl Console {
-    /// The console that the options ask for.
+    /// Creates a console from the global options and the environment.
     pub(crate) fn new(global: &Global) -> Console {
         let unset = |name: &str| env::var_os(name).is_none_or(|value| value.is_empty());
         let dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
@@ -42,17 +42,17 @@ impl Console {
         Console { quiet: global.quiet, verbose: global.verbose, color }
     }
 
-    /// Whether nothing but results and errors is wanted.
+    /// Whether `--quiet` was given.
     pub(crate) fn is_quiet(&self) -> bool {
         self.quiet
     }
 
-    /// Whether details are wanted.
+    /// Whether `--verbose` was given.
     pub(crate) fn is_verbose(&self) -> bool {
         self.verbose
     }
 
-    /// A text made for the colours of standard output, and its width unless COLUMNS says another.
+    /// Calls `text` with the width and colour setting of standard output. COLUMNS overrides the terminal's width.
     pub(crate) fn fit(&self, text: impl FnOnce(usize, bool) -> String) -> String {
         let said = env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok()).filter(|columns| *columns > 0);
         let terminal = || Term::stdout().size_checked().map(|(_, columns)| usize::from(columns));

@@ -47,7 +47,7 @@ pub(crate) fn write(
     Ok(skipped)
 }
 
-/// `exports` as `--export` takes them.
+/// Formats `exports` as the value of `--export`.
 pub(crate) fn names(exports: &[Export]) -> String {
     let values = exports.iter().filter_map(ValueEnum::to_possible_value);
     values.map(|value| value.get_name().to_owned()).collect::<Vec<_>>().join(",")

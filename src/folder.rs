@@ -20,12 +20,12 @@ use partial::Partial;
 
 use crate::stored::{self, format1};
 
-/// The file that says what a folder holds and which files the program has made in it.
+/// The file that describes a results folder and lists the files that gameday wrote in it.
 const MANIFEST: &str = "manifest.json";
-/// What a study is at, among its finished runs: there as soon as it begins.
+/// The plan of a study. It is stored with the finished runs, and is written as soon as the study starts.
 pub(crate) const PLAN: &str = "cells/plan.json";
 
-/// What results are of; the ones never replace the others.
+/// The kind of results in a folder. Results of one kind never replace those of another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Run,
@@ -47,10 +47,10 @@ impl Kind {
     }
 }
 
-/// A results folder in the making.
+/// A results folder that is being written.
 #[derive(Debug)]
 pub(crate) struct Folder {
-    /// As the user calls it.
+    /// The destination path, as the user gave it.
     place: PathBuf,
     kind: Kind,
     partial: Partial,
@@ -58,7 +58,7 @@ pub(crate) struct Folder {
 }
 
 impl Folder {
-    /// Begins a folder that will stand at `place`.
+    /// Starts writing a results folder whose destination is `place`.
     ///
     /// # Errors
     ///
@@ -70,7 +70,7 @@ impl Folder {
         Ok(Folder { place: place.to_owned(), kind, partial, files: BTreeSet::new() })
     }
 
-    /// The folder for what is left of an interrupted run: another one, where whole results would be lost.
+    /// The folder for an interrupted run. It is `NAME-interrupted` if the destination already holds complete results.
     pub(crate) fn for_unfinished(self) -> anyhow::Result<Folder> {
         if !self.would_replace_whole() {
             return Ok(self);
@@ -80,18 +80,18 @@ impl Folder {
         Folder::begin(&self.place.with_file_name(name), self.kind)
     }
 
-    /// Whether whole results stand in the place.
+    /// Whether the destination holds complete results.
     pub(crate) fn would_replace_whole(&self) -> bool {
         ours(&self.place.join(MANIFEST)).is_some_and(|manifest| manifest["interrupted"] != true)
     }
 
-    /// Whether results with all their files stand in the place, and the file `name` among them has this text.
+    /// Whether the destination holds results with no file missing, in which the file `name` has the content `text`.
     pub(crate) fn has_already(&self, name: &str, text: &str) -> bool {
         made_by_us(&self.place, self.kind).is_ok_and(|files| files.iter().all(|file| self.place.join(file).exists()))
             && fs::read_to_string(self.place.join(name)).is_ok_and(|there| there == text)
     }
 
-    /// Where it will stand.
+    /// The destination path.
     pub(crate) fn place(&self) -> &Path {
         &self.place
     }
@@ -117,7 +117,7 @@ impl Folder {
         Ok(Some(name))
     }
 
-    /// Writes a file that is in its place at once, whole or not at all, and is no part of the results.
+    /// Writes a file atomically and directly to the destination. It is not listed in the manifest.
     pub(crate) fn write_now(&self, name: &str, bytes: impl AsRef<[u8]>) -> io::Result<()> {
         let (aside, path) = (self.partial.results().join(name), self.place.join(name));
         for folder in [&aside, &path].into_iter().filter_map(|path| path.parent()) {
@@ -127,7 +127,7 @@ impl Folder {
         fs::rename(&aside, &path)
     }
 
-    /// Puts the folder in its place with `manifest`, to which it adds the files; returns their number.
+    /// Writes `manifest` with the list of files, and moves the folder to its destination. Returns the number of files.
     pub(crate) fn finish(mut self, manifest: Value) -> anyhow::Result<usize> {
         let mut manifest = stored::marked(manifest);
         self.files.insert(MANIFEST.to_owned());
@@ -137,16 +137,16 @@ impl Folder {
         self.keep_others(&self.place, &new, &mut kept)?;
         let earlier = self.place.metadata();
         self.partial.put().with_context(|| format!("cannot move the new results to {}", self.place.display()))?;
-        // Who may look at the folder is somebody's decision, too.
+        // Keep the permissions of the previous folder, which the user may have set.
         if let Ok(earlier) = earlier {
             let _ = fs::set_permissions(&self.place, earlier.permissions());
         }
-        // What has come between the two.
+        // Also keep files that were added between the first pass and the exchange.
         self.keep_others(&new, &self.place, &mut kept)?;
         Ok(self.files.len())
     }
 
-    /// Links what is not ours `from` one folder `to` the other, but for what has been `kept` already.
+    /// Hard-links the files that gameday did not write from `from` into `to`, except those already in `kept`.
     fn keep_others(&self, from: &Path, to: &Path, kept: &mut BTreeSet<PathBuf>) -> anyhow::Result<()> {
         let ours = made_by_us(from, self.kind)?;
         let others = ends_below(from)?.into_iter().filter(|file| !ours.contains(file));
@@ -159,7 +159,7 @@ impl Folder {
                 made.with_context(|| format!("cannot preserve {} in {}", file.display(), self.place.display()))?;
                 continue;
             }
-            // The new results have a file of that name, which the old ones had not.
+            // A new result file has the same name as the user's file.
             while path.symlink_metadata().is_ok() {
                 path.as_mut_os_string().push(".kept");
             }
@@ -167,7 +167,7 @@ impl Folder {
                 // Not every file system has links.
                 fs::hard_link(&source, &path).or_else(|_| fs::copy(&source, &path).map(drop))
             });
-            // Whoever put it there may have taken it away again.
+            // The file may have been deleted in the meantime, which is not an error.
             if source.symlink_metadata().is_ok() {
                 linked.with_context(|| format!("cannot preserve {} in {}", file.display(), self.place.display()))?;
             }
@@ -176,7 +176,7 @@ impl Folder {
     }
 }
 
-/// Refuses to write results of a `kind` to `place` if something else stands there, or no folder can.
+/// Fails if `place` holds anything other than results of this `kind`, or cannot be used as a results folder.
 pub(crate) fn check(place: &Path, kind: Kind) -> anyhow::Result<()> {
     check_format(place)?;
     made_by_us(place, kind)?;
@@ -190,12 +190,12 @@ pub(crate) fn check(place: &Path, kind: Kind) -> anyhow::Result<()> {
         }
         return Ok(());
     };
-    // What cannot be kept or replaced in the end is refused now.
+    // Fail before simulating if the contents could not be preserved or replaced afterwards.
     ends_below(place)?;
     if !is_writable(&real) {
         bail!("{shown} is not writable; change its permissions or choose another folder");
     }
-    // Its place is taken by another folder when the results are whole.
+    // The folder is replaced when the results are complete, so it must not contain the working folder.
     if std::env::current_dir().is_ok_and(|current| current.starts_with(&real)) {
         bail!(
             "{shown} is or contains the current folder and cannot be replaced; use a subfolder such as {shown}/results"
@@ -227,12 +227,12 @@ pub(crate) fn manifest(place: &Path) -> Option<Value> {
     ours(&place.join(MANIFEST))
 }
 
-/// What those who share the work at `place` are at, or were.
+/// The plan of the current or previous work in the folder `place`.
 pub(crate) fn plan(place: &Path) -> Option<Value> {
     ours(&place.join(PLAN))
 }
 
-/// What kind of results stands at `place`, finished or not; `None` if none do.
+/// The kind of results in `place`, finished or not. `None` if it has none.
 pub(crate) fn kind(place: &Path) -> Option<Kind> {
     match manifest(place) {
         Some(manifest) if manifest.get("search").is_some() => Some(Kind::Search),
@@ -251,7 +251,7 @@ pub(crate) fn kind(place: &Path) -> Option<Kind> {
 ///
 /// # Errors
 ///
-/// If anything stands there but earlier results of that kind.
+/// If `place` holds anything other than earlier results of that kind.
 fn made_by_us(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<PathBuf>> {
     let shown = place.display();
     if place.metadata().is_ok_and(|metadata| !metadata.is_dir()) {
@@ -278,7 +278,7 @@ fn made_by_us(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<PathBuf>> {
     if let Some(files) = manifest["files"].as_array() {
         return Ok(files.iter().filter_map(|file| file.as_str().map(PathBuf::from)).collect());
     }
-    // Finished runs are no results, and stay like all that is not ours.
+    // Stored runs in `cells/` are not replaced. They are preserved like the user's files.
     let mut found: BTreeSet<PathBuf> = ends_below(place)?.into_iter().collect();
     found.retain(|file| !file.starts_with("cells") && !is_folder(&place.join(file)));
     if let Some(other) = found.iter().find(|file| !is_of_first_version(file)) {
@@ -287,7 +287,7 @@ fn made_by_us(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<PathBuf>> {
     Ok(found)
 }
 
-/// Whether nothing stands at `place`, or what another process is just beginning a study with: an empty `cells`.
+/// Whether `place` is missing or empty, apart from an empty `cells` folder that another process may just have created.
 fn is_free(place: &Path) -> io::Result<bool> {
     let mut entries = match fs::read_dir(place) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(true),
@@ -297,7 +297,7 @@ fn is_free(place: &Path) -> io::Result<bool> {
     Ok(entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "cells" && is_empty(&entry.path()))))
 }
 
-/// The manifest or plan at `path`, if there is one and it is this program's.
+/// The manifest or plan at `path`, if it exists and gameday wrote it.
 fn ours(path: &Path) -> Option<Value> {
     let value = stored::parse_json(&fs::read_to_string(path).ok()?).ok()?;
     value["gameday"].is_string().then_some(value)
@@ -319,12 +319,12 @@ const FIRST_VERSION: &str = "manifest.json report.html summary.json summary.csv 
     openmetrics.txt metrics.prom trace.json call_graph.csv faults.csv healing.csv journal.csv releases.csv scaling.csv \
     unplaced.csv holdups.csv plan.json build study.json sweep.csv replications.csv differences.csv winners.csv";
 
-/// Whether a folder stands there, and no link to one.
+/// Whether `path` is a folder, and not a symbolic link to one.
 fn is_folder(path: &Path) -> bool {
     path.symlink_metadata().is_ok_and(|metadata| metadata.is_dir())
 }
 
-/// Makes the folder `name` below `to`, and those that it stands in, with the permissions that they have below `from`.
+/// Creates the folder `name` and its parents below `to`, with the permissions that they have below `from`.
 fn make_alike(from: &Path, to: &Path, name: &Path) -> io::Result<()> {
     let mut outermost_first: Vec<&Path> = name.ancestors().filter(|part| !part.as_os_str().is_empty()).collect();
     outermost_first.reverse();
@@ -367,7 +367,7 @@ fn ends_below(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(ends)
 }
 
-/// `place` without links and dots; the folder that it stands in is made.
+/// The canonical path of `place`. Creates its parent folder if necessary.
 fn real(place: &Path) -> io::Result<PathBuf> {
     if place.exists() {
         return place.canonicalize();
@@ -377,7 +377,7 @@ fn real(place: &Path) -> io::Result<PathBuf> {
     Ok(parent.canonicalize()?.join(place.file_name().unwrap_or_default()))
 }
 
-/// Whether a folder is where another disk begins, so that nothing can take its place.
+/// Whether a folder is a mount point, which cannot be replaced.
 #[cfg(unix)]
 fn is_mounted(folder: &Path) -> bool {
     use std::os::unix::fs::MetadataExt;
@@ -402,10 +402,10 @@ fn is_mounted(folder: &Path) -> bool {
     folder.parent().is_none()
 }
 
-/// The longest part of a path that is left as it is, in bytes; many systems end at 255, some at 143.
+/// The longest file stem that is not shortened, in bytes. Many file systems allow names of 255, some only 143.
 const LONGEST: usize = 120;
 
-/// `name` with a last part that every system takes: a long one is cut, and a hash of it keeps two apart.
+/// Shortens a long file name so that every file system accepts it. A hash keeps different names distinct.
 fn short(name: &str) -> String {
     let (folder, file) = name.rsplit_once('/').map_or(("", name), |(folder, file)| (&name[..=folder.len()], file));
     let (stem, ending) = file.rsplit_once('.').unwrap_or((file, ""));

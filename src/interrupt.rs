@@ -39,11 +39,11 @@ pub(crate) fn waited() -> Duration {
     PRESSED.get().map_or(Duration::ZERO, Instant::elapsed)
 }
 
-/// Starts to listen; the flag turns true at the first Ctrl-C. To be called once.
+/// Installs the Ctrl-C handler, and returns a flag that is set at the first Ctrl-C. Call it only once.
 ///
 /// # Errors
 ///
-/// If the system takes no handler.
+/// If the handler cannot be installed.
 pub(crate) fn listen() -> anyhow::Result<&'static AtomicBool> {
     ctrlc::set_handler(|| {
         PRESSED.get_or_init(Instant::now);

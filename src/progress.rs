@@ -16,7 +16,7 @@ pub(crate) struct Reporter {
 }
 
 struct State {
-    /// Share covered and events executed, by replication.
+    /// The completed fraction and the event count of each replication.
     replications: Vec<(f64, u64)>,
     begun: Instant,
     display: Display,
@@ -41,7 +41,7 @@ impl Reporter {
         Reporter { state: Mutex::new(State { replications, begun: Instant::now(), display }) }
     }
 
-    /// Takes the bar away.
+    /// Clears the progress bar.
     pub(crate) fn finish(&self) {
         // A lock is poisoned only if another thread panicked, and then so does the whole run.
         if let Ok(state) = self.state.lock()
@@ -106,12 +106,12 @@ pub(crate) struct StudyReporter {
 
 struct StudyState {
     planned: usize,
-    /// Runs that were there already.
+    /// The number of runs that were loaded from the store.
     reused: f64,
     ran: f64,
     events: u64,
     begun: Instant,
-    /// The seconds after which it ends, whatever is planned.
+    /// The time limit in seconds, which applies however many runs are planned.
     budget: Option<f64>,
     display: Display,
 }
@@ -139,7 +139,7 @@ impl StudyReporter {
         }
     }
 
-    /// For work that ends after `budget` at the latest, and need not plan its runs.
+    /// Bases progress on a time limit as well, for work that may not plan its runs in advance.
     pub(crate) fn within(mut self, budget: Option<sim_core::SimDuration>) -> StudyReporter {
         if let Ok(state) = self.state.get_mut() {
             state.budget = budget.map(sim_core::SimDuration::as_secs_f64);
@@ -147,7 +147,7 @@ impl StudyReporter {
         self
     }
 
-    /// Says something on the way.
+    /// Prints a message without disturbing the progress bar.
     pub(crate) fn note(&self, text: &str) {
         match self.state.lock().as_ref().map(|state| &state.display) {
             Ok(Display::Bar(bar)) => bar.println(text),
@@ -156,7 +156,7 @@ impl StudyReporter {
         }
     }
 
-    /// Takes the bar away.
+    /// Clears the progress bar.
     pub(crate) fn finish(&self) {
         if let Ok(state) = self.state.lock()
             && let Display::Bar(bar) = &state.display
@@ -183,7 +183,7 @@ impl scenarios::study::Progress for StudyReporter {
         state.events += events;
         let (done, elapsed) = (state.ran + state.reused, state.begun.elapsed());
         let planned = state.planned as f64;
-        // What was there already took no time and says nothing of the rest.
+        // Reused runs took no time, so they are excluded from the estimate.
         let left = elapsed.as_secs_f64() * (planned - done).max(0.0) / state.ran.max(1e-9);
         let (share, seconds) = (done / planned.max(1.0), elapsed.as_secs_f64());
         let (share, left, of) = match state.budget {

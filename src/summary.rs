@@ -14,7 +14,7 @@ use sim_core::metric;
 use sim_core::miss::Missed;
 use sim_core::results::{DegradedPeriod, Notice, Results};
 
-/// The run as one JSON object; figures that were not measured are null.
+/// The run as one JSON object. Metrics that were not measured are null.
 pub(crate) fn object(run: &Run) -> Value {
     let results = &run.results;
     let of_kind = |kind: &str| -> Value {
@@ -110,7 +110,7 @@ fn alert_object(rule: &AlertRule) -> Value {
     })
 }
 
-/// The figures of the cluster: healings by action and cause in a group of their own.
+/// The cluster's metrics. Self-healing metrics are nested under `healing`, by action and cause.
 fn cluster_object(results: &Results) -> Value {
     let mut object = Map::new();
     let mut healing = Map::new();
@@ -128,7 +128,7 @@ fn cluster_object(results: &Results) -> Value {
     object.into()
 }
 
-/// The figures of one service, workload or component: failures by reason and quantiles in groups of their own.
+/// The metrics of one service, workload or component. Failures are nested under `failed`, by reason.
 fn subject_object(figures: &[&MetricValue], replications: u32) -> Value {
     let mut object = Map::new();
     let mut failed = Map::new();
@@ -151,7 +151,7 @@ fn subject_object(figures: &[&MetricValue], replications: u32) -> Value {
     object.into()
 }
 
-/// A figure as programs expect it; one that was not measured is null.
+/// A metric's value in JSON: counts as totals, percentages as fractions, and null if it was not measured.
 fn value(figure: &MetricValue, replications: u32) -> Value {
     match figure.metric.unit.as_str() {
         _ if figure.metric.counted => json!((figure.value * f64::from(replications)).round() as u64),

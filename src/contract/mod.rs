@@ -20,7 +20,7 @@ use scenarios::text::Source;
 use sim_core::{Seed, Sim, Time, metric};
 
 const SYSTEM: &str = include_str!("system.ron");
-/// How often the invariants are checked in a run.
+/// The number of times that the invariants are checked during a run.
 const LOOKS: u64 = 600;
 /// The service that has the strategy.
 const API: ServiceId = ServiceId(1);

@@ -9,7 +9,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-/// What is in a partial folder: the results in the making, for a moment those that they replace, and the lock.
+/// The entries of a partial folder: the new results, the old ones while they are being replaced, and the lock file.
 const NEW: &str = "new";
 const OLD: &str = "old";
 const LOCK: &str = "lock";
@@ -17,10 +17,10 @@ const LOCK: &str = "lock";
 /// The content of the lock file. It marks the folder as safe to delete, also for other releases, so it must not change.
 const ABOUT: &str = "gameday is writing results here, or was killed while it did; its next run clears this away.\n";
 
-/// A partial folder; what is still in it goes with this value.
+/// A partial folder. Dropping it deletes the folder and anything still in it.
 #[derive(Debug)]
 pub(super) struct Partial {
-    /// Where the results will stand.
+    /// The destination of the results.
     place: PathBuf,
     folder: PathBuf,
     _lock: File,
@@ -42,7 +42,7 @@ impl Partial {
             }
             match lock(&folder) {
                 Ok(Some(lock)) => return Ok(Partial { place: place.to_owned(), folder, _lock: lock }),
-                // Before it was locked, another process took it for abandoned.
+                // Another process removed the folder as abandoned before it was locked.
                 Ok(None) => {}
                 Err(error) => {
                     let _ = fs::remove_dir_all(&folder);
@@ -52,15 +52,15 @@ impl Partial {
         }
     }
 
-    /// The folder in which the results are made; once they are in their place, what they have replaced.
+    /// The folder in which results are written. After [`Partial::put`], it holds the results that they replaced.
     pub(super) fn results(&self) -> PathBuf {
         self.folder.join(NEW)
     }
 
-    /// Puts the new results in their place, in one step where the system can exchange two folders.
+    /// Moves the new results to their destination, atomically if the system can exchange two folders.
     ///
-    /// Elsewhere there is a moment without results, and who is killed in it leaves the old ones to
-    /// [`clear_abandoned`].
+    /// Otherwise the destination is briefly missing. If the process is killed then, [`clear_abandoned`] restores the
+    /// old results.
     pub(super) fn put(&self) -> io::Result<()> {
         let (new, old) = (self.results(), self.folder.join(OLD));
         while exchange(&new, &self.place).is_err() {
@@ -71,7 +71,7 @@ impl Partial {
             match fs::rename(&new, &self.place) {
                 Ok(()) if replaces => return fs::rename(&old, &new),
                 Ok(()) => return Ok(()),
-                // Another process was quicker, whose results now make way in turn.
+                // Another process put its results there first. Retry, to replace those.
                 Err(error) if matches!(error.kind(), ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists) => {
                     if replaces {
                         fs::remove_dir_all(&old)?;
@@ -91,19 +91,19 @@ impl Partial {
 
 impl Drop for Partial {
     fn drop(&mut self) {
-        // What cannot be removed is left to the next run.
+        // If this fails, the next run removes the folder.
         let _ = remove(&self.folder);
     }
 }
 
-/// How the names of partial folders for `place` begin.
+/// The name prefix of the partial folders for `place`.
 fn prefix(place: &Path) -> std::ffi::OsString {
     let mut name = place.file_name().unwrap_or_default().to_owned();
     name.push(".partial-");
     name
 }
 
-/// Takes a new partial folder for this process; `None` if it is gone again, or by now another's.
+/// Locks a new partial folder. Returns `None` if another process has removed or locked it in the meantime.
 fn lock(folder: &Path) -> io::Result<Option<File>> {
     let path = folder.join(LOCK);
     let mut file = match File::create_new(&path) {
@@ -134,8 +134,8 @@ fn same_file(file: &File, path: &Path) -> io::Result<bool> {
     Ok(identity(&open) == identity(&named))
 }
 
-/// Removes the partial folders for `place` whose process is dead. Where it was killed between taking old results
-/// away and putting new ones there, the old ones come back.
+/// Removes the partial folders for `place` whose process has died. Restores the old results if it was killed after
+/// moving them away and before moving the new ones in.
 fn clear_abandoned(place: &Path) -> io::Result<()> {
     let prefix = prefix(place);
     for entry in fs::read_dir(place.parent().unwrap_or(Path::new("/")))? {
@@ -146,7 +146,7 @@ fn clear_abandoned(place: &Path) -> io::Result<()> {
             continue;
         }
         let folder = entry.path();
-        // Killed before or after there was a lock: only an empty folder is removed.
+        // The process died before creating the lock file or after removing it. Remove the folder only if it is empty.
         let Ok(lock) = File::options().write(true).open(folder.join(LOCK)) else {
             let _ = fs::remove_dir(&folder);
             continue;
@@ -158,7 +158,7 @@ fn clear_abandoned(place: &Path) -> io::Result<()> {
         if old.exists() && !place.exists() {
             fs::rename(old, place)?;
         }
-        // What cannot be removed is in nobody's way: the next partial folder has another number.
+        // A failure is harmless, because the next partial folder gets another number.
         let _ = remove(&folder);
     }
     Ok(())
@@ -171,7 +171,7 @@ fn is_ours(folder: &Path) -> bool {
     if text == ABOUT { only(&[LOCK, NEW, OLD]) } else { ABOUT.starts_with(&text) && only(&[LOCK]) }
 }
 
-/// Removes a partial folder, its lock last: without that nobody would dare to.
+/// Removes a partial folder. The lock file goes last, because other processes only clean up folders that have one.
 fn remove(folder: &Path) -> io::Result<()> {
     for part in [NEW, OLD] {
         match fs::remove_dir_all(folder.join(part)) {
@@ -183,7 +183,7 @@ fn remove(folder: &Path) -> io::Result<()> {
     fs::remove_dir(folder)
 }
 
-/// Makes two folders change places in one step.
+/// Swaps two folders atomically.
 #[cfg(any(target_os = "linux", target_vendor = "apple"))]
 fn exchange(one: &Path, other: &Path) -> io::Result<()> {
     use rustix::fs::{CWD, RenameFlags, renameat_with};

@@ -19,9 +19,9 @@ use crate::stored::Simulator;
 
 /// The folder of finished runs within a study's folder.
 const FOLDER: &str = "cells";
-/// The ending of finished runs.
+/// The file extension of finished runs.
 const CELL: &str = "cell";
-/// The ending of claims.
+/// The file extension of claims.
 const LOCK: &str = "lock";
 
 /// The runs of one simulator in a results folder.
@@ -35,7 +35,7 @@ impl Cells {
     /// Copies the cells of another study's folder that are not here yet.
     pub(crate) fn take_from(&self, other: &Path) -> anyhow::Result<()> {
         for (name, path) in cell_files(other)? {
-            // Both are the same if they are whole; one that was cut short on its way here is shorter.
+            // Complete copies of a cell are identical, so a shorter one was truncated in transfer.
             let is_longer = |body: &String| self.load(name).is_none_or(|here| here.len() < body.len());
             if let Some(body) = self.read(&path).filter(is_longer) {
                 self.write(name, &body).with_context(|| format!("cannot copy {}", path.display()))?;
@@ -44,7 +44,7 @@ impl Cells {
         Ok(())
     }
 
-    /// Waits until no other process that shares it writes results, and keeps them from that until the claim is dropped.
+    /// Waits for the exclusive right to write the folder's results, and holds it until the returned value is dropped.
     pub(crate) fn take_turn(&self) -> io::Result<impl Sized + use<>> {
         let results = CellName { point: Fingerprint(0), replication: 0 };
         gather(&[results], |name| Ok(self.claim(*name)?.map_or(ClaimResult::Claimed, ClaimResult::Done)))
@@ -64,13 +64,13 @@ impl Cells {
 /// Removes from the study's folder `place` the claims of processes that were killed.
 pub(super) fn tidy(place: &Path) -> anyhow::Result<()> {
     for (_, path) in files(place)?.into_iter().filter(|(_, path)| !is_cell(path)) {
-        // One that can be taken is nobody's, and goes when it is dropped.
+        // A lock that can be taken is abandoned. Dropping it deletes its file.
         claim(&path).with_context(|| format!("cannot remove {}", path.display()))?;
     }
     Ok(())
 }
 
-/// The replications of a run, for its results folder: as a study keeps its own.
+/// The cell files for the replications of a run, in the format that studies use.
 pub(crate) fn of_run(loaded: &Loaded, run: &Run) -> impl Iterator<Item = (String, String)> {
     let point = Fingerprint::of(loaded);
     run.cells.iter().zip(0..).map(move |(cell, replication)| {
@@ -86,7 +86,7 @@ impl Store for Cells {
 
     fn claim(&self, name: CellName) -> io::Result<Option<Claim>> {
         let folder = self.folder.place().join(FOLDER);
-        // Where two folders cannot be exchanged, it is gone for the moment in which another shard replaces it.
+        // Without an atomic exchange, the folder is briefly missing while another shard replaces it.
         fs::create_dir_all(&folder)?;
         Ok(claim(&folder.join(format!("{name}.{LOCK}")))?.map(|lock| Box::new(lock) as Claim))
     }
@@ -105,7 +105,7 @@ pub(crate) fn cell_files(place: &Path) -> anyhow::Result<BTreeMap<CellName, Path
     Ok(files(place)?.into_iter().filter(|(_, path)| is_cell(path)).collect())
 }
 
-/// The files in a study's folder that are called after a cell: cells, claims, and what is left of either.
+/// The files in a study's folder that are named after a cell: cells, claims, and leftovers of either.
 fn files(place: &Path) -> anyhow::Result<Vec<(CellName, PathBuf)>> {
     let folder = place.join(FOLDER);
     let entries = match fs::read_dir(&folder) {
@@ -124,7 +124,7 @@ fn files(place: &Path) -> anyhow::Result<Vec<(CellName, PathBuf)>> {
 
 /// Takes the claim at `path`, unless another process has it.
 fn claim(path: &Path) -> io::Result<Option<Lock>> {
-    // In a shared folder it may be somebody's link to a file that matters.
+    // Do not truncate: in a shared folder, the path may be a link to an important file.
     let file = File::options().create(true).append(true).open(path)?;
     match file.try_lock() {
         Ok(()) => Ok(Some(Lock { _file: file, path: path.to_owned() })),
@@ -133,8 +133,8 @@ fn claim(path: &Path) -> io::Result<Option<Lock>> {
     }
 }
 
-/// A claim; its file goes with it. Should two processes claim one cell in the very moment in which a
-/// third lets it go, they write the same bytes.
+/// A held claim. Dropping it deletes the lock file. Two processes can both claim a cell just as a third releases it,
+/// which is harmless because they write the same bytes.
 struct Lock {
     _file: File,
     path: PathBuf,
@@ -142,7 +142,7 @@ struct Lock {
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        // What stays behind is an empty file that nobody holds.
+        // If this fails, only an empty, unlocked file remains.
         let _ = fs::remove_file(&self.path);
     }
 }

@@ -8,14 +8,14 @@ use std::time::Instant;
 use scenarios::run;
 use scenarios::study::{Plan, Repeat, Study};
 
-/// Points that are tried.
+/// The maximum number of points that are timed.
 const TRIED: usize = 5;
-/// The share of a run that is tried.
+/// Each timed run simulates the scenario's duration divided by this number.
 const PIECE: u64 = 20;
-/// Points that are listed.
+/// The maximum number of points that are listed.
 const LISTED: usize = 40;
 
-/// The plan in words, and an estimate for `threads` threads.
+/// Describes the plan and its estimated duration on `threads` threads.
 pub(crate) fn describe(prepared: &Study, threads: usize, stop: &AtomicBool) -> String {
     let plan = &prepared.plan;
     let mut text = String::new();
@@ -65,7 +65,7 @@ pub(crate) fn describe(prepared: &Study, threads: usize, stop: &AtomicBool) -> S
     text
 }
 
-/// The mean of the wall-clock seconds that a run takes, from the beginnings of a few.
+/// The mean wall-clock seconds per run, extrapolated from the start of a few runs.
 fn seconds_a_run(prepared: &Study, stop: &AtomicBool) -> f64 {
     let Plan { points, .. } = &prepared.plan;
     let tried = points.len().min(TRIED);
@@ -81,7 +81,7 @@ fn seconds_a_run(prepared: &Study, stop: &AtomicBool) -> f64 {
     seconds / tried as f64
 }
 
-/// Seconds, as precisely as an estimate is.
+/// Formats an estimated duration with suitably low precision.
 pub(crate) fn words(seconds: f64) -> String {
     match seconds {
         s if s < 1.0 => "1 s".to_owned(),

@@ -28,7 +28,7 @@ pub(crate) use cells::{Cells, cell_files, of_run};
 pub(crate) use estimate::describe;
 pub(crate) use place::{Addition, Place};
 
-/// A study on the way.
+/// The options and resources of a running study.
 pub(crate) struct Session<'a> {
     pub(crate) args: &'a StudyArgs,
     pub(crate) console: &'a Console,
@@ -36,10 +36,10 @@ pub(crate) struct Session<'a> {
     pub(crate) threads: ThreadPool,
 }
 
-/// How it ended, if not with results.
+/// How a study ended.
 pub(crate) enum Ended {
     Results(Box<StudyResults>),
-    /// So many runs are still to be done elsewhere.
+    /// This many runs remain for other shards.
     Missing(usize),
     Stopped,
 }
@@ -49,13 +49,13 @@ impl<'a> Session<'a> {
         Ok(Session { args, console, stop: interrupt::listen()?, threads: threads(args.threads)? })
     }
 
-    /// Puts the options into the request, which is about `files`, and prepares it. `None` if it was stopped.
+    /// Applies the options to the request for `files`, and prepares the study. `None` if it was stopped.
     pub(crate) fn prepare(&self, request: Request, files: &[String]) -> Result<Option<Study>, Diagnostics> {
         let request = self.with_options(request, files);
         self.threads.install(|| request.study(self.stop))
     }
 
-    /// Reports what there is to say about a prepared study. Returns the exit code if the command ends here.
+    /// Prints the errors or warnings of a prepared study. Returns the exit code if the command ends here.
     pub(crate) fn accept(&self, prepared: Result<Option<Study>, Diagnostics>) -> Result<Study, Exit> {
         let study = prepared.map_err(|diagnostics| {
             self.console.diagnostics(&diagnostics);
@@ -80,7 +80,7 @@ impl<'a> Session<'a> {
         request
     }
 
-    /// Runs what is to be run of the plan.
+    /// Runs this process's shard of the plan, reusing stored runs.
     pub(crate) fn run(&self, prepared: &Study, store: &dyn Store, share: Share) -> anyhow::Result<Ended> {
         self.run_and_analyse(prepared, store, share, |samples| analyse(&prepared.plan, &samples))
     }
@@ -108,7 +108,7 @@ impl<'a> Session<'a> {
         })
     }
 
-    /// Says which points have no figures.
+    /// Reports the points that have no metrics.
     fn note_empty(&self, results: &StudyResults) {
         let is_empty = |point: &&Point| point.estimates.iter().all(|estimate| estimate.mean.is_nan());
         for point in results.points.iter().filter(is_empty) {
@@ -140,19 +140,19 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// The end of a study that was stopped.
+    /// Reports that the study was interrupted, and returns the exit code.
     pub(crate) fn stopped(&self, place: Option<&Place>) -> Exit {
         stopped(place, self.console)
     }
 }
 
-/// So many threads for runs, or one a processor.
+/// Creates a thread pool of the given size, or with one thread per CPU.
 pub(crate) fn threads(wanted: Option<NonZeroUsize>) -> anyhow::Result<ThreadPool> {
     let threads = rayon::ThreadPoolBuilder::new().num_threads(wanted.map_or(0, usize::from)).build();
     threads.context("cannot start threads")
 }
 
-/// Says where a study that was stopped has left what is finished.
+/// Reports where an interrupted study has stored its completed runs, and returns the exit code.
 pub(crate) fn stopped(place: Option<&Place>, console: &Console) -> Exit {
     match place {
         Some(place) => {
@@ -165,7 +165,7 @@ pub(crate) fn stopped(place: Option<&Place>, console: &Console) -> Exit {
     Exit::Interrupted
 }
 
-/// Keeps what a study found in its folder, if it has one, and prints it, also when it cannot be kept.
+/// Saves a study's results in its folder, if it has one, and prints them even if saving fails.
 ///
 /// After Ctrl-C the results are printed, but the report is not written.
 pub(crate) fn hand_over(
@@ -204,7 +204,7 @@ pub(crate) fn summary(results: &StudyResults, limits: &[Limit], width: usize, co
     terminal::study_with_constraints(results, &constraints, width, color)
 }
 
-/// `results/` and the study's file name without its ending; a run of the same scenario has a folder of its own.
+/// The default results folder, `results/NAME-sweep`. The suffix separates it from a run of the same scenario.
 pub(crate) fn default_place(file: &str) -> PathBuf {
     let mut name = Path::new(file).file_stem().unwrap_or_default().to_owned();
     name.push("-sweep");

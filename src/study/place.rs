@@ -21,7 +21,7 @@ use crate::interrupt::is_requested;
 use crate::stored::sweep::{STUDY, StoredPlan};
 use crate::stored::{Simulator, marked};
 
-/// A study's folder, for one who works in it.
+/// A study's results folder, opened for writing.
 #[derive(Debug)]
 pub(crate) struct Place {
     pub(crate) cells: Cells,
@@ -40,7 +40,7 @@ pub(crate) struct Addition {
 }
 
 impl Place {
-    /// Makes ready the folder at `path` for `plan`; runs that are finished there are kept.
+    /// Prepares the folder at `path` for `plan`, keeping the finished runs in it.
     ///
     /// `shared` means that other processes may be at work there.
     pub(crate) fn begin(path: &Path, plan: &Plan, shared: bool, console: &Console) -> anyhow::Result<Place> {
@@ -84,8 +84,8 @@ impl Place {
         Ok(place)
     }
 
-    /// Writes what the study found, and puts it in its place; returns where that is. After Ctrl-C it gives up, and
-    /// returns the unfinished folder.
+    /// Writes the study's results, moves them into place and returns their path. After Ctrl-C, it returns the
+    /// unfinished folder instead.
     pub(crate) fn finish(mut self, results: &StudyResults, plan: &Plan) -> anyhow::Result<Result<PathBuf, Place>> {
         if is_requested() {
             return Ok(Err(self));
@@ -96,7 +96,7 @@ impl Place {
             study["gate"] = addition.json.clone();
         }
         let study = format!("{:#}\n", marked(study));
-        // Of all who share the work, the first that is through writes the results.
+        // Of the processes that share a folder, only the first to finish writes the results.
         if self.shared && self.cells.folder.has_already(STUDY, &study) {
             return Ok(Ok(self.path().to_owned()));
         }
@@ -128,17 +128,17 @@ impl Place {
             "runs": results.points.iter().map(|point| u64::from(point.replications)).sum::<u64>(),
             "digest": format!("{digest:016x}"),
         }))?;
-        // Claims that others let go while the folder was exchanged.
+        // Remove the lock files that other processes released while the folder was being exchanged.
         tidy(&path)?;
         Ok(Ok(path))
     }
 
-    /// Whether results of an earlier study are there.
+    /// Whether the folder holds the results of an earlier study.
     pub(super) fn has_results(&self) -> bool {
         self.cells.folder.would_replace_whole()
     }
 
-    /// Where it is.
+    /// The path of the folder.
     pub(crate) fn path(&self) -> &Path {
         self.cells.folder.place()
     }

@@ -100,7 +100,7 @@ struct Pace<'a> {
     threads: usize,
     /// The start of the first run, which is the diagnosis.
     begun: Duration,
-    /// Its end.
+    /// The end of the first run.
     first: OnceLock<Duration>,
 }
 

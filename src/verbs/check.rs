@@ -44,15 +44,15 @@ pub(crate) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Exit>
     Ok(exit)
 }
 
-/// The warnings about a scenario; or what is wrong with it, or with a study and the scenario at any of its points.
+/// Validates a scenario, or a study and the scenarios of all its points. Returns the warnings, or else the errors.
 fn checked(file: &str, overrides: &[String]) -> Result<Diagnostics, Diagnostics> {
     let mut request = Request::read(file)?;
     if !request.is_study() {
         return scenarios::warnings(file, overrides);
     }
-    // As for a sweep: they come after the study's own.
+    // As in a sweep, these overrides apply after the study's own.
     request.set.extend_from_slice(overrides);
-    // To find a warm-up is to run something.
+    // Skip automatic warm-up detection, because it would run simulations.
     request.warm_up = request.warm_up.filter(|warm_up| *warm_up != WarmUp::Auto);
     request.study(&AtomicBool::new(false)).map(|_| Diagnostics(Vec::new()))
 }

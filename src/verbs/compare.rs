@@ -205,7 +205,7 @@ fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     Ok(exit)
 }
 
-/// What is compared: the files, and variants of the first.
+/// The variants to compare: each file, followed by the `--set` variants of the first.
 fn variants(args: &CompareArgs) -> anyhow::Result<Vec<Variant>> {
     let mut variants = Vec::new();
     let mut known = BTreeMap::new();
@@ -235,7 +235,7 @@ fn variants(args: &CompareArgs) -> anyhow::Result<Vec<Variant>> {
     Ok(variants)
 }
 
-/// What a variant sets, without the way there: `balancer=Random, queue=20`.
+/// A variant's label: its overrides with only the last part of each path, as in `balancer=Random, queue=20`.
 fn label(set: &[String]) -> String {
     let short = |one: &String| match one.split_once('=') {
         Some((path, value)) => format!("{}={value}", split_outside(path, '.').last().unwrap_or(&path)),

@@ -1,4 +1,4 @@
-//! The result of `gameday advise` for people: a warning if the fix is incomplete, the ranking, and the evidence.
+//! The text output of `gameday advise`: a warning if the fix is incomplete, the ranking, and the evidence.
 
 use reports::terminal::wrapped;
 use scenarios::study::{

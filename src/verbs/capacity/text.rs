@@ -16,7 +16,7 @@ pub(super) struct Account {
     scenario: String,
     pub(super) headline: String,
     pub(super) verdict: Verdict,
-    /// Each with its label.
+    /// The findings, each with its label.
     facts: Vec<(&'static str, String)>,
     /// The `--set` options of a sizing.
     options: Vec<String>,
@@ -84,7 +84,7 @@ impl Account {
         text
     }
 
-    /// Everything but the headline.
+    /// The findings, options and notes as sentences, without the headline.
     pub(super) fn sentences(&self) -> Vec<String> {
         let facts = self.facts.iter().map(|(label, fact)| format!("{label}: {}.", fact.trim_end_matches(['.', ':'])));
         let options = (!self.options.is_empty()).then(|| format!("Options: {}", self.options.join(" ")));
