@@ -28,7 +28,7 @@ pub static SCENARIOS: &[(&str, &str)] = embed! { ".ron":
     "zone-outage"
 };
 
-/// The path and text of each data file that they use.
+/// The path and text of each data file that the library's scenarios use.
 pub static DATA: &[(&str, &str)] = embed! { "":
     "data/AZURE-LLM-NOTICE.txt" "data/WORLDCUP98-NOTICE.txt" "data/alerts/deployments.yaml"
     "data/alerts/each-instance.yaml" "data/alerts/one-window.yaml" "data/alerts/ratios.yaml"

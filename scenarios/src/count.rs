@@ -9,25 +9,25 @@ use sim_core::results::Counters;
 use sim_core::sim::{self, Observer};
 use sim_core::{SimDuration, Time};
 
-/// Counts what one replication's customers and services meet.
+/// An observer that counts the requests of each workload and the calls to each service in one replication.
 pub struct Count {
     workloads: Vec<Stream>,
     services: Vec<Stream>,
     readings: Vec<Time>,
 }
 
-/// What was counted so far, and at each reading.
+/// The current counts of one workload or service, and their values at each sample.
 #[derive(Clone, Debug, Default)]
 struct Stream {
     now: Counts,
     readings: Vec<Counts>,
 }
 
-/// How requests ended, and how long answers took.
+/// Request counts by outcome, and a latency histogram of successful requests.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Counts {
     pub(crate) ended: [u64; Outcome::ALL.len()],
-    /// Answers by the bucket that they fall into; the last has no bound.
+    /// Successful requests per latency bucket. The last bucket has no upper bound.
     pub(crate) buckets: [u64; BOUNDS_MILLIS.len() + 1],
     pub(crate) sum_nanos: u128,
 }
@@ -61,7 +61,7 @@ impl Stream {
 }
 
 impl Count {
-    /// Prepares to watch a replication of `scenario`.
+    /// Creates an observer for a replication of `scenario`.
     pub fn new(scenario: &Scenario) -> Count {
         Count {
             workloads: vec![Stream::default(); scenario.workloads.len()],
@@ -70,7 +70,7 @@ impl Count {
         }
     }
 
-    /// What was counted, workloads first; the last reading is at the end of the run.
+    /// Returns the counters of all workloads, then of all services. The last sample is at the end of the run.
     pub fn finish(mut self, scenario: &Scenario) -> Vec<Counters> {
         self.read(Time::ZERO + scenario.duration);
         let t_s: Vec<f64> = self.readings.iter().map(|time| time.as_secs_f64()).collect();
@@ -80,7 +80,7 @@ impl Count {
         workloads.chain(services.map(|(name, stream)| stream.counters("service", name, &t_s))).collect()
     }
 
-    /// Reads all counters, once at each time.
+    /// Samples all counters, at most once per instant.
     fn read(&mut self, now: Time) {
         if self.readings.last().is_some_and(|last| *last >= now) {
             return;

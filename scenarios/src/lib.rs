@@ -1,7 +1,7 @@
 //! Runs gameday scenarios: builds the simulated world, runs its replications and turns the measurements into results.
 //!
 //! ```text
-//! language ──▶ assemble ──▶ run ──▶ measure ──▶ figures (metrics, checks, root causes)
+//! language ──▶ assemble ──▶ run ──▶ measure ──▶ metrics (values, checks, root causes)
 //! ```
 //!
 //! # Entry points

@@ -134,7 +134,7 @@ impl Assembly<'_> {
         template
     }
 
-    /// What the pods of a group have in common.
+    /// The pod template of one of a service's groups.
     pub(super) fn template(&self, service: &Service, group: &Group, sites: &ProbeSites) -> Template {
         let recordings = &self.inputs.recordings;
         let pod = service.filled_pod();
@@ -149,7 +149,7 @@ impl Assembly<'_> {
             cpu_share: 1.0,
             error_rate: group.error_rate.unwrap_or(service.error_rate).fraction(),
             down: service.down || group.down,
-            // Region by region; none if the scenario has no regions.
+            // The zones of each region. Empty if the scenario has no regions.
             zones: regions.into_iter().map(|region| self.layout.zones(region)).collect(),
             requests: pod.requests(),
             priority: pod.priority,
@@ -167,7 +167,7 @@ impl Assembly<'_> {
         }
     }
 
-    /// The running autoscaler of a service and what it is shown, if it scales anything.
+    /// Builds a service's autoscaler and the sources of its signals. `None` if the replica count is fixed.
     pub(super) fn autoscaler(
         &self,
         service: ServiceId,

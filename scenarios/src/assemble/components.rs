@@ -65,7 +65,7 @@ impl Assembly<'_> {
         })
     }
 
-    /// By the name of a store, the services that elect their primary in it.
+    /// Maps the name of each store to the services that use it to elect their primary.
     fn electorates(&self) -> BTreeMap<&str, Vec<ServiceId>> {
         let mut electorates: BTreeMap<&str, Vec<ServiceId>> = BTreeMap::new();
         for id in (0..self.scenario.services.len()).map(|index| ServiceId(index as u16)) {
@@ -76,7 +76,7 @@ impl Assembly<'_> {
         electorates
     }
 
-    /// By the name of a host, the components that run on it, in the order of their names.
+    /// Maps the name of each host component to the components that run on it, sorted by name.
     fn guests(&self) -> BTreeMap<&str, BTreeMap<&str, Guest>> {
         let mut guests: BTreeMap<&str, BTreeMap<&str, Guest>> = BTreeMap::new();
         for (id, (name, component)) in (0..).map(ComponentId).zip(&self.scenario.components) {

@@ -46,7 +46,7 @@ struct Assembly<'a> {
     scenario: &'a Scenario,
     layout: Layout<'a>,
     topology: Topology,
-    /// By service, the ID of its first endpoint.
+    /// The ID of each service's first endpoint.
     first_endpoints: Vec<usize>,
     inputs: &'a Inputs,
     seed: Seed,
@@ -115,7 +115,7 @@ impl Assembly<'_> {
         }
     }
 
-    /// The ID of "service/endpoint". Unlike [`Layout::endpoint`], it does not count the endpoints before it.
+    /// The ID of "service/endpoint". Unlike [`Layout::endpoint`], it uses precomputed offsets instead of counting.
     fn endpoint(&self, to: &str) -> EndpointId {
         let (service, endpoint) = self.scenario.resolve(to).expect("validated endpoints exist");
         EndpointId((self.first_endpoints[service] + endpoint) as u16)
@@ -137,7 +137,8 @@ impl Assembly<'_> {
         })
     }
 
-    /// The part of an average prompt that the language model of a service has to read only once for all requests with the same key.
+    /// The fraction of an average prompt that is a prefix shared by requests with the same key, if the service uses a
+    /// language model with such a prefix.
     fn shared_text(&self, service: ServiceId) -> Option<Ratio> {
         let prefix =
             self.topology.used_by(service).find_map(|id| match &self.scenario.components[usize::from(id.0)] {

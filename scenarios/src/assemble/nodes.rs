@@ -13,15 +13,15 @@ use models::world::World;
 
 use super::Assembly;
 
-/// After so many nodes the regions and zones of a pool take their turns from the beginning. Where zones are a
-/// few a region, all turns are over long before.
+/// The maximum length of a pool's rotation through regions and zones, after which it repeats. With a few zones per
+/// region, the full rotation is much shorter.
 const PLACES_MAX: usize = 10_000;
 
-/// What Kubernetes calls them.
+/// The Kubernetes resource name for GPUs.
 const GPU: &str = "nvidia.com/gpu";
 
 impl Assembly<'_> {
-    /// Lets a scheduler place pods on the pools of a scenario, if it declares any.
+    /// Adds the scheduler and the node pools, if the scenario declares any.
     pub(super) fn with_pools(&self, world: World) -> World {
         let (scenario, seed) = (self.scenario, self.seed);
         if scenario.nodes.is_empty() {
@@ -56,7 +56,7 @@ impl Assembly<'_> {
         world
     }
 
-    /// Where the nodes of a pool are, in turn: regions in turn, and each region's zones in turn.
+    /// The locations and topology labels of a pool's nodes: round-robin over regions, and over each region's zones.
     fn places_of(&self, pool: &NodePool) -> Vec<(Place, Vec<(String, String)>)> {
         let regions = self.layout.regions(&pool.regions);
         if regions.is_empty() {
@@ -80,7 +80,7 @@ impl Assembly<'_> {
         turns.map(place).take(PLACES_MAX).collect()
     }
 
-    /// What the scheduler knows of the pods of a group, or of a new version.
+    /// The scheduling requirements of the pods of a group, or of a new version.
     pub(super) fn class(
         &self,
         name: &str,
@@ -120,7 +120,7 @@ impl Assembly<'_> {
         }
     }
 
-    /// The nodes of the regions that the group runs in, as far as the pod wants them.
+    /// The pod's node affinity, restricted to the regions in which the group runs.
     fn node_affinity(&self, service: &Service, group: &Group, pod: &Pod) -> NodeAffinity {
         let mut affinity = pod.nodes.clone();
         let regions = service.regions_of(group);
@@ -135,7 +135,7 @@ impl Assembly<'_> {
     }
 }
 
-/// Neighbours that must be, and those that are wished for.
+/// Splits pod affinity rules into required terms and weighted preferred terms.
 fn terms(neighbours: &[Neighbour]) -> (Vec<PodTerm>, Vec<(i64, PodTerm)>) {
     let term = |neighbour: &Neighbour| PodTerm {
         selector: Selector::labels(neighbour.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()))),

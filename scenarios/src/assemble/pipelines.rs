@@ -9,7 +9,7 @@ use models::world::World;
 use super::Assembly;
 
 impl Assembly<'_> {
-    /// Adds pipelines whose releases are in the world already.
+    /// Adds the pipelines. Their releases must have been added already.
     pub(super) fn add_pipelines(&self, world: &mut World) {
         for (name, pipeline) in &self.scenario.pipelines {
             let teams = pipeline.teams.iter().map(|(team, settings)| self.team(&format!("{name}/{team}"), settings));

@@ -12,14 +12,14 @@ use sim_core::stats::answers::Skill;
 use super::Assembly;
 use super::cluster::ProbeSites;
 
-/// What calls and is called.
+/// The compiled plan, with the call sites of workloads, probes and components.
 pub(super) struct Planned {
     pub(super) plan: Plan,
-    /// Each workload's entries by weight.
+    /// The weighted call sites of each workload.
     pub(super) entries: Vec<Vec<(f64, SiteId)>>,
-    /// By service.
+    /// The call sites of each service's probes.
     pub(super) probes: Vec<ProbeSites>,
-    /// What each component calls.
+    /// The call sites of each component.
     pub(super) components: Vec<Vec<SiteId>>,
 }
 
@@ -84,7 +84,7 @@ impl Assembly<'_> {
         }
         let mut probes = Vec::new();
         for (name, service) in services {
-            // Each asks an endpoint of its own service, within its timeout.
+            // A probe calls an endpoint of its own service, with the probe's timeout.
             let site = |(.., settings): (_, _, Option<&models::pod::probe::ProbeSettings>)| {
                 let settings = settings?;
                 let endpoint = settings.endpoint.as_ref()?;
@@ -167,21 +167,21 @@ impl Assembly<'_> {
         Compiled::Branch { by, ways: ways.iter().map(|way| (way.weight, self.steps(plan, &way.steps))).collect() }
     }
 
-    /// A step's calls; how many there are goes into what is wanted of them.
+    /// Compiles a step's calls. `wanted` gives the completion condition for their number.
     fn calls(&self, plan: &mut Plan, step: &Step, wanted: impl FnOnce(usize) -> Wanted) -> Compiled {
         let sites = self.sites(plan, step.calls());
         let wanted = wanted(sites.len());
         Compiled::Call { sites, wanted }
     }
 
-    /// What the votes of these calls weigh: as whole numbers, so that a tie is one.
+    /// The vote weights of `calls`, scaled to integers so that ties are exact.
     fn votes(&self, calls: &[Call], weights: &[f64]) -> Box<[u16]> {
         let times = |call: &Call| self.scenario.times(call) as usize;
         if weights.is_empty() {
             return vec![1; calls.iter().map(times).sum()].into();
         }
         let total: f64 = calls.iter().zip(weights).map(|(call, weight)| times(call) as f64 * weight).sum();
-        // Whoever outvotes all others together does so by however much.
+        // A weight above the sum of all others always wins, so capping it changes nothing and preserves precision.
         let capped = |weight: &f64| if total > *weight { weight.min(1.5 * (total - weight)) } else { 1.0 };
         let weights: Vec<f64> = weights.iter().map(capped).collect();
         let total: f64 = calls.iter().zip(&weights).map(|(call, weight)| times(call) as f64 * weight).sum();

@@ -9,7 +9,7 @@ use super::Assembly;
 use super::cluster::ProbeSites;
 
 impl Assembly<'_> {
-    /// Adds the releases of services that are in the world already; `probes` are those of all services.
+    /// Adds the releases. Their services must have been added already. `probes` has the probe sites of every service.
     pub(super) fn add_releases(&self, world: &mut World, probes: &[ProbeSites]) {
         let mut known: usize = self.scenario.services.values().map(|service| service.groups.len().max(1)).sum();
         for (release, title) in self.scenario.releases.iter().zip(&self.layout.releases) {
@@ -46,7 +46,7 @@ impl Assembly<'_> {
         }
     }
 
-    /// Adds the GitOps controllers of services whose releases are in the world already.
+    /// Adds the GitOps controllers. The releases must have been added already.
     pub(super) fn add_gitops(&self, world: &mut World) {
         for (name, service) in &self.scenario.services {
             if let Some(mut gitops) = service.gitops {
@@ -56,7 +56,7 @@ impl Assembly<'_> {
         }
     }
 
-    /// Makes the pods of a service into those of a new version.
+    /// Applies a release's version to the pod template of its service.
     fn change(&self, world: &mut World, release: &Release, template: &mut Template) {
         let version = &release.version;
         template.speed /= version.latency;
@@ -66,7 +66,7 @@ impl Assembly<'_> {
         template.defects = self.defects(release).map(|defects| world.add_defects(defects));
     }
 
-    /// What is peculiar about a version, if anything is.
+    /// The defects of a release's version, if it has any.
     fn defects(&self, Release { service, version, .. }: &Release) -> Option<Defects> {
         let endpoint = |name: &String| self.endpoint(&format!("{service}/{name}"));
         let harmless = Version { latency: 1.0, startup: None, migration: None, ..version.clone() };

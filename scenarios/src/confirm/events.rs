@@ -20,7 +20,7 @@ pub(super) struct Removable {
 }
 
 enum Removal {
-    /// A fault or operator action, by its index among both.
+    /// A fault or operator action. The index counts the faults first, then the actions.
     Injection(usize),
     /// A release with a start time.
     Release(usize),

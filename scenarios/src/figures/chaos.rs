@@ -13,7 +13,7 @@ use crate::measure::Measure;
 use crate::measure::chaos::{AROUND, ChaosMeter, DeedRecord, InjectionRecord};
 use crate::measure::cluster::RecoveryEnd;
 
-/// Victims that a table names, of each injection.
+/// The maximum number of targets per injection that a table names.
 const NAMED: usize = 5;
 
 /// The metrics of each fault, action and steady-state check.
@@ -55,11 +55,11 @@ pub(super) fn figures(
     list
 }
 
-/// The shares of good requests in the minute before an injection, while it lasts, and in the minute after.
+/// The percentage of good requests in the minute before an injection, during it, and in the minute after it.
 fn good(chaos: &ChaosMeter, injection: &InjectionRecord, end: Time) -> [Option<f64>; 3] {
     let begun = injection.begun;
     let over = injection.ended.unwrap_or(end);
-    // What is over at once counts for a minute.
+    // An instantaneous fault is treated as lasting one minute.
     let until = if over == begun { (begun + AROUND).min(end) } else { over };
     let before = Time::from_nanos(begun.as_nanos().saturating_sub(AROUND.as_nanos()));
     [chaos.good(before, begun), chaos.good(begun, until), chaos.good(until, (until + AROUND).min(end))]
@@ -73,7 +73,7 @@ fn since(time: Option<Time>, begun: Time) -> String {
     time.map_or_else(String::new, |time| time.since(begun).as_secs_f64().to_string())
 }
 
-/// Who was hit, the first of them by name.
+/// The names of an injection's first few targets, and the number of the others.
 fn victims(layout: &Layout<'_>, hit: &[Affected], all: u32) -> String {
     let mut named: Vec<String> = hit.iter().take(NAMED).map(|one| affected(layout, *one)).collect();
     let more = all as usize - named.len().min(all as usize);
@@ -83,7 +83,7 @@ fn victims(layout: &Layout<'_>, hit: &[Affected], all: u32) -> String {
     named.join(" ")
 }
 
-/// What healing.csv and others call a pod or a node.
+/// The name of a pod or node in healing.csv and other tables.
 pub(super) fn affected(layout: &Layout<'_>, affected: Affected) -> String {
     match affected {
         Affected::Pod(replica_set, serial) => format!("{}-{serial}", layout.pods[usize::from(replica_set.0)].name),
@@ -91,7 +91,7 @@ pub(super) fn affected(layout: &Layout<'_>, affected: Affected) -> String {
     }
 }
 
-/// Every strike of one replication: when, whom, how soon noticed and got over, and what customers saw.
+/// The table of injections: the period, targets, times to detect and recover, and impact on requests of each.
 pub(super) fn faults(layout: &Layout<'_>, replication: &Replication) -> Table {
     let chaos = &replication.measure.chaos;
     let share = |value: Option<f64>| value.map_or_else(String::new, |value| format!("{value:.3}"));
@@ -116,7 +116,7 @@ pub(super) fn faults(layout: &Layout<'_>, replication: &Replication) -> Table {
     Table::new("faults", header, chaos.injections.iter().map(row).collect())
 }
 
-/// What people did in one replication, and when it was taken back; done once and for all ends as it begins.
+/// The table of operator actions, with the time at which each was reverted. A one-off action ends when it starts.
 pub(super) fn actions(layout: &Layout<'_>, replication: &Replication) -> Table {
     let row = |deed: &DeedRecord| {
         let title = layout.faults[usize::from(deed.action.0)].clone();
@@ -125,12 +125,12 @@ pub(super) fn actions(layout: &Layout<'_>, replication: &Replication) -> Table {
     Table::new("actions", "action,done_s,ended_s", replication.measure.chaos.deeds.iter().map(row).collect())
 }
 
-/// What was done and what was seen, in order.
+/// The chronological log of faults, operator actions and the system's reactions.
 pub(crate) fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
     let (chaos, cluster) = (&measure.chaos, &measure.cluster);
     let check =
         |index: u16| layout.scenario.steady_state.get_index(usize::from(index)).map_or("", |(name, _)| name.as_str());
-    // What follows from an injection in the same instant comes after it.
+    // The second field orders simultaneous entries, so that an injection precedes its consequences.
     let mut entries: Vec<(Time, u8, [String; 3])> = Vec::new();
     let mut note = |time: Time, order: u8, what: &str, of: &str, more: String| {
         entries.push((time, order, [what.to_owned(), of.to_owned(), more]));
@@ -199,7 +199,7 @@ pub(crate) fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
             RecoveryEnd::Unfinished => "not healed yet",
         };
         let incident = recovery.incident;
-        // Nobody reads the nanoseconds of six minutes; healing.csv has them.
+        // Round the duration for readability. healing.csv has the exact value.
         let grain = if recovery.took < SimDuration::from_secs(60) { 1_000_000 } else { 1_000_000_000 };
         let took = SimDuration::from_nanos(recovery.took.as_nanos() / grain * grain);
         let how = format!("{} ({}), {took}", incident.action.label(), incident.cause.label());

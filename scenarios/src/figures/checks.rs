@@ -35,9 +35,9 @@ use crate::measure::subject::Subject;
 use crate::measure::windows::Covered;
 use crate::measure::{Measure, Readings, ServiceMeter, Tally};
 
-/// What became of everything that `scenario` expects.
+/// Evaluates every `expect` entry of the scenario.
 pub(crate) fn checks(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Check> {
-    // Several checks usually look at the same part.
+    // Several checks usually share a window, so the metrics of each window are cached.
     let mut parts: Vec<(During, Vec<Vec<MetricValue>>, OnceCell<Catalogue>)> = Vec::new();
     let mut checks = broken_promises(layout, replications);
     let totals: Vec<Totals> = replications.iter().map(|one| Totals::of(layout, one)).collect();
@@ -55,7 +55,7 @@ pub(crate) fn checks(layout: &Layout<'_>, replications: &[Replication]) -> Vec<C
     checks
 }
 
-/// What members have promised and not kept is a failed check that no file has to ask for: nothing is worse.
+/// A failed check for each consensus group that violated a guarantee. These are too serious to need an `expect` entry.
 fn broken_promises(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Check> {
     let of_run = |replication: &Replication| replication.measure.cluster.broken.0.clone();
     let mut runs: BTreeMap<ConsensusGroupId, Vec<(Time, Rule)>> = BTreeMap::new();
@@ -90,7 +90,7 @@ fn broken_promises(layout: &Layout<'_>, replications: &[Replication]) -> Vec<Che
     runs.into_iter().map(check).collect()
 }
 
-/// Evaluates one check. `figures` has the metrics of its window in each replication.
+/// Evaluates one check. `metrics` has the metrics of its window in each replication.
 fn check(
     layout: &Layout<'_>,
     expect: &Expect,
@@ -230,7 +230,7 @@ fn is_steady(layout: &Layout<'_>, replication: &Replication) -> bool {
         && troubles(layout, replication).iter().all(is_busy_period)
 }
 
-/// The figure at `at`. Where there were requests and none was answered, latency has no end.
+/// The value of the metric at index `at`. A latency is infinite if there were requests and none succeeded.
 fn observed(list: &[MetricValue], at: usize) -> f64 {
     let MetricValue { metric, value, .. } = &list[at];
     let none_served = |other: &MetricValue| {
@@ -244,12 +244,12 @@ fn observed(list: &[MetricValue], at: usize) -> f64 {
     }
 }
 
-/// Whether that part of the run never came.
+/// Whether the window contains no sampling interval.
 fn is_empty(replication: &Replication, during: During) -> bool {
     replication.measure.windows.covered(during).is_some_and(|covered| covered.ends.is_empty())
 }
 
-/// The share of a workload's requests that ended well and in time, in percent; of the whole and of stretches.
+/// The percentage of a workload's requests that met the SLO, overall and in each batch.
 fn good(scenario: &Scenario, replication: &Replication, workload: &str, expect: &Expect) -> (f64, Vec<f64>) {
     let Some(index) = scenario.workloads.get_index_of(workload) else { return (f64::NAN, Vec::new()) };
     let tallies = tallies(&replication.measure, Subject::Workload(index), expect.during);
@@ -291,9 +291,9 @@ fn gauges(name: &str, service: &Service, meter: &ServiceMeter, covered: &Covered
     load(name, &gauges, service, &mean)
 }
 
-/// Every metric that a run of a scenario yields, or a part of it.
+/// Every metric that a scenario reports for the whole run or for a window.
 ///
-/// They are those of a run of no time: the same in the same order, whatever happens.
+/// The list comes from an empty replication, because every replication has the same metrics in the same order.
 pub(crate) fn known(layout: &Layout<'_>, during: During) -> Vec<Metric> {
     let empty = empty_replication(layout);
     let figures =
@@ -350,7 +350,7 @@ fn name(expect: &Expect) -> String {
     }
 }
 
-/// What is demanded of a figure, in its unit.
+/// The limits of a check, in its metric's unit.
 struct Bounds {
     below: Option<f64>,
     above: Option<f64>,
@@ -360,14 +360,14 @@ struct Bounds {
 }
 
 impl Bounds {
-    /// Those of an objective.
+    /// The bounds of an SLO check.
     fn of_objective(expect: &Expect) -> Option<Bounds> {
         let good = expect.good?;
         let (at_least, demand) = (Some(100.0 * good.fraction()), format!("at least {good}"));
         Some(Bounds { below: None, above: None, at_least, unit: "%".to_owned(), demand })
     }
 
-    /// Those of a figure in `unit`.
+    /// The bounds of a check on a metric in `unit`.
     fn of(expect: &Expect, unit: &str) -> Option<Bounds> {
         let read = |limit: &Option<Bound>| limit.as_ref().map(|limit| limit.in_unit(unit)).transpose().ok();
         let texts = [("above", &expect.above), ("below", &expect.below)];
@@ -378,9 +378,9 @@ impl Bounds {
         Some(Bounds { below, above, at_least: None, unit: unit.to_owned(), demand })
     }
 
-    /// The verdict on a figure that is between `low` and `high`.
+    /// The verdict on a metric whose value is between `low` and `high`.
     fn judge(&self, low: f64, high: f64) -> Verdict {
-        // By limit: whether the figure surely keeps it, and whether it surely breaks it.
+        // For each limit: whether the whole range meets it, and whether the whole range misses it.
         let sides = [
             self.below.map(|limit| (high < limit, low >= limit)),
             self.above.map(|limit| (low > limit, high <= limit)),

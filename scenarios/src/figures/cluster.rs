@@ -61,7 +61,7 @@ pub(super) fn service(layout: &Layout<'_>, replication: &Replication, index: usi
     list
 }
 
-/// The figures of the cluster as a whole.
+/// The metrics of the cluster as a whole.
 pub(super) fn whole(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let scenario = layout.scenario;
     if !scenario.has_cluster() {
@@ -123,7 +123,7 @@ pub(super) fn whole(layout: &Layout<'_>, replication: &Replication) -> Vec<Metri
         let Replication { end, on_demand_hours, warm: (measured_from, hours_before), .. } = replication;
         let cost = cost(scenario, *end, on_demand_hours);
         list.push(figure("cost", "$", cost).lower().headline());
-        // What is counted begins when the warm-up is over. Missing where there is none.
+        // Unit costs exclude the warm-up, as the counts do. They are NaN if the count is zero.
         let since = cost - self::cost(scenario, *measured_from, hours_before);
         let cost_of_one = |all: u128| if all > 0 { since / all as f64 } else { f64::NAN };
         list.push(figure("cost_per_request", "$", cost_of_one(replication.measure.run.total().ok().into())).lower());
@@ -139,13 +139,13 @@ pub(super) fn whole(layout: &Layout<'_>, replication: &Replication) -> Vec<Metri
         list.push(figure(&name("failed"), "times", healed.failed as f64).lower().rare());
         list.push(figure(&name("unfinished"), "times", healed.unfinished as f64).lower().rare());
         let took = if healed.took.count() > 0 { healed.took.mean() } else { f64::NAN };
-        // Missing, not zero, where there were none.
+        // The mean duration is NaN, not zero, if no such recovery succeeded.
         list.push(figure(&name("mean"), "s", took).lower());
     }
     list
 }
 
-/// What the nodes have cost `until` then: those that are reserved all the time, others while they are there.
+/// The cost of all nodes up to `until`. Reserved nodes are charged for the whole time, and others while they exist.
 fn cost(scenario: &Scenario, until: Time, on_demand_hours: &[f64]) -> f64 {
     let hours = until.as_secs_f64() / 3_600.0;
     let pools = scenario.nodes.values().zip(on_demand_hours);
@@ -156,7 +156,7 @@ fn cost(scenario: &Scenario, until: Time, on_demand_hours: &[f64]) -> f64 {
     pools.map(cost).sum()
 }
 
-/// How often members had another leader, and for how long none, in all and at a time.
+/// A consensus group's number of leader changes, and its total and longest time without a leader.
 pub(super) fn leaders(
     replication: &Replication,
     of: ConsensusGroupId,
@@ -170,7 +170,7 @@ pub(super) fn leaders(
     ]
 }
 
-/// What members answered who were asked how they are, as one would ask them.
+/// The table of each consensus member's sampled role, term and commit index.
 pub(super) fn members(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
     let row = |&(time, of, member, status): &(Time, ConsensusGroupId, MemberId, Status)| {
         let Status { role, term, commit } = status;
@@ -181,14 +181,14 @@ pub(super) fn members(layout: &Layout<'_>, replication: &Replication) -> Option<
     (!rows.is_empty()).then(|| Table::new("members", "t_s,member,role,term,commit", rows))
 }
 
-/// Whether it is said of any service how much memory it uses.
+/// Whether any service declares its memory use.
 fn knows_memory(scenario: &Scenario) -> bool {
     scenario.services.values().any(|service| service.memory.is_some())
 }
 
 const ACTIONS: [Action; 4] = [Action::Restart, Action::Replace, Action::Drain, Action::Rejoin];
 
-/// The meters of the pods that a service begins with.
+/// The meters of a service's initial replica sets.
 fn pods_of<'a>(
     layout: &Layout<'_>,
     index: usize,
@@ -214,12 +214,12 @@ fn totals(meters: &[&ReplicaSetMeter]) -> Vec<(Time, u32, u32)> {
     totals
 }
 
-/// How many pods of a service there shall be and how many are ready, sample by sample.
+/// The desired and ready pod counts of a service at each sample.
 pub(super) fn pods_over_time(layout: &Layout<'_>, service: usize, cluster: &ClusterMeter) -> Vec<(Time, u32, u32)> {
     totals(&pods_of(layout, service, cluster).collect::<Vec<_>>())
 }
 
-/// Replicas over time, by service; the cluster over time.
+/// The time series of each service's replicas, of the cluster and of the API server.
 pub(super) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Series> {
     let scenario = layout.scenario;
     if !scenario.has_cluster() {
@@ -243,7 +243,7 @@ pub(super) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Seri
     [replicas, census(cluster, knows_memory(scenario))].into_iter().chain(api).collect()
 }
 
-/// How busy the API is over time, how long its clients wait, and how many are refused.
+/// The time series of the API server's utilisation, wait time and rejections.
 fn api(cluster: &ClusterMeter) -> Series {
     let read = |of: fn(&Reading) -> f64| cluster.api.iter().map(|(_, reading)| of(reading)).collect();
     let t_s = cluster.api.iter().map(|(time, _)| time.as_secs_f64()).collect();
@@ -253,7 +253,7 @@ fn api(cluster: &ClusterMeter) -> Series {
     Series::new("api", "run", &columns, vec![Group { subject: String::new(), t_s, values }])
 }
 
-/// Nodes and pods over time, and how full the nodes are; of their memory only what is known.
+/// The time series of nodes, pods and node utilisation. Memory use is NaN unless `knows_memory` is set.
 fn census(cluster: &ClusterMeter, knows_memory: bool) -> Series {
     const COUNTS: [(ClusterGauge, &str, &str); 5] = [
         (ClusterGauge::Nodes, "nodes", "nodes"),
@@ -283,7 +283,7 @@ fn census(cluster: &ClusterMeter, knows_memory: bool) -> Series {
     Series::new("cluster", "run", &columns, vec![group])
 }
 
-/// What happened to the cluster in one replication, entry by entry.
+/// The cluster's event logs for one replication.
 pub(super) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Table> {
     let scenario = layout.scenario;
     if !scenario.has_cluster() {

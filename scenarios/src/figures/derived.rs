@@ -17,7 +17,7 @@ use crate::measure::subject::Subject;
 use crate::measure::windows::Covered;
 use crate::measure::{Measure, Tally};
 
-/// What all windows of a replication need of the whole system.
+/// System-wide values that are computed once and shared by all windows of a replication.
 pub(super) struct Totals {
     /// Whether any service runs a model.
     pub(super) predicts: bool,
@@ -105,7 +105,7 @@ impl Part<'_> {
         [error_rate.lower(), throughput.higher()]
     }
 
-    /// The part of the replicas of the whole run, which have this mean and these steps.
+    /// Restricts a replica count to this window. `whole` and `all` are its mean and its steps over the whole run.
     fn replicas(&self, whole: f64, all: &[(Time, f64)]) -> Running {
         let Some(window) = self.window else { return (whole, all.to_vec()) };
         let step = |end: &Time| all.binary_search_by_key(end, |(end, _)| *end).ok();

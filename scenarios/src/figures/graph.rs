@@ -9,8 +9,8 @@ use sim_core::results::Table;
 use super::Replication;
 use crate::measure::Calls;
 
-/// Every caller and whom it calls, with calls a second and the share of them that failed; nothing if no
-/// service calls another.
+/// The calls per second and the error rate of each caller and callee pair. `None` if no service or component makes
+/// calls.
 pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
     let mut edges: BTreeMap<Site, Calls> = BTreeMap::new();
     for (site, calls) in layout.sites.iter().zip(&replication.measure.sites) {

@@ -1,7 +1,8 @@
 //! The health timeline: whether each part of the system was up, degraded or down in each step, with the evidence.
 //!
-//! - Each part is degraded during the [incidents](super::troubles()) that concern it: the system and its workloads by
-//!   their requests, a component and its consumer by their messages or data, a service by a blocked drain or rollout.
+//! - Each part is degraded during the [incidents](super::detect_incidents()) that concern it: the system and its
+//!   workloads by their requests, a component and its consumer by their messages or data, a service by a blocked drain
+//!   or rollout.
 //! - A service is also judged by the calls to it, as a workload is by its requests. From 50% bad requests, either is
 //!   down.
 //! - A service is down while no replica is ready. It is degraded while fewer than 75% are ready (the default
@@ -281,7 +282,7 @@ fn usual_of(values: &[f64]) -> f64 {
     median(values).max(median(&values[..values.len().div_ceil(10)]))
 }
 
-/// The value in the middle, the lower one of two; infinite if there is none.
+/// The lower median of `values`, or infinity if there are none.
 fn median(values: &[f64]) -> f64 {
     sim_core::stats::median_low(&mut values.to_vec()).unwrap_or(f64::INFINITY)
 }

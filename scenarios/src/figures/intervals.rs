@@ -55,7 +55,7 @@ impl Estimate {
     }
 }
 
-/// Estimates `figure`, a metric of the first replication in the window `during`. `values` has its value in each
+/// Estimates `metric`, which is taken from the first replication in the window `during`. `values` has its value in each
 /// replication in which it is defined. `None` if there are none.
 pub(super) fn estimate(
     layout: &Layout<'_>,
@@ -136,7 +136,8 @@ struct Error {
 }
 
 impl Error {
-    /// From residuals that add up to zero: one row per replication, all equally long, and at least two in all.
+    /// Estimates the error from residuals that sum to zero. There is one row per replication, all of equal length, with
+    /// at least two residuals in total.
     ///
     /// The differences between replications are unbiased, but a few of them say little. Batches are many, but may be
     /// correlated. The larger of the two estimates counts.

@@ -55,10 +55,10 @@ use crate::alerting::Alerting;
 use crate::measure::{Measure, Meter, Readings, ServiceMeter, StepFigures, Tally};
 use crate::telemetry::Left;
 
-/// Confidence of all intervals.
+/// The confidence level of all intervals.
 const LEVEL: f64 = 0.95;
 
-/// The unit of what came true in a replication, or did not: 1 or 0.
+/// The unit of a yes-or-no outcome, which is 1 or 0 in each replication.
 pub(crate) const CHANCE: &str = "of 1";
 
 /// The latency that stands for a failed request.
@@ -75,30 +75,30 @@ const PERCENTILES: [(&str, f64); 4] = [
 /// The percentiles of the latency of all requests, in which failures rank as the slowest.
 const PERCENTILES_OF_ALL: [(&str, f64); 2] = [(metric::LATENCY_ALL_P50, 0.5), (metric::LATENCY_ALL_P99, 0.99)];
 
-/// Services with at most this many replicas get figures for each of them.
+/// Services with at most this many replicas get per-replica metrics.
 const REPLICAS_LISTED: usize = 32;
 
-/// What one replication yielded.
+/// The raw measurements of one replication.
 pub(crate) struct Replication {
     pub(crate) measure: Measure,
-    /// When it ended.
+    /// The simulated time at which the replication ended.
     pub(crate) end: Time,
-    /// Attempts that each replica took up after the warm-up, and cores it had at work on average, by
-    /// service; empty if the run ended before.
+    /// For each replica of each service, the attempts that it started after the warm-up and its mean number of busy
+    /// cores. Empty if the run ended during the warm-up.
     pub(crate) replicas: Vec<Vec<(u64, f64)>>,
-    /// Node-hours by pool, those of nodes without one last.
+    /// The node-hours of each pool. The last entry is for nodes without a pool.
     pub(crate) node_hours: Vec<f64>,
-    /// Those by pool that cost what its nodes cost.
+    /// The node-hours of each pool that are charged at the on-demand price.
     pub(crate) on_demand_hours: Vec<f64>,
-    /// When the warm-up was over, and those hours until then.
+    /// The end of the warm-up, and the on-demand hours up to then.
     pub(crate) warm: (Time, Vec<f64>),
-    /// The pods that no node takes at the end, and why.
+    /// The pods that are unschedulable at the end: their replica set, their number and the reason.
     pub(crate) unplaced: Vec<(ReplicaSetId, u32, Unfit)>,
-    /// What the monitoring has said, if there was any.
+    /// The alerts, if the scenario has monitoring.
     pub(crate) alerts: Option<Alerting>,
-    /// What traces and logs have kept of its requests.
+    /// The numbers of traces and log lines that were produced and retained.
     pub(crate) left: Left,
-    /// The result of [`troubles()`], once it is known. The other fields must not change after that.
+    /// The cached result of [`detect_incidents()`]. The other fields must not change once it is set.
     pub(crate) incidents: std::sync::OnceLock<Vec<sim_core::results::DegradedPeriod>>,
 }
 
@@ -129,8 +129,8 @@ pub(crate) fn requests_in_system(layout: &Layout<'_>, replication: &Replication)
     (0..steps).map(at).collect()
 }
 
-/// The figures of one replication: the same in the same order whatever happened, without intervals; NaN where one
-/// makes no sense.
+/// The metrics of one replication, without confidence intervals. Every replication has the same metrics in the same
+/// order, with NaN for undefined ones.
 pub(crate) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let (scenario, measure) = (layout.scenario, &replication.measure);
     let (span, predicts) = (measure.measured(replication.end), scenario.predicts());
@@ -237,8 +237,7 @@ fn quantile_ms(histogram: &Histogram, q: f64) -> Option<f64> {
     (histogram.count() > 0).then(|| histogram.quantile(q) as f64 / 1e6)
 }
 
-/// How much a service and its line were loaded, as its gauges show; `mean` is that of a gauge over the
-/// time that is looked at.
+/// The utilisation and queue length of a service, from its gauges. `mean` averages a gauge over the period of interest.
 fn load(name: &str, gauges: &[Readings; 4], service: &Service, mean: &dyn Fn(&Readings) -> f64) -> Vec<MetricValue> {
     let [busy, working, waiting, running] = gauges;
     let number = |metric: &str, readings: &Readings| MetricValue {
@@ -257,7 +256,7 @@ fn load(name: &str, gauges: &[Readings; 4], service: &Service, mean: &dyn Fn(&Re
     list
 }
 
-/// How long attempts at a service waited in line.
+/// The mean and p99 queueing time of attempts at a service.
 fn waits(name: &str, meter: &ServiceMeter) -> [MetricValue; 2] {
     let mean = if meter.waits.is_empty() { f64::NAN } else { meter.waits.mean() / 1e6 };
     let p99 = quantile_ms(&meter.waits, 0.99).unwrap_or(f64::NAN);
@@ -265,19 +264,19 @@ fn waits(name: &str, meter: &ServiceMeter) -> [MetricValue; 2] {
         .map(|(metric, of)| MetricValue::new("service", name, metric, "ms", of).lower())
 }
 
-/// What is in use, in percent of what the running replicas have, each `of_one`.
+/// The utilisation in each step, in percent. Each running replica has a capacity of `per_replica`.
 fn shares(used: &Readings, running: &Readings, of_one: f64) -> Vec<(Time, f64)> {
     let steps = used.steps.iter().zip(&running.steps);
     steps.map(|(&(end, used), &(_, running))| (end, 100.0 * used / (of_one * running))).collect()
 }
 
-/// The means of at most twenty stretches of steps.
+/// Splits `steps` into at most twenty batches and returns their means.
 fn chunk_means(steps: &[(Time, f64)]) -> Vec<f64> {
     let size = steps.len().div_ceil(20).max(1);
     steps.chunks(size).map(|chunk| mean(chunk.iter().map(|(_, mean)| *mean))).collect()
 }
 
-/// What happened in one replication, entry by entry.
+/// The tables and event logs of one replication.
 pub(crate) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Table> {
     let mut tables = cluster::tables(layout, replication);
     tables.extend(cluster::members(layout, replication));
@@ -346,7 +345,7 @@ fn gauge_group(subject: &str, gauges: &[&[(Time, f64)]]) -> Group {
 
 type Streams<'a> = [(&'a String, &'a Meter)];
 
-/// A series of one row a step.
+/// Builds a series with one row per sampling step.
 fn stepped(
     name: &str,
     kind: &str,
@@ -369,7 +368,7 @@ fn stepped(
     Series::new(name, kind, &columns, streams.iter().map(group).collect())
 }
 
-/// Begun, answered and failed requests a second.
+/// The series of started, successful and failed requests per second.
 fn counts(name: &str, kind: &str, begun: &str, streams: &Streams<'_>) -> Series {
     let columns = [begun, "ok", "failed"].map(|name| (name, "1/s"));
     stepped(name, kind, columns, streams, |length, step| {
@@ -385,7 +384,7 @@ fn latencies(name: &str, kind: &str, streams: &Streams<'_>) -> Series {
     })
 }
 
-/// Whole distributions of latency, over all replications.
+/// The latency distribution of each workload and service, pooled over all replications.
 pub(crate) fn distributions(scenario: &Scenario, replications: &[Replication]) -> Vec<Distribution> {
     let pooled = |kind: &str, subject: &String, of: &dyn Fn(&Measure) -> Tally| {
         let mut histogram = Histogram::default();

@@ -19,7 +19,7 @@ use sim_core::results::Table;
 use super::{Replication, mean};
 use crate::measure::pipeline::Push;
 
-/// The figures of each pipeline.
+/// The metrics of each pipeline.
 pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let pipelines = layout.scenario.pipelines.iter().enumerate();
     pipelines.flat_map(|(index, (name, pipeline))| one(layout, replication, index, name, pipeline)).collect()
@@ -70,7 +70,7 @@ fn one(
     ]
 }
 
-/// What became of each push.
+/// The table of pushes, with the outcome and timings of each.
 pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
     let scenario = layout.scenario;
     if scenario.pipelines.is_empty() {

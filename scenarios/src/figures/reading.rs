@@ -14,7 +14,7 @@ use super::{Replication, chunk_means, cluster, quantile_ms};
 use crate::measure::StepFigures;
 use crate::measure::reading::{PolicyMeter, ReadingMeter, Sum};
 
-/// What components and policies told of themselves.
+/// The metrics that components, shards, policies and connected clients reported.
 pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let meters = replication.measure.components.iter().enumerate();
     let components = layout.scenario.components.iter().zip(meters);
@@ -37,9 +37,9 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
         })
     });
     let of_policy = |PolicyMeter { name, meters, .. }: &PolicyMeter| {
-        // What does not happen around most calls needs no mention.
+        // Most policy metrics are zero at most call sites, so they are marked as rare.
         let told = meters.iter().flat_map(|meter| of_reading("policy", name, meter));
-        // One run tells nothing of how much these scatter: it is when they are told that differs.
+        // Drop the batch means: their variation reflects when policies report, not sampling error.
         told.map(|figure| MetricValue { sections: Vec::new(), ..figure.rare() }).collect::<Vec<_>>()
     };
     let clients = layout.scenario.workloads.keys().zip(&replication.measure.clients);
@@ -91,7 +91,7 @@ fn of_reading(of: &str, subject: &str, meter: &ReadingMeter) -> Vec<MetricValue>
     }
 }
 
-/// The mean in the unit of results.
+/// The mean of a reading, converted to the unit used in results.
 fn scaled(kind: Kind, sum: &Sum) -> f64 {
     match kind {
         Kind::Share => 100.0 * sum.mean(),
@@ -100,7 +100,7 @@ fn scaled(kind: Kind, sum: &Sum) -> f64 {
     }
 }
 
-/// A reading in each of these steps: what is counted by the second, all else as it was on average.
+/// The value of a reading in each step: a rate per second for counts, and otherwise the mean.
 pub(super) fn over_time(meter: &ReadingMeter, steps: &[StepFigures]) -> Vec<f64> {
     let value = |((_, sum), step): (&(Time, Sum), &StepFigures)| match meter.reading.kind {
         Kind::Count(_) | Kind::Loss(_) => sum.sum as f64 / step.length.as_secs_f64(),
@@ -109,7 +109,7 @@ pub(super) fn over_time(meter: &ReadingMeter, steps: &[StepFigures]) -> Vec<f64>
     meter.steps.iter().zip(steps).map(value).collect()
 }
 
-/// The unit of that.
+/// The unit of the values that [`over_time`] returns.
 pub(super) fn unit_over_time(kind: Kind) -> &'static str {
     match kind {
         Kind::Count(_) | Kind::Loss(_) => "1/s",
@@ -119,7 +119,7 @@ pub(super) fn unit_over_time(kind: Kind) -> &'static str {
     }
 }
 
-/// A series for each reading, of all components that have it, and of all policies.
+/// One series per reading, with a group for each workload, component, shard or policy that reports it.
 pub(super) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Series> {
     let mut list: Vec<Series> = Vec::new();
     let components = layout.scenario.components.keys().zip(&replication.measure.components);

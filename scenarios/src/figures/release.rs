@@ -31,14 +31,14 @@ pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     alone.flat_map(of).collect()
 }
 
-/// Each incident whose inferred trigger is a release, after the name of that release.
+/// Each incident whose inferred trigger is a release, paired with the name of that release.
 fn blamed(layout: &Layout<'_>, replication: &Replication) -> Vec<(String, DegradedPeriod)> {
     let incidents = explain(layout, replication, troubles(layout, replication).to_vec());
     let suspects = triggers::suspects(layout, replication, &incidents).into_iter().zip(incidents);
     suspects.filter_map(|(event, incident)| Some((event?.release?, incident))).collect()
 }
 
-/// The failed requests of those incidents of a release whose root cause no single attempt shows.
+/// The number of failed requests in incidents with an [`UNTRACED`] cause, which cannot be attributed per attempt.
 fn untraced(incidents: &[&DegradedPeriod]) -> u64 {
     let is_untraced = |incident: &&&DegradedPeriod| {
         let mut kinds = incident.why.chain.iter().map(|cause| cause.kind.as_str());
@@ -89,7 +89,7 @@ pub(super) fn series(layout: &Layout<'_>, replication: &Replication) -> Option<S
             let version = format!("{name} {}", layout.pods[usize::from(id.0)].version);
             let of = replication.measure.releases.versions.get(&id.0).cloned().unwrap_or_default();
             match counts.iter_mut().find(|(name, _)| *name == version) {
-                // What comes again has two sets of pods.
+                // A version that is deployed repeatedly has two replica sets.
                 Some((_, first)) => first.iter_mut().zip(&of).for_each(|(sum, more)| sum.add(more)),
                 None => counts.push((version, of)),
             }
@@ -100,7 +100,7 @@ pub(super) fn series(layout: &Layout<'_>, replication: &Replication) -> Option<S
         groups.extend(counts.into_iter().map(|(name, of)| group(name, &of, &all)));
     }
     let columns = [("share", "%"), ("error_rate", "%"), ("ready", "replicas"), ("accuracy", "%")];
-    // Only some services answer questions.
+    // The accuracy column applies only if a service makes predictions.
     let count = if scenario.predicts() { 4 } else { 3 };
     groups.iter_mut().for_each(|group| group.values.truncate(count));
     Some(Series::new("versions", "version", &columns[..count], groups))
@@ -120,7 +120,7 @@ fn group(subject: String, counts: &[VersionCount], all: &[u64]) -> Group {
     Group { subject, t_s: counts.iter().skip(1).map(|count| count.at.as_secs_f64()).collect(), values }
 }
 
-/// What happened to each release, entry by entry.
+/// The event log of all releases.
 pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
     let scenario = layout.scenario;
     if scenario.releases.is_empty() {

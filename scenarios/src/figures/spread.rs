@@ -8,13 +8,13 @@ use sim_core::stats::interpolated_quantile as quantile;
 use super::Replication;
 use crate::measure::StepFigures;
 
-/// With fewer replications a spread would be that of a few lines.
+/// The minimum number of replications for which quantiles across them are meaningful.
 const REPLICATIONS_MIN: usize = 5;
 
-/// The shares of replications below each line, and what the lines are called.
+/// The quantiles across replications, with their column names.
 const LINES: [(f64, &str); 5] = [(0.025, "p2.5"), (0.25, "p25"), (0.5, "p50"), (0.75, "p75"), (0.975, "p97.5")];
 
-/// Failures a second and the 99th percentile of latency, of all requests, over all replications.
+/// The quantiles across replications of the run's failures per second and p99 latency, at each step.
 pub(crate) fn series(replications: &[Replication]) -> Option<Series> {
     if replications.len() < REPLICATIONS_MIN {
         return None;
@@ -36,7 +36,7 @@ pub(crate) fn series(replications: &[Replication]) -> Option<Series> {
     Some(Series::new("spread", "run", &columns, vec![Group { subject: String::new(), t_s, values }]))
 }
 
-/// The numbers among `values`, from small to large.
+/// Sorts `values` in ascending order and drops NaN.
 fn sorted(mut values: Vec<f64>) -> Vec<f64> {
     values.retain(|value| !value.is_nan());
     values.order_by(f64::total_cmp);

@@ -7,7 +7,7 @@ use sim_core::metric;
 use super::Replication;
 use crate::telemetry::Part;
 
-/// The figures of traces and logs, if the scenario has any.
+/// The metrics of traces and logs, if the scenario has any.
 pub(super) fn figures(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let Some(monitoring) = &layout.scenario.monitoring else { return Vec::new() };
     let (left, seconds) = (&replication.left, replication.measure.measured(replication.end).as_secs_f64());

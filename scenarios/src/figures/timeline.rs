@@ -8,17 +8,17 @@ use sim_core::results::{Group, Series};
 use super::Replication;
 use crate::measure::StepFigures;
 
-/// So many timelines can be told apart in a chart.
+/// The maximum number of timelines that a chart can distinguish.
 pub(crate) const TIMELINES_MAX: usize = 8;
 
 /// One step of a timeline.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Step {
     pub(crate) end_s: f64,
-    /// Requests a second that were answered, and that failed.
+    /// Successful and failed requests per second.
     pub(crate) ok: f64,
     pub(crate) failed: f64,
-    /// Of the answers, if there were any.
+    /// The p99 latency of successful requests, if there were any.
     pub(crate) p99_ms: Option<f64>,
 }
 
@@ -33,12 +33,12 @@ pub(crate) fn of(replication: &Replication) -> Vec<Step> {
     replication.measure.run.steps.iter().map(step).collect()
 }
 
-/// The first replications, counted from 1, if there are several.
+/// The timelines of the first few replications, numbered from 1. `None` for a single replication.
 pub(crate) fn replications(all: &[Replication]) -> Option<Series> {
     series("replication", all.iter().zip(1..).map(|(one, number): (_, u32)| (number.to_string(), of(one))))
 }
 
-/// The first of the named `timelines` as a series that is called after their `kind`, if there are several.
+/// Combines the first few `timelines` into a series named after `kind`. `None` if there are fewer than two.
 pub(crate) fn series(kind: &str, timelines: impl Iterator<Item = (String, Vec<Step>)>) -> Option<Series> {
     let group = |(subject, steps): (String, Vec<Step>)| {
         let column = |of: fn(&Step) -> f64| steps.iter().map(of).collect::<Vec<f64>>();

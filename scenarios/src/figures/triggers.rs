@@ -94,7 +94,7 @@ fn requests(layout: &Layout<'_>, replication: &Replication, incident: &DegradedP
     }
 }
 
-/// An injection of the fault or operator action with this index among both.
+/// The event for an injection of a fault or operator action. `index` counts the faults first, then the actions.
 pub(crate) fn injection_event(layout: &Layout<'_>, index: usize, spec: &InjectionSpec<'_>, at: Time) -> Event {
     let kind = if spec.people.is_some() { "operator action" } else { "fault" };
     let release = if let Named::Release(name) = spec.what.names() { Some(name.to_owned()) } else { None };

@@ -18,7 +18,7 @@ use super::{Replication, alerts};
 
 /// From this fraction of bad requests on, an incident of requests ranks above all other harm.
 const MAJOR: f64 = 0.05;
-/// At most this many do, so that a series of outages cannot push other harm out of the summary.
+/// At most this many incidents rank as major, so that a series of outages cannot push other harm out of the summary.
 const MAJOR_MAX: usize = 2;
 
 /// The incidents of a replication, worst first, before they are [explained](super::explain).

@@ -6,14 +6,14 @@
 //! | Module | Question |
 //! |---|---|
 //! | `overload` | Did load, service time or the number of replicas change? |
-//! | `senders`, `caches` | Who sent the extra load? |
+//! | `load_sources`, `caches` | Where does the extra load come from? |
 //! | `imbalance` | Why do some replicas get all the load? |
 //! | `connections` | Is a connection limit, a stale address or the keep-alive race behind it? |
 //! | `availability` | Why do replicas not serve? |
 //! | `cold_start` | Has the service scaled to zero? |
 //! | `components` | Why does a pool, lock or model make requests wait? |
 //! | `slowness` | What takes longer than before? |
-//! | `limits` | Which limit binds? |
+//! | `limits` | Which limit was reached? |
 //!
 //! The root that explains the most requests is reported: as certain from two thirds of them, as likely from one third,
 //! and not at all below that. The chain is inferred from measurements and settings, never from the injected faults.
@@ -64,11 +64,11 @@ use crate::measure::Measure;
 use crate::measure::setbacks::{Bad, SetbackStep};
 use crate::topology::Topology;
 
-/// From these shares of the observations on, a cause is certain, likely, and worth a mention beside another.
+/// The fractions of the observations from which a cause counts as certain, as likely, and as a secondary cause.
 const CERTAIN: f64 = 2.0 / 3.0;
 const LIKELY: f64 = 1.0 / 3.0;
 const MENTIONED: f64 = 0.1;
-/// Fewer holders than this make nothing certain.
+/// The minimum number of observations for a cause to be certain.
 const SEEN_MIN: f64 = 5.0;
 /// The number of incidents that are explained, from the worst down. The worst of each kind is explained too.
 const EXPLAINED: usize = 20;
@@ -118,9 +118,9 @@ struct Inquiry<'a> {
 /// Observed causes that have the same [`subject`].
 #[derive(Clone)]
 struct Link {
-    /// The most frequent of them.
+    /// The most frequent cause in the group.
     setback: DegradationCause,
-    /// Their share of all that was seen.
+    /// The group's fraction of all observations.
     share: f64,
     is_certain: bool,
 }
@@ -159,7 +159,7 @@ fn links(seen: impl Iterator<Item = (Option<DegradationCause>, f64)>) -> Vec<Lin
     let link = |(of, count): (_, f64)| {
         let alike = &by_subject[&of];
         let (mut setback, _) = alike[0];
-        // A version is named only where it is nearly always that one.
+        // Name a version only if it accounts for nearly all observations.
         let same = alike.iter().filter(|(other, _)| other.version == setback.version);
         let is_usual = same.map(|(_, count)| count).sum::<f64>() >= (1.0 - MENTIONED) * count;
         setback.version = setback.version.filter(|_| is_usual);

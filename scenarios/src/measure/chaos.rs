@@ -22,38 +22,38 @@ use sim_core::{SimDuration, Time};
 
 use super::cluster::Log;
 
-/// How long after its end an injection is still what a broken check is put down to, and how much time
-/// before and after it is compared with it.
+/// The time after an injection's end in which a failed check is still attributed to it. Also the length of the
+/// comparison periods before and after an injection.
 pub(crate) const AROUND: SimDuration = SimDuration::from_secs(60);
 
-/// Victims that are remembered by name, of each injection.
+/// The maximum number of targets that are recorded individually per injection.
 const NAMED_MAX: usize = 100;
 
-/// What was seen of chaos in one replication.
+/// The measurements of faults, operator actions and steady-state checks in one replication.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ChaosMeter {
-    /// Whether there is anything to see.
+    /// Whether the scenario has any faults or steady-state checks.
     on: bool,
     checked: bool,
-    /// The most time that a good answer takes, by workload.
+    /// The latency threshold of each workload.
     within: Vec<SimDuration>,
-    /// Good requests and all, by the second in which they ended; those in which none did are left out.
+    /// For each second in which requests ended: that second, the number of good requests and the total.
     seconds: Vec<(u32, u32, u32)>,
     pub(crate) injections: Vec<InjectionRecord>,
-    /// The first injection of which something is still to be found out.
+    /// The index of the first injection whose detection or recovery may still be recorded.
     open: usize,
     pub(crate) struck: u64,
-    /// How many faults there are; behind them is what people do.
+    /// The number of faults. Ids from this number on belong to operator actions.
     faults: usize,
     pub(crate) deeds: Vec<DeedRecord>,
-    /// Checks that broke, or held again.
+    /// The log of checks that started to fail or passed again.
     pub(crate) steady: Log<(CheckId, bool)>,
-    /// By check: since when it has been broken, how often, and how long in all.
+    /// The violations of each check.
     checks: Vec<CheckRecord>,
     pub(crate) halted: Option<(Time, CheckId)>,
 }
 
-/// Something that people have done, and when it was taken back.
+/// An executed operator action, and when it was reverted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DeedRecord {
     pub(crate) action: FaultId,
@@ -63,7 +63,7 @@ pub(crate) struct DeedRecord {
     pub(crate) ended: Option<Time>,
 }
 
-/// What was seen of a check.
+/// The start of a check's current violation, and the number and total duration of its violations.
 #[derive(Clone, Copy, Debug, Default)]
 struct CheckRecord {
     since: Option<Time>,
@@ -71,7 +71,7 @@ struct CheckRecord {
     broken: SimDuration,
 }
 
-/// What was seen of an injection.
+/// The period, targets, detection and recovery of one injection.
 #[derive(Clone, Debug)]
 pub(crate) struct InjectionRecord {
     pub(crate) fault: FaultId,
@@ -85,29 +85,29 @@ pub(crate) struct InjectionRecord {
 }
 
 impl InjectionRecord {
-    /// Whether what is noticed now may come of it.
+    /// Whether a symptom at `now` may be due to this injection.
     fn may_cause(&self, now: Time) -> bool {
         self.ended.is_none_or(|ended| now.since(ended) <= AROUND)
     }
 
-    /// Whether it can have done anything: what lasts may meet victims later, or messages of customers.
+    /// Whether the injection can have had an effect. One that lasts may hit targets later, or affect client messages.
     fn hits_anything(&self) -> bool {
         self.victims > 0 || self.ended != Some(self.begun)
     }
 
-    /// Whether it is still breaking something; what is over at once is so for a while.
+    /// Whether the injection is active. An instantaneous one counts as active for [`AROUND`].
     fn is_active(&self, now: Time) -> bool {
         self.ended.is_none_or(|ended| ended == self.begun && now.since(ended) <= AROUND)
     }
 }
 
-/// Which second of the run that is.
+/// The whole seconds since the start of the run.
 fn second(time: Time) -> u32 {
     u32::try_from(time.as_nanos() / 1_000_000_000).unwrap_or(u32::MAX)
 }
 
 impl ChaosMeter {
-    /// A meter for what a scenario breaks and checks.
+    /// Creates a meter for a scenario's faults and steady-state checks.
     pub(crate) fn of(scenario: &Scenario) -> ChaosMeter {
         let Scenario { faults, steady_state, workloads, .. } = scenario;
         ChaosMeter {
@@ -120,7 +120,7 @@ impl ChaosMeter {
         }
     }
 
-    /// Whether it needs to know the outcomes of requests.
+    /// Whether the meter needs the outcomes of requests.
     #[inline(always)]
     pub(super) fn is_on(&self) -> bool {
         self.on
@@ -132,7 +132,7 @@ impl ChaosMeter {
         self.count(now, ok && latency <= self.within[workload]);
     }
 
-    /// A customer who asked then still has no answer at the end.
+    /// Counts as bad a request that started at `sent` and has no response when the run ends.
     pub(super) fn never_answered(&mut self, asked: Time) {
         if self.on {
             self.count(asked, false);
@@ -141,7 +141,7 @@ impl ChaosMeter {
 
     fn count(&mut self, now: Time, good: bool) {
         let second = second(now);
-        // As a rule it is the last one.
+        // The bucket is usually the last one.
         let at = match self.seconds.last() {
             Some((last, ..)) if *last == second => self.seconds.len() - 1,
             Some((last, ..)) if *last > second => self.seconds.partition_point(|(one, ..)| *one < second),
@@ -154,7 +154,7 @@ impl ChaosMeter {
         (*well, *all) = (*well + u32::from(good), *all + 1);
     }
 
-    /// The share of requests that ended well between two instants, by whole seconds, in percent.
+    /// The percentage of good requests that ended between two times, at a resolution of one second.
     pub(crate) fn good(&self, from: Time, to: Time) -> Option<f64> {
         let place = |time: Time| self.seconds.partition_point(|(one, ..)| *one < second(time));
         let (from, to) = (place(from), place(to).max(place(from)));
@@ -237,16 +237,16 @@ impl ChaosMeter {
         }
     }
 
-    /// A probe failed, a node is missed, or a controller acts on what has gone wrong.
+    /// Records a sign of failure, such as a failed probe or a lost node. Without checks, this counts as detection.
     fn alarm(&mut self, now: Time) {
         if !self.checked && self.open < self.injections.len() {
             self.notice(now);
         }
     }
 
-    /// Whatever is going on has been noticed.
+    /// Marks the active injections as detected or, if there are none, the one that was injected last.
     fn notice(&mut self, now: Time) {
-        // Those that are long over will not be noticed any more.
+        // Skip injections that ended too long ago to be detected.
         while self.injections.get(self.open).is_some_and(|record| !record.may_cause(now) && record.ended.is_some()) {
             let checked = self.checked;
             let record = &self.injections[self.open];
@@ -264,17 +264,17 @@ impl ChaosMeter {
         candidates.into_iter().for_each(|record| _ = record.detected.get_or_insert(now));
     }
 
-    /// What fell ill at `since` is well: that is put down to the last injection before.
+    /// Records a recovery from a failure that began at `since`, and attributes it to the last injection before then.
     fn healed(&mut self, now: Time, since: Time) {
         let last = self.injections.partition_point(|record| record.begun <= since);
         if let Some(record) = last.checked_sub(1).map(|index| &mut self.injections[index]) {
-            // A restart is noticed when it happens, by whoever does it.
+            // A restart implies that the failure was detected when it happened.
             record.detected.get_or_insert(since);
             record.recovered = Some(now);
         }
     }
 
-    /// How often a check was broken until `end`, and how long in all.
+    /// The number and total duration of a check's violations up to `end`.
     pub(crate) fn broken(&self, check: usize, end: Time) -> (u64, SimDuration) {
         let record = self.checks.get(check).copied().unwrap_or_default();
         (record.breaks, record.broken + record.since.map_or(SimDuration::ZERO, |since| end.since(since)))

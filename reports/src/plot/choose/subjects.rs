@@ -1,4 +1,4 @@
-//! Selects, labels and colours the subjects of a chart, in the order of the shared [ranking](crate::figures::ranking).
+//! Selects, labels and colours the subjects of a chart, in the order of the shared [ranking](crate::metrics::ranking).
 
 use plotters::style::RGBColor;
 use sim_core::order::Order;

@@ -22,7 +22,7 @@ pub(super) fn of_silence(alerts: &Alerting, status: &Status, incidents: &[Degrad
         let why = if lookback.as_nanos() == 0 { "it is not evaluated in time" } else { &needs };
         return Some(format!("{why}, so the run must last at least {earliest}"));
     }
-    // A single window that is complete holds all that happened before. Only its `for` may have started late.
+    // A single complete window covers all earlier events, so only the rule's `for` period may have started late.
     let is_affected = compares_periods || pending().any(|alert| alert.pending_since <= complete_from);
     if lookback.as_nanos() > 0 && is_affected {
         let complete = complete_from.since(Time::ZERO);
@@ -54,7 +54,7 @@ pub(super) fn confirmed(alerts: &Alerting, status: &Status, alert: &Alert) -> Re
     if at <= alerts.end && alert.ended.is_none_or(|ended| at < ended) { Ok(at) } else { Err(reason) }
 }
 
-/// Says so if the condition of `alert` first held on a window that reaches before the start of the run.
+/// Returns a caveat if the condition of `alert` first held on a window that reaches before the start of the run.
 pub(super) fn incomplete(status: &Status, alert: &Alert) -> Option<String> {
     let History { lookback, complete_from, .. } = status.history;
     (lookback.as_nanos() > 0 && alert.pending_since < complete_from)

@@ -23,7 +23,7 @@ pub(super) struct Incidents<'a> {
     by_part: BTreeMap<(&'static str, String), Vec<usize>>,
 }
 
-/// The kind and name of each part that an incident concerns. That of all workloads has no name.
+/// The kind and name of each part that an incident concerns. The whole run has an empty name.
 fn parts<'a>(layout: &Layout<'a>, incident: &'a DegradedPeriod) -> Vec<(&'static str, &'a str)> {
     let (scenario, subject) = (layout.scenario, incident.subject.as_str());
     match incident.harm() {

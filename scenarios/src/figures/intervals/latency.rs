@@ -27,7 +27,7 @@ const OBSERVATIONS_MIN: f64 = 100.0;
 const TAIL_MIN: f64 = 4.0;
 /// How far the upper end of a mean is extended at the limit, in half-widths.
 const MEAN_EXTENSION: f64 = 7.0;
-/// The same for a percentile, per factor of e by which its tail is rarer than all requests.
+/// Like [`MEAN_EXTENSION`], for a percentile. It is multiplied by the negative logarithm of the tail's probability.
 const TAIL_EXTENSION: f64 = 1.5;
 /// A range within this fraction of the value is an interval even with few observations: they all agree.
 const NARROW: f64 = 0.05;
@@ -112,7 +112,7 @@ struct Batch<'a> {
 
 /// The requests of all replications.
 struct Sample<'a> {
-    /// By replication, then in order of time.
+    /// The batches of each replication, in time order.
     rows: Vec<Vec<Batch<'a>>>,
     latency: Histogram,
     /// All requests, including the failed ones.
@@ -129,7 +129,7 @@ struct Evidence {
 }
 
 impl<'a> Sample<'a> {
-    /// `None` without requests.
+    /// Pools the batches. `None` if they have no requests.
     fn of(rows: Vec<Vec<Batch<'a>>>) -> Option<Sample<'a>> {
         let mut latency = Histogram::default();
         rows.iter().flatten().for_each(|batch| latency.merge(batch.latency));

@@ -113,7 +113,7 @@ impl Ranking<'_> {
             // Scaling is instantaneous, but its effect lasts.
             let ended =
                 deed.ended.filter(|ended| *ended > deed.done || !matches!(spec.what.names(), Named::Scaled(..)));
-            // An action that responds to something has not started it.
+            // A triggered action is a response, so it did not start the incident.
             if spec.when.trigger().is_none() {
                 self.add_injection(deed.action, None, deed.done, ended);
             }
@@ -353,7 +353,7 @@ fn affected(scope: &Scope<'_>, index: usize, record: Option<&InjectionRecord>, a
             let (place, services) = of_services(scope.services().collect());
             (if spec.what.hits() == Hits::Named { place.min(Place::Near) } else { place }, services)
         }
-        // A route with an end that the affected clients do not depend on carries none of their calls.
+        // The affected clients' calls use a route only if they depend on both of its ends.
         _ if named.len() > 1 && !named.iter().all(|id| scope.reached[usize::from(id.0)]) => nothing,
         _ => of_services(named.clone()),
     }

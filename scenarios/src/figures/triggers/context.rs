@@ -1,4 +1,4 @@
-//! What the search for triggers needs of a replication, indexed once so that no incident has to read all of it.
+//! Indexes a replication's measurements once, so that the trigger search does not scan them for every incident.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -23,15 +23,15 @@ pub(super) struct Context<'a> {
     pub(super) topology: Topology,
     /// The faults, followed by the operator actions.
     pub(super) specs: Vec<InjectionSpec<'a>>,
-    /// The services that each of them names in `target` and `from`.
+    /// The services that each entry of `specs` names in `target` and `from`.
     pub(super) named: Vec<Vec<ServiceId>>,
-    /// By workload, the services that its clients depend on.
+    /// For each workload, the services that its clients depend on.
     dependencies: Vec<OnceCell<Vec<ServiceId>>>,
-    /// By service, its bad calls and all its calls before each step, and at the end.
+    /// For each service, the cumulative numbers of bad calls and of all calls, before each step and at the end.
     calls: Vec<OnceCell<Vec<(f64, f64)>>>,
-    /// By workload, the first causes of its bad requests.
+    /// For each workload, the first causes of its bad requests.
     causes: Vec<Vec<Observed<(Part, Kind)>>>,
-    /// By part, the holders of its places and of the calls to it.
+    /// For each service or component, the samples of what occupied its slots and delayed or failed the calls to it.
     holders: BTreeMap<Part, Vec<Observed<&'a Holder>>>,
 }
 
@@ -93,7 +93,7 @@ impl<'a> Context<'a> {
         within(&self.causes[workload], steps)
     }
 
-    /// The holders of the places of `part` and of the calls to it, in `steps`.
+    /// The samples in `steps` of what occupied the slots of `part` and delayed or failed the calls to it.
     pub(super) fn holders(&self, part: Part, steps: &Range<usize>) -> &[Observed<&'a Holder>] {
         self.holders.get(&part).map_or(&[], |all| within(all, steps))
     }

@@ -58,7 +58,7 @@ pub(super) struct Fit {
     pub(super) is_severe: bool,
 }
 
-/// The mechanisms of the fault or operator action with this index among both.
+/// The mechanisms of a fault or operator action. `index` counts the faults first, then the actions.
 pub(super) fn of_injection(scenario: &Scenario, index: usize) -> Vec<Mechanism> {
     let Some(fault) = scenario.faults.get(index) else {
         return match &scenario.actions[index - scenario.faults.len()].deed {
@@ -118,7 +118,7 @@ pub(super) fn of_injection(scenario: &Scenario, index: usize) -> Vec<Mechanism> 
     }]
 }
 
-/// Recorded delays are not at hand here, so they count as long.
+/// Whether a network delay is severe. Recordings are not available here, so recorded delays count as severe.
 fn is_long(delay: &Distribution) -> bool {
     !delay.recordings().is_empty() || delay.mean(&Recordings::default()).is_none_or(|mean| mean >= SEVERE_DELAY)
 }

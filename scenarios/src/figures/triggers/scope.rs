@@ -33,7 +33,7 @@ pub(super) enum Place {
     Root,
 }
 
-/// The surroundings of one incident.
+/// The time window, involved parts and symptoms of one incident.
 pub(super) struct Scope<'a> {
     pub(super) context: &'a Context<'a>,
     pub(super) layout: &'a Layout<'a>,
@@ -110,8 +110,8 @@ impl<'a> Scope<'a> {
         *known = place.max(*known);
     }
 
-    /// Marks the services that the affected clients depend on and whose calls also went badly, and the components that
-    /// these clients use.
+    /// Marks the services that the affected clients depend on and whose calls also failed or were slow, and the
+    /// components that these clients use.
     fn mark_affected(&mut self) {
         let context = self.context;
         let (from, to) = (self.onset, self.incident.to_s.unwrap_or(f64::INFINITY));
@@ -182,7 +182,8 @@ impl<'a> Scope<'a> {
         }
     }
 
-    /// Marks and returns the service or component with this name. A component brings the services that run or use it.
+    /// Marks and returns the service or component with this name. For a component, it also marks the services that run
+    /// or use it.
     fn mark_named(&mut self, name: &str, place: Place) -> Vec<Part> {
         let (layout, scenario) = (self.layout, self.layout.scenario);
         let service = scenario.services.contains_key(name).then(|| Part::Service(layout.service(name)));

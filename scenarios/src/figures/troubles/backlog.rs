@@ -13,9 +13,9 @@ use sim_core::results::DegradedPeriod;
 const SAMPLES_MIN: f64 = 20.0;
 /// A smaller backlog is never an incident.
 const MESSAGES_MIN: f64 = 10.0;
-/// A wait is harm from twice the normal delay plus this many seconds on.
+/// A wait is harmful once it reaches twice the normal delay plus this many seconds.
 const WAIT: f64 = 30.0;
-/// The same for a backlog that has been growing for [`WAIT`] seconds when the run ends.
+/// Replaces [`WAIT`] for a backlog that has been growing for at least that long when the run ends.
 const WAIT_GROWING: f64 = 5.0;
 /// A stable queue fluctuates by about the square root of its arrivals. A backlog must be this many times as large.
 const SIGNIFICANT: f64 = 4.0;
@@ -33,7 +33,7 @@ pub(super) struct Backlog<'a> {
     pub(super) arrivals: &'a [f64],
     /// The number of messages that were processed, and the sum of their delays in seconds.
     pub(super) delays: &'a [(f64, f64)],
-    /// The same for the steps of the warm-up, in which a backlog may have begun.
+    /// Like `delays`, for the steps of the warm-up, in which a backlog may have begun.
     pub(super) warm_up: &'a [(f64, f64)],
 }
 

@@ -25,10 +25,11 @@ use crate::figures::Replication;
 const NEVER_ALLOWED: f64 = 30.0;
 /// A drain or rollout that never continues is blocked after this many seconds, plus the startup time of a pod.
 const UNRESOLVED: f64 = 120.0;
-/// The same for a drain that continues in the end.
+/// Like [`UNRESOLVED`], for a drain that eventually continues.
 const RESOLVED: f64 = 300.0;
 
-/// The incidents of blocked drains, each with its refusals. One without any waits for the control plane.
+/// The incidents of blocked drains, each with its refused evictions. A drain without any is waiting for the control
+/// plane.
 pub(in crate::figures) fn drains<'a>(
     layout: &Layout<'_>,
     replication: &'a Replication,
@@ -95,7 +96,7 @@ fn operator_action<'a>(layout: &Layout<'a>, id: FaultId) -> Option<&'a Action> {
 struct Wait {
     from: Time,
     until: Option<Time>,
-    /// The nodes of the pods that they delete.
+    /// The nodes of the pods that the waiting commands delete.
     nodes: BTreeSet<NodeId>,
 }
 

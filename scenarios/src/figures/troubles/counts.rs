@@ -23,7 +23,7 @@ const SIGNIFICANT: f64 = 4.0;
 /// This many failures in one period are repeated failures.
 const FAILURES_MIN: f64 = 3.0;
 
-/// When the rate of an event is harm.
+/// The thresholds that decide whether the rate of an event is harmful.
 struct Limits {
     /// The fewest events in an incident.
     events: f64,

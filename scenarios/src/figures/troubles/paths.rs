@@ -7,7 +7,7 @@ use language::schema::{Step, walk};
 use models::component::{Component, ComponentId};
 use models::requests::plan::SiteId;
 
-/// Something that runs on behalf of a request.
+/// A node of the call graph: an endpoint, a workload or a component.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::figures) enum Node {
     /// The indices of a service and of its endpoint.

@@ -25,7 +25,7 @@ use crate::measure::{Meter, StepFigures};
 
 /// The fraction of bad requests that is harmful, unless an error budget is smaller.
 pub(in crate::figures) const BAD: f64 = 0.01;
-/// The same for slow requests if the scenario states no latency threshold.
+/// Like [`BAD`], for slow requests if the scenario states no latency threshold.
 const SLOW: f64 = 0.05;
 /// An incident starts and ends with steps that are at least this fraction as bad as its worst.
 const OF_WORST: f64 = 0.1;
@@ -125,7 +125,7 @@ pub(in crate::figures) struct Stream<'a> {
     meter: &'a Meter,
     /// The bad requests of each step. A step in which all clients are blocked counts as if they had sent requests.
     pub(in crate::figures) counts: Vec<Count>,
-    /// The late requests among them.
+    /// The number of slow requests among the bad requests of each step.
     late: Vec<u64>,
     /// For each step in which the rate is elevated, the first step of its segment.
     segments: Vec<Option<usize>>,
@@ -189,7 +189,7 @@ impl<'a> Stream<'a> {
             if self.seconds(steps.clone()) >= lasts_min && self.is_large(steps.clone()) {
                 periods.push(steps);
             }
-            // A milder phase before or after is an incident of its own, unless it is only a short flank.
+            // A milder phase before or after is a separate incident, unless it is only a short ramp up or down.
             groups.extend([&group[..first], &group[last + 1..]].map(|rest| (rest, 2.0 * self.pause())));
         }
         periods

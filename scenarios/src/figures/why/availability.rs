@@ -23,7 +23,7 @@ use super::graph::lease_store;
 use super::{Inquiry, LIKELY, MENTIONED, name, ranked, versioned};
 
 impl Inquiry<'_> {
-    /// Adds why replicas of a service do not serve. Returns false if no reason shows.
+    /// Extends `chain` with the reason why a service's replicas are unavailable. Returns false if none is found.
     pub(super) fn explain_missing(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let lacks_only_primary = self.narrow_to_primary(chain, id);
@@ -314,7 +314,7 @@ impl Inquiry<'_> {
         theirs.map(|(_, incident)| incident).collect()
     }
 
-    /// The reasons for those terminations, each with its count. The most frequent comes first.
+    /// The reasons for a service's pod terminations in `steps`, each with its count. The most frequent comes first.
     pub(super) fn incidents(&self, id: ServiceId, steps: &Range<usize>) -> Vec<(incident::Cause, f64)> {
         ranked(self.terminations(id, steps).into_iter().map(|incident| (incident.cause, 1.0)))
     }

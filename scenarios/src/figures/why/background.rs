@@ -105,7 +105,7 @@ impl Inquiry<'_> {
         Finding { cause: self.finding(kind, at, claim, Vec::new()), at: Some(at) }
     }
 
-    /// The same inquiry, starting this many seconds earlier.
+    /// A copy of this analysis whose period starts `seconds` earlier.
     fn looking_back(&self, seconds: f64) -> Self {
         let mut earlier = self.clone();
         earlier.during.start = self.step_at(self.time(self.during.start) - seconds).min(self.during.start);
@@ -135,7 +135,7 @@ fn rise(what: &str, unit: &str, (before, during): (f64, f64)) -> Option<Evidence
     has_risen.then(|| change(what, unit, (before, during)))
 }
 
-/// A duration for people: "450 ms", "42 s" or "8 min".
+/// Formats a duration for display: "450 ms", "42 s" or "8 min".
 fn duration(seconds: f64) -> String {
     match seconds {
         ..1.0 => format!("{:.0} ms", 1e3 * seconds),

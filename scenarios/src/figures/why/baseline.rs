@@ -58,7 +58,8 @@ impl<'a> Inquiry<'a> {
         step.saturating_sub(self.opening_steps())..(step + 1).min(self.measure.run.steps.len())
     }
 
-    /// Ever longer parts of `steps`, from its start. A trigger shows first, before its effects can be mistaken for it.
+    /// Three increasingly long periods at the start of `steps`. A trigger shows in the shortest, before its effects can
+    /// be mistaken for it.
     pub(super) fn earliest_first(&self, steps: &Range<usize>) -> [Inquiry<'a>; 3] {
         let end = |length: usize| steps.start.saturating_add(length).min(steps.end);
         [steps.start.saturating_sub(1)..end(2), steps.start..end(self.opening_steps()), steps.clone()]

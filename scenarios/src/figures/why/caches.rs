@@ -1,4 +1,4 @@
-//! Is a service's load made of cache misses?
+//! Determines whether cache misses explain a service's load.
 
 use models::component::{Component, ComponentId};
 use models::reading;

@@ -1,4 +1,4 @@
-//! Why do these calls fail or take long, whether or not a client request suffers from it?
+//! Explains why a set of calls fails or is slow, whether or not client requests are affected.
 
 use models::requests::plan::SiteId;
 use models::requests::setback::{DegradationCause, Held, Kind, Part};
@@ -50,7 +50,7 @@ impl Inquiry<'_> {
         holders.map(|(holder, count)| (holder.kept_by, count)).collect()
     }
 
-    /// What the state of the service that a site calls shows to be wrong with it.
+    /// Infers a cause from the state of the service that `site` calls.
     fn state_of_callee(&self, site: SiteId) -> Option<DegradationCause> {
         let id = self.callee(site);
         let running = self.gauge(id, Gauge::Running, &self.during);

@@ -37,7 +37,7 @@ impl Chain {
         is_new
     }
 
-    /// Adds a cause that is only a step on the way: it stays only if `explain` finds what is behind it.
+    /// Adds an intermediate cause, and keeps it only if `explain` finds a deeper one.
     pub(super) fn push_if(&mut self, cause: Cause, part: Part, explain: &dyn Fn(&mut Chain) -> bool) -> bool {
         let length = self.causes.len();
         let is_explained = self.push(cause, part) && explain(self);
@@ -99,7 +99,7 @@ impl<'a> Inquiry<'a> {
         (Why { chain: causes, until_s: None, share, besides, metastable }, Some(chains[at].part()))
     }
 
-    /// Adds `first` and all that is behind it. Returns false if that only leads back into the chain.
+    /// Adds `first` and its deeper causes. Returns false if they only lead back into the chain.
     pub(super) fn extend(&self, chain: &mut Chain, first: Link) -> bool {
         let links = self.follow(first);
         let inquiry = self.since_saturation(&links);
@@ -172,7 +172,8 @@ impl<'a> Inquiry<'a> {
         }
     }
 
-    /// Moves a network cause to the calling service if calls into that suffer too: it is what the links have in common.
+    /// Moves a network cause to the calling service if calls to that service are affected too, because it is then
+    /// common to the affected routes.
     fn locate_network_fault(&self, chain: &mut Chain, last: &DegradationCause) {
         let caller = match (last.at, last.site.map(|site| self.layout.sites[usize::from(site.0)].caller)) {
             // The user of a component is the previous link.
@@ -201,7 +202,7 @@ impl<'a> Inquiry<'a> {
         }
     }
 
-    /// A certain cause at a part.
+    /// Creates a cause at the part `at`, marked as certain.
     pub(super) fn finding(&self, kind: &str, at: Part, claim: String, evidence: Vec<Evidence>) -> Cause {
         let (kind, at) = (kind.to_owned(), name(self.layout, at).to_owned());
         Cause { kind, at, claim, from_s: None, is_certain: true, evidence }

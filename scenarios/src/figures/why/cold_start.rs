@@ -1,4 +1,4 @@
-//! Do requests wait or fail because a service has scaled to zero?
+//! Determines whether requests wait or fail because a service has scaled to zero.
 
 use models::requests::setback::{Kind, Part};
 use models::service::ServiceId;

@@ -1,6 +1,6 @@
-//! Why does a component make requests wait, or reject them?
+//! Explains why a component delays or rejects requests.
 //!
-//! This is asked if the requests inside the component are not held up by anything else.
+//! This applies if nothing else delays the requests inside the component.
 
 use std::ops::Range;
 
@@ -43,7 +43,7 @@ impl Inquiry<'_> {
                 users.iter().flat_map(|user| self.sites_to(*user)).collect()
             }
             Component::Pool(_) | Component::PgBouncer(_) | Component::Lock(_) => {
-                // Requests that give up at the door are rejected for the same reason for which others wait.
+                // Requests that fail to acquire the resource have the same cause as those that wait for it.
                 let holder = self.kept_by(Held::Place(Part::Component(id)));
                 let holder = holder.filter(|link| kind == Kind::Rejected && link.setback.kind != Kind::LongWork);
                 let callees: Vec<ServiceId> = inside.iter().map(|site| self.callee(*site)).collect();
@@ -68,7 +68,7 @@ impl Inquiry<'_> {
         }
     }
 
-    /// Adds that more requests than before are on their way to a shared lock. Its releases are then delayed too.
+    /// Blames the network if more requests than before are in transit to a shared lock, which also delays its releases.
     fn explain_round_trips(&self, chain: &mut Chain, id: ComponentId) {
         let at = Part::Component(id);
         let in_transit = |steps: &Range<usize>| {
@@ -101,7 +101,7 @@ impl Inquiry<'_> {
         })
     }
 
-    /// Adds that the holders of a pool or lock wait for more of it.
+    /// Adds a deadlock if the holders of a pool or lock are waiting to acquire it again.
     fn explain_deadlock(&self, chain: &mut Chain, id: ComponentId) -> bool {
         let (at, pool) = (Part::Component(id), name(self.layout, Part::Component(id)));
         let Some(link) = self.kept_by(Held::Place(at)).filter(|link| link.setback.at == at) else { return false };

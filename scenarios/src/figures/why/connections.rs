@@ -1,4 +1,4 @@
-//! Do calls fail or wait because of their connections?
+//! Determines whether calls fail or wait because of their connections.
 //!
 //! A first cause says only that a call was reset, waited for a connection or reached no replica. The connection
 //! statistics of the same period tell which mechanism was behind it.
@@ -50,7 +50,7 @@ impl<'a> Inquiry<'a> {
         Evidence::Share { share: count as f64 / all, of: format!("of calls {what}") }
     }
 
-    /// A more specific cause than `setback`, if a connection mechanism is behind it.
+    /// A more specific cause than `cause`, if a connection mechanism is behind it.
     pub(super) fn connection_cause(&self, setback: &DegradationCause) -> Option<Cause> {
         let Part::Service(id) = setback.at else { return None };
         let (stats, from) = (self.connection_counts(id), caller(self.layout, setback));
@@ -75,7 +75,7 @@ impl<'a> Inquiry<'a> {
         }
     }
 
-    /// How an unreachable replica shows on the caller's connections. It precedes `setback` in the chain.
+    /// How an unreachable replica shows on the caller's connections. It precedes `cause` in the chain.
     pub(super) fn connection_symptom(&self, setback: &DegradationCause) -> Option<Cause> {
         let (Kind::LostNode | Kind::Network, Part::Service(id)) = (setback.kind, setback.at) else { return None };
         let (from, to) = (caller(self.layout, setback), name(self.layout, setback.at));
@@ -125,7 +125,7 @@ impl<'a> Inquiry<'a> {
         Some(self.finding("worker connections", at, claim, vec![evidence]))
     }
 
-    /// That calls queue in the client, because all its streams or connections are in use.
+    /// The cause for calls that queue in the client because all its streams or connections are in use.
     fn client_queue(&self, id: ServiceId, from: &str) -> Option<Cause> {
         let (client, at) = (self.client(from, id)?, Part::Service(id));
         let (connections, to) = (client.effective_max_connections()?, name(self.layout, at));
@@ -140,7 +140,7 @@ impl<'a> Inquiry<'a> {
         Some(self.finding(kind, at, format!("calls from {from} to {to} wait for a free {what}"), evidence.collect()))
     }
 
-    /// That a client uses addresses that it resolved before the service's replicas changed.
+    /// The cause for a client that uses addresses that it resolved before the service's replicas changed.
     pub(super) fn stale_addresses(&self, id: ServiceId, from: &str, seen: Evidence) -> Option<Cause> {
         let when = match self.client(from, id)?.resolve {
             NameResolution::AtStart => "only when it starts".to_owned(),

@@ -1,4 +1,4 @@
-//! Is a sidecar or init container the reason why a service is slow, unavailable or not scaled?
+//! Determines whether a sidecar or init container makes a service slow or unavailable, or prevents it from scaling.
 
 use language::schema::PodContainer;
 use models::cluster::ContainerStats;
@@ -35,7 +35,7 @@ impl Inquiry<'_> {
         format!("{noun} {} of {}", container.name, name(self.layout, Part::Service(id)))
     }
 
-    /// That a sidecar keeps the HPA of a service from scaling up, if one does.
+    /// Returns a cause if a sidecar keeps the service's HPA from scaling up.
     pub(super) fn blocked_hpa(&self, id: ServiceId) -> Option<Cause> {
         let cause = self.service(id).hpas().find_map(|(_, hpa)| {
             // One working metric is enough to scale up.
@@ -55,7 +55,8 @@ impl Inquiry<'_> {
             .any(|set| set.counts.windows(2).any(|pair| pair[1].0.as_secs_f64() >= from && pair[1].1 > pair[0].1))
     }
 
-    /// That a metric fails for lack of a request. Load rarely shows in memory, so that counts only as the sole metric.
+    /// Returns a cause if an HPA metric fails because a container has no resource request. Load rarely shows in memory,
+    /// so memory counts only if it is the sole metric.
     fn missing_request(&self, id: ServiceId, hpa: &Hpa, is_sole: bool) -> Option<Cause> {
         let (service, at) = (self.service(id), Part::Service(id));
         let mut metrics = hpa.resource_metrics();

@@ -1,4 +1,4 @@
-//! Is a service short of CPU because of its limit, its node or the warm-up of its new pods?
+//! Determines whether a service is short of CPU because of its limit, its node or the warm-up of its new pods.
 
 use std::ops::Range;
 
@@ -38,7 +38,7 @@ impl Inquiry<'_> {
         })
     }
 
-    /// That a service is throttled by its CPU limit, if it is.
+    /// Returns a cause if the service is throttled by its CPU limit.
     pub(super) fn throttling(&self, id: ServiceId) -> Option<Cause> {
         let (usage, at) = (self.cpu_usage(id, &self.during), Part::Service(id));
         let limit = self.service(id).pod.cpu_limit.filter(|_| usage.throttled > SIGNIFICANT * usage.used)?;
@@ -47,7 +47,7 @@ impl Inquiry<'_> {
         Some(self.finding("cpu limit", at, claim, vec![Evidence::Share { share: throttled_share(&usage), of }]))
     }
 
-    /// That the nodes of a service are saturated, if they are.
+    /// Returns a cause if the service's nodes are saturated.
     pub(super) fn starvation(&self, id: ServiceId) -> Option<Cause> {
         let (usage, at) = (self.cpu_usage(id, &self.during), Part::Service(id));
         (usage.starved > (SIGNIFICANT * usage.used).max(usage.throttled)).then(|| {
@@ -74,7 +74,7 @@ impl Inquiry<'_> {
         let (Some(starvation), Some(other)) = (self.starvation(id), self.cpu_usage(id, &self.during).neighbour) else {
             return false;
         };
-        // On a saturated node usage cannot rise, so what a service's threads ask for is compared.
+        // Usage cannot rise on a saturated node, so compare CPU demand instead.
         let demand = |of: ServiceId, steps: &Range<usize>| {
             let usage = self.cpu_usage(of, steps);
             (usage.used + usage.starved) / self.seconds(steps)

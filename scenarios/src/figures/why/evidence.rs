@@ -85,7 +85,7 @@ impl Inquiry<'_> {
         }
     }
 
-    /// A link with its evidence. `of` is the workload that suffers.
+    /// Builds the cause for a link, with its evidence. `workload` is the affected workload.
     pub(super) fn cause(&self, link: &Link, of: Option<WorkloadId>) -> Cause {
         let (setback, during) = (&link.setback, &self.during);
         if let Some(cause) = self.connection_cause(setback) {
@@ -180,7 +180,7 @@ impl Inquiry<'_> {
         some.into_iter().chain(busy).collect()
     }
 
-    /// How long a request is in service, if that has grown.
+    /// Returns evidence if the service time, or the CPU time per request, has grown.
     pub(super) fn time_each(&self, id: ServiceId, steps: &Range<usize>) -> Option<Evidence> {
         let at = Part::Service(id);
         let shares = self.service(id).shared_cores().is_some() || self.waits_for_cpu(id, steps);

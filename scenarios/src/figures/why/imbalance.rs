@@ -53,7 +53,7 @@ impl Inquiry<'_> {
         Some(self.finding("uneven load", at, claim, evidence))
     }
 
-    /// That only some replicas have long queues, although none is idle or slow.
+    /// Returns a cause if only some replicas have long queues, although none is idle or slow.
     fn hot_replicas(&self, id: ServiceId) -> Option<Cause> {
         let lines = self.steps().iter().flat_map(|step| &step.lines).filter(|(of, _)| *of == id);
         let hot = mean(lines.map(|(_, lines)| f64::from(lines.servers)));

@@ -1,4 +1,4 @@
-//! Which limit binds?
+//! Finds the limit that constrains the capacity of a service or component.
 //!
 //! A limit is named only if the measurements show that it was reached.
 
@@ -26,7 +26,7 @@ impl<'a> Inquiry<'a> {
         self.blocked_hpa(id).is_some_and(|cause| chain.push(cause, Part::Service(id))) || is_limited
     }
 
-    /// Adds what `explain` finds, after the limit that kept the service from absorbing it.
+    /// Adds the limit that kept the service from absorbing a change, followed by the cause that `explain` finds.
     pub(super) fn behind_limit(&self, chain: &mut Chain, id: ServiceId, explain: &dyn Fn(&mut Chain) -> bool) -> bool {
         match self.limit(id) {
             // An autoscaler exists to absorb load, so its failure is the root cause.
@@ -42,7 +42,7 @@ impl<'a> Inquiry<'a> {
         pods.or_else(cpu).or_else(|| self.autoscaler_maximum(id))
     }
 
-    /// That a service's pods wait for nodes, if they do.
+    /// Returns a cause if the service has pods that cannot be scheduled.
     pub(super) fn unschedulable(&self, id: ServiceId) -> Option<Cause> {
         let (pending, at) = (self.replicas(id, |states| states.pending), Part::Service(id));
         let mut unplaced = self.replication.unplaced.iter();
@@ -53,7 +53,7 @@ impl<'a> Inquiry<'a> {
         (pending > 0.5).then(|| self.finding("unschedulable", at, claim, evidence.collect()))
     }
 
-    /// That a service's autoscaler is at its maximum for much of the period, if it is.
+    /// Returns a cause if the service's autoscaler is at its maximum for much of the period.
     pub(super) fn autoscaler_maximum(&self, id: ServiceId) -> Option<Cause> {
         let (service, at) = (self.service(id), Part::Service(id));
         let within = self.time(self.during.start)..=self.time(self.during.end);

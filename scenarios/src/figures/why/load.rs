@@ -20,13 +20,13 @@ use sim_core::why::Metastable;
 use super::{Inquiry, name, ranked, subject};
 use crate::measure::Measure;
 
-/// From this share of its workers or cores on, a service is full.
+/// A service is saturated from this utilisation of its workers or cores.
 pub(super) const FULL: f64 = 0.9;
-/// From so many attempts for each request on, they are told.
+/// Load amplification is reported from this many attempts per request.
 pub(super) const AMPLIFIED: f64 = 1.15;
-/// A trouble feeds itself that does so for so many steps at least, and this share of all of its own.
+/// A metastable failure must sustain itself for at least this many steps, and this fraction of the incident.
 const SUSTAINED: (usize, f64) = (5, 0.2);
-/// Steps that are looked at together, so that chance decides less.
+/// The number of steps that are averaged to reduce noise.
 const SMOOTHED: usize = 3;
 
 impl Inquiry<'_> {
@@ -65,13 +65,13 @@ impl Inquiry<'_> {
         if has_line { sent.max(self.callers(of, steps).iter().map(|(_, rate)| rate).sum()) } else { sent }
     }
 
-    /// Attempts a second that it gets through with.
+    /// The attempts per second that a service completes.
     pub(super) fn throughput(&self, of: ServiceId, steps: &Range<usize>) -> f64 {
         let index = usize::from(of.0);
         self.rate(steps, |step| step.services[index].started.saturating_sub(step.services[index].busy))
     }
 
-    /// How long a request counts for a gauge, by Little's law.
+    /// The mean time in milliseconds that a request spends in the state that `gauge` counts, by Little's law.
     pub(super) fn ms_each(&self, of: ServiceId, gauge: Gauge, steps: &Range<usize>) -> f64 {
         1e3 * self.gauge(of, gauge, steps) / self.throughput(of, steps)
     }
@@ -97,13 +97,13 @@ impl Inquiry<'_> {
         (capacity < started).then_some(capacity)
     }
 
-    /// Who calls it, and how often a second; the most first.
+    /// The callers of a service with their calls per second, highest first.
     pub(super) fn callers(&self, of: ServiceId, steps: &Range<usize>) -> Vec<(Caller, f64)> {
         let sites = self.layout.sites.iter().enumerate().filter(|(_, site)| site.callee == of);
         ranked(sites.map(|(index, site)| (site.caller, self.rate(steps, |step| step.calls[index]))))
     }
 
-    /// Whether all of it is at work; where nothing limits that, whether it falls behind.
+    /// Whether a service is saturated. With unlimited workers and cores, that means that it falls behind its load.
     pub(super) fn is_full(&self, of: ServiceId, steps: &Range<usize>) -> bool {
         match self.utilisation(of, steps) {
             share if share.is_nan() => self.throughput(of, steps) < FULL * self.demand(of, steps),
@@ -164,7 +164,7 @@ impl Inquiry<'_> {
         self.demand(of, steps) / self.amplification(of, steps).0
     }
 
-    /// Customers a second. Clients who try again to get their connection back are no new ones.
+    /// The offered load in requests per second, excluding the reconnects of clients with long-lived connections.
     fn offered(&self, steps: &Range<usize>) -> f64 {
         let all = self.layout.scenario.workloads.values().zip(&self.measure.workloads);
         let coming =
@@ -172,7 +172,7 @@ impl Inquiry<'_> {
         coming.map(|step| step.begun).sum::<u64>() as f64 / self.seconds(steps)
     }
 
-    /// Whether a trouble with this root went on when all that could have begun it was over.
+    /// Detects whether an incident with this root cause continued after all its possible triggers had ended.
     pub(super) fn metastable(&self, root: &DegradationCause) -> Option<Metastable> {
         match (subject(root).0, root.at) {
             (Kind::Queue, Part::Service(of)) => self.fed_by_retries(of).or_else(|| self.outlasting(of)),
@@ -181,12 +181,12 @@ impl Inquiry<'_> {
         }
     }
 
-    /// A service stays full that could answer all first attempts.
+    /// Detects a service that stays saturated by retries although it could serve all first attempts.
     fn fed_by_retries(&self, of: ServiceId) -> Option<Metastable> {
-        // Who is full further up holds back what would come otherwise.
+        // A saturated caller hides demand, so also estimate the first attempts from the offered load.
         let each = self.before(|steps| self.first_attempts(of, steps) / self.offered(steps));
         let first = |steps: &Range<usize>| self.first_attempts(of, steps).max(each * self.offered(steps));
-        // What was repeated while all was well would be so again: without room for that there is no way back.
+        // The baseline rate of retries would continue after a recovery, so the service needs capacity for that too.
         let usual = self.before(|steps| self.amplification(of, steps).0);
         let steps = self.sustained(&|steps| {
             let done = FULL * self.throughput(of, steps);
@@ -228,7 +228,7 @@ impl Inquiry<'_> {
         (was_triggered && !is_changed).then_some(steps)
     }
 
-    /// The longest stretch of the trouble in which no fault is active and this holds, if it is long.
+    /// The longest period of the incident in which no fault is active and `holds` is true, if it is long enough.
     fn sustained(&self, holds: &dyn Fn(&Range<usize>) -> bool) -> Option<Range<usize>> {
         let is_quiet = |step: usize| {
             let (from, to) = (self.time(step), self.time(step + 1));

@@ -1,4 +1,4 @@
-//! Who sent the extra load?
+//! Finds the source of a service's extra load.
 //!
 //! The walk goes up the call graph, at each step to the caller whose calls rose the most. It ends where the rise starts:
 //! at a workload, at retries, at a cache that misses, at a consumer that drains a backlog, or at a service that makes
@@ -26,12 +26,12 @@ use crate::figures::reading::over_time;
 const BACKLOG_MIN: f64 = 10.0;
 
 impl Inquiry<'_> {
-    /// Adds who sends more attempts through `sites` than before. Returns false if nobody does.
+    /// Adds the source of a rise in attempts through `sites`. Returns false if none is found.
     pub(super) fn explain_load(&self, chain: &mut Chain, sites: &[SiteId]) -> bool {
         self.explain_callers(chain, sites) || self.explain_repeats(chain, sites)
     }
 
-    /// Adds who makes more calls through `sites` than before, not counting their retries and hedges.
+    /// Adds the source of a rise in calls through `sites`, not counting retries and hedges.
     pub(super) fn explain_callers(&self, chain: &mut Chain, sites: &[SiteId]) -> bool {
         if self.risen(&|steps| self.calls(sites, steps)).is_none() || !chain.may_ask() {
             return false;
@@ -56,7 +56,7 @@ impl Inquiry<'_> {
                     return true;
                 }
                 let received = self.risen(&|steps| self.attempts(&inbound, steps));
-                // It passes the load on if its own load rose by more than its calls per request did.
+                // The caller only passes the load on if its own load rose by more than its calls per request did.
                 let passes_on = received.is_some_and(|(before, during)| {
                     let times = during / before;
                     times * times >= rates.1 / rates.0

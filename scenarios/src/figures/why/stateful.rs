@@ -26,7 +26,7 @@ impl Inquiry<'_> {
         };
         let all = self.measure.cluster.holdups.iter();
         let own = all.filter(|holdup| self.layout.pods[usize::from(holdup.replica_set.0)].service == id);
-        // For each kind of reason: its longest period, and the seconds of all.
+        // For each kind of reason: its longest stall, and the total seconds of all its stalls.
         let mut kinds: Vec<(&Holdup, f64)> = Vec::new();
         for holdup in own.clone().filter(|holdup| overlap(holdup) > 0.0) {
             match kinds.iter_mut().find(|(known, _)| kind(known.reason) == kind(holdup.reason)) {
@@ -41,7 +41,7 @@ impl Inquiry<'_> {
         if kinds.iter().map(|(_, seconds)| seconds).sum::<f64>() < LIKELY * (to - from) {
             return None;
         }
-        // A pod that waits its turn for as long as its predecessor is stuck only follows from that.
+        // Waiting for a stuck predecessor is a secondary effect, so it gets half the weight.
         let weight = |(holdup, seconds): &(&Holdup, f64)| match holdup.reason {
             HoldupReason::Predecessor(_) => seconds / 2.0,
             _ => *seconds,

@@ -1,4 +1,4 @@
-//! What do requests wait for?
+//! Follows the chain of resources that requests wait for.
 //!
 //! If a cause is a queue, a pool, a limit or a circuit breaker, the next link is whatever delayed most of the requests
 //! that occupied it. This is a wait-for graph, like one read from thread dumps.

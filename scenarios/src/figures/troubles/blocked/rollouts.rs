@@ -45,7 +45,8 @@ pub(in crate::figures) fn rollouts(layout: &Layout<'_>, replication: &Replicatio
     for (release, settings) in (0..).map(ReleaseId).zip(&layout.scenario.releases) {
         let rollout = Rollout { layout, replication, release, service: layout.service(&settings.service) };
         let (mut stalls, mut waits) = (rollout.own_stalls(), rollout.control_plane_waits());
-        // A rollout can miss its deadline while it waits for the control plane. What began first is the incident.
+        // A rollout can miss its deadline while it waits for the control plane. The stall that began first is the
+        // incident.
         let overlap = |own: &Stall, wait: &Stall| {
             wait.until.is_none_or(|until| own.from < until) && own.until.is_none_or(|until| wait.from < until)
         };
@@ -87,7 +88,7 @@ impl Rollout<'_> {
         Stall { release: self.release, obstacle, from, until }
     }
 
-    /// The seconds for which it may show no progress.
+    /// The time in seconds for which the rollout may show no progress.
     fn patience(&self) -> f64 {
         let settings = &self.layout.scenario.releases[usize::from(self.release.0)];
         UNRESOLVED + startup(&self.layout.scenario.services[&settings.service], settings.version.startup.as_ref())
@@ -102,13 +103,13 @@ impl Rollout<'_> {
         log.map(|(at, id, entry)| (*at, *id, entry.phase))
     }
 
-    /// Its phase at a time, if it is the latest release of its service by then.
+    /// The release's phase at `time`, if it is its service's latest release then.
     fn phase_at(&self, time: Time) -> Option<Phase> {
         let latest = self.phases().take_while(|(at, ..)| *at <= time).last();
         latest.filter(|(_, id, _)| *id == self.release).map(|(.., phase)| phase)
     }
 
-    /// The periods in which it waits for its analysis or for pods.
+    /// The periods in which the rollout waits for its analysis or for pods.
     fn own_stalls(&self) -> Vec<Stall> {
         let Rollout { layout, replication, release, service } = *self;
         let (measure, settings) = (&replication.measure, &layout.scenario.releases[usize::from(release.0)]);
@@ -153,7 +154,7 @@ impl Rollout<'_> {
         found
     }
 
-    /// Whether `command` starts it.
+    /// Whether `command` starts this rollout.
     fn starts_with(&self, command: Command) -> bool {
         match command {
             Command::Release { release } => release == self.release,
@@ -164,7 +165,7 @@ impl Rollout<'_> {
         }
     }
 
-    /// The periods in which its commands wait for the control plane.
+    /// The periods in which the rollout's commands wait for the control plane.
     fn control_plane_waits(&self) -> Vec<Stall> {
         let is_own = |delayed: &&DelayedCommand| match delayed.command {
             Command::Release { .. } | Command::Act { .. } => self.starts_with(delayed.command),
@@ -180,7 +181,7 @@ impl Rollout<'_> {
         long_waits(delayed).iter().map(|wait| self.stall(Obstacle::ControlPlane, wait.from, wait.until)).collect()
     }
 
-    /// The period from the first time that a GitOps controller deploys it again after it has rolled itself back.
+    /// The period that starts when a GitOps controller first redeploys the release after an automatic rollback.
     fn redeployments(&self) -> Option<Stall> {
         let cluster = &self.replication.measure.cluster;
         let reverts = cluster.reverted.iter().filter(|one| one.release == Some(self.release));

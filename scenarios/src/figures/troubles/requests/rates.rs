@@ -13,7 +13,7 @@ use sim_core::order::Order;
 const ROUNDS: [f64; 8] = [0.01, 0.25, 0.5, 1.0, 2.0, 4.0, 6.0, 9.0];
 /// The log-likelihood ratio that is significant for a segment, which was selected from many (one-sided p of 0.0001).
 const SIGNIFICANT: f64 = 7.0;
-/// The same for a rate that is constant over the whole run (one-sided p of 0.007).
+/// Like [`SIGNIFICANT`], for a rate that is constant over the whole run (one-sided p of 0.007).
 const SIGNIFICANT_THROUGHOUT: f64 = 3.0;
 /// Within the budget, a rate is elevated from this multiple of the background rate.
 const ABOVE_BACKGROUND: f64 = 3.0;

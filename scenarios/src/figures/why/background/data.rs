@@ -120,7 +120,7 @@ impl Inquiry<'_> {
         users
     }
 
-    /// Whether a fault or an operator action on such an object was applied during the incident.
+    /// Whether a fault or operator action whose named target satisfies `predicate` was applied during the incident.
     fn was_applied(&self, is_such: &dyn Fn(Named<'_>) -> bool) -> bool {
         let (strikes, chaos) = (self.layout.scenario.strikes().collect::<Vec<_>>(), &self.measure.chaos);
         let faults = chaos.injections.iter().map(|record| (record.fault, record.begun));
@@ -129,7 +129,7 @@ impl Inquiry<'_> {
         all.any(|(id, at)| within.contains(&at.as_secs_f64()) && is_such(strikes[usize::from(id.0)].what.names()))
     }
 
-    /// What took replicas of a service away.
+    /// The termination or fault that made replicas of a service unavailable, if any.
     fn outage(&self, id: ServiceId) -> Option<Finding> {
         let at = name(self.layout, Part::Service(id));
         let causes = self.incidents(id, &self.during);
@@ -153,7 +153,7 @@ impl Inquiry<'_> {
         Some(self.found("network", Part::Service(id), claim).certain_if(false))
     }
 
-    /// The name of the last fault of such a kind that was active during the incident and can hit the part.
+    /// The name of the last fault that satisfies `predicate`, was active during the incident and can hit `part`.
     fn active_fault(&self, part: Part, is_such: &dyn Fn(Hits) -> bool) -> Option<&str> {
         let strikes: Vec<_> = self.layout.scenario.strikes().collect();
         let (at, from) = (name(self.layout, part), self.time(self.during.start));

@@ -13,8 +13,8 @@ use crate::figures::mean;
 use crate::figures::troubles::paths::{Graph, Node};
 use crate::figures::why::{CERTAIN, Inquiry, name, ranked};
 
-/// How many seconds before a repeated operation completes its repeat may have been sent. The shortest that
-/// accounts for the operations is used.
+/// Look-back periods, in seconds, for the attempts that caused repeated operations. The shortest period that accounts
+/// for the operations is used.
 const IN_FLIGHT: [f64; 4] = [10.0, 60.0, 300.0, 1_800.0];
 
 impl Inquiry<'_> {
