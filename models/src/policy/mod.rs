@@ -125,7 +125,7 @@ pub(crate) fn settle(
 /// The current values of a policy's metrics. Each array follows the order of [`Settings::readings`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// The totals since the start of the run, for metrics of kind [`Count`](crate::reading::Kind::Count).
+    /// The totals since the start of the run, for metrics of kind [`Count`](crate::metric_spec::Kind::Count).
     pub counts: [u64; 2],
     /// The current values of the other metrics. Durations are in nanoseconds.
     pub levels: [u64; 2],

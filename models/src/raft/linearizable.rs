@@ -71,7 +71,7 @@ struct Order<S> {
 }
 
 impl<S> Order<S> {
-    /// The operations that may come next: called before any other that is left was answered.
+    /// The operations that can come next: those called before any other remaining operation returned.
     fn next<T>(&self, history: &[Operation<T>]) -> Vec<usize> {
         let mut next = Vec::new();
         let mut first_answer = u64::MAX;
@@ -95,7 +95,7 @@ mod tests {
 
     use super::*;
 
-    /// A register: writes take a value, reads answer the latest.
+    /// An operation on a register. A read must return the latest value written.
     #[derive(Clone, Copy, Debug)]
     enum What {
         Write(u8),
@@ -109,7 +109,7 @@ mod tests {
         }
     }
 
-    /// As the definition has it: any order that keeps what was answered before something was called.
+    /// A brute-force reference: tries every order that respects the real-time order of responses and calls.
     fn naive(value: u8, left: &[Operation<What>]) -> bool {
         left.iter().all(|operation| operation.answered == u64::MAX)
             || (0..left.len()).any(|next| {
@@ -127,7 +127,7 @@ mod tests {
     proptest! {
         #[test]
         fn agrees_with_the_definition(operations in prop::collection::vec(operation(), 0..6)) {
-            // Twice the instant, and one more for answers: no two things happen at once.
+            // Calls get even timestamps and responses odd ones, so that a call never coincides with a response.
             let mut history: Vec<_> = operations
                 .iter()
                 .map(|&(called, took, what)| Operation {

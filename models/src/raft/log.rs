@@ -16,10 +16,10 @@ use super::configuration::{Configuration, Configurations, MemberId};
 /// The number of an entry in the log, from 1; 0 is before the first.
 pub type Index = u64;
 
-/// The number of a leader's reign, from 1.
+/// A Raft term (an election epoch), counted from 1.
 pub type Term = u64;
 
-/// An entry's place in the log and the term that it was proposed in, which together name it: no two entries share both.
+/// An entry's index and term, which together identify it uniquely.
 ///
 /// Positions compare as logs do in an election: a later term wins, then a longer log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -30,44 +30,44 @@ pub struct Position {
     pub index: Index,
 }
 
-/// What an entry says.
+/// The content of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Payload {
-    /// Nothing: a new leader begins its term with it, to learn what is committed.
+    /// A no-op, which a new leader appends to learn the commit index.
     Blank,
-    /// Something to be done by whoever owns the group.
+    /// A command for the group's owner to apply.
     Command(u64),
-    /// Who belongs to the group from this entry on.
+    /// The group's membership from this entry on.
     Configuration(Configuration),
 }
 
-/// One entry.
+/// An entry of the replicated log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Entry {
     /// The term in which it was proposed.
     pub term: Term,
-    /// What it says.
+    /// The entry's content.
     pub payload: Payload,
 }
 
-/// The state that the log led to, in place of the entries up to `last`.
+/// A snapshot of the state machine, which replaces the entries up to `last`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Snapshot {
     /// The last entry that it covers.
     pub last: Position,
-    /// Who belonged to the group then.
+    /// The group's membership as of `last`.
     pub configuration: Configuration,
     /// The number under which its owner keeps the state.
     pub state: u64,
-    /// How large it is: what is sent in chunks.
+    /// The size in bytes, which determines the number of chunks to send.
     pub bytes: u64,
 }
 
-/// Entries, and the snapshot that stands for those that are gone.
+/// The log entries, and the snapshot that replaces the compacted ones.
 #[derive(Clone, Debug)]
 pub struct Log {
     snapshot: Snapshot,
-    /// The last entry that is gone.
+    /// The last compacted entry.
     start: Position,
     entries: VecDeque<Entry>,
     configurations: Configurations,
@@ -84,12 +84,12 @@ impl Log {
         Log { snapshot, start: snapshot.last, entries: VecDeque::new(), configurations }
     }
 
-    /// What stands for the entries that are no longer there.
+    /// Returns the snapshot that replaces the compacted entries.
     pub fn snapshot(&self) -> &Snapshot {
         &self.snapshot
     }
 
-    /// The last entry that is no longer there.
+    /// Returns the position of the last compacted entry.
     pub fn start(&self) -> Position {
         self.start
     }
@@ -115,7 +115,7 @@ impl Log {
         self.entries.get(index.checked_sub(self.start.index + 1)? as usize)
     }
 
-    /// The term of the entry at `index`; `None` beyond the end and for what is gone, but for the last of it.
+    /// Returns the term of the entry at `index`. `None` beyond the end, and for compacted entries except the last.
     #[inline]
     pub fn term(&self, index: Index) -> Option<Term> {
         match index == self.start.index {
@@ -124,25 +124,25 @@ impl Log {
         }
     }
 
-    /// Whether the log has the entry of this place and term.
+    /// Whether the log has the entry with this index and term.
     #[inline]
     pub fn contains(&self, position: Position) -> bool {
         self.term(position.index) == Some(position.term)
     }
 
-    /// The configuration that is in force, committed or not, and the entry that brought it.
+    /// Returns the latest configuration, committed or not, with the index of its entry.
     #[inline]
     pub fn configuration(&self) -> &(Index, Configuration) {
         self.configurations.latest()
     }
 
-    /// Whether `id` votes, as far as somebody can tell who knows of commits up to `commit`.
+    /// Whether `id` is a voter in the configuration at `commit` or in any later one.
     pub(super) fn may_vote(&self, id: MemberId, commit: Index) -> bool {
         self.configurations.may_vote(id, commit)
     }
 
-    /// The last entry up to `index` whose term is at most `term`: the furthest at which two logs may still agree when one
-    /// of them has `term` at `index`. It may be gone here.
+    /// The last entry up to `index` whose term is at most `term`. It is the last point at which this log can match one
+    /// that has `term` at `index`. The entry may have been compacted.
     pub(super) fn last_up_to(&self, index: Index, term: Term) -> Position {
         let mut index = index.min(self.last_index());
         while self.term(index).is_some_and(|own| own > term) {
@@ -151,7 +151,7 @@ impl Log {
         Position { index, term: self.term(index).unwrap_or(0) }
     }
 
-    /// Takes over who belongs to the group from a log that is no longer in force: a bug, for tests.
+    /// Copies the membership of a replaced log. This is a seeded bug, for mutation testing.
     pub(super) fn keep_configuration_of(&mut self, replaced: &Log) {
         let (_, configuration) = *replaced.configuration();
         self.configurations = Configurations::new(self.start.index, configuration);
@@ -183,8 +183,8 @@ impl Log {
         self.entries.drain(self.entries.len().min((index - self.start.index) as usize)..).collect()
     }
 
-    /// Puts a snapshot of the state at `index` into the place of the one before, and lets all entries go that are more than
-    /// `trailing` before its end.
+    /// Replaces the snapshot with one of the state at `index`, and discards all but the last `trailing` entries that it
+    /// covers.
     pub(super) fn compact(&mut self, index: Index, state: u64, bytes: u64, trailing: u64) {
         let term = self.term(index).expect("only what is there can be compacted");
         let configuration = self.configurations.at(index);

@@ -37,11 +37,11 @@ use super::settings::{Reads, Settings};
 use crate::support::labelled::labelled;
 
 labelled! {
-    /// What a member is at present.
+    /// A member's current role.
     pub enum Role {
-        /// Takes what the leader says.
+        /// Replicates the leader's log.
         Follower = "follower",
-        /// Asks whether it would be elected.
+        /// Checks whether it could win an election (pre-vote).
         PreCandidate = "pre-candidate",
         /// Asks for votes.
         Candidate = "candidate",
@@ -50,77 +50,78 @@ labelled! {
     }
 }
 
-/// What happens to a member.
+/// An event that a member handles.
 #[derive(Clone, Debug)]
 pub enum Input<'a> {
-    /// It starts, for the first time or after a [crash](Member::crash).
+    /// The member starts, for the first time or after a [crash](Member::crash).
     Start,
-    /// The time has come that it asked for, or its clock was set.
+    /// The member's timer has fired, or its clock was set.
     Wake,
-    /// The time has come again, after a rest of the [settled](Member::is_settled) group: until now nothing has happened but
-    /// heartbeats, the last of them at this time.
+    /// The group leaves idle mode (see [`Member::is_settled`]). Only heartbeats were skipped, the last of them at this
+    /// time.
     Rested(Time),
     /// A message arrives.
     Message(MemberId, Message),
     /// The operating system has this write and all before it.
     Written(WriteId),
-    /// This write and all before it will survive anything.
+    /// This write and all earlier ones are durable.
     Synced(WriteId),
     /// The owner has applied all entries up to this one.
     Applied(Index),
     /// Commands for the log, in their order.
     Propose(&'a [u64]),
-    /// Somebody wants to read what every write before has led to; the number names the read. Where messages are lost, or the
-    /// leader changes, there may never be an answer.
+    /// A linearizable read with this ID. It may never complete if messages are lost or the leader changes.
     Read(u64),
-    /// The group shall have these voters and these learners.
+    /// Changes the group's membership.
     Reconfigure {
-        /// Who shall vote.
+        /// The new voters.
         voters: Members,
-        /// Who shall get the log only.
+        /// The new learners, which receive the log but do not vote.
         learners: Members,
     },
-    /// The leader shall hand over to this member.
+    /// Transfers leadership to this member.
     Transfer(MemberId),
-    /// The owner has saved the state as it was after this entry, under a number: older entries may go.
+    /// The owner has saved a snapshot of its state, so older entries can be compacted.
     Compact {
         /// The last entry that the state contains.
         index: Index,
-        /// The owner's number of the state. It may be asked for until a later one is safe everywhere.
+        /// The owner's ID for the saved state. It may be requested until a later one is durable on all members.
         state: u64,
-        /// Its size.
+        /// The size of the saved state in bytes.
         bytes: u64,
     },
 }
 
-/// What shall come of it.
+/// An action that the caller must perform for a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Send a message.
     Send(MemberId, Message),
-    /// Hand changes to the operating system, then say [`Input::Written`]. What they are is in the member; an entry more
-    /// is what costs time.
+    /// Pass changes to the operating system, then report [`Input::Written`]. The changes stay in the member, and only
+    /// the number of entries matters for timing.
     Write {
-        /// Its number.
+        /// The ID of the write.
         write: WriteId,
-        /// How many entries it has.
+        /// The number of log entries written.
         entries: u64,
     },
-    /// Make all up to this write survive anything, then say [`Input::Synced`].
+    /// Sync all writes up to this one to disk, then report [`Input::Synced`].
     Sync(WriteId),
-    /// Apply the entries up to this one, which are committed, then say [`Input::Applied`].
+    /// Apply the committed entries up to this index, then report [`Input::Applied`].
     Apply(Index),
-    /// Forget the state and take that of this snapshot; state 0 is the one that every group begins with.
+    /// Replace the state with that of this snapshot. State 0 is the initial state of every group.
     Restore(Snapshot),
     /// This read may be answered from the state as it is now.
     Readable(u64),
     /// This read cannot be answered here.
     ReadRefused(u64),
-    /// This member does not lead: the command is not in the log. Perhaps that one leads.
+    /// The command was rejected because this member does not lead, or is transferring leadership. Includes the leader,
+    /// if another is known.
     Refused(u64, Option<MemberId>),
-    /// The members stay who they are: this one does not lead, or the change before is not through.
+    /// The membership change was rejected, for example because this member does not lead or an earlier change is in
+    /// progress.
     ReconfigureRefused,
-    /// Wake it at this time by its own clock. Earlier wishes are void.
+    /// Wake the member at this time on its own clock. This replaces any earlier timer.
     Wake(Time),
 }
 
@@ -134,7 +135,7 @@ struct PendingRead {
     round: u64,
 }
 
-/// What a step knows: the time by the member's clock, and where outputs go.
+/// The context of a step: the time on the member's clock, and the list of outputs.
 struct Cx<'a> {
     now: Time,
     out: &'a mut Vec<Output>,
@@ -147,54 +148,54 @@ pub struct Member {
     settings: Settings,
     draws: RequestRng,
 
-    // What the disk keeps.
+    // Persistent state.
     ballot: Ballot,
     log: Log,
     journal: Journal,
     /// How to undo what this step has changed so far.
     undo: Option<Undo>,
-    /// The last write that a sync covers which was asked for.
+    /// The last write for which a sync has been requested.
     syncing: WriteId,
-    /// What waits for a write to be safe.
+    /// The messages held back until a write is synced.
     promises: VecDeque<(WriteId, MemberId, Message)>,
 
     role: Role,
     leader: Option<MemberId>,
     commit: Index,
     applied: Index,
-    /// Reads that are certain, until the entry is applied that they must see.
+    /// The confirmed reads, each with the index that must be applied before it is served.
     readable: VecDeque<(u64, Index)>,
-    /// The snapshot that arrives, and how much of it is there.
+    /// The snapshot being received, and the number of bytes received so far.
     incoming: Option<(Snapshot, u64)>,
 
-    /// When it stands for election, if it hears nothing.
+    /// The time at which the election timeout expires.
     election_at: Time,
-    /// Until when it votes for nobody, for the sake of the leader that it has heard.
+    /// The time until which vote requests are ignored, because the leader was heard from recently.
     loyal_until: Time,
-    /// When it asked to be woken.
+    /// The time for which the timer is set.
     wake_at: Time,
 
-    /// Who would vote, or has voted, for this candidate.
+    /// The members that have granted this candidate a vote or pre-vote.
     supporters: Members,
 
-    // What a leader knows.
+    // Leader state.
     peers: Vec<Progress>,
     round: Round,
     /// The last round that a quorum has answered.
     heard: Round,
     heartbeat_at: Time,
     reads: VecDeque<PendingRead>,
-    /// Reads from before anything of this term was committed.
+    /// The reads that arrived before any entry of this term was committed.
     early_reads: Vec<(MemberId, u64)>,
-    /// To whom it hands over, and until when it tries.
+    /// The target and deadline of a leadership transfer.
     transfer: Option<(MemberId, Time)>,
-    /// Whether it has asked somebody to stand: then others may vote in spite of a lease.
+    /// Whether the leader has told a transfer target to campaign, which lets others vote despite the lease.
     lease_is_void: bool,
 }
 
 impl Member {
-    /// A member of a group that begins with `configuration`. One that joins later begins with the default: it hears
-    /// from the leader who belongs to the group.
+    /// Creates a member with the initial `configuration`. A member that joins later starts with the default
+    /// configuration, and learns the membership from the leader.
     pub fn new(id: MemberId, settings: Settings, configuration: Configuration, draws: RequestRng) -> Member {
         Member {
             id,
@@ -227,34 +228,34 @@ impl Member {
         }
     }
 
-    /// Its id.
+    /// Returns the member's ID.
     pub fn id(&self) -> MemberId {
         self.id
     }
 
-    /// What it is at present.
+    /// Returns the member's current role.
     #[inline]
     pub fn role(&self) -> Role {
         self.role
     }
 
-    /// The latest term that it knows of.
+    /// Returns the latest term that the member has seen.
     #[inline]
     pub fn term(&self) -> Term {
         self.ballot.term
     }
 
-    /// For whom it has voted in this term.
+    /// Returns the candidate that the member voted for in this term.
     pub fn vote(&self) -> Option<MemberId> {
         self.ballot.vote
     }
 
-    /// Who leads, as far as it knows.
+    /// Returns the leader, if this member knows it.
     pub fn leader(&self) -> Option<MemberId> {
         self.leader
     }
 
-    /// The last entry that it knows to be committed.
+    /// Returns the commit index: the last entry known to be committed.
     #[inline]
     pub fn commit(&self) -> Index {
         self.commit
@@ -266,24 +267,24 @@ impl Member {
         self.applied
     }
 
-    /// Its log.
+    /// Returns the member's log.
     #[inline]
     pub fn log(&self) -> &Log {
         &self.log
     }
 
-    /// Who belongs to the group, committed or not.
+    /// Returns the latest membership configuration, committed or not.
     pub fn configuration(&self) -> &Configuration {
         &self.log.configuration().1
     }
 
-    /// What it knows of another member, if it leads.
+    /// Returns the replication progress of another member, if this member is the leader.
     pub fn progress(&self, id: MemberId) -> Option<&Progress> {
         self.peers.get(id.index()).filter(|_| self.role == Role::Leader)
     }
 
-    /// Whether it has nothing to do but to hear `leader`, or to tell that it leads: all that it has is committed and
-    /// applied, and if it leads, those of the others who are `up` have it too.
+    /// Whether the member is idle apart from the heartbeats of `leader`. Its whole log must be committed and applied.
+    /// If it is the leader, all members that are `up` must have that log too.
     pub fn is_settled(&self, leader: MemberId, term: Term, up: Members) -> bool {
         let last = self.log.last_index();
         let has_all = |id: MemberId| self.peers[id.index()].matched == last;
@@ -293,17 +294,17 @@ impl Member {
             && (self.role != Role::Leader || self.configuration().members().and(up).iter().all(has_all))
     }
 
-    /// Whether it leads and waits for somebody to take that over.
+    /// Whether the member is a leader with a leadership transfer in progress.
     pub fn is_handing_over(&self) -> bool {
         self.role == Role::Leader && self.transfer.is_some()
     }
 
-    /// Up to where its log would survive anything.
+    /// Returns the highest log index that would survive a power failure.
     pub fn safe(&self) -> Index {
         self.journal.safe(&self.log)
     }
 
-    /// It dies; what is left is what its disk has. [`Input::Start`] brings it back.
+    /// Crashes the member, keeping only the state on its disk. [`Input::Start`] restarts it.
     pub fn crash(&mut self, loss: Loss) {
         let fresh = Member::new(self.id, self.settings, Configuration::default(), self.draws);
         let dead = std::mem::replace(self, fresh);
@@ -321,7 +322,7 @@ impl Member {
         (self.commit, self.applied) = (start, start);
     }
 
-    /// Lets `input` happen at `now`, by the member's own clock, and adds to `out` what shall come of it.
+    /// Handles `input` at time `now` on the member's own clock, and appends the resulting actions to `out`.
     pub fn step(&mut self, now: Time, input: Input<'_>, out: &mut Vec<Output>) {
         let cx = &mut Cx { now, out };
         match input {
@@ -352,7 +353,7 @@ impl Member {
 
     // ---- Time
 
-    /// When something happens by itself.
+    /// The time of the next heartbeat or election timeout.
     fn deadline(&self) -> Time {
         match self.role {
             Role::Leader => self.heartbeat_at,
@@ -361,8 +362,8 @@ impl Member {
         }
     }
 
-    /// Whether it may be needed as a leader. That includes one whom its own log says to be a voter no more: as long as that
-    /// entry is not committed, nobody else may have all of the log (dissertation 4.2.2). Its own vote does not count then.
+    /// Whether the member may start an election. A member whose removal is not yet committed still may, because it
+    /// could be the only one with the whole log (dissertation 4.2.2). Its own vote does not count then.
     #[inline]
     fn may_stand(&self) -> bool {
         self.configuration().electorate().contains(self.id) || self.log.may_vote(self.id, self.commit)
@@ -371,13 +372,13 @@ impl Member {
     fn start(&mut self, cx: &mut Cx<'_>) {
         cx.out.push(Output::Restore(*self.log.snapshot()));
         self.await_leader(cx);
-        // It may have heard a leader just before it died, who relies on that.
+        // It may have acknowledged a leader just before it crashed, and that leader's lease relies on it.
         if matches!(self.settings.reads, Reads::Lease(_)) {
             self.loyal_until = cx.now + self.settings.election_timeout.0;
         }
     }
 
-    /// Draws anew how long it waits for a leader (section 5.2).
+    /// Restarts the election timer with a new random timeout (section 5.2).
     fn await_leader(&mut self, cx: &Cx<'_>) {
         let (shortest, longest) = self.settings.election_timeout;
         let more = self.draws.below((longest - shortest).as_nanos() as usize + 1);
@@ -412,7 +413,7 @@ impl Member {
         }
     }
 
-    /// A leader's regular duties.
+    /// Handles the leader's timer: checks the quorum, expires a leadership transfer and sends heartbeats.
     fn lead_on(&mut self, cx: &mut Cx<'_>) {
         let patience = self.settings.election_timeout.1;
         if self.settings.check_quorum && self.heard.sent + patience <= cx.now {
@@ -420,7 +421,7 @@ impl Member {
             return;
         }
         self.transfer = self.transfer.filter(|(_, until)| cx.now < *until);
-        // Reads have heartbeats of their own, and must not put this off.
+        // Only this timer moves the deadline, so that the heartbeats sent for reads do not postpone these checks.
         self.heartbeat_at = cx.now + self.settings.heartbeat;
         self.heartbeat(cx);
     }
@@ -451,7 +452,7 @@ impl Member {
         self.canvass(cx, false, transfer);
     }
 
-    /// Asks all others for their votes.
+    /// Sends vote or pre-vote requests to all other voters.
     fn canvass(&mut self, cx: &mut Cx<'_>, tentative: bool, transfer: bool) {
         let last = self.log.last();
         let term = self.ballot.term + u64::from(tentative);
@@ -459,7 +460,8 @@ impl Member {
             let message = Message { term, body: Body::Vote { last, tentative, transfer } };
             match tentative {
                 true => cx.out.push(Output::Send(to, message)),
-                // Were it to forget that it ran, it could run once more in this term, with another log and the same votes.
+                // Persist the candidacy first. Otherwise, after a crash, it could run again in this term with a
+                // different log and reuse the votes.
                 false => self.promise_message(cx, to, message),
             }
         }
@@ -473,7 +475,7 @@ impl Member {
         configuration.is_quorum(of)
     }
 
-    /// Somebody with the term `term` wants a vote.
+    /// Handles a vote or pre-vote request for `term`.
     fn asked_for_vote(&mut self, cx: &mut Cx<'_>, from: MemberId, term: Term, last: Position, tentative: bool) {
         let is_free = match self.ballot.vote {
             Some(voted) => voted == from,
@@ -516,7 +518,7 @@ impl Member {
         let last = self.log.last_index();
         self.peers.resize_with(MemberId::LIMIT, Progress::new);
         self.peers.iter_mut().for_each(|peer| peer.reset(last));
-        // Nobody reads before a quorum has followed it with an entry, so a lease may count from here.
+        // No read is served until a quorum has accepted an entry of this term, so the lease can start now.
         self.heard = Round { sent: cx.now, ..self.round };
         self.heartbeat_at = cx.now + self.settings.heartbeat;
         (self.transfer, self.lease_is_void) = (None, false);
@@ -524,7 +526,7 @@ impl Member {
         self.replicate(cx);
     }
 
-    /// It no longer leads, though it knows of nobody else.
+    /// Turns the leader into a follower without a known leader, and rejects its own pending reads.
     fn step_down(&mut self, cx: &mut Cx<'_>) {
         (self.role, self.leader, self.transfer) = (Role::Follower, None, None);
         self.await_leader(cx);
@@ -551,7 +553,7 @@ impl Member {
         }
         if term > self.ballot.term {
             match body {
-                // They speak of a term that may never be.
+                // Pre-votes carry a prospective term, which must not advance this member's term.
                 Body::Vote { tentative: true, .. } | Body::Voted { tentative: true, granted: true } => {}
                 _ => self.enter_term(cx, term),
             }
@@ -586,13 +588,14 @@ impl Member {
         }
     }
 
-    /// Whether it has heard the leader so lately that it votes for nobody else (dissertation 4.2.3).
+    /// Whether the member ignores vote requests, because it leads or has heard from the leader recently (dissertation
+    /// 4.2.3).
     fn is_loyal(&self, now: Time) -> bool {
         let is_near = self.loyal_until <= now + self.settings.election_timeout.0;
         self.settings.check_quorum && (self.role == Role::Leader || (now < self.loyal_until && is_near))
     }
 
-    /// Tells a leader or a candidate of the past that it is one.
+    /// Responds to a stale leader or candidate, so that it learns the current term.
     fn answer_outdated(&self, cx: &mut Cx<'_>, from: MemberId, body: &Body) {
         match body {
             Body::Vote { tentative, .. } => self.send(cx, from, Body::Voted { tentative: *tentative, granted: false }),
@@ -601,7 +604,7 @@ impl Member {
         }
     }
 
-    /// The leader of this term speaks.
+    /// Handles contact from the current term's leader: becomes its follower and restarts the election timer.
     fn follow(&mut self, cx: &Cx<'_>, leader: MemberId) {
         assert!(self.role != Role::Leader, "{leader} and {} lead in term {}", self.id, self.ballot.term);
         (self.role, self.leader) = (Role::Follower, Some(leader));
@@ -615,13 +618,13 @@ impl Member {
 
     // ---- The disk
 
-    /// To be called before anything changes that the disk keeps.
+    /// Starts the undo record of this step's write. Must be called before any persistent state changes.
     fn change(&mut self) -> &mut Undo {
         let (ballot, kept) = (self.ballot, self.log.last_index());
         self.undo.get_or_insert_with(|| Undo { ballot, kept, removed: Vec::new(), replaced: None })
     }
 
-    /// Sends a message once everything is safe that has changed so far.
+    /// Sends a message once all changes so far have been synced to disk.
     fn promise(&mut self, cx: &mut Cx<'_>, to: MemberId, body: Body) {
         self.promise_message(cx, to, Message { term: self.ballot.term, body });
     }
@@ -640,7 +643,7 @@ impl Member {
         self.sync(cx);
     }
 
-    /// Mostly one sync at a time: what is written meanwhile shares the next.
+    /// Requests a sync. Without `overlapping_syncs`, writes made during one sync are batched into the next.
     fn sync(&mut self, cx: &mut Cx<'_>) {
         let may_begin = self.settings.overlapping_syncs || self.syncing <= self.journal.synced;
         if may_begin && self.journal.written > self.syncing.max(self.journal.synced) {
@@ -686,7 +689,7 @@ impl Member {
         self.replicate(cx);
     }
 
-    /// Sends what is new to all, and promises itself that it has it.
+    /// Sends new entries to all members. The leader acknowledges its own copy once that is synced.
     fn replicate(&mut self, cx: &mut Cx<'_>) {
         let matched = self.log.last_index();
         if self.has(Mutant::Unflushed) {
@@ -698,7 +701,7 @@ impl Member {
         }
     }
 
-    /// Sends a member what it lacks, as far as it may have more under way.
+    /// Sends a member its missing entries, as far as flow control allows.
     fn feed(&mut self, cx: &mut Cx<'_>, to: MemberId) {
         let last = self.log.last_index();
         loop {
@@ -737,11 +740,11 @@ impl Member {
         }
     }
 
-    /// The leader's entries after `previous`.
+    /// Handles an append message with the leader's entries after `previous`.
     fn append(&mut self, cx: &mut Cx<'_>, from: MemberId, previous: Position, entries: &[Entry], commit: Index) {
         if !self.log.contains(previous) {
             if previous.index < self.commit {
-                // A late message: what is committed is the same everywhere.
+                // The message is stale. Committed entries match on all members, so acknowledge the commit index.
                 self.promise(cx, from, Body::Appended { matched: self.commit });
             } else {
                 let hint = self.log.last_up_to(previous.index, previous.term);
@@ -769,7 +772,7 @@ impl Member {
         self.commit_to(cx, commit.min(matched));
     }
 
-    /// Takes back entries that never were committed.
+    /// Removes the uncommitted entries after `index`.
     fn truncate(&mut self, index: Index) {
         assert!(index >= self.commit, "member {} would take back committed entries", self.id);
         let removed = self.log.truncate(index);
@@ -792,7 +795,7 @@ impl Member {
         }
     }
 
-    /// The member does not have the entry before those that it was sent.
+    /// Handles a rejected append: the follower lacks the entry at `previous`.
     fn conflict(&mut self, cx: &mut Cx<'_>, from: MemberId, previous: Index, hint: Position) {
         let peer = &mut self.peers[from.index()];
         let is_outdated = match peer.flow {
@@ -803,7 +806,7 @@ impl Member {
         if is_outdated || (previous > hint.index + 50 && self.settings.has(Mutant::ConflictLivelock)) {
             return;
         }
-        // Whole terms are skipped at once: where the hint's term ends here, the logs may meet.
+        // Skip whole terms at once: the logs can match no later than the last entry of the hint's term.
         let shared = self.log.last_up_to(hint.index, hint.term).index;
         let next = (shared + 1).min(previous).max(peer.matched + 1);
         let is_closer = next < peer.next;
@@ -835,7 +838,7 @@ impl Member {
         }
     }
 
-    /// Tells the others at once where no more entries follow that would tell them.
+    /// Sends the new commit index immediately, because no further append would carry it.
     fn tell_commit(&mut self, cx: &mut Cx<'_>) {
         let (previous, commit) = (self.log.last(), self.commit);
         for to in self.configuration().members().without(self.id).iter() {
@@ -846,7 +849,7 @@ impl Member {
         }
     }
 
-    /// Knows that all up to `index` is committed.
+    /// Advances the commit index to `index`, and tells the owner to apply the entries.
     #[inline]
     fn commit_to(&mut self, cx: &mut Cx<'_>, index: Index) {
         let index = index.min(self.log.last_index());
@@ -857,14 +860,14 @@ impl Member {
     }
 
     fn has_applied(&mut self, cx: &mut Cx<'_>, index: Index) {
-        // What an owner says about a state that a snapshot has replaced is void.
+        // Ignore a report about a state that a snapshot has since replaced.
         if index > self.applied && index <= self.commit {
             self.applied = index;
             self.answer_reads(cx);
         }
     }
 
-    /// Lets those reads be answered that the state is now new enough for.
+    /// Releases the confirmed reads whose index has been applied.
     fn answer_reads(&mut self, cx: &mut Cx<'_>) {
         while let Some((read, _)) = self.readable.pop_front_if(|(_, index)| *index <= self.applied) {
             cx.out.push(Output::Readable(read));
@@ -873,7 +876,7 @@ impl Member {
 
     // ---- Heartbeats and reads (dissertation 6.4)
 
-    /// Begins a round: whoever answers it did not follow anybody else when it was sent.
+    /// Starts a heartbeat round. A response proves that the member followed no other leader when the round was sent.
     fn heartbeat(&mut self, cx: &mut Cx<'_>) {
         self.round = Round { number: self.round.number + 1, sent: cx.now };
         self.peers[self.id.index()].round = self.round;
@@ -889,7 +892,7 @@ impl Member {
         let peer = &mut self.peers[from.index()];
         peer.round = if self.settings.has(Mutant::ReadReuse) { latest } else { peer.round.max(round) };
         match &mut peer.flow {
-            // Whatever was under way has had the time to arrive.
+            // An earlier probe has had time to arrive, so another can be sent.
             Flow::Probe { waits } => *waits = false,
             Flow::Stream => self.ask_for_arrival(cx, from),
             Flow::Snapshot { .. } => self.send_chunk(cx, from),
@@ -898,8 +901,8 @@ impl Member {
         self.confirm(cx);
     }
 
-    /// Where entries are under way and no more will follow, nobody would notice that they were lost. An append without
-    /// entries after the last of them shows it: the answer is a conflict then.
+    /// Detects lost appends when no further ones will follow. It sends an empty append after the last entry sent, which
+    /// causes a conflict if any were lost.
     fn ask_for_arrival(&mut self, cx: &mut Cx<'_>, to: MemberId) {
         let peer = &mut self.peers[to.index()];
         let index = peer.next - 1;
@@ -915,7 +918,7 @@ impl Member {
         }
     }
 
-    /// Takes note of how far a quorum answers.
+    /// Records the latest heartbeat round that a quorum has acknowledged, and confirms the reads waiting for it.
     fn confirm(&mut self, cx: &mut Cx<'_>) {
         let heard = self.configuration().reached_by_quorum(|id| self.peers[id.index()].round);
         self.heard = self.heard.max(heard);
@@ -939,7 +942,7 @@ impl Member {
 
     fn lead_read(&mut self, cx: &mut Cx<'_>, from: MemberId, read: u64) {
         let index = self.commit;
-        // Only with an entry of its own does a leader know what the ones before have committed.
+        // A leader knows the true commit index only after it has committed an entry of its own term.
         let knows_commit = self.log.term(index) == Some(self.ballot.term) || self.has(Mutant::ReadEarly);
         if self.has(Mutant::LocalRead) {
             self.certify_read(cx, from, read, index);
@@ -958,7 +961,7 @@ impl Member {
         matches!(self.settings.reads, Reads::Lease(lease) if now < self.heard.sent + lease) && !is_void
     }
 
-    /// Whoever has applied the entry `index` may answer the read.
+    /// Confirms a read, which member `from` can serve once it has applied entry `index`.
     fn certify_read(&mut self, cx: &mut Cx<'_>, from: MemberId, read: u64, index: Index) {
         if from != self.id {
             self.send(cx, from, Body::ReadAt { read, index });
@@ -969,7 +972,7 @@ impl Member {
         }
     }
 
-    // ---- Members (section 6)
+    // ---- Membership changes (section 6)
 
     fn reconfigure(&mut self, cx: &mut Cx<'_>, voters: Members, learners: Members) {
         let (since, now) = *self.log.configuration();
@@ -982,7 +985,7 @@ impl Member {
         self.enter_configuration(cx, Configuration { voters, outgoing, learners: learners.without_all(voters) });
     }
 
-    /// Old and new voters have agreed that the new ones go on alone.
+    /// Switches to the new voters alone, once the joint configuration is committed.
     fn leave_joint(&mut self, cx: &mut Cx<'_>, joint: &Configuration) {
         self.enter_configuration(cx, Configuration { outgoing: Members::NONE, ..*joint });
     }
@@ -996,7 +999,7 @@ impl Member {
         self.replicate(cx);
     }
 
-    // ---- Handing over (dissertation 3.10)
+    // ---- Leadership transfer (dissertation 3.10)
 
     fn hand_over(&mut self, cx: &mut Cx<'_>, to: MemberId) {
         if self.role == Role::Leader && to != self.id && self.configuration().electorate().contains(to) {
@@ -1016,7 +1019,7 @@ impl Member {
 
     fn compact(&mut self, index: Index, state: u64, bytes: u64) {
         assert!(index <= self.applied, "a state cannot contain entry {index}: applied is {}", self.applied);
-        // What could still be taken back by a crash stays in the log.
+        // Do not compact entries that a crash could still roll back.
         if index > self.log.snapshot().last.index && index <= self.safe() {
             self.log.compact(index, state, bytes, self.settings.trailing);
         }
@@ -1029,7 +1032,7 @@ impl Member {
         }
     }
 
-    /// So much of a snapshot is there: the next part, or the first one of a newer snapshot.
+    /// Handles the acknowledgement of a snapshot chunk, and sends the next chunk.
     fn received(&mut self, cx: &mut Cx<'_>, from: MemberId, index: Index, bytes: u64) {
         if let Flow::Snapshot { snapshot, received } = &mut self.peers[from.index()].flow
             && snapshot.last.index == index
@@ -1055,7 +1058,7 @@ impl Member {
         }
         self.incoming = None;
         if self.log.contains(snapshot.last) && !self.has(Mutant::SnapshotRace) {
-            // It has the entries after all.
+            // The log already contains the snapshot's entries, so it is enough to commit them.
             self.commit_to(cx, index);
         } else {
             self.install(cx, snapshot);
@@ -1076,19 +1079,19 @@ impl Member {
     }
 }
 
-/// What bugs change; see [`Mutant`].
+/// The behaviour that seeded bugs change. See [`Mutant`].
 impl Member {
     #[inline]
     fn has(&self, bug: Mutant) -> bool {
         self.settings.has(bug)
     }
 
-    /// Whether it takes seriously what it should not: somebody's word from an earlier term.
+    /// Whether the `StaleAcks` bug makes the leader accept an acknowledgement from an earlier term.
     fn is_taken_late(&self, body: &Body) -> bool {
         self.has(Mutant::StaleAcks) && self.role == Role::Leader && matches!(body, Body::Appended { .. })
     }
 
-    /// How far a quorum has the log.
+    /// The highest index replicated on a quorum.
     fn reached_by_quorum(&self, configuration: &Configuration) -> Index {
         let matched = |id: MemberId| self.peers[id.index()].matched;
         if self.has(Mutant::LonelyCommit) {
@@ -1102,7 +1105,7 @@ impl Member {
         }
     }
 
-    /// The last round that one member less than a majority has answered.
+    /// The last heartbeat round acknowledged by one member fewer than a majority, for the `ReadQuorum` bug.
     fn heard_by_too_few(&self) -> u64 {
         let voters = self.configuration().voters;
         let mut rounds: Vec<u64> = voters.iter().map(|id| self.peers[id.index()].round.number).collect();

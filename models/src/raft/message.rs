@@ -15,101 +15,101 @@ pub struct Round {
     pub sent: Time,
 }
 
-/// A message and the term of its sender; a vote that is only asked for tentatively is for the term after that.
+/// A Raft message with its term. A pre-vote request carries the term after the sender's own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
     /// The sender's term, or the one that a tentative vote is about.
     pub term: Term,
-    /// What it says.
+    /// The message's content.
     pub body: Body,
 }
 
-/// What a message says.
+/// The content of a Raft message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
-    /// "Vote for me."
+    /// A vote or pre-vote request (RequestVote).
     Vote {
         /// The end of the candidate's log.
         last: Position,
-        /// Whether it only asks if it would get the vote ("PreVote").
+        /// Whether this is a pre-vote.
         tentative: bool,
-        /// Whether the leader has asked it to stand: then nobody protects the leader.
+        /// Whether this is part of a leadership transfer, so that members vote even if they have a current leader.
         transfer: bool,
     },
-    /// The answer to a vote.
+    /// The response to a vote request.
     Voted {
-        /// Whether it was tentative.
+        /// Whether the request was a pre-vote.
         tentative: bool,
-        /// Yes or no.
+        /// Whether the vote was granted.
         granted: bool,
     },
-    /// "Add these entries after that one."
+    /// A request to append entries (AppendEntries).
     Append {
-        /// The entry before them.
+        /// The entry that precedes the new ones.
         previous: Position,
-        /// What to add; may be empty.
+        /// The entries to append, which may be none.
         entries: Vec<Entry>,
-        /// How far the leader knows the log to be committed.
+        /// The leader's commit index.
         commit: Index,
     },
-    /// "My log is yours up to here, and safe."
+    /// Acknowledges that the sender's log matches the leader's and is durable, up to `matched`.
     Appended {
         /// The last entry known to be the same.
         matched: Index,
     },
-    /// "I do not have the entry that yours come after."
+    /// Rejects an append, because the sender lacks the preceding entry.
     Conflict {
-        /// The index of that entry.
+        /// The index of the missing entry.
         previous: Index,
         /// The last entry up to there that the two logs may share.
         hint: Position,
     },
-    /// "I still lead."
+    /// A heartbeat from the leader.
     Heartbeat {
-        /// How far the log that the receiver is known to have is committed.
+        /// The leader's commit index, capped at the last entry that the receiver is known to have.
         commit: Index,
         /// Which round this is.
         round: Round,
     },
-    /// "You lead."
+    /// The response to a heartbeat.
     Heard {
         /// The round that is answered.
         round: Round,
     },
     /// A part of a snapshot.
     Chunk {
-        /// Which snapshot.
+        /// The snapshot being sent.
         snapshot: Snapshot,
         /// The first byte of this part.
         offset: u64,
-        /// How many bytes it has.
+        /// The size of this part in bytes.
         bytes: u64,
     },
-    /// "I have the snapshot up to here."
+    /// Acknowledges a snapshot chunk.
     Received {
         /// The last entry of that snapshot.
         index: Index,
-        /// How many bytes are there: where the next part begins.
+        /// The number of bytes received, which is the offset of the next chunk.
         bytes: u64,
     },
-    /// "Stand for election now", to whom the leader hands over.
+    /// Tells the target of a leadership transfer to start an election immediately (TimeoutNow).
     Stand,
     /// A follower asks how far the log is committed, to answer a read.
     Read {
-        /// The follower's number for it.
+        /// The follower's ID for the read.
         read: u64,
     },
-    /// The leader's answer to that.
+    /// The leader's response to `Read`.
     ReadAt {
-        /// The follower's number for it.
+        /// The follower's ID for the read.
         read: u64,
-        /// Whoever has applied this entry may answer.
+        /// The index that the follower must have applied before it serves the read.
         index: Index,
     },
 }
 
 impl Message {
-    /// Whether this one, sent right after `earlier`, says all that it does. If so, it says the most that either does.
+    /// Merges `earlier` into this message if both acknowledge appends in the same term. Returns whether it did.
     pub(super) fn includes(&mut self, earlier: &Message) -> bool {
         match (&mut self.body, &earlier.body) {
             (Body::Appended { matched }, Body::Appended { matched: before }) if self.term == earlier.term => {
@@ -127,7 +127,7 @@ impl Body {
         matches!(self, Body::Heartbeat { .. } | Body::Heard { .. })
     }
 
-    /// Whether only a leader says so.
+    /// Whether this is an append, heartbeat or snapshot chunk, which only a leader sends.
     pub(super) const fn is_leaders(&self) -> bool {
         matches!(self, Body::Append { .. } | Body::Heartbeat { .. } | Body::Chunk { .. })
     }
@@ -139,7 +139,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// As transcripts show it.
+/// Formats the message for transcripts.
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.body {

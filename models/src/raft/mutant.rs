@@ -5,9 +5,9 @@
 use crate::support::labelled::labelled;
 
 labelled! {
-    /// One bug.
+    /// A seeded bug.
     pub enum Mutant {
-        /// Commits entries of earlier terms by counting who has them (Raft paper, figure 8).
+        /// Commits entries of earlier terms by counting their replicas (Raft paper, figure 8).
         Figure8 = "figure 8",
         /// Changes the voters in one step, however many change.
         SingleStep = "single step",
@@ -17,21 +17,21 @@ labelled! {
         LogCompare = "log compare",
         /// Confirms reads with one answer less than a majority.
         ReadQuorum = "read quorum",
-        /// A leader commits what it alone has.
+        /// The leader commits entries without waiting for a quorum.
         LonelyCommit = "lonely commit",
         /// Counts the new voters only while old and new ones must agree.
         JointIgnored = "joint ignored",
         /// Answers reads before an entry of the leader's own term is committed.
         ReadEarly = "early read",
-        /// Takes the answer to an earlier round of heartbeats for one to the latest.
+        /// Counts a response to an earlier heartbeat round as a response to the latest.
         ReadReuse = "reused read",
-        /// A leader answers reads from what it has, without asking anybody.
+        /// The leader serves reads from its local state without confirming its leadership.
         LocalRead = "local read",
-        /// Says that the entry before an append had term 0 once that entry is gone, instead of sending the snapshot.
+        /// Sends term 0 for a compacted preceding entry, instead of sending the snapshot.
         ZeroTerm = "zero term",
-        /// Counts what members said in earlier terms.
+        /// Counts acknowledgements from earlier terms.
         StaleAcks = "stale acks",
-        /// Takes the middle of a list that nobody has sorted.
+        /// Takes the middle of the match indices without sorting them.
         Unsorted = "unsorted progress",
         /// Accepts a snapshot that is older than what is committed.
         SnapshotRace = "snapshot race",
@@ -39,11 +39,11 @@ labelled! {
         StaleMembership = "stale membership",
         /// A leader counts its own entries before they are on its disk.
         Unflushed = "unflushed entry",
-        /// Answers before the disk has it.
+        /// Responds before the write is synced.
         EarlyAnswer = "early answer",
-        /// Forgets on a restart for whom it voted.
+        /// Forgets its vote on a restart.
         LostVote = "lost vote",
-        /// Answers reads under the lease while it hands over.
+        /// Serves lease reads during a leadership transfer.
         TransferRead = "transfer read",
         /// Gives up where more than fifty entries are in conflict.
         ConflictLivelock = "conflict livelock",

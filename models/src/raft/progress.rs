@@ -11,35 +11,35 @@ use std::collections::VecDeque;
 use super::log::{Index, Snapshot};
 use super::message::Round;
 
-/// How a member is sent to.
+/// The mode in which the leader replicates to a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flow {
-    /// One message at a time, until the logs are known to meet.
+    /// Sends one message at a time, until the logs are known to match.
     Probe {
-        /// Whether one is under way.
+        /// Whether a probe is in flight.
         waits: bool,
     },
-    /// Entries as they come.
+    /// Sends entries as they are appended.
     Stream,
-    /// A snapshot, for one whose next entry is gone.
+    /// Sends a snapshot, because the member's next entry has been compacted.
     Snapshot {
-        /// Which.
+        /// The snapshot being sent.
         snapshot: Snapshot,
         /// How many bytes of it have arrived.
         received: u64,
     },
 }
 
-/// What a leader knows of a member.
+/// The leader's record of one member's replication progress.
 #[derive(Clone, Debug)]
 pub struct Progress {
     /// The last entry that the member is known to have, safe on its disk.
     pub matched: Index,
     /// The next entry to send.
     pub next: Index,
-    /// How it is sent to.
+    /// The replication mode.
     pub flow: Flow,
-    /// The last entry of each message under way.
+    /// The last index of each append message in flight.
     pub(super) in_flight: VecDeque<Index>,
     /// The last round of heartbeats that it has answered.
     pub(super) round: Round,
@@ -56,7 +56,7 @@ impl Progress {
         }
     }
 
-    /// Nothing is known but where the leader's own log ends.
+    /// Discards the progress, and starts probing after the leader's `last` index.
     pub(super) fn reset(&mut self, last: Index) {
         (self.matched, self.next, self.round) = (0, last + 1, Round::default());
         self.probe(last + 1);
@@ -68,10 +68,10 @@ impl Progress {
         self.in_flight.clear();
     }
 
-    /// The member has all up to `matched`. Whether that is news.
+    /// Records that the member has all entries up to `matched`. Returns whether that advances its match index.
     #[inline]
     pub(super) fn advance(&mut self, matched: Index) -> bool {
-        // Answers may overtake each other.
+        // Responses can arrive out of order.
         let is_news = matched > self.matched;
         self.matched = self.matched.max(matched);
         let matched = self.matched;

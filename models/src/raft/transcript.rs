@@ -10,18 +10,18 @@ use super::journal::Loss;
 use super::log::Term;
 use super::member::{Input, Member, Output, Role};
 
-/// Writes down what happens in a group.
+/// An observer that records a group's events as text.
 #[derive(Clone, Debug, Default)]
 pub struct Transcript {
     lines: String,
-    /// Role and term of each member, and who belongs to the group by its log, as last written.
+    /// The last recorded role, term and configuration of each member.
     known: Vec<Option<(Role, Term, Configuration)>>,
     /// Whether heartbeats and their answers are written down as well.
     pub heartbeats: bool,
 }
 
 impl Transcript {
-    /// What was written since the last call.
+    /// Returns the text recorded since the last call.
     pub fn take(&mut self) -> String {
         std::mem::take(&mut self.lines)
     }

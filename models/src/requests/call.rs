@@ -27,88 +27,88 @@ use crate::support::table::Table;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
 pub(crate) use line::Queued;
 
-/// A call in flight: one customer's request, or one call of a task further down.
+/// A call in flight: a client's request, or a downstream call made by a task.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CallRecord {
     pub(crate) origin: Origin,
     pub(crate) site: SiteId,
     pub(crate) customer: Customer,
-    /// Where the customer is.
+    /// The client's region.
     pub(crate) home: RegionId,
-    /// Which server makes it, by a number above 0.
+    /// The calling replica's ID plus 1, or 0 if the caller is not a replica.
     pub(crate) caller: u32,
     pub(crate) from: Place,
     pub(crate) key: u64,
     pub(crate) deadline: Time,
     pub(crate) began: Time,
-    /// What all further chance in this call derives from.
+    /// The seed from which all randomness in this call derives.
     pub(crate) seed: RequestRng,
-    /// The customer's request that it is part of: the same for every attempt, whoever tries again.
+    /// The seed of the client request that this call is part of. It is the same across retries at any level.
     pub(crate) request: RequestRng,
-    /// What its policies and balancer draw from.
+    /// The random number generator of the call's policies and balancer.
     pub(crate) draws: RequestRng,
-    /// How many layers it has passed and not settled, those above a fork included.
+    /// The number of policy layers entered and not yet settled. For a fork, this includes the layers above it.
     pub(crate) open: u8,
-    /// The layers that are not its own: of a fork, those of the call that it belongs to.
+    /// For a fork, the number of outer layers that belong to the parent call. Otherwise 0.
     pub(crate) floor: u8,
-    /// How many forks its request has had; zero if it has none itself.
+    /// The number of forks that the original call has had, or 0 if this call has not forked.
     pub(crate) forks: u16,
-    /// Which of its service's upstreams it goes to.
+    /// The index of the service's upstream that the call goes to.
     pub(crate) upstream: u16,
-    /// Whether that was decided before.
+    /// Whether the traffic split has already assigned the call to a version.
     pub(crate) divided: bool,
-    /// What a release has to do with how its attempts fared.
+    /// How a release was involved in the call's attempts.
     pub(crate) blame: Blame,
     /// Attempts so far.
     pub(crate) attempts: u32,
     /// Where the last attempt was sent, if there was one.
     pub(crate) picked: Option<Picked>,
-    /// The backends it shall not be sent to again, if there are any.
+    /// The backends that further attempts must avoid, if any.
     pub(crate) tried: Option<ListId>,
     /// When the last attempt was sent.
     pub(crate) sent: Time,
     /// Whether the last attempt is still under way.
     pub(crate) in_flight: bool,
-    /// Whether it has not been sent yet, as all servers are full.
+    /// Whether the attempt is waiting in the proxy's queue for a replica.
     pub(crate) in_line: bool,
-    /// Whether the next one goes where the last one went.
+    /// Whether the next attempt goes to the same backend as the last.
     pub(crate) keeps_to: bool,
-    /// How sure the model is that answers it, up to `u8::MAX`; as sure as that if none says so.
+    /// The confidence of the inference model that responds, up to `u8::MAX`, which is also the default.
     pub(crate) confidence: u8,
-    /// Whether the trail in its slot is its own.
+    /// Whether the attribution trail in this slot belongs to this call, and not to an earlier one.
     pub(crate) has_trail: bool,
 }
 
-/// What a release has to do with how the attempts of a call have fared.
+/// How a release was involved in the attempts of a call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Blame {
-    /// Nothing.
+    /// No release was involved.
     #[default]
     None,
-    /// Pods came and went for it.
+    /// A release was adding or removing pods.
     Change,
-    /// The new version had one.
+    /// An attempt went to the new version.
     Canary,
 }
 
-/// Who waits for a call.
+/// The originator of a call, which receives its outcome.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Origin {
-    /// A customer.
+    /// A client of this workload.
     Workload(WorkloadId),
     /// A task, at this step.
     Task(TaskId, Position),
     /// The kubelet, which probes a pod.
     Probe(PodId, u8),
-    /// Nobody: it is a copy, for a version on trial.
+    /// A copy whose outcome is discarded, such as shadow traffic for a new version.
     Mirror,
     /// A component, which has chosen the replica. A local call does not cross the network.
     Component { component: ComponentId, to: ReplicaId, number: u32, is_local: bool },
-    /// This layer of another call, which has it under way more than once.
+    /// A policy layer of another call, which sent this one as a parallel attempt.
     Fork(CallId, u8),
 }
 
-/// What a policy keeps of a call, and the event that it waits for.
+/// A policy's state for one call, and its pending timer.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Layer {
     memo: CallState,
@@ -124,7 +124,7 @@ impl World {
         let states = &mut self.requests.layers[id.index() * self.requests.depth + from..];
         call.open = layer;
         for (SitePolicy { policy, habit }, state) in site.policies[from..].iter_mut().zip(states) {
-            // What a policy remembered of an earlier passage is over, where one further out tries again.
+            // Reset the layer's state, which may be left from before a retry by an outer layer.
             *state = Layer::default();
             let admitted = match *habit {
                 FastPathHint::None => {
@@ -192,7 +192,7 @@ impl World {
         let site = &self.requests.plan.sites[call.site];
         let service = &mut self.servers[site.service];
         let replica = if let Origin::Probe(pod, _) = call.origin {
-            // Nobody chooses where a probe goes.
+            // A probe goes directly to its pod, without load balancing.
             let Some(replica) = self.cluster.pod(pod).and_then(|pod| pod.replica) else {
                 return self.settle(cx, id, Outcome::NoBackend);
             };
@@ -284,7 +284,7 @@ impl World {
         let mut delay = SimDuration::ZERO;
         if let Transit::Drawn = transit {
             let Some(drawn) = self.network.delay(route, &mut seed) else {
-                // Given up by the transport: the caller learns of it as of an answer.
+                // The transport gives up on the message, which the caller receives as a `Lost` reply.
                 let lost = Event::Reply { call: id, attempt: call.attempts, outcome: Outcome::Lost };
                 cx.after(self.network.patience(route), lost);
                 return self.requests.note_delay(id, Kind::Network, self.network.patience(route));
@@ -425,15 +425,15 @@ impl World {
         self.finish_call(cx, id, Outcome::NoBackend);
     }
 
-    /// A wait between attempts is over.
+    /// Resumes a call at `layer` after a backoff or a rate-limit delay.
     pub(crate) fn resume(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8) {
         self.requests.layers[id.index() * self.requests.depth + usize::from(layer) - 1].timer = None;
         self.admit(cx, id, layer);
     }
 
-    /// A call is held no longer at this layer: it goes on, or ends so.
+    /// Releases a call held at `layer`. It proceeds, or fails with `refused` if that is given.
     pub(crate) fn free(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8, refused: Option<Outcome>) {
-        // It may have ended meanwhile, of its own accord.
+        // The call may have ended in the meantime.
         if self.requests.calls.get(id).is_none_or(|call| call.open != layer + 1) {
             return;
         }
@@ -447,7 +447,7 @@ impl World {
         }
     }
 
-    /// A policy wakes: it may end everything further in, or send the call once more.
+    /// Handles a policy's timer. The policy can end the call or send a parallel attempt.
     pub(crate) fn wake(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8) {
         let index = usize::from(layer);
         let call = &mut self.requests.calls[id];
@@ -498,7 +498,7 @@ impl World {
         }
     }
 
-    /// The caller has its answer.
+    /// Ends a call and delivers its outcome to its origin.
     fn finish_call(&mut self, cx: &mut Cx<'_, World>, id: CallId, outcome: Outcome) {
         let &CallRecord {
             site,
@@ -569,7 +569,7 @@ impl World {
 }
 
 impl CallRecord {
-    /// A call that begins now, of a customer without a number or a priority.
+    /// Creates a call that begins now, for an anonymous client without a priority.
     #[inline]
     pub(crate) fn new(origin: Origin, site: SiteId, from: Place, seed: RequestRng, now: Time) -> CallRecord {
         CallRecord {
@@ -623,7 +623,7 @@ impl CallRecord {
         self.seed.branch(self.attempts.into())
     }
 
-    /// Whether it still waits for this attempt.
+    /// Whether the call is still waiting for this attempt.
     #[inline]
     pub(crate) fn awaits(&self, attempt: u32) -> bool {
         self.in_flight && self.attempts == attempt
@@ -696,7 +696,7 @@ impl Requests {
         }
     }
 
-    /// Prepares for more calls in flight than ever before.
+    /// Grows the per-call tables by one slot, and halts the run if too many calls are in flight.
     #[cold]
     fn add_call_slot(&mut self, cx: &mut Cx<'_, World>) {
         let slots = self.calls.capacity() + 1;
@@ -731,7 +731,7 @@ pub(super) fn stop_timers(cx: &mut Cx<'_, World>, layers: &mut [Layer]) {
 }
 
 impl Requests {
-    /// A message arrives after this delay, as an attempt or as its answer.
+    /// Schedules the arrival of a request or response after `delay`.
     pub(crate) fn arrive_after(&mut self, cx: &mut Cx<'_, World>, message: Message, delay: SimDuration) {
         let Message { call: id, attempt, replica, route, seed, answer } = message;
         if let Some(outcome) = answer {
@@ -745,7 +745,8 @@ impl Requests {
         cx.after(delay, Event::Reach(task));
     }
 
-    /// Who makes a call; nobody that links know, if it is a probe or its server is gone.
+    /// The caller's end of the network link. `None` for probes, mirrors and components, or if the calling task has
+    /// ended.
     pub(crate) fn side_of(&self, id: CallId) -> Option<Side> {
         let call = &self.calls[id];
         match call.origin {

@@ -14,15 +14,15 @@ use crate::raft::group::{Host, Watch};
 use crate::raft::{Body, Input, Loss, Member, MemberId, Mutant, Output, Role};
 
 const PLANS: Plans = Plans { members: 5, faults: 20 };
-/// Shrinking tries harder, for so many trials, where more than so many faults are left.
+/// The trial budget of a second shrinking pass, and the fault count above which that pass tries more seeds.
 const HARDER: (u32, usize) = (1_500, 10);
 
 #[derive(Default)]
 struct States {
     coverage: Coverage,
-    /// Role, term and the term of the last entry of who takes a step, before it.
+    /// The member's role, term and last log term before the current step.
     before: [u64; 3],
-    /// The last term in which somebody led, and by member that in which it crashed last.
+    /// The latest term that had a leader, and the term in which each member last crashed.
     led: u64,
     crashed: [u64; PLANS.members],
 }
@@ -84,25 +84,25 @@ impl Watch for States {
     }
 }
 
-/// Who has watched a trial, or the rule that it broke.
+/// Runs a trial, and returns its observer or the name of the violated rule.
 fn attempt<W: Watch>(plan: &Plan, mutant: Mutant, watch: W) -> Result<W, &'static str> {
     match catch_unwind(AssertUnwindSafe(|| trial::run(plan, Some(mutant), watch))) {
         Ok((watch, Ok(_))) => Ok(watch),
         Ok((_, Err(violation))) => Err(violation.rule.label()),
-        // A member has noticed it by itself.
+        // One of the member's own assertions failed.
         Err(_) => Err("an assertion"),
     }
 }
 
 /// A trial that shows a bug.
 pub(super) struct Found {
-    /// How many it took.
+    /// The number of trials that the search needed.
     pub(super) trials: u64,
     pub(super) plan: Plan,
     pub(super) rule: &'static str,
 }
 
-/// Looks for a bug in so many trials at `most`.
+/// Searches for a bug in at most `max_trials` trials.
 pub(super) fn find(mutant: Mutant, seed: u64, is_guided: bool, most: u64) -> Option<Found> {
     let mut explorer = Explorer::new(Seed::new(seed));
     (1..=most).find_map(|trials| {
@@ -115,7 +115,7 @@ pub(super) fn find(mutant: Mutant, seed: u64, is_guided: bool, most: u64) -> Opt
     })
 }
 
-/// A small plan that breaks the same rule.
+/// Shrinks a failing plan to a small one that violates the same rule.
 pub(super) fn shrunk(found: &Found, mutant: Mutant) -> Plan {
     let breaks = |plan: &Plan| attempt(plan, mutant, ()) == Err(found.rule);
     let plan = shrink(found.plan.clone(), |plan| plan.simpler(1), |plan| Some(breaks(plan)));

@@ -16,7 +16,7 @@ use super::{Loss, Mutant};
 use hunt::Found;
 use plan::{Plan, Plans};
 
-/// A long trial of a group that may be large.
+/// A random plan with up to 7 members and 60 faults.
 fn drawn(seed: u64) -> Plan {
     Explorer::new(Seed::new(seed)).propose(&Plans { members: 7, faults: 60 })
 }
@@ -62,7 +62,7 @@ fn a_trial_can_be_repeated() {
     assert!(watched(7) == watched(7) && watched(7) != watched(8));
 }
 
-/// Everything that happens in the trial `SEED`, with the bug `MUTANT` if that is named.
+/// Prints the transcript of the trial `SEED`, with the bug `MUTANT` if that variable is set.
 #[test]
 #[ignore = "for people to read"]
 #[expect(clippy::print_stdout, reason = "its result is a transcript")]
@@ -72,7 +72,7 @@ fn show_a_trial() {
     println!("{}{result:?}", transcript.take());
 }
 
-/// The bug that the environment names, or all.
+/// The bug named by the `MUTANT` environment variable, or all bugs.
 fn named() -> impl Iterator<Item = Mutant> {
     let named = std::env::var("MUTANT").ok();
     Mutant::ALL.into_iter().filter(move |mutant| named.as_deref().is_none_or(|named| named == mutant.label()))
@@ -83,7 +83,7 @@ fn number(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |value| value.parse().expect("a whole number"))
 }
 
-/// A checker that finds nothing checks nothing, so each run of the tests hunts for one of the bugs.
+/// Every test run searches for one seeded bug, to prove that the checks can fail.
 #[test]
 fn a_canary_is_found_and_shrunk() {
     let found = hunt::find(Mutant::LocalRead, 0, true, 200).expect("one trial in a few shows it");
@@ -112,7 +112,7 @@ fn every_mutant_is_found() {
             found
         });
         let mut shrunk = guided.iter().chain(&random).map(|one| (hunt::shrunk(one, mutant), one.rule)).zip(1..);
-        // It is the bug that breaks the rule, and not the trial.
+        // The plan must pass without the bug, which shows that the bug causes the violation.
         let small = shrunk.find(|((plan, _), _)| plan.strikes.len() <= 10 && trial::run(plan, None, ()).1.is_ok());
         missed.extend(small.is_none().then_some(mutant.label()));
         let small =
@@ -123,7 +123,7 @@ fn every_mutant_is_found() {
     assert!(missed.is_empty(), "not found in {most} trials, or not shrunk to ten faults: {missed:?}");
 }
 
-/// Milliseconds without a leader after a quiet minute and a crash.
+/// The time without a leader, in milliseconds, when the leader crashes after ten idle seconds.
 fn failover_ms(rests: bool, seed: u64) -> f64 {
     let mut group =
         Group::new(&GroupSettings { rests, ..GroupSettings::default() }, Seed::new(seed), Checks::default());

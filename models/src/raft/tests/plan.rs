@@ -6,10 +6,10 @@
 use sim_core::search::{Space, fewer};
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
-/// After the last fault things stay as they are for so long, before all is mended.
+/// The time between the last injection and the clearing of all faults.
 const AFTERMATH: SimDuration = SimDuration::from_millis(500);
 
-/// What can go wrong, or be done.
+/// A fault or an operator action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
     Crash,
@@ -22,8 +22,7 @@ pub(super) enum Fault {
     Reconfigure,
     /// A crash just after the next election has begun: the moment at which most bugs show.
     Ambush,
-    /// The next leader reaches only some of the others, and not for long: so the logs of several terms end differently on few
-    /// members each.
+    /// The next leader reaches only some members and soon fails, so that the logs diverge across several terms.
     ShortReign,
 }
 
@@ -32,7 +31,7 @@ const FAULTS: [Fault; 10] = {
     [Crash, Partition, Cut, Heal, SlowDisk, Clock, Transfer, Reconfigure, Ambush, ShortReign]
 };
 
-/// One fault. Whom it hits, and how, follows from its own number, whichever others there are.
+/// One fault injection. Its target and parameters derive from its own seed, independently of other injections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Strike {
     pub(super) at: Time,
@@ -40,29 +39,29 @@ pub(super) struct Strike {
     pub(super) number: u64,
 }
 
-/// A trial.
+/// The inputs that determine a trial.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Plan {
-    /// What the group's settings derive from.
+    /// The seed for the group's settings.
     pub(super) settings: u64,
-    /// And what its clients, timers and messages do.
+    /// The seed for clients, timers and messages.
     pub(super) seed: u64,
     pub(super) members: usize,
     pub(super) voters: usize,
-    /// In order.
+    /// The fault injections, in time order.
     pub(super) strikes: Vec<Strike>,
-    /// When all is mended.
+    /// The time at which all faults are cleared.
     pub(super) calm: Time,
 }
 
-/// All plans with so many members and faults at most.
+/// The space of plans, given by the maximum numbers of members and faults.
 pub(super) struct Plans {
     pub(super) members: usize,
     pub(super) faults: usize,
 }
 
 impl Plans {
-    /// `plan` with more faults `from` then on, of a new mix and at a new pace.
+    /// Extends `plan` with faults from time `from` on, using a new random mix and rate.
     fn continued(&self, mut plan: Plan, from: Time, mut mix: Vec<Fault>, draws: &mut RequestRng) -> Plan {
         mix.extend((0..=draws.below(5)).map(|_| FAULTS[draws.below(FAULTS.len())]));
         let every = SimDuration::from_millis([30, 120, 300][draws.below(3)]);
@@ -87,11 +86,12 @@ impl Space for Plans {
         self.continued(plan, from, vec![Fault::Heal], draws)
     }
 
-    /// The very same until that moment, or shortly before; then more of what has led there, and something else.
+    /// Keeps the plan up to `moment` or shortly before, then continues with its recent kinds of fault and some new
+    /// ones.
     fn vary(&self, plan: &Plan, moment: Time, draws: &mut RequestRng) -> Plan {
         let back = SimDuration::from_millis([0, 20, 200][draws.below(3)]).scale(draws.unit());
         let from = Time::ZERO + moment.since(Time::ZERO).saturating_sub(back);
-        // Room for one more at least.
+        // Drop at least the last injection, to leave room for a new one.
         let from = from.min(plan.strikes.last().map_or(Time::MAX, |last| last.at));
         let strikes: Vec<Strike> = plan.strikes.iter().copied().take_while(|strike| strike.at < from).collect();
         let mix = strikes.iter().rev().take(6).map(|strike| strike.fault).chain([Fault::Heal]).collect();
@@ -100,8 +100,8 @@ impl Space for Plans {
 }
 
 impl Plan {
-    /// Plans with fewer faults or members. Without one fault all that follows happens at other moments, and a race may go the
-    /// other way: so each is there with so many `seeds`.
+    /// Returns plans with fewer faults or members. Removing a fault shifts later events and can change the result of a
+    /// race, so each plan is returned with `seeds` different seeds.
     pub(super) fn simpler(&self, seeds: u64) -> Vec<Plan> {
         let mut plans: Vec<Plan> =
             fewer(&self.strikes).into_iter().map(|strikes| Plan { strikes, ..self.clone() }).collect();

@@ -28,7 +28,7 @@ pub(super) fn play(script: &str) -> String {
     played.transcript
 }
 
-/// `voters=3 learners=1 pre_vote check_quorum lease batch=2 in_flight=1 trailing=0 sync=1ms`
+/// Builds a group from options such as `voters=3 learners=1 pre_vote check_quorum lease batch=2 in_flight=1`.
 fn group(words: &str) -> Group<Transcript> {
     let mut settings = GroupSettings {
         members: 3,
@@ -78,7 +78,7 @@ impl Script {
             "group" => self.group = group(rest),
             "run" => self.run(rest.parse().expect("a duration")),
             "elect" => self.elect(),
-            // The same, when everybody knows by now how it goes.
+            // Like `elect`, but leaves the election out of the transcript.
             "ready" => {
                 self.elect();
                 self.group.watch_mut().take();
@@ -151,7 +151,7 @@ impl Script {
         })
     }
 
-    /// What one would see who asked each member.
+    /// Appends the state of each member to the transcript.
     fn show(&mut self) {
         let mut shown = String::new();
         for host in self.group.hosts() {

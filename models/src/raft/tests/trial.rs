@@ -16,11 +16,11 @@ use crate::raft::{Input, Loss, MemberId, Members, Mutant, Output, Payload, Reads
 
 const KEYS: usize = 3;
 const CLIENTS: usize = 5;
-/// Somebody saves its state at least so often.
+/// The maximum time between snapshots, each taken by a random member.
 const SAVES_EVERY: SimDuration = SimDuration::from_millis(100);
-/// How soon it is noticed that somebody leads.
+/// The interval at which the trial polls for a new term or leader.
 const LOOKS_EVERY: SimDuration = SimDuration::from_micros(500);
-/// How many of the longest election timeouts the group has to recover in.
+/// The time allowed for recovery, in multiples of the maximum election timeout.
 const PATIENCE: u64 = 20;
 
 /// The value that each key has: the number of the operation that wrote it, or 0.
@@ -32,27 +32,27 @@ enum What {
     Read(u64),
 }
 
-/// What happens from outside.
+/// An event that the test schedules.
 #[derive(Clone, Copy, Debug)]
 enum Event {
-    /// A client begins its next operation; if it still waits for this one, it gives up on it.
+    /// A client starts its next operation, and abandons the operation `waits_for` if that is still pending.
     Client {
         client: usize,
         waits_for: u64,
     },
     Save,
     Restart(MemberId),
-    /// An ambush is sprung.
+    /// A member crashes during an election.
     Ambush(RequestRng),
-    /// The reign of this leader is over.
+    /// This leader crashes or is isolated.
     Overthrow(MemberId, RequestRng),
 }
 
-/// An operation under way.
+/// A client operation in flight.
 struct Open {
     client: usize,
     key: usize,
-    /// Who was asked.
+    /// The member that received the operation.
     at: MemberId,
     called: u64,
     is_write: bool,
@@ -62,27 +62,28 @@ struct Trial<W> {
     group: Group<(Checks, W)>,
     draws: RequestRng,
     agenda: BTreeMap<(Time, u64), Event>,
-    /// Grows with everything that happens.
+    /// A logical clock that orders events, calls and responses.
     stamp: u64,
     open: BTreeMap<u64, Open>,
     history: [Vec<Operation<What>>; KEYS],
-    /// What each member has applied, and up to where.
+    /// The state and applied index of each member.
     states: Vec<(State, u64)>,
     /// Snapshots, by their numbers.
     saved: Vec<State>,
     answered: usize,
     /// Whether all faults are over.
     is_calm: bool,
-    /// The faults that are to come, and those that wait for an election or a leader.
+    /// The future injections, and those that are waiting for an election or a new leader.
     strikes: VecDeque<Strike>,
     waiting: Vec<Strike>,
-    /// The last term that anybody had reached, and the last whose reign was made short.
+    /// The highest term of any member, and the last term whose leader was made to fail early.
     terms: (u64, u64),
-    /// Whom each client asked last.
+    /// The member that each client called last.
     asked: [MemberId; CLIENTS],
 }
 
-/// Runs a trial with a bug or without, and somebody who watches.
+/// Runs a trial, optionally with a seeded bug. Returns the observer, and the number of completed operations or a
+/// violation.
 pub(super) fn run<W: Watch>(plan: &Plan, mutant: Option<Mutant>, watch: W) -> (W, Result<usize, Violation>) {
     let settings = settings(plan, mutant);
     settings.raft.check().expect("the settings make sense");
@@ -113,7 +114,7 @@ fn settings(plan: &Plan, mutant: Option<Mutant>) -> GroupSettings {
     let mut draws = RequestRng::new(plan.settings);
     let shortest = SimDuration::from_millis(40 + draws.below(60) as u64);
     let check_quorum = draws.chance(0.5);
-    // Clocks differ by a tenth at most, so two thirds of the time that followers wait are safe.
+    // Clock rates differ by at most 10%, so a lease of two thirds of the election timeout is safe.
     let has_lease = check_quorum && draws.chance(0.5);
     let reads = if has_lease { Reads::Lease(shortest.scale(0.66)) } else { Reads::Confirmed };
     let delay_max = [500, 2_000, 8_000][draws.below(3)];
@@ -122,7 +123,7 @@ fn settings(plan: &Plan, mutant: Option<Mutant>) -> GroupSettings {
         members: plan.members,
         voters: plan.voters,
         raft: Settings {
-            // Close together, two often stand at the same time.
+            // A narrow range often makes two members campaign at the same time.
             election_timeout: (shortest, shortest + [SimDuration::from_millis(30), shortest][draws.below(2)]),
             heartbeat: shortest / 4,
             pre_vote: draws.chance(0.5),
@@ -147,7 +148,7 @@ fn settings(plan: &Plan, mutant: Option<Mutant>) -> GroupSettings {
     }
 }
 
-/// Most messages take up to `usual`; of those that are `late`, each may arrive in another reign.
+/// Most messages take up to `usual`. The fraction `late` takes long enough to arrive in a later term.
 fn delay(usual: SimDuration, late: f64) -> Distribution {
     let uniform = |high| Distribution::Uniform { low: SimDuration::from_micros(50), high };
     Distribution::Mixture(vec![(1.0 - late, uniform(usual)), (late, uniform(SimDuration::from_millis(400)))])
@@ -158,11 +159,11 @@ impl<W: Watch> Trial<W> {
         self.run_until(calm)?;
         self.mend();
         self.run_until(calm + patience / 2)?;
-        // A change of members that was taken back may have left somebody outside.
+        // A reverted membership change may have left a member stopped that belongs to the group.
         self.retire();
         self.run_until(calm + patience)?;
         if self.check_service().is_err() {
-            // Without pre-vote, two who need each other's votes may stand at the same time again and again.
+            // Without pre-vote, split votes can repeat many times, so allow longer.
             self.run_until(calm + patience * 5)?;
             self.check_service()?;
         }
@@ -222,7 +223,7 @@ impl<W: Watch> Trial<W> {
         }
     }
 
-    /// Lets a fault strike that has waited for an election, or for a leader.
+    /// Injects the faults that were waiting for an election or a new leader.
     fn look(&mut self) {
         let term = self.group.hosts().iter().map(|host| host.member().term()).max().unwrap_or(0);
         if std::mem::replace(&mut self.terms.0, term) < term
@@ -242,13 +243,13 @@ impl<W: Watch> Trial<W> {
         }
     }
 
-    /// The chance of the first fault of this kind that waits, which then waits no longer.
+    /// Removes the first waiting injection of this kind, and returns its random number generator.
     fn take(&mut self, fault: Fault) -> Option<RequestRng> {
         let first = self.waiting.iter().position(|strike| strike.fault == fault)?;
         Some(RequestRng::new(self.waiting.remove(first).number))
     }
 
-    /// A leader dies, or nobody hears it any more.
+    /// Crashes a leader, or drops all its outgoing messages.
     fn overthrow(&mut self, id: MemberId, draws: &mut RequestRng) {
         if draws.chance(0.8) {
             self.group.heal();
@@ -259,7 +260,7 @@ impl<W: Watch> Trial<W> {
         }
     }
 
-    /// What a member's owner does.
+    /// Handles a member's output as its owner.
     fn serve(&mut self, id: MemberId, output: Output) {
         match output {
             Output::Apply(index) => self.apply(id, index),
@@ -309,18 +310,18 @@ impl<W: Watch> Trial<W> {
     fn ask(&mut self, client: usize, waits_for: u64) {
         if waits_for > 0 {
             match self.open.remove(&waits_for) {
-                // It may still happen.
+                // The write may still take effect.
                 Some(Open { key, called, is_write: true, .. }) => {
                     self.history[key].push(Operation { called, answered: u64::MAX, what: What::Write(waits_for) });
                 }
                 Some(_) => {}
-                // It went on long ago.
+                // The operation has already ended, so this timeout is stale.
                 None => return,
             }
         }
         self.stamp += 1;
         let (number, called) = (self.stamp, self.stamp);
-        // Who leads, whoever led when the client asked last, or anybody.
+        // Call a random member, the same member as last time, or the current leader.
         let at = match (self.draws.below(5), self.group.leader()) {
             (0, _) | (_, None) => self.anybody(),
             (1 | 2, _) => self.asked[client],
@@ -337,7 +338,7 @@ impl<W: Watch> Trial<W> {
         self.agenda.insert((at, number), Event::Client { client, waits_for: number });
     }
 
-    /// How long clients rest at most. Once the group is whole, a few operations show that it serves.
+    /// The maximum client think time. It is longer after the faults are cleared, when a few operations are enough.
     fn pause(&self) -> SimDuration {
         SimDuration::from_millis(if self.is_calm { 100 } else { 10 })
     }
@@ -346,7 +347,7 @@ impl<W: Watch> Trial<W> {
         MemberId(self.draws.below(self.group.hosts().len()) as u8)
     }
 
-    /// Somebody for whom trouble tells: often the leader.
+    /// Picks the target of a fault, with a bias towards the leader.
     fn somebody(&self, draws: &mut RequestRng) -> MemberId {
         let anybody = MemberId(draws.below(self.group.hosts().len()) as u8);
         draws.chance(0.4).then(|| self.group.leader()).flatten().unwrap_or(anybody)
@@ -425,7 +426,7 @@ impl<W: Watch> Trial<W> {
         self.retire();
     }
 
-    /// Switches on who belongs to the group, and off who no longer does: without pre-vote it would disturb the others for ever.
+    /// Starts the current members and stops the removed ones, which would keep disrupting elections without pre-vote.
     fn retire(&mut self) {
         let latest = self
             .group
@@ -442,7 +443,7 @@ impl<W: Watch> Trial<W> {
         }
     }
 
-    /// Somebody leads, and everybody has what it has but for the last moments.
+    /// Checks liveness: there is a leader, it commits entries, and all members have nearly caught up.
     fn check_service(&mut self) -> Result<(), Violation> {
         let now = self.group.now();
         let complain = |what: String| Err(Violation { rule: Rule::Liveness, at: now, what });
@@ -476,7 +477,7 @@ impl<W: Watch> Trial<W> {
                 What::Write(written) => Some(*written),
                 What::Read(read) => (read == value).then_some(*value),
             };
-            // A write that nobody has answered nor read may as well have come last.
+            // A write that was neither acknowledged nor read can be ordered last, so drop it.
             let read: BTreeSet<u64> = history
                 .iter()
                 .filter_map(|operation| match operation.what {

@@ -13,13 +13,13 @@ use crate::policy::{Settle, To};
 use crate::requests::Requests;
 use crate::world::{Due, Fact, World};
 
-/// Attempts of the first fork are numbered from here on, of the second from twice this: each has its own chance.
+/// The attempts of fork n are numbered from n times this value, so that each has its own random stream.
 const ATTEMPTS: u32 = 1 << 16;
-/// Keeps the chance of forks apart from that of attempts.
+/// Separates the random streams of forks from those of attempts.
 const FORKS: u64 = 1 << 33;
 
 impl Requests {
-    /// Whether a task is an attempt that was called off, and whose server has not begun with it: then it is no more.
+    /// Removes a task that has not started if its attempt was cancelled. Returns whether it was removed.
     #[inline(always)]
     pub(crate) fn drop_called_off(&mut self, id: TaskId) -> bool {
         let is_off = !self.called_off.is_empty() && {
@@ -34,14 +34,14 @@ impl Requests {
 }
 
 impl World {
-    /// Sends a call down once more from below this layer, beside what is under way.
+    /// Sends a parallel attempt of a call through the layers below `layer`.
     #[cold]
     pub(super) fn fork(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8, elsewhere: bool) {
         let requests = &mut self.requests;
         let mut call = requests.calls[id];
         let policies = &requests.plan.sites[call.site].policies;
         let layers = id.index() * requests.depth;
-        // What layers further in have made of its deadline is theirs: the outermost of them knows how it was before.
+        // Restore the deadline from before the inner layers changed it. The outermost such layer has saved it.
         let mut inner = usize::from(layer) + 1..usize::from(call.open);
         let before = inner.find_map(|at| policies[at].policy.deadline_before(&requests.layers[layers + at].memo));
         call.deadline = before.unwrap_or(call.deadline);
@@ -52,7 +52,7 @@ impl World {
         for backend in requests.tried.get(call.tried).to_vec().into_iter().chain(has_it) {
             requests.tried.push(&mut tried, backend);
         }
-        // Counted over the whole request: each fork has chance of its own, whoever sent it.
+        // Number forks on the original call, so that nested forks also get distinct random streams.
         let mut first = id;
         while let Origin::Fork(call, _) = requests.calls[first].origin {
             first = call;
@@ -82,7 +82,7 @@ impl World {
         self.agenda.push_back(Due::Admit(fork, layer + 1));
     }
 
-    /// A fork has ended by itself: the layer that sent it decides what that means for its call.
+    /// Passes the outcome of a fork to the layer that sent it, which decides how the call continues.
     #[cold]
     pub(super) fn fork_ended(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8, outcome: Outcome, blame: Blame) {
         let detail = self.requests.details.take_from_fork(outcome);
@@ -105,8 +105,8 @@ impl World {
         }
     }
 
-    /// Ends what is under way below a layer: the open ones further in settle, innermost first, and the balancer learns
-    /// that the attempt ended so.
+    /// Cancels the open layers from `layer` inwards, innermost first, and reports `outcome` to the balancer for the
+    /// attempt in flight.
     pub(super) fn close(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8, outcome: Outcome) {
         let requests = &mut self.requests;
         let call = &mut requests.calls[id];
@@ -140,7 +140,7 @@ impl World {
     #[cold]
     pub(super) fn end_forks(&mut self, cx: &mut Cx<'_, World>, id: CallId, layer: u8) {
         let calls = &self.requests.calls;
-        // Those that ended before are no more.
+        // Skip the forks that have already ended.
         let forks = self.requests.forks.remove(&id).into_iter().flatten().filter(|fork| calls.get(*fork).is_some());
         let (over, left): (Vec<CallId>, Vec<CallId>) = forks.partition(|fork| calls[*fork].floor > layer);
         for fork in over {

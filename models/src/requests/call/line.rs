@@ -15,7 +15,7 @@ use crate::world::{Due, Event, Fact, World};
 pub(crate) struct Queued {
     call: CallId,
     attempt: u32,
-    /// The only one that will do, if any will not.
+    /// The backend that the attempt must use, or `None` for any.
     waits_for: Option<BackendId>,
     until: Time,
     gives_up: EventHandle,
@@ -39,7 +39,7 @@ impl World {
         self.requests.note_wait(cx.now, id, Kind::Queue);
     }
 
-    /// Nobody waits for an attempt any more; the proxy sends it on all the same, and it keeps its place until the server is done.
+    /// Abandons an attempt. The proxy still forwards it, and it holds its slot until the replica has finished.
     #[cold]
     pub(super) fn abandon(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         let call = &mut self.requests.calls[id];
@@ -73,7 +73,7 @@ impl World {
         }
     }
 
-    /// An attempt is over that nobody has waited for: its server has room for another.
+    /// Handles the end of a cancelled or abandoned attempt, and frees any slot that it held.
     pub(crate) fn forget_attempt(&mut self, now: Time, call: CallId, attempt: u32) {
         if self.requests.called_off.is_empty() && self.requests.abandoned.is_empty() {
             return;
@@ -102,7 +102,7 @@ impl World {
         });
     }
 
-    /// An attempt in line looks for a server anew, if it is still there.
+    /// Selects a new backend for an attempt, if it is still queued.
     pub(crate) fn reassign(&mut self, cx: &mut Cx<'_, World>, id: CallId, attempt: u32) {
         if self.requests.calls.get(id).is_some_and(|call| call.awaits(attempt) && call.in_line) {
             self.end_attempt(cx, id, Outcome::Cancelled);
@@ -137,7 +137,7 @@ impl World {
         cx.emit(Fact::Sent { service: service_id, call: queued.call });
         self.requests.note_going_on(cx.now, queued.call);
         self.dispatch_on_channel(cx, queued.call, replica);
-        // There may be room for more, as after a start.
+        // The replica may have more free slots, for example if it has just started.
         self.agenda.push_back(Due::ServeLine(replica));
     }
 }

@@ -11,7 +11,7 @@ use crate::requests::setback::Repeat;
 use crate::world::{Due, Fact, World};
 
 impl World {
-    /// Finds out which upstream an attempt goes to, and its backend if the balancer there has no say.
+    /// Selects the upstream for an attempt. Also returns the backend if routing determines it instead of the balancer.
     pub(crate) fn find_upstream(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> Option<BackendId> {
         let call = &self.requests[id];
         if let Origin::Probe(..) | Origin::Mirror | Origin::Component { .. } = call.origin {

@@ -18,7 +18,7 @@ use crate::world::Fact;
 /// The result of selecting an address for one request.
 enum Pick {
     Ready(Address),
-    /// No connection is established, but one is opening. It is held up by this.
+    /// No connection is established, but one is opening. The error is the reason for the delay.
     Pending(ConnectError),
     Failed(ConnectError),
     /// The client is a proxy at its `worker_connections`.
