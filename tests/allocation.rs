@@ -16,11 +16,11 @@ use scenarios::measure::Measure;
 use scenarios::text::Source;
 use sim_core::{Seed, Sim, SimDuration, Time};
 
-/// The rush, and a quiet time in which the ends of calls find their least latencies too.
+/// The length of the load spike, plus a quiet period in which histograms also see their lowest latencies.
 const RUSH: SimDuration = SimDuration::from_secs(60);
 
-/// A shop and its stock behind the same balancer, with everything that can surround a call, over a
-/// network that delays and loses; one server of the stock is down and the others fail now and then.
+/// A shop and its stock service with the same balancer, all call policies, and a network with delay and loss. One stock
+/// server is down, and the others fail occasionally.
 fn shop(balancer: &str, discipline: &str, sample_every: &str) -> String {
     format!(
         r#"Scenario(
@@ -62,7 +62,7 @@ fn shop(balancer: &str, discipline: &str, sample_every: &str) -> String {
     )
 }
 
-/// The shop after its rush.
+/// Simulates the scenario until the load spike is over.
 fn after_rush(text: &str) -> Sim<World, Measure> {
     let loaded = match scenarios::parse(&Source::new("shop", text), Path::new("")) {
         Ok(loaded) => loaded,
@@ -76,15 +76,14 @@ fn after_rush(text: &str) -> Sim<World, Measure> {
     sim
 }
 
-/// Runs for `span` more: how many requests came, and what was allocated.
+/// Continues for `span`, and returns the number of requests and the allocations in that time.
 fn go_on(sim: &mut Sim<World, Measure>, span: SimDuration) -> (u64, AllocationInfo) {
     let (before, end) = (sim.world().requests(), sim.now() + span);
     let info = measure(|| sim.run_until(end));
     (sim.world().requests() - before, info)
 }
 
-/// Runs the shop for `span` after its rush, with at least a thousand requests each two seconds: how
-/// often it allocates.
+/// The number of allocations in the `span` after the spike, at a load of at least 500 req/s.
 fn allocations(balancer: &str, discipline: &str, span: SimDuration) -> u64 {
     let mut sim = after_rush(&shop(balancer, discipline, "1h"));
     let (requests, info) = go_on(&mut sim, span);
@@ -121,7 +120,8 @@ fn no_balancer_allocates_for_a_request() {
         "Geographic()",
         "Tiers([(split: Region, balancer: RoundRobin()), (balancer: LeastConnections())])",
     ] {
-        // In ten thousand requests: a list of the idle, say, may still become longer than ever before.
+        // Allow a few allocations per 10,000 requests, because a list, such as that of idle servers, can reach a new
+        // maximum.
         let count = allocations(balancer, "Fifo", SimDuration::from_secs(20));
         assert!(count <= 3, "{balancer} allocates {count} times");
     }
@@ -131,8 +131,8 @@ fn no_balancer_allocates_for_a_request() {
 fn memory_grows_by_the_rows_of_the_series_alone() {
     let mut sim = after_rush(&shop("PowerOfChoices(choices: 2)", "Fifo", "100ms"));
     let (_, info) = go_on(&mut sim, SimDuration::from_secs(100));
-    // Two workloads, two regions, two services and the whole keep a row each; so do three gauges of
-    // two services. A row is less than 100 bytes, and a list that grows may have doubled.
+    // Each sample adds a row for two workloads, two regions, two services and the run, and for three gauges of two
+    // services. A row is less than 100 bytes, and a vector's capacity may have doubled.
     let rows = (100 * 10) * (7 + 6);
     assert!(info.bytes_current > 0 && info.bytes_current < 2 * 100 * rows, "{info:?}");
 }

@@ -71,7 +71,7 @@ pub(crate) fn durability(args: &DurabilityArgs, console: &Console) -> anyhow::Re
         object.insert("nines".to_owned(), json!(nines));
         object.insert("mean_years_to_loss".to_owned(), json!(years));
         object.insert("down_seconds_a_year".to_owned(), json!(down));
-        // Theory promises more than these say.
+        // The values that were capped. The model's own results are even better.
         let bounds = [
             ("loss_within_a_year", loss == chance_min),
             ("mean_years_to_loss", years == years_max),
@@ -104,12 +104,12 @@ fn power_of_ten(exponent: u32) -> f64 {
     (0..exponent).fold(1.0, |power, _| power * 10.0)
 }
 
-/// Ends with what is wrong with the command line, as for every other mistake in it.
+/// Exits with a usage error, as clap does for any other invalid argument.
 fn wrong(message: &str) -> ! {
     Cli::command().error(ErrorKind::ValueValidation, message).exit()
 }
 
-/// A number in two digits: 42, 150 thousand, 1.2 million.
+/// Formats a number with two significant digits: 42, 150 thousand, 1.2 million.
 fn rounded(value: f64) -> String {
     let value: f64 = format!("{value:.1e}").parse().expect("what was written as a number is one");
     if value >= 1e15 {

@@ -118,7 +118,7 @@ fn unknown(name: &str, known: &[String]) -> anyhow::Error {
     }
 }
 
-/// The heading of a group: of an enum always, and of any other group if it has to be told from others.
+/// The heading of a group. An enum always has one, and other groups only if several are shown.
 fn heading(Group { title, about, .. }: &Group, has_others: bool, width: usize) -> Option<String> {
     let about = if about.is_empty() { String::new() } else { wrapped(about, width, 0) };
     (has_others || !about.is_empty()).then(|| format!("== {title} ==\n{about}"))

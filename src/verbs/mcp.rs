@@ -56,13 +56,13 @@ pub(crate) fn mcp(args: &McpArgs, console: &Console) -> anyhow::Result<Exit> {
     Ok(Exit::Pass)
 }
 
-/// From here on this process and those that it starts write to `folder` only.
+/// Restricts this process and its children to writing inside `folder`.
 #[cfg(target_os = "linux")]
 fn confine(folder: &std::path::Path) -> anyhow::Result<()> {
     use landlock::{ABI, AccessFs, Ruleset, RulesetAttr, RulesetCreatedAttr, path_beneath_rules};
     let writing = AccessFs::from_write(ABI::V3);
     let rules = path_beneath_rules([folder, "/dev/null".as_ref()], writing);
-    // An old kernel knows less of it, or nothing.
+    // This is best effort: older kernels support only part of Landlock, or none.
     Ruleset::default().handle_access(writing)?.create()?.add_rules(rules)?.restrict_self()?;
     Ok(())
 }
@@ -72,7 +72,7 @@ fn confine(_: &std::path::Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Serves one assistant.
+/// The MCP server for one client.
 struct Assistant {
     program: PathBuf,
     folder: PathBuf,
@@ -120,7 +120,7 @@ impl ServerHandler for Assistant {
 }
 
 impl Assistant {
-    /// What the program says to these words, and whether it did what it was asked for.
+    /// Runs gameday with the given arguments. Returns its output, and whether it completed, even with a failed check.
     async fn run(&self, words: &[OsString], context: &RequestContext<RoleServer>) -> anyhow::Result<(String, bool)> {
         let mut child = Command::new(&self.program)
             .args(["--color", "never"])

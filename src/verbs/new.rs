@@ -14,7 +14,7 @@ use crate::console::Console;
 use crate::exit::Exit;
 use crate::stored::data;
 
-/// Every template: its name, what it shows, its text.
+/// The name, description and text of each template.
 const TEMPLATES: &[(&str, &str, &str)] = &[
     ("hello", "one service and one workload", include_str!("../templates/hello.ron")),
     ("cluster", "a Kubernetes cluster with an autoscaler and a zone failure", include_str!("../templates/cluster.ron")),

@@ -50,7 +50,7 @@ pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
                 session.restart();
                 Err(failure.into())
             });
-        // A page that was closed meanwhile needs none.
+        // Sending fails if the page has been closed, which is harmless.
         let _ = reply.send(answer.unwrap_or_else(|error| json!({ "error": format!("{error:#}") })));
     }
     anyhow::bail!("the HTTP server stopped unexpectedly")
@@ -105,7 +105,7 @@ fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
     ))
 }
 
-/// Writes a scenario under a name that no file has, beside the `original`: there it finds the files that it names.
+/// Saves a scenario under an unused name beside the `original`, so that its relative paths still work.
 fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
     if scenarios::built_in::provides(&original.to_string_lossy()) {
         // The session used a local data file wherever there was one.

@@ -51,7 +51,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     // Read now, because they may be edited during a long run.
     let data = data::read(&args.file, &loaded)?;
     let stop = interrupt::listen()?;
-    // Before the run, which may take long: what cannot be written then is known now.
+    // Check the output paths first, so that a long run does not end in a write error.
     let place = args.out.clone().unwrap_or_else(|| default_place(&args.file));
     let folder = Folder::begin(&place, Kind::Run)?;
     ci::check(args, &place)?;
@@ -248,7 +248,7 @@ pub(super) fn simulate(
     Ok(run)
 }
 
-/// Tries the system by the principles of resilience; nothing if that was interrupted, which is said.
+/// Runs the resilience scorecard. If it does not complete, prints a note and returns no scores.
 fn score(
     loaded: &Loaded,
     run: &Run,
@@ -266,7 +266,7 @@ fn score(
     Ok(scores.unwrap_or_default())
 }
 
-/// The command that yields the same figures again.
+/// The command that reproduces this run.
 fn command(args: &RunArgs) -> String {
     command::command(slice::from_ref(&args.file))
 }

@@ -163,12 +163,13 @@ fn remembered(kept: &Value, place: &Path) -> anyhow::Result<Vec<Vec<ScheduledFau
     })
 }
 
-/// Writes the folder, and the finding into it.
+/// Writes the results folder, including the finding's scenario file.
 fn keep(cells: Cells, told: &mut SearchReport<'_>, args: &SearchArgs) -> anyhow::Result<()> {
     let _turn = cells.take_turn()?;
     let mut folder = cells.folder;
     let (place, finding) = (folder.place().to_owned(), told.outcome.finding.as_ref());
-    // One that missed its goal with no run left to confirm it is not to be looked for again.
+    // Remember a schedule that violated its goal when no runs were left to confirm it, so that the next search tries it
+    // first.
     let suspect =
         told.outcome.closest.iter().filter(|(.., measured)| finding.is_none() && measured.is_clearly_missed());
     let known = suspect
@@ -215,7 +216,7 @@ fn body(text: &str) -> String {
     text.split_inclusive('\n').skip_while(|line| line.trim().is_empty() || line.starts_with("//")).collect()
 }
 
-/// The finding as a file: what is known of it, then the scenario.
+/// The text of a finding's file: its analysis as a comment, followed by the scenario.
 fn scenario(told: &SearchReport<'_>, finding: &Finding, args: &SearchArgs) -> String {
     let command = command::command(std::slice::from_ref(&args.file));
     let opening = format!("Found by: {command}\n\n{}", told.account.text(116));

@@ -23,7 +23,7 @@ pub(crate) fn snapshot(args: &SnapshotArgs, console: &Console) -> anyhow::Result
         match one(file, args, console, stop)? {
             Exit::Pass => {}
             Exit::Interrupted => return Ok(Exit::Interrupted),
-            // The first thing that is wrong tells; a mistake in a file more than a difference.
+            // An invalid scenario takes precedence over a difference in the exit code.
             worse if exit != Exit::Invalid => exit = worse,
             _ => {}
         }
@@ -105,7 +105,7 @@ fn told(
     Ok((comparison.holds(), text.trim_end().to_owned()))
 }
 
-/// `snapshots/` beside the scenario, and its name.
+/// The path of a scenario's snapshot: `snapshots/NAME.snap` beside the scenario.
 fn place(file: &str) -> PathBuf {
     let file = Path::new(file);
     let mut name = file.file_stem().unwrap_or_default().to_owned();
@@ -113,7 +113,7 @@ fn place(file: &str) -> PathBuf {
     file.with_file_name("snapshots").join(name)
 }
 
-/// Writes a file so that it is there whole or not at all.
+/// Writes a file atomically.
 fn write(place: &Path, text: &str) -> std::io::Result<()> {
     if let Some(folder) = place.parent() {
         fs::create_dir_all(folder)?;

@@ -59,7 +59,7 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
     }
 }
 
-/// The study that file and options ask for.
+/// Builds the study from the file and the command-line options.
 fn request(args: &SweepArgs) -> Result<Request, scenarios::text::Diagnostics> {
     let mut request = Request::read(&args.file)?;
     request.set.extend(args.overrides.set.iter().cloned());

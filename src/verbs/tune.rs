@@ -83,7 +83,7 @@ fn request(args: &TuneArgs) -> Result<Request, scenarios::text::Diagnostics> {
     Ok(request)
 }
 
-/// The best, and how it was found.
+/// Describes the best candidate and the rounds that found it.
 fn answer(tuned: &Tuned, plan: &scenarios::study::Plan, search: &Search) -> String {
     let mut text = String::from("\n");
     let rounds: Vec<String> = tuned.rounds.iter().map(|(points, runs)| format!("{points} × {runs}")).collect();

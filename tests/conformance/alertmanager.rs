@@ -13,9 +13,9 @@ use crate::balance::each;
 use crate::case::Case;
 use crate::json::{Plain, parameters, parameters_except, read};
 
-/// Seconds that a recorded time may be off.
+/// The allowed difference from a recorded time, in seconds.
 const TOLERANCE: f64 = 0.01;
-/// When scenarios begin: some alerts are older than that.
+/// The start time of each scenario. It is not zero, because some alerts started earlier.
 const START: Time = Time::from_nanos(86_400_000_000_000);
 
 pub(crate) fn alertmanager(file: &str) -> Vec<Case> {
@@ -37,7 +37,7 @@ fn route(input: &Value, expected: &Value) -> Result<(), String> {
     crate::json::expect(expected, "receivers", config.receivers_of(&labels))
 }
 
-/// Reads what would be a file; JSON is YAML as well.
+/// Parses a configuration given as JSON, which is valid YAML.
 fn config(file: &Value) -> Result<Config, String> {
     file.to_string().parse().map_err(|problem: Problem| problem.to_string())
 }
@@ -151,12 +151,12 @@ impl Scenario {
     }
 }
 
-/// Matchers that want just these labels.
+/// Equality matchers for these labels.
 fn exactly(labels: &Labels) -> Vec<String> {
     labels.iter().map(|(name, value)| format!("{name}={value:?}")).collect()
 }
 
-/// The same messages at the same times, in any order at one time.
+/// Checks that the same notifications were sent at the same times. Simultaneous ones may be in any order.
 fn same(said: &[Notification], expected: &[Expected]) -> Result<(), String> {
     let mut open: Vec<&Expected> = expected.iter().collect();
     for Notification { at, firing, resolved, .. } in said {

@@ -16,25 +16,25 @@ use crate::case::Case;
 use crate::inputs;
 use crate::json::{Plain, parameters, read};
 
-/// Points that a score may be off.
+/// The allowed difference from a published score, in points.
 const TOLERANCE: f64 = 1e-6;
-/// From one value of a series to the next.
+/// The sampling interval of the series.
 const EVERY: SimDuration = SimDuration::from_secs(300);
 const DAY: SimDuration = SimDuration::from_secs(86_400);
-/// Usual deviations that give alarm.
+/// The alert threshold, as a multiple of the typical deviation.
 const THRESHOLD: f64 = 5.0;
-/// What follows an alarm.
+/// How long further alerts are suppressed after an alert.
 const SILENCE: SimDuration = SimDuration::from_secs(12 * 3600);
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct File {
-    /// In percent, by detector.
+    /// The published score of each detector, in percent.
     scores_on_these_files: BTreeMap<String, f64>,
     cases: Vec<Plain>,
 }
 
-/// What a known detector found in a series.
+/// The published results of a reference detector on one series.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Published {
@@ -46,7 +46,7 @@ struct Published {
 
 /// A series whose anomalies are known.
 struct Labelled {
-    /// None if it is not there.
+    /// The values, or `None` if the data file is missing.
     values: Option<Vec<f64>>,
     windows: Vec<RangeInclusive<usize>>,
     learning: usize,
@@ -68,7 +68,7 @@ pub(crate) fn anomaly(file: &str, folder: &Path) -> Vec<Case> {
         let scores: Vec<Score> = series.iter().map(|series| series.score(&series.published[name].detections)).collect();
         let worth = Score::percentage(&scores);
         weakest = weakest.min(worth);
-        // They are rounded to a tenth.
+        // The published scores are rounded to one decimal place.
         Case::new(name, || near("all series", worth, scores_on_these_files[name], 0.051))
     });
     let mut all: Vec<Case> = scored.chain(summed).collect();
@@ -110,7 +110,7 @@ impl Labelled {
         Score::new(&self.windows, self.learning, alarms)
     }
 
-    /// Whether alarms of others are worth here what they are elsewhere.
+    /// Checks that scoring the published detections reproduces the published scores.
     fn check(&self, expected: &Value) -> Result<(), String> {
         near("silence", self.score(&[]).points, read(&expected["silentScore"])?, TOLERANCE)?;
         let at_once: Vec<usize> = self.windows.iter().map(|window| *window.start()).collect();
@@ -126,7 +126,7 @@ impl Labelled {
         Ok(())
     }
 
-    /// What a detector of ours makes of the series.
+    /// Runs one of gameday's detectors on the series, and scores its alerts.
     fn judge(&self, detector: &Detector) -> Option<Score> {
         let mut watch = Watch::new(detector.build(EVERY), THRESHOLD, SILENCE);
         let rows = self.values.as_ref()?.iter().enumerate();

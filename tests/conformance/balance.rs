@@ -14,7 +14,7 @@ use sim_core::{RequestRng, SimDuration, Time};
 use crate::case::Case;
 use crate::json::flat;
 
-/// A pool of servers A, B, C.. and the clock it runs by.
+/// A pool of servers named A, B, C and so on, with its clock.
 struct Bench {
     pool: Pool,
     now: Time,
@@ -35,7 +35,7 @@ impl Bench {
         self.pool.pick(self.now, &mut Choice::new(0, RegionId(0), tried, &mut self.draws))
     }
 
-    /// Requests one after another: the servers in order.
+    /// Sends requests one at a time, and checks that the chosen servers match `sequence`.
     fn turns(&mut self, sequence: &str) -> Result<(), String> {
         let mut got = String::new();
         for _ in sequence.chars() {
@@ -46,7 +46,7 @@ impl Bench {
         same(got.as_str(), sequence)
     }
 
-    /// Requests that come ("+") and go ("-"), 10 ms apart: the server of each.
+    /// Replays requests that start ("+") and end ("-") 10 ms apart, and checks the server chosen for each.
     fn replay(&mut self, events: &[(String, usize, String)]) -> Result<(), String> {
         let mut open = BTreeMap::new();
         for (number, (sign, request, server)) in events.iter().enumerate() {

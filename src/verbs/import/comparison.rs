@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 /// The items of a section that are shown without `--verbose`.
 const SHOWN: usize = 12;
 
-/// The report for people.
+/// The report as text.
 pub(super) fn text(recordings: &Recordings, calibration: &Calibration, is_verbose: bool) -> String {
     let file = |(file, format): (&measured::ImportSummary, &&str)| {
         let broken = match file.broken {

@@ -18,11 +18,11 @@ const NO_ARGUMENTS: [&str; 4] = ["open", "progress", "help", "version"];
 const PATHS: [&str; 2] = ["FILE", "DIR"];
 const WRITE: &str = "write";
 
-/// What a call comes to.
+/// A parsed tool call.
 pub(super) enum Call {
-    /// These words on the command line.
+    /// Run gameday with these arguments.
     Verb(Vec<OsString>),
-    /// A scenario to keep, and to check.
+    /// Save a scenario and validate it.
     Write { file: PathBuf, text: String },
 }
 
@@ -89,7 +89,7 @@ fn schema(verb: &Command) -> Value {
 }
 
 impl Call {
-    /// What the tool `name` is to do with `given`; paths are within `folder`.
+    /// Parses a call of the tool `name` with the arguments `given`. All paths must be inside `folder`.
     pub(super) fn new(name: &str, given: &JsonObject, folder: &Path) -> anyhow::Result<Call> {
         if name == WRITE {
             let text =
@@ -122,13 +122,13 @@ impl Call {
                 }
             }
         }
-        // What comes after this is no option, whatever it begins with.
+        // After `--`, an operand that starts with a dash is not read as an option.
         options.push("--".into());
         Ok(Call::Verb(options.into_iter().chain(operands).collect()))
     }
 }
 
-/// What was given, as one would type it.
+/// Converts a JSON argument to command-line values.
 fn values(given: &Value) -> anyhow::Result<Vec<String>> {
     Ok(match given {
         Value::Null => Vec::new(),
@@ -139,10 +139,10 @@ fn values(given: &Value) -> anyhow::Result<Vec<String>> {
     })
 }
 
-/// Fails if a path leads out of the folder, by itself or by links.
+/// Fails if `path` leads outside `folder`, directly or through symbolic links.
 fn within(path: &Path, folder: &Path) -> anyhow::Result<()> {
     let whole = folder.join(path);
-    // What is not there yet will be in the last folder that is.
+    // A path that does not exist yet is judged by its nearest existing ancestor.
     let there = whole.ancestors().find_map(|part| part.canonicalize().ok());
     let climbs = !whole.exists() && whole.components().any(|part| part == Component::ParentDir);
     let stays = !climbs && there.is_some_and(|there| there.starts_with(folder));

@@ -17,7 +17,7 @@ pub(super) fn check(args: &RunArgs, place: &Path) -> anyhow::Result<()> {
 
 pub(crate) fn check_files(junit: Option<&Path>, summary: Option<&Path>, place: &Path) -> anyhow::Result<()> {
     let whole = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    // A file among the results has no folder yet.
+    // Skip files inside the results folder, which does not exist yet.
     junit
         .into_iter()
         .chain(summary)
@@ -47,7 +47,7 @@ pub(crate) fn write_files(junit: Option<(&Path, String)>, summary: Option<(&Path
     Ok(())
 }
 
-/// Fails if there is a file at `path` that is no report of checks: it would be lost.
+/// Fails if `path` is an existing file other than a JUnit report, because it would be overwritten.
 fn check_replaceable(path: &Path) -> anyhow::Result<()> {
     let mut begins = Vec::new();
     if path.is_file() {
@@ -61,7 +61,7 @@ fn check_replaceable(path: &Path) -> anyhow::Result<()> {
 /// Fails if the file at `path` cannot be written; leaves it as it is.
 fn check_writable(path: &Path) -> anyhow::Result<()> {
     let is_new = !path.exists();
-    // A pipe is read to its end once it has been opened.
+    // Do not open a pipe: its reader would see the end of the input when it is closed again.
     if !is_new && !path.is_file() {
         return Ok(());
     }

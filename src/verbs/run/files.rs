@@ -33,7 +33,7 @@ pub(super) struct Finished {
     pub(super) seconds: f64,
 }
 
-/// A results folder that is in its place.
+/// A results folder that has been written completely.
 pub(super) struct Written {
     pub(super) place: PathBuf,
     pub(super) files: usize,
@@ -41,7 +41,7 @@ pub(super) struct Written {
     pub(super) report: Option<PathBuf>,
     /// The exports that an interruption prevented.
     pub(super) skipped: Vec<Export>,
-    /// The number of PNG files that it prevented.
+    /// The number of PNG files that an interruption prevented.
     pub(super) skipped_images: usize,
 }
 

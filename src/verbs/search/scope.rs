@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::told::{counted, first_few};
 
-/// "Crash 12, Pause 9"
+/// Formats counts by kind of fault, as in "Crash 12, Pause 9".
 fn by_kind(counts: &BTreeMap<String, u64>) -> String {
     counts.iter().map(|(kind, count)| format!("{kind} {count}")).collect::<Vec<_>>().join(", ")
 }

@@ -63,7 +63,7 @@ fn move_to_front(results: &mut Results, index: usize) {
 }
 
 impl Account {
-    /// Runs the finding as `gameday run` would; none if that is interrupted.
+    /// Runs the finding as `gameday run` would. Returns `None` if that is interrupted.
     pub(super) fn of(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<Account> {
         let loaded = (!stop.load(Ordering::Relaxed)).then(|| subject.load(&finding.text))?.ok()?;
         let mut run =
@@ -100,7 +100,7 @@ pub(super) struct SearchReport<'a> {
     pub(super) outcome: &'a Outcome,
     pub(super) scope: &'a Scope,
     pub(super) account: Account,
-    /// Whether there was time to fill `account`.
+    /// Whether there was time to fill `analysis`.
     pub(super) is_analysed: bool,
     /// Whether the budget of time or Ctrl-C ended the search.
     pub(super) was_stopped: bool,
