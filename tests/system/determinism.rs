@@ -23,7 +23,7 @@ fn on_threads(threads: usize, name: &str, overrides: &[&str]) -> Results {
     pool.install(|| support::simulate(&support::load(name, overrides)))
 }
 
-/// Everything in the results; figures that make no sense are NaN, which never equals itself.
+/// The results as text, for comparison. Undefined metrics are NaN, which never equals itself.
 fn text(results: &Results) -> String {
     format!("{results:?}")
 }
@@ -76,7 +76,7 @@ fn a_clone_of_a_running_world_ends_as_the_original() {
         original.prime(World::start);
         original.run_until(Time::ZERO + scenario.duration / 2);
         let mut clone = original.clone();
-        // One after the other: what they shared would show.
+        // Run them in sequence, so that any shared state would change the second run.
         for sim in [&mut clone, &mut original] {
             sim.run_until(Time::ZERO + scenario.duration);
         }
@@ -87,7 +87,7 @@ fn a_clone_of_a_running_world_ends_as_the_original() {
 
 #[test]
 fn another_seed_gives_another_run() {
-    // All its requests are recorded, and nothing else there is left to chance.
+    // This scenario replays recorded requests, and has no other randomness.
     const RECORDED: &str = "llm-day";
     for &(name, overrides) in support::sampled_library().into_iter().filter(|(name, _)| *name != RECORDED) {
         let seed = |seed: &str| support::run(name, &[overrides, &[seed, "replications=1"]].concat());
@@ -97,7 +97,7 @@ fn another_seed_gives_another_run() {
 
 #[test]
 fn a_replication_does_not_depend_on_how_many_there_are() {
-    // Series are of the first replication, but for the one that lays several over each other.
+    // All series come from the first replication, except the one that overlays several replications.
     for &(name, overrides) in support::sampled_library() {
         let alone = support::run(name, &[overrides, &["replications=1"]].concat());
         let first = support::run(name, overrides);

@@ -282,7 +282,7 @@ fn every_complete_scenario_is_valid() {
     }
 }
 
-/// The tests of README.md therefore cover the translation, and neither can change alone.
+/// Keeps the translation in step with README.md, so that the tests of README.md cover both.
 #[test]
 fn the_arabic_readme_has_the_same_commands_numbers_and_links() {
     let parts = |page: &Page| {

@@ -16,7 +16,7 @@ const SHOP: &str = r#"Scenario(
 )
 "#;
 
-/// An assistant that has shaken hands.
+/// An MCP client that has completed the initialisation handshake.
 struct Assistant {
     server: Child,
     to: Option<ChildStdin>,
@@ -51,7 +51,7 @@ impl Assistant {
         answer["result"].clone()
     }
 
-    /// What a tool says, and whether it failed.
+    /// Calls a tool, and returns its output and whether it failed.
     fn call(&mut self, tool: &str, arguments: Value) -> (String, bool) {
         let result = self.ask("tools/call", json!({ "name": tool, "arguments": arguments }));
         (result["content"][0]["text"].as_str().unwrap().to_owned(), result["isError"] == true)
@@ -60,7 +60,7 @@ impl Assistant {
 
 impl Drop for Assistant {
     fn drop(&mut self) {
-        // It ends when nobody talks to it any more.
+        // The server exits when its standard input is closed.
         self.to = None;
         let _ = self.server.wait();
     }
@@ -123,7 +123,7 @@ fn nothing_outside_of_the_folder_is_touched() {
     }
     let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "out": "../results" }));
     assert!(failed && told.contains("is outside the working folder"), "{told}");
-    // An option that comes as a name is a name.
+    // A file name that looks like an option is still treated as a file name.
     let (told, failed) = assistant.call("run", json!({ "file": "--out=../results" }));
     assert!(failed && told.contains("--out=../results"), "{told}");
     #[cfg(target_os = "linux")]

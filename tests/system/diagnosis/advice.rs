@@ -26,7 +26,7 @@ impl Subject {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// The text for people, without its line breaks.
+    /// The human-readable output, without its line breaks.
     fn text(&self, runs: u32, arguments: &[&str]) -> String {
         self.output(runs, arguments).split_whitespace().collect::<Vec<_>>().join(" ")
     }

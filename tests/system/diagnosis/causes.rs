@@ -16,7 +16,7 @@ fn chain(results: &Results) -> &[Cause] {
     &worst.expect("requests fail or are slow").why.chain
 }
 
-/// "overload at api < traffic at users".
+/// Formats a causal chain, for example "overload at api < traffic at users".
 fn outline(chain: &[Cause]) -> String {
     chain.iter().map(|cause| format!("{} at {}", cause.kind, cause.at)).collect::<Vec<_>>().join(" < ")
 }
@@ -140,7 +140,7 @@ const RETRIES: &str = r#"services.front.endpoints.home[0].policies=[Retry(attemp
 
 /// Changes to `causes.ron`, and the end of the chain that each must give. `WHAT @ TARGET` is a fault at 1 min.
 const KNOWN: &[(&[&str], &str)] = &[
-    // Who sent the extra load.
+    // The source of the extra load.
     (&[SURGE], "overload at api < traffic at users"),
     (
         &[r#"releases=[(service: "front", when: At("1min"), version: (name: "v2", endpoints: {"home": "twice"}))]"#],

@@ -1,4 +1,4 @@
-//! Projects that `docker compose up` refuses, and their nearest neighbours that it accepts.
+//! Projects that `docker compose up` rejects, and similar projects that it accepts.
 
 use super::support::import_with;
 

@@ -1,4 +1,4 @@
-//! `gameday import` on other people's configuration, and their alert rules in a run.
+//! `gameday import` on third-party configuration formats, and imported alert rules in a run.
 
 mod accounting;
 mod alerts;

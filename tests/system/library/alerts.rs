@@ -4,7 +4,7 @@ use sim_core::results::{Alarm, Notice};
 
 use crate::support;
 
-/// The first alert that rang for the worst of what customers met, and when somebody was told.
+/// The first alert that fired for the worst incident, and the seconds until it paged.
 fn noticed(name: &str, more: &[&str]) -> Option<(String, f64)> {
     match &support::run(name, more).troubles[0].notice {
         Notice::By(Alarm { alert, paged_after_s, .. }) => {
@@ -58,7 +58,7 @@ fn under_load_a_collector_forgets_what_it_would_keep() {
         [100.0, 100.0, 0.0]
     );
     assert_eq!(left(&[r#"monitoring.tracing=(head: "1%")"#])[0], 1.0);
-    // Twice as many traces: none is remembered for long enough, and none would be whole.
+    // With twice as many traces, the collector evicts each before its decision. With more memory, all are incomplete.
     assert_eq!(left(&["services.shop.tracing=Drops"])[0], 0.0);
     assert_eq!(left(&["services.shop.tracing=Drops", "monitoring.tracing.tail.num_traces=200000"])[..2], [100.0, 0.0]);
 }
@@ -83,18 +83,18 @@ fn nobody_is_told_of_what_is_silenced_while_it_is() {
         let results = support::run("noisy-pager", &["duration=15min", "workloads.customers.rate=100/s", &silence]);
         results.figure("pager", "", "messages").expect("there is a pager").value
     };
-    // The zone is lost at minute 10. Of the errors somebody is told either way.
+    // The zone is lost at minute 10. The error alert pages in both cases.
     assert_eq!((messages("0s"), messages("9min")), (13.0, 1.0));
 }
 
-/// How often an alert of these rules rang.
+/// The number of times that an alert fired.
 fn rang(name: &str, alert: &str, more: &[&str]) -> f64 {
     support::run(name, more).figure("alert", alert, "rang").expect("there is such an alert").value
 }
 
 #[test]
 fn who_cannot_be_scraped_is_down() {
-    // The servers of a zone: dead, standing still, and cut off from who watches.
+    // A zone's servers are lost, paused, or partitioned from Prometheus.
     for fault in ["LoseZone()", "Pause()", "Partition()"] {
         let fault = format!("faults[0].what={fault}");
         assert_eq!(rang("noisy-pager", "InstanceDown", &["duration=16min", &fault]), 12.0, "{fault}");
@@ -128,7 +128,7 @@ fn answers_that_come_late_use_up_a_budget() {
     };
     let (rings, late) = spent(r#"objective: "99%", within: "250ms""#);
     assert!(rings && late > 1.0, "{late} %");
-    // No answer fails.
+    // No request fails.
     assert_eq!(spent(r#"objective: "99%""#), (false, 0.0));
 }
 

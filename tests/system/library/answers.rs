@@ -22,7 +22,8 @@ fn whoever_looks_too_often_finds_what_is_not_there() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "eighty runs take minutes without optimisation")]
 fn customers_who_wait_in_the_same_line_are_not_independent() {
-    // The same version twice, both 70 % busy; as independent as the customers look, 17 of 40 tests found the new one better.
+    // Both versions are identical and 70% utilised. Treating requests as independent gave 17 false positives in 40
+    // tests.
     let found = support::run(
         "ab-test",
         &[

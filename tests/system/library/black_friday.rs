@@ -5,7 +5,7 @@ use sim_core::results::Results;
 use super::figures::{OPTIMISED, assert_between, at, mean_between, most, points, share_ok, value};
 use crate::support;
 
-/// How large the shop is that is simulated: without optimisation, a tenth.
+/// The scale of the simulated shop. Unoptimised builds use a tenth.
 const SIZE: f64 = if OPTIMISED { 1.0 } else { 0.1 };
 
 const FIXED: &str = "services.shop.autoscaler=None";
@@ -14,7 +14,7 @@ fn black_friday(experiment: &[&str]) -> Results {
     if OPTIMISED { support::run("black-friday", experiment) } else { a_tenth(experiment) }
 }
 
-/// A tenth of the shop and of its crowd.
+/// Runs the scenario with a tenth of the replicas and traffic.
 fn a_tenth(experiment: &[&str]) -> Results {
     let tenth = [
         r#"workloads.crowd.rate=Ramp([("5min", "25/s"), ("305s", "170/s"), ("6min", "170/s"), ("8min", "350/s"), ("20min", "350/s"), ("25min", "25/s")])"#,
@@ -41,7 +41,7 @@ fn an_autoscaler_follows_the_crowd_from_100_servers_to_1000_and_back() {
     let [desired, ready] = ["desired", "ready"].map(|column| points(&results, "replicas", "shop", column));
     for replicas in [&desired, &ready] {
         assert_eq!(at(replicas, 300.0), 100.0 * SIZE);
-        // A minute into the crowd, at the peak, and at the end.
+        // One minute into the surge, at the peak, and at the end.
         assert_between(at(replicas, 360.0), 450.0 * SIZE, 550.0 * SIZE);
         assert_between(at(replicas, 620.0), 1_000.0 * SIZE, 1_000.0 * SIZE);
         assert_between(at(replicas, 1_200.0), 1_000.0 * SIZE, 1_000.0 * SIZE);
@@ -75,10 +75,10 @@ fn black_friday_drowns_a_fixed_fleet_and_spares_what_is_behind_it() {
 
     let crowd = |from, to| share_ok(&results, "crowd", from, to);
     assert_between(crowd(0.0, 300.0), 0.99, 1.01);
-    // Seven in eight are refused.
+    // Seven of eight requests are rejected.
     assert_between(crowd(600.0, 1_200.0), 0.12, 0.14);
     assert_between(crowd(1_560.0, 2_100.0), 0.99, 1.01);
-    // Goodput does not collapse: nine tenths of what the fleet can do.
+    // Goodput stays at about 90% of the fleet's capacity.
     let ok = points(&results, "traffic", "crowd", "ok");
     assert_between(mean_between(&ok, 360.0, 1_400.0) / (500.0 * SIZE), 0.88, 0.98);
     assert!(value(&results, "crowd", "failed.queue_full") > 0.98 * value(&results, "crowd", "failed"));
@@ -111,12 +111,12 @@ fn an_autoscaler_is_as_good_as_what_it_looks_at() {
         let autoscaler = format!("services.shop.autoscaler={autoscaler}(min: 10, max: 100{more})");
         value(&a_tenth(&[&autoscaler]), "crowd", "ok_share")
     };
-    // CPU alone never reads above 100 %, and a fifth more each minute is too little.
+    // CPU utilisation never exceeds 100%, and adding 20% per minute is too slow.
     assert_between(ok_share("Hpa", r#", cpu: "70%""#), 92.0, 97.0);
     assert_between(ok_share("Threshold", ""), 65.0, 75.0);
 }
 
-/// A tenth of the shop, also of the hundredfold crowd.
+/// Runs the 100x scenario with a tenth of the replicas and traffic.
 fn hundredfold(experiment: &[&str]) -> Results {
     let tenth = [
         r#"workloads.crowd.rate=Ramp([("4min", "25/s"), ("270s", "2500/s"), ("8min", "2500/s"), ("10min", "250/s"), ("11min", "25/s")])"#,
@@ -127,7 +127,7 @@ fn hundredfold(experiment: &[&str]) -> Results {
     support::run("black-friday-100x", &[&tenth[..], experiment].concat())
 }
 
-/// Requests served in two minutes from the opening of the doors.
+/// The requests that succeed in the first two minutes of the sale.
 fn opening(results: &Results) -> f64 {
     120.0 * mean_between(&points(results, "traffic", "crowd", "ok"), 240.0, 360.0)
 }
@@ -137,7 +137,7 @@ fn a_hundredfold_crowd_is_served_by_short_queues_or_not_at_all() {
     let results = hundredfold(&[]);
     let [offered, ok] = ["offered", "ok"].map(|column| points(&results, "traffic", "crowd", column));
     assert_between(mean_between(&offered, 300.0, 480.0), 2_450.0, 2_550.0);
-    // Five times too many, and goodput is nine tenths of what the servers can do.
+    // At five times the capacity, goodput is still about 90% of it.
     assert_between(mean_between(&ok, 380.0, 560.0), 440.0, 490.0);
     assert_eq!(most(&points(&results, "replicas", "shop", "ready")), 100.0);
     let queued = hundredfold(&["services.shop.queue=1000"]);

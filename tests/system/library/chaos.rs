@@ -5,13 +5,13 @@ use sim_core::results::Results;
 use super::figures::{assert_between, at, most, points, rows, value};
 use crate::support;
 
-/// The only strike that there was, as faults.csv tells it.
+/// The row of faults.csv for the run's only injection.
 fn strike(results: &Results) -> &[String] {
     let [row] = rows(results, "faults") else { panic!("there was one strike") };
     row
 }
 
-/// A column of a strike.
+/// The number in a column of an injection's row.
 fn number(row: &[String], column: usize) -> f64 {
     row[column].parse().unwrap_or_else(|_| panic!("{row:?} has a number at {column}"))
 }
@@ -29,7 +29,7 @@ fn a_monkey_among_a_thousand_servers_is_not_noticed_where_calls_are_tried_again(
     let results = run(&[]);
     let strikes = rows(&results, "faults");
     assert_eq!(strikes.iter().map(|row| number(row, BEGUN)).collect::<Vec<_>>(), [60.0, 120.0, 180.0, 240.0]);
-    // A thousand chances of one in a hundred: ten, within three standard deviations, each minute.
+    // Each minute, 1% of 1,000 servers are hit: ten, within three standard deviations.
     strikes.iter().for_each(|row| assert_between(number(row, VICTIMS), 1.0, 20.0));
     assert_eq!(value(&results, "served", "breaks"), 0.0);
     assert_eq!(value(&results, "customers", "failed"), 0.0);
@@ -45,10 +45,10 @@ fn a_gorilla_takes_a_zone_and_gives_it_back() {
     assert_eq!([BEGUN, ENDED, VICTIMS].map(|column| number(row, column)), [300.0, 600.0, 6.0]);
     assert!(number(row, BEFORE) > 99.9 && number(row, AFTER) > 99.0);
     assert!(number(row, DURING) < number(row, BEFORE));
-    // Found out by a check, and well again.
+    // A check detects the fault, and the system recovers.
     assert!(value(&results, "served", "breaks") >= 1.0);
     assert!(!row[6].is_empty() && !row[7].is_empty(), "{row:?}");
-    // The guard gives the zone back as soon as that is found out.
+    // The guard restores the zone as soon as the fault is detected.
     let guarded = run(&["guard=true"]);
     let row = strike(&guarded);
     assert_between(number(row, ENDED), 300.0, 320.0);
@@ -77,7 +77,7 @@ fn a_latency_monkey_makes_failures_of_what_is_only_late_where_timeouts_are_short
         let [ok, failed] = ["ok", "failed"].map(|name| value(results, "customers", name));
         100.0 * failed / (ok + failed)
     };
-    // One request in eight, in a third of the time.
+    // One in eight requests fails, during a third of the run.
     let as_is = run(&[]);
     assert_between(failed(&as_is), 3.8, 4.4);
     assert_between(number(strike(&as_is), DURING), 86.0, 90.0);
@@ -98,7 +98,7 @@ fn a_game_day_ends_with_a_release_that_a_canary_gives_back() {
     }
     let run = |experiment: &[&str]| support::run("gameday", &[&["duration=15min"], experiment].concat());
     let results = run(&[]);
-    // The crowd comes, the fleet follows it past 800 servers, and just then somebody releases.
+    // The release starts when the autoscaler has passed 800 replicas.
     let ready = points(&results, "replicas", "shop", "ready");
     let deployed = rows(&results, "faults").iter().find(|row| row[0] == "release").expect("it strikes");
     let begun = number(deployed, BEGUN);
@@ -111,7 +111,7 @@ fn a_game_day_ends_with_a_release_that_a_canary_gives_back() {
     assert_eq!(value(&results, "shop v2", "rolled_back"), 1.0);
     assert_between(value(&results, "shop v2", "harmed"), 20.0, 120.0);
     assert_between(value(&results, "shop v2", "detect"), 15.0, 25.0);
-    // The monkey breaks no check: what breaks one is the crowd, before there are servers for it.
+    // Checks fail only during the surge, before the fleet has grown. The monkey causes no failure.
     let journal = rows(&results, "journal");
     let broken: Vec<f64> = journal.iter().filter(|row| row[1] == "broken").map(|row| number(row, 0)).collect();
     assert!(broken.iter().all(|at| (300.0..400.0).contains(at)), "{broken:?}");
@@ -121,7 +121,7 @@ fn a_game_day_ends_with_a_release_that_a_canary_gives_back() {
     assert!(value(&rolling, "shop v2", "harmed") > 500.0 * value(&results, "shop v2", "harmed"));
     let good = run(&["releases[0].version.error_rate=0%"]);
     assert_eq!(value(&good, "shop v2", "promoted"), 1.0);
-    // Slow is as bad: the canary's share of the work is fixed, and its queues fill.
+    // A slow version is rolled back too, because the canary's traffic weight is fixed and its queues fill.
     let slow = run(&[r#"releases[0].version=(name: "v2", latency: 1.3)"#]);
     assert_eq!(value(&slow, "shop v2", "rolled_back"), 1.0);
 }

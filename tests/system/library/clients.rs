@@ -30,13 +30,13 @@ fn who_comes_back_at_once_drowns_the_login_and_who_backs_off_does_not() {
     let short = run(&["services.login.queue=400"]);
     assert_eq!(connected(&short, 300.0), 100_000.0, "who waits is still there when it is their turn");
 
-    // One server of twenty is no storm, and the others keep those who came.
+    // Losing one of twenty servers causes no storm, and its clients reconnect to the others.
     let one = run(&["faults[0].what=Crash", "faults[0].target.count=1"]);
     assert_eq!([value(&one, "phones", "cut"), value(&one, "phones", "failed")], [5_000.0, 0.0]);
     assert_eq!(connected(&one, 140.0), 100_000.0);
 }
 
-/// Whatever ends a server, clients, servers and balancers agree on who is connected where.
+/// However a server ends, clients, servers and balancers agree on the open connections.
 #[test]
 fn connections_are_counted_alike_on_both_sides() {
     let text = r#"Scenario(
@@ -69,7 +69,7 @@ fn connections_are_counted_alike_on_both_sides() {
     assert_eq!(sim.world().clients_away(sim.now()).count(), 0, "all are back in the end");
 }
 
-/// A signing key is changed: sessions are worth nothing, and whoever comes back has to log in.
+/// Rotating a signing key invalidates all sessions, so every reconnecting client must log in.
 #[test]
 fn who_is_known_need_not_log_in_again_until_the_key_changes() {
     let logins = |faults: &str| {

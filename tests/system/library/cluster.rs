@@ -14,7 +14,7 @@ fn run(parts: &str) -> Results {
     scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
-/// The rows of a log, each joined by blanks.
+/// The rows of a table, with their cells separated by spaces.
 fn log(results: &Results, name: &str) -> Vec<String> {
     let table = results.tables.iter().find(|table| table.name == name).expect("a log of this name");
     table.rows.iter().map(|row| row.join(" ")).collect()
@@ -56,7 +56,7 @@ fn a_crashing_pod_is_restarted_ever_later() {
     assert_eq!(value(&results, "cluster", "", "healing.restart.killed.succeeded"), 5.0);
     let refused =
         value(&results, "workload", "w", "failed.no_backend") + value(&results, "workload", "w", "failed.refused");
-    // 150 s without a replica, at 10 a second.
+    // 150 s without a replica, at 10 req/s.
     assert!((1_400.0..1_600.0).contains(&refused), "{refused}");
 }
 
@@ -144,11 +144,11 @@ fn a_lost_node_is_noticed_given_up_and_replaced_by_kubernetes_clock() {
         services: {{ "shop": (replicas: 8, pod: (cpu: "1"), endpoints: {{ "buy": [Work(Constant("1ms"))] }}) }}, {CALM}
         faults: [(what: LoseNodes, target: (pool: "pool", count: 1), when: At("62s"))],"#
     ));
-    // Last heard of at 60 s; 40 s of grace, a look each 5 s, so unreachable at 105 s.
+    // The last heartbeat is at 60 s. With a 40 s grace period and a check every 5 s, the node is unreachable at 105 s.
     assert_eq!(at(&results, "cluster", "", "ready_nodes", 100.0), 4.0);
     assert_eq!(at(&results, "cluster", "", "ready_nodes", 105.0), 3.0);
     assert_eq!(at(&results, "replicas", "shop", "ready", 105.0), 6.0);
-    // Tainted at the next look, given up 300 s later.
+    // The node is tainted at the next check, and its pods are evicted 300 s later.
     assert_eq!(at(&results, "replicas", "shop", "ready", 405.0), 6.0);
     assert_eq!(at(&results, "replicas", "shop", "ready", 415.0), 8.0);
 }
@@ -164,13 +164,13 @@ fn a_control_plane_that_is_slow_makes_all_decisions_late() {
         [65.0, 75.0, 85.0].map(|t_s| at(&results, "replicas", "shop", "ready", t_s))
     };
     assert_eq!(ready("Instant"), [9.0, 9.0, 9.0]);
-    // One delay for the size, one for each pod.
+    // The delay applies once to the new replica count, and once more to each pod.
     assert_eq!(ready("Delay(\"10s\")"), [1.0, 1.0, 9.0]);
 }
 
 #[test]
 fn calls_are_offered_when_they_begin_however_long_they_take() {
-    // From the second minute on every call runs into its limit, ten seconds after it began.
+    // From minute 2, every call times out ten seconds after it starts.
     let results = run(r#"services: {
             "shop": (replicas: 2, workers: 1, endpoints: { "buy": [Work(Constant("10ms")), Call(to: "stock")] }),
             "stock": (replicas: 1, workers: 1, endpoints: { "reserve": [Work(Constant("10ms"))] }),
@@ -184,7 +184,7 @@ fn calls_are_offered_when_they_begin_however_long_they_take() {
     assert_eq!(column("calls", "shop", "calls"), column("traffic", "w", "offered"));
     assert!(column("calls", "shop", "failed").iter().any(|failed| *failed > 300.0));
     let [begun, ok, failed] = ["requests", "ok", "failed"].map(|name| value(&results, "service", "shop", name));
-    // What is still under way at the end: of ten seconds the 100 a second that found room in the queues.
+    // Still in flight at the end are the 100 req/s that were queued during the last ten seconds.
     assert!((900.0..1_100.0).contains(&(begun - ok - failed)), "{begun} {ok} {failed}");
 }
 
@@ -199,10 +199,10 @@ fn a_dead_node_has_nothing_and_holds_nothing() {
     let requested = |t_s| at(&results, "cluster", "", "cpu_requested", t_s);
     // 8 of 16 cores; 4 of the 8 that are left; all 8 once the pods have been replaced there.
     assert_eq!([30.0, 180.0, 590.0].map(requested), [50.0, 50.0, 100.0]);
-    // Nothing is known of what programs take.
+    // The scenario does not model memory usage.
     assert!(results.figure("cluster", "", "memory.used").is_none());
     assert!(at(&results, "cluster", "", "memory_used", 30.0).is_nan());
-    // The nodes never come back: that is under way, and no failure.
+    // The nodes never return, so their recovery counts as unfinished, not as failed.
     assert_eq!(value(&results, "cluster", "", "healing.rejoin.node_lost.unfinished"), 2.0);
     assert!(results.figure("cluster", "", "healing.rejoin.node_lost.failed").is_none());
     assert_eq!(log(&results, "healing").iter().filter(|line| line.contains("under way")).count(), 2);
@@ -237,7 +237,7 @@ fn a_drain_that_a_budget_forbids_until_it_is_called_off_has_failed() {
     );
 }
 
-/// A dead node's pods are never seen to end; after their grace and half a minute more nobody waits for them.
+/// A dead node never reports that its pods have ended. The drain stops waiting 30 s after their grace period.
 #[test]
 fn the_cluster_autoscaler_gives_a_dead_node_back() {
     let results = run(&format!(

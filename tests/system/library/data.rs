@@ -65,7 +65,7 @@ fn disks_that_fail_lose_as_much_as_theory_says() {
         return;
     }
     let destroyed = |overrides: &[&str]| value(&support::run("durability", overrides), "archive", "destroyed") / 1e6;
-    // 8.4 shards of a hundred a year; twenty years have a standard error of 0.6.
+    // Theory predicts that 8.4 of 100 shards are lost per year. The standard error over twenty years is 0.6.
     assert_between(destroyed(&["replications=20"]), 6.5, 10.3);
     let fires = r#"faults[0]=(what: LoseNodes, target: (service: "storage", count: 20), when: Random(mean: "219h"))"#;
     assert!(destroyed(&["replications=2", fires]) > 30.0, "failures that come together are another matter");
@@ -83,7 +83,7 @@ fn copies_make_every_mistake_and_a_backup_is_from_before() {
     };
     let (lost, rpo, rto) = run(&[]);
     assert_between(lost, 295_000.0, 305_000.0);
-    // From two o'clock; ten minutes of people and 95 GiB at 50 MiB a second.
+    // The backup is from 02:00. Recovery takes ten minutes for the operator, plus copying 95 GiB at 50 MiB/s.
     assert!(rpo == 1_100.0 && (rto - 42.55).abs() < 0.05, "{rpo}, {rto}");
     assert_eq!(run(&["services.database.replicas=9"]), (lost, rpo, rto));
     assert_between(run(&["components.orders.backup.verify=15min"]).2, 57.5, 57.6);
@@ -91,7 +91,7 @@ fn copies_make_every_mistake_and_a_backup_is_from_before() {
     assert_eq!((lost, rpo), (0.0, 0.0));
     let broken = "components.orders.backup.broken=100%";
     assert_eq!(value(&support::run("restore-drill", &[broken]), "orders", "destroyed"), 50e6);
-    // A drill of 33 minutes at six, and a backup after that.
+    // A 33-minute drill at 06:00 finds the broken backup, and a new one follows.
     assert_between(run(&[broken, "components.orders.backup.drill_every=6h"]).1, 825.0, 829.0);
 }
 
@@ -104,7 +104,7 @@ fn the_newest_shard_is_split_in_time() {
     let run = |more: &[&str]| support::run("ten-million-users", more);
     let results = run(&[]);
     assert!(value(&results, "", "failed") < 1_000.0);
-    // It begins with a million users, and has half of them and those who have come since.
+    // The shard starts with a million users. After the split, it has half of them plus those added since.
     assert_between(value(&results, "users[9]", "records"), 600_000.0, 900_000.0);
     assert!(value(&run(&["actions=[]"]), "", "failed") > 50_000.0);
 }

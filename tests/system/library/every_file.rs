@@ -18,7 +18,7 @@ fn lesson(name: &str) -> String {
     text.lines().take_while(|line| line.starts_with("//")).map(|line| format!("{line}\n")).collect()
 }
 
-/// The overrides in a line of a lesson: `--set path=value`, quoted or not.
+/// The overrides in a line of a header comment: `--set path=value`, quoted or not.
 fn overrides(line: &str) -> Vec<String> {
     let after_set = line.split("--set ").skip(1);
     let argument = |text: &str| match text.strip_prefix('\'') {
@@ -56,13 +56,13 @@ fn every_file_opens_with_a_lesson_whose_experiments_can_be_run() {
     }
 }
 
-/// Four digits of a number, as short as they can be written.
+/// Formats a number with four significant digits and no trailing zeros.
 fn four_digits(value: f64) -> String {
     let rounded: f64 = format!("{value:.3e}").parse().expect("a number as written");
     format!("{rounded}")
 }
 
-/// A few lines that change whenever anything does, and show what.
+/// The text of a run's snapshot: its digest, which detects any change, and its metrics, which show what changed.
 fn summary(results: &Results) -> String {
     let Results { scenario, seed, replications, digest, events, requests, .. } = results;
     let mut text =
@@ -99,7 +99,7 @@ fn every_glimpse_is_as_recorded() {
     }
 }
 
-/// Whether probes are calls too.
+/// Whether any of the service's probes calls an endpoint.
 fn is_probed_by_requests(service: &Service) -> bool {
     let Probes { startup, liveness, readiness, deep } = &service.probes;
     [startup, liveness, readiness, deep].into_iter().flatten().any(|probe| probe.endpoint.is_some())
@@ -142,7 +142,7 @@ fn no_request_is_lost_or_counted_twice() {
         let in_flight = world.calls_in_flight() as u64;
         assert!(if one_hop { waiting == in_flight } else { waiting <= in_flight }, "{name}: {waiting}, {in_flight}");
 
-        // The figures say the same, and watching has changed nothing.
+        // The metrics agree with these counts, and the observer has not changed the run.
         let results = support::run(name, &overrides);
         let figure = |name| value(&results, "", name) as u64;
         assert_eq!((figure("requests"), figure("ok") + figure("failed")), (count.arrived, count.answered), "{name}");
@@ -189,7 +189,7 @@ fn counts_add_up_and_no_interval_holds_the_impossible() {
 
 #[test]
 fn no_figure_includes_the_warm_up() {
-    // Every attempt is taken up by one of the servers; those that waited at either end differ.
+    // Every attempt is started by one server. The counts differ only by attempts queued at the start or end.
     let results =
         support::run("balancers", &["duration=20s", "warm_up=15s", "services.web.balancer=LeastConnections()"]);
     let taken: f64 = (0..10).map(|server| value(&results, &format!("web[{server}]"), "taken")).sum();

@@ -113,7 +113,7 @@ fn slacks_autoscaler_takes_servers_away_in_the_outage() {
 
 #[test]
 fn a_mesh_that_shrinks_in_time_spares_who_had_not_heard() {
-    // Too large from 5:11, for half of the hour in which the news spreads.
+    // The fleet is too large from 5:11, for half of the hour that the membership change takes to propagate.
     let results = run("kinesis-2020", &[r#"actions[2].when=At("5h41min")"#]);
     assert_between(share_ok(&results, "producers", 7.0 * 3_600.0, 9.0 * 3_600.0), 0.3, 0.7);
 }

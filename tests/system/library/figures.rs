@@ -15,7 +15,7 @@ pub(crate) fn value(results: &Results, subject: &str, name: &str) -> f64 {
     figure(results, subject, name).value
 }
 
-/// Where `subject` is in a column of a series, by the seconds since the start at which each step ends.
+/// The points of `subject` in a column of a series. Each has the end of its step in seconds, and the value.
 pub(crate) fn points(results: &Results, series: &str, subject: &str, column: &str) -> Vec<(f64, f64)> {
     let series = results.series.iter().find(|found| found.name == series).expect("a series of that name");
     let column = series.columns.iter().position(|found| found.name == column).expect("a column of that name");
@@ -43,17 +43,17 @@ pub(crate) fn at(points: &[(f64, f64)], t: f64) -> f64 {
     points.iter().rev().find(|(time, _)| *time <= t).expect("a reading so early").1
 }
 
-/// The most there ever was.
+/// The maximum value of a series.
 pub(crate) fn most(points: &[(f64, f64)]) -> f64 {
     points.iter().fold(f64::MIN, |most, (_, value)| most.max(*value))
 }
 
-/// The entries of a log.
+/// The rows of a table.
 pub(crate) fn rows<'a>(results: &'a Results, table: &str) -> &'a [Vec<String>] {
     &results.tables.iter().find(|found| found.name == table).expect("a log of that name").rows
 }
 
-/// What share of a workload's requests was answered, of those between two instants in seconds.
+/// The fraction of a workload's requests that succeeded between `from` and `to` seconds.
 pub(crate) fn share_ok(results: &Results, workload: &str, from: f64, to: f64) -> f64 {
     let [offered, ok] = ["offered", "ok"].map(|column| points(results, "traffic", workload, column));
     mean_between(&ok, from, to) / mean_between(&offered, from, to)

@@ -12,7 +12,7 @@ use crate::support;
 /// of the candidate change.
 type Lesson = (&'static str, &'static [&'static str], &'static str, &'static str, &'static str);
 
-/// How much of what the comment's cure gains a lever has to.
+/// The fraction of the recommended fix's improvement that a candidate change must achieve.
 const MOST: f64 = 0.75;
 
 #[rustfmt::skip]
@@ -107,7 +107,7 @@ const MODELS_AND_DELIVERY: &[Lesson] = &[
         "monitoring.tracing.tail.num_traces=100000"),
 ];
 
-/// Why the lever does not do, if it does not.
+/// Explains why the candidate change is missing or too weak, if it is.
 fn shortfall(&(name, broken, figure, cure, set): &Lesson) -> Option<String> {
     let levers = support::load(name, broken).scenario.levers();
     if !levers.iter().any(|lever| format!("{}={}", lever.path, lever.value) == set) {
@@ -162,7 +162,7 @@ fn what_helps_models_and_releases_is_offered() {
     assert_offered(MODELS_AND_DELIVERY);
 }
 
-/// `advise` leaves out without a word what cannot be read.
+/// This needs a test because `advise` silently omits a built-in candidate that does not parse.
 #[test]
 fn every_lever_can_be_set_and_leaves_the_faults_alone() {
     for (name, ..) in [CONTROL, RESILIENCE, DATA, MODELS_AND_DELIVERY].concat() {

@@ -5,7 +5,7 @@ use sim_core::results::Results;
 use super::figures::{assert_between, rows, share_ok, value};
 use crate::support;
 
-/// What a member answered who was asked at `t` seconds: its role and its term.
+/// A member's role and term at `t` seconds.
 fn asked(results: &Results, member: &str, t: &str) -> (String, String) {
     let row = rows(results, "members").iter().find(|row| row[0] == t && row[1] == member);
     let row = row.unwrap_or_else(|| panic!("nobody asked {member} at {t} s"));
@@ -28,7 +28,7 @@ fn a_store_bears_the_loss_of_its_leader_and_slow_disks() {
     let mean = |from, to| super::figures::mean_between(&writes, from, to);
     assert_between(mean(0.0, 180.0), 2.8, 3.2);
     assert_between(mean(362.0, 420.0), 28.0, 36.0);
-    // Each write has its effect once, whoever had to pass it on again.
+    // Each write is committed once, even if it was forwarded again.
     assert_eq!(value(&results, "carts", "committed"), value(&results, "buyers", "ok"));
 
     assert!(all_failed(&run(&["components.carts.group.members=1"])) > 7_000.0);
@@ -48,12 +48,12 @@ fn half_a_store_is_wrong_or_silent_and_who_asks_to_be_sure_is_told_nothing_wrong
     assert_eq!(asked(&results, "config member 2", "240"), ("leader".to_owned(), "2".to_owned()));
     assert_eq!(role(&results, "config member 3"), "pre-candidate");
 
-    // Without the quorum check the leader of old goes on to think that it leads.
+    // Without the quorum check, the old leader does not step down.
     let two = run(&["components.config.group.raft.check_quorum=false"]);
     assert_eq!([role(&two, "config member 2"), role(&two, "config member 3")], ["leader", "leader"]);
     assert_eq!(value(&two, "config", "violations"), 0.0);
 
-    // A lease is as good as the clocks by which it is measured.
+    // Lease reads are safe only if the clocks are accurate.
     let lease = r#"components.config.group.raft.reads=Lease("900ms")"#;
     let slow_clocks = r#"faults=[(what: ClockSkew(drift: "80%", behind: true), target: (component: "config", region: "america"), when: At("1min")), (what: Partition, from: (region: "europe"), target: (region: "america"), when: At("3min"), lasts: "3min")]"#;
     let violations = |results: &Results| value(results, "config", "violations");
@@ -63,7 +63,7 @@ fn half_a_store_is_wrong_or_silent_and_who_asks_to_be_sure_is_told_nothing_wrong
         rows(&broken, "journal").iter().filter(|row| row[1] == "promise broken").map(|row| row[3].as_str()).collect();
     assert!(violations(&broken) >= 1.0, "each wrong answer counts");
     assert_eq!(promises, ["linearizability"]);
-    // Nobody has asked for a check, and none is more serious.
+    // A violated guarantee fails the run, even though the scenario has no check for it.
     let failed = |results: &Results| results.checks.iter().map(|check| check.figure.clone()).collect::<Vec<_>>();
     assert_eq!((failed(&results), failed(&broken)), (vec![], vec!["promises of config".to_owned()]));
 }
@@ -75,7 +75,7 @@ fn elections_take_as_long_as_the_most_impatient_member_waits() {
         assert_eq!(value(&results, "config", "leader_changes"), 119.0);
         value(&results, "config", "leaderless") / 119.0
     };
-    // The first of four who draw between one and two seconds: 1.2 s on average, less the wait since the last heartbeat.
+    // The shortest of four timeouts between 1 and 2 s averages 1.2 s. Subtract the time since the last heartbeat.
     assert_between(run(&[]), 1.1, 1.25);
     let quick = r#"components.config.group.raft=(election_timeout: ("150ms", "300ms"), heartbeat: "50ms")"#;
     assert_between(run(&[quick]), 0.13, 0.19);
@@ -103,7 +103,7 @@ fn members_are_restarted_one_by_one_and_nobody_waits_for_an_election() {
     let (elections, leaderless, all_failed) = run(&["actions=[]", &power]);
     assert_eq!((elections, all_failed), (2.0, 0.0));
     assert_between(leaderless, 2.0, 4.2);
-    // Two of three away at once.
+    // Two of the three members are down at the same time.
     let early = r#"actions[1].when=At("75s")"#;
     assert!(run(&[early]).2 > 2_000.0);
     assert_eq!(run(&[early, "components.config.group.members=5"]).2, 0.0);
@@ -121,7 +121,7 @@ fn who_has_lost_its_disk_is_away_until_it_is_replaced() {
     assert_eq!((replaced.len(), replaced[0].0.as_str()), (1, "config member 0"));
     assert_between(replaced[0].1, 240.0, 240.1);
 
-    // Two of three cannot spare another one, and one alone lets nobody in.
+    // With two of three members left, another loss ends the quorum, and a lone member cannot admit a replacement.
     assert!(all_failed(&run(&["actions=[]"])) > 4_000.0);
     let late = run(&[r#"actions[0].when=At("6min")"#]);
     assert!(all_failed(&late) > 4_000.0);
@@ -140,7 +140,7 @@ fn five_members_are_there_for_five_nines() {
     assert!(leaderless(&["components.config.group.members=1"]) > 100_000.0);
 }
 
-/// When, in seconds, the journal says this of whom.
+/// The subject and time in seconds of each journal entry of this kind.
 fn noted(results: &Results, what: &str) -> Vec<(String, f64)> {
     let noted = rows(results, "journal").iter().filter(|row| row[1] == what);
     noted.map(|row| (row[2].clone(), row[0].parse().expect("a number of seconds"))).collect()
@@ -173,7 +173,8 @@ fn a_primary_that_cannot_renew_its_lease_steps_down_before_there_is_another() {
     assert_eq!(served(down[0].1, elected[1].1), 0.0);
     assert_eq!(served(elected[1].1, 300.0), 1.0);
 
-    // Nobody can take the lease of one whose store is silent. It cannot know that, and leads again when it hears of it.
+    // While the store is down, no replica can take the lease. The primary still steps down, and is re-elected
+    // afterwards.
     let silent =
         r#"faults[0]=(what: LoseMembers, target: (component: "consensus", count: 2), when: At("2min"), lasts: "2min")"#;
     let results = run(&[silent]);

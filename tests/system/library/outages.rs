@@ -5,13 +5,13 @@ use sim_core::results::Results;
 use super::figures::{OPTIMISED, assert_between, at, mean_between, most, points, rows, share_ok, value};
 use crate::support;
 
-/// Each healing as "what happened, what was done", and how many seconds it took.
+/// Each self-healing event as "cause action", with its duration in seconds.
 fn healings(results: &Results) -> Vec<(String, f64)> {
     let entry = |row: &Vec<String>| (format!("{} {}", row[2], row[3]), row[5].parse().expect("a number of seconds"));
     rows(results, "healing").iter().map(entry).collect()
 }
 
-/// The least and the most seconds that such healings took, and how many there were.
+/// The number of self-healing events of this kind, and their shortest and longest duration in seconds.
 fn took(results: &Results, kind: &str) -> (usize, f64, f64) {
     let took: Vec<f64> =
         healings(results).into_iter().filter(|(which, _)| which == kind).map(|(_, took)| took).collect();
@@ -29,7 +29,7 @@ fn four_accidents_are_healed_and_no_customer_knows() {
     let run = |experiment: &[&str]| support::run("self-healing", experiment);
     let results = run(&[]);
     assert_eq!((results.requests, value(&results, "customers", "failed")), (179_537, 0.0));
-    // From the crash of a program to the end of a drain, each in its own time.
+    // Each kind of failure has its own recovery time.
     let (crashed, least, most) = took(&results, "killed restart");
     assert!(crashed == 1 && least >= 1.0 && most <= 8.0);
     let (deleted, _, most) = took(&results, "killed replace");
@@ -49,7 +49,7 @@ fn four_accidents_are_healed_and_no_customer_knows() {
     let during_drain = ready.iter().filter(|(t, _)| (960.0..1_000.0).contains(t));
     assert!(during_drain.map(|(_, ready)| *ready).fold(f64::MAX, f64::min) >= 8.0);
 
-    // What it is that nobody notices it by.
+    // Remove the retries and health checks that hide the failures from clients.
     let impatient = r#"workloads.customers.policies=[Timeout("1s")]"#;
     assert_between(value(&run(&[impatient]), "customers", "failed"), 40.0, 150.0);
     let slow = run(&["services.shop.health=None"]);
@@ -88,7 +88,7 @@ fn a_tight_liveness_probe_kills_a_fleet_that_a_spike_made_slow() {
     }
     assert!(value(&run("services.shop.queue=15"), "customers", "failed") < 25_000.0);
     assert_eq!(value(&run("services.shop.replicas=16"), "customers", "failed"), 0.0);
-    // It ends when everybody is kept out until all are up.
+    // The outage ends if traffic stops until all pods are up.
     let kept_out = run(
         r#"workloads.customers.rate=Steps([("0s", "320/s"), ("5min", "600/s"), ("330s", "320/s"), ("10min", "0/s"), ("15min", "320/s")])"#,
     );
@@ -113,7 +113,7 @@ fn a_lost_zone_is_bridged_given_up_and_not_filled_again() {
     assert!(replaced == 10 && least >= 345.0 && most - least >= 20.0 && most <= 400.0);
     assert_eq!(took(&results, "node_lost rejoin"), (4, 900.0, 900.0));
 
-    // What must be spread evenly cannot be replaced, and a cluster without room has no room.
+    // A strict zone spread prevents all replacements, and a small cluster has room for only some.
     let ready_at = |experiment: &str, t| at(&points(&run(&[experiment]), "replicas", "shop", "ready"), t);
     assert_eq!(ready_at("services.shop.pod.spread=[(over: Zone, max_skew: 1)]", 1_195.0), 16.0);
     assert_eq!(ready_at("nodes.general.count=9", 1_195.0), 20.0);
@@ -135,7 +135,7 @@ fn what_bridges_an_outage_can_make_one() {
     assert!(failed(&[twice]) > 100_000.0, "the second zone has half of the pods");
 }
 
-/// Without optimisation, a fifth of the shop and of its customers.
+/// Runs the multi-region scenario. Unoptimised builds use a fifth of the replicas and traffic.
 fn regions(experiment: &[&str]) -> Results {
     let fifth = [
         "services.shop.groups[0].replicas=10",
@@ -162,7 +162,7 @@ fn the_next_region_carries_a_lost_one_if_it_has_room() {
     assert_between(p50("europeans", 960.0, 1_500.0), 18.0, 22.0);
     assert!(p50("americans", 360.0, 900.0) > 1.4 * p50("americans", 0.0, 300.0));
     assert_between(p50("asians", 360.0, 900.0) / p50("asians", 0.0, 300.0), 0.95, 1.05);
-    // Nobody gets machines where there are none.
+    // The lost region has no nodes for replacement pods.
     let ready = points(&results, "replicas", "shop", "ready");
     assert_between(at(&ready, 895.0) / most(&ready), 0.69, 0.71);
     assert_eq!(at(&ready, 1_495.0), most(&ready));
@@ -203,7 +203,7 @@ fn spot_nodes_cost_a_third_and_nobody_notices() {
     assert_eq!((failed, none), (0.0, 0.0));
     assert_between(dear, 0.79, 0.81);
     assert_between(cost / dear, 0.28, 0.36);
-    // Everybody is off a node before its two minutes are over, and has another within two.
+    // Each node is drained within its two-minute notice, and its pods are replaced in about two minutes.
     let (drained, _, most) = took(&results, "reclaimed drain");
     assert!(drained >= 4 && most <= 30.0);
     let (moved, _, most) = took(&results, "reclaimed replace");
@@ -221,7 +221,7 @@ fn a_zone_with_most_of_the_control_plane_takes_the_autoscaler_along() {
     let ready = |results: &Results| points(results, "replicas", "shop", "ready");
     let failed = |results: &Results| 100.0 - value(results, "customers", "ok_share");
     let results = run(&[]);
-    // It has decided half a minute after the zone went, and may not act before the zone is back.
+    // The autoscaler decides 30 s after the zone is lost, but cannot act until the zone returns.
     assert_between(value(&results, "", "leaderless"), 300.0, 304.0);
     assert_between(value(&results, "", "decisions.wait.max"), 270.0, 274.0);
     // Without a leader, the six lost pods are never marked unready.
@@ -234,10 +234,10 @@ fn a_zone_with_most_of_the_control_plane_takes_the_autoscaler_along() {
     let told = "The control plane had no leader for 5 min 1 s; its decisions were delayed by up to 4 min 31 s.";
     assert!(reports::terminal::summary(&results, 200, false).contains(told));
 
-    // The same zone, the same servers lost, and somebody left who decides.
+    // Losing as many replicas is harmless if the control plane keeps a leader.
     assert!(failed(&run(&["cluster.control_plane=Instant"])) < 0.1);
     assert!(failed(&run(&["faults[0].target.zone=1"])) < 0.1);
-    // More members in as many zones help nobody; a third zone does.
+    // More members in the same two zones do not help, but a third zone does.
     assert!(failed(&run(&["cluster.control_plane.members=5"])) > 20.0);
     for members in ["cluster.control_plane.members=3", "cluster.control_plane.members=5"] {
         for zone in ["faults[0].target.zone=0", "faults[0].target.zone=1", "faults[0].target.zone=2"] {
@@ -260,7 +260,7 @@ fn an_api_is_drowned_by_agents_and_names_hide_it_for_twenty_minutes() {
     assert!(share(1_860.0, 3_060.0) < 0.01 && share(3_120.0, 3_600.0) > 0.99);
     let load = points(&results, "api", "", "load");
     assert!(at(&load, 600.0) < 1.0 && at(&load, 620.0) > 99.9 && at(&load, 3_200.0) < 1.0);
-    // Whoever removes the agents has to get through the same API.
+    // The request to remove the agents must pass through the same overloaded API.
     assert_between(value(&results, "", "decisions.wait.max"), 85.0, 95.0);
     assert_between(super::figures::rows(&results, "faults")[0][3].parse().unwrap(), 3_085.0, 3_095.0);
     let cause = results.troubles[0].trigger.as_deref().unwrap_or_default();
@@ -283,7 +283,7 @@ fn an_api_is_drowned_by_agents_and_names_hide_it_for_twenty_minutes() {
     assert!(failed(&["cluster.api.dns.serve_stale=0s"]) > 65.0);
     assert_between(failed(&["cluster.api.dns.without_api=15min"]), 9.0, 12.0);
 
-    // Controllers hear no kubelet, and take all nodes for lost; since all are, nobody is evicted.
+    // Without heartbeats, every node is marked as lost. Because all are, no pod is evicted.
     let unheard = run(&["cluster.api.priorities=true", "faults[0].what.level=Nodes"]);
     let ready = points(&unheard, "cluster", "", "ready_nodes");
     assert_eq!([630.0, 700.0, 2_990.0, 3_060.0].map(|t| at(&ready, t)), [42.0, 0.0, 0.0, 42.0]);

@@ -5,7 +5,7 @@ use sim_core::results::Results;
 use super::figures::{assert_between, at, mean_between, points, rows, value};
 use crate::support;
 
-/// Black Friday by hand, with what else people do.
+/// Runs the manually scaled Black Friday scenario with overrides.
 fn run(experiment: &[&str]) -> Results {
     support::run("black-friday-by-hand", experiment)
 }
@@ -14,7 +14,7 @@ fn failed(results: &Results) -> f64 {
     100.0 - value(results, "crowd", "ok_share")
 }
 
-/// The same with one more action as soon as customers are served badly, and a minute later.
+/// Runs the scenario with one more action, taken a minute after the check `served` fails.
 fn also(deed: &str, more: &str) -> Results {
     run(&[&format!(r#"actions[2]=(do: {deed}, when: On(fact: Breaks("served")), takes: "1min", {more})"#)])
 }
@@ -41,22 +41,22 @@ fn every_minute_that_people_are_late_costs_the_crowd() {
 fn who_is_let_in_by_a_throttle_is_served_at_once() {
     let results = also(r#"Throttle(workload: "crowd", to: "90/s")"#, r#"until: ReadyAbove("shop", 100)"#);
     let traffic = |column| mean_between(&points(&results, "traffic", "crowd", column), 420.0, 600.0);
-    // As many as are let in, but for those whose first try was turned away before.
+    // Goodput is close to the throttle's rate.
     assert_between(traffic("ok"), 85.0, 91.0);
     let latency = |from, to| mean_between(&points(&results, "latency", "crowd", "p50"), from, to);
     let slow = mean_between(&points(&run(&[]), "latency", "crowd", "p50"), 420.0, 600.0);
     assert!(2.0 * latency(420.0, 600.0) < slow, "{} {slow}", latency(420.0, 600.0));
-    // And nobody is turned away any more once the servers are there.
+    // No request is rejected once the replicas are ready.
     assert_eq!(mean_between(&points(&results, "traffic", "crowd", "failed"), 660.0, 1_200.0), 0.0);
 }
 
 #[test]
 fn a_running_system_takes_in_new_settings() {
-    // An autoscaler that somebody switches on goes on by itself, and takes no orders later.
+    // An autoscaler that an operator enables keeps control, and overrides later manual scaling.
     let set = r#"Set(values: ["services.shop.autoscaler=Hpa(min: 20, max: 150, cpu: \"70%\")"])"#;
     assert_between(failed(&also(set, "")), 7.0, 12.0);
 
-    // Without a line nobody waits, whether all servers know at once or one after the other.
+    // With a queue size of zero, no request waits, whether the setting is applied at once or in stages.
     let waiting = |results: &Results, from, to| mean_between(&points(results, "queue", "shop", "waiting"), from, to);
     let (before, [from, to]) = (waiting(&run(&[]), 430.0, 600.0), [430.0, 600.0]);
     let none = also(r#"Set(values: ["services.shop.queue=0"])"#, "");
@@ -64,11 +64,11 @@ fn a_running_system_takes_in_new_settings() {
     let staged = also(r#"Set(values: ["services.shop.queue=0"], stages: ["50%"], every: "2min")"#, "");
     assert_between(waiting(&staged, 400.0, 480.0) / before, 0.25, 0.75);
     assert!(waiting(&staged, 510.0, 600.0) < 1.0);
-    // What lasts for a while is as it was before.
+    // A temporary setting is reverted afterwards.
     let back = also(r#"Set(values: ["services.shop.queue=0"])"#, r#"lasts: "1min""#);
     assert_between(waiting(&back, 460.0, 600.0) / before, 0.9, 1.1);
 
-    // Who is not tried again asks once.
+    // Without retries, each request makes one attempt.
     let attempts = |results: &Results| value(results, "shop", "attempts");
     let set = |more: &str| format!(r#"Set(values: ["workloads.crowd.policies[0].attempts=1"]{more})"#);
     let (thrice, once) = (attempts(&run(&[])), attempts(&also(&set(""), "")));
@@ -88,7 +88,7 @@ fn people_mend_what_is_broken_and_wait_for_the_control_plane() {
     let mended = zone(r#"(do: End("LoseZone"), when: On(fact: Begins("LoseZone")), takes: "3min")"#);
     assert_eq!(ended(&mended), "480");
 
-    // Without a leader nobody scales, not even by hand.
+    // Without a control plane leader, even manual scaling must wait.
     let by_hand = r#"actions=[(do: Scale(service: "shop", to: 30), when: At("6min"))]"#;
     let results = support::run("control-plane-down", &[by_hand, "services.shop.autoscaler=None"]);
     let done: f64 = rows(&results, "actions")[0][1].parse().expect("a time");

@@ -31,7 +31,7 @@ fn who_waits_long_for_a_connection_keeps_others_from_what_they_need() {
 
 type Day = Sim<World, ()>;
 
-/// A shop of two servers and a database of two, with a pool between them and whatever else the day brings.
+/// Starts two shop replicas and two database replicas with a pool between them. `more` has further scenario fields.
 fn day(pool: &str, database: &str, more: &str) -> Day {
     let text = format!(
         r#"Scenario(
@@ -53,7 +53,7 @@ fn day(pool: &str, database: &str, more: &str) -> Day {
     sim
 }
 
-/// Goes on until then, and holds the world to its promises on the way.
+/// Runs until `until` seconds, and checks the world's invariants after each second.
 fn go_on(day: &mut Day, until: u64) {
     for second in day.now().since(Time::ZERO).as_secs_f64() as u64 + 1..=until {
         day.run_until(Time::from_nanos(second * 1_000_000_000));
@@ -66,7 +66,7 @@ fn served(day: &Day) -> Vec<u64> {
     day.world().replicas_of(ServiceId(1), day.now()).map(|(taken, _)| taken).collect()
 }
 
-/// Connections stay where they are: a server that was added has nothing to do before they are opened anew.
+/// Open connections are not rebalanced, so a new server is idle until they are reopened.
 #[test]
 fn a_new_server_gets_nothing_until_connections_expire() {
     let grows = r#"actions: [(do: Scale(service: "database", to: 4), when: At("2min"))],"#;
@@ -79,7 +79,7 @@ fn a_new_server_gets_nothing_until_connections_expire() {
     assert!(served(&day).iter().all(|served| *served > 500), "{:?}", served(&day));
 }
 
-/// Whatever ends whom, pools, servers and balancers agree on who is connected where, and all goes on.
+/// Through all faults and releases, pools, servers and balancers agree on the open connections, and traffic recovers.
 #[test]
 fn pools_and_servers_agree_on_their_connections() {
     let mishaps = r#"faults: [

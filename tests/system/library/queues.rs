@@ -3,7 +3,7 @@
 use super::figures::{assert_between, most, points, value};
 use crate::support;
 
-/// The most orders that wait during the release, and after the crash.
+/// The peak consumer lag during the release, and after the crash.
 fn lags(more: &[&str]) -> [f64; 2] {
     let results = support::run("consumer-lag", more);
     let lag = points(&results, "lag", "orders", "lag");
@@ -31,7 +31,7 @@ fn a_consumer_that_stands_still_loses_its_orders_to_the_others_and_bills_some_ag
     let [expelled, again] = pause("30s");
     assert_eq!([expelled, again], [0.0, 0.0], "nobody has missed it");
     let [expelled, again] = pause("3min");
-    // At most five seconds of a sixth of 200 orders a second, and the one that it was at.
+    // At most five seconds of a sixth of 200 orders per second are repeated, plus the order in progress.
     assert!(expelled == 1.0 && (1.0..=170.0).contains(&again), "{expelled} expelled, {again} billed again");
 }
 

@@ -23,7 +23,7 @@ fn a_rolling_update_with_surge_and_hook_loses_nothing() {
 #[test]
 fn without_a_hook_each_pod_refuses_until_the_balancer_knows() {
     let results = support::run("rolling-loses-requests", &[]);
-    // Ten pods, about a second each, a tenth of 600 requests a second.
+    // Each of ten pods refuses its tenth of 600 req/s for about a second.
     assert_between(value(&results, "customers", "failed.refused"), 350.0, 700.0);
     assert_eq!(value(&results, "customers", "failed"), value(&results, "customers", "failed.refused"));
     assert_eq!(value(&results, "shop v2", "promoted"), 1.0);
@@ -105,12 +105,12 @@ fn on_a_friday_an_analysis_notices_what_whoever_is_on_call_notices_late() {
     let run = |more: &[&str]| support::run("friday-deploy", more);
     let canary = r#"services.shop.rollout=Canary(steps: [SetWeight(10), Analysis(checks: [ErrorRate(max: "2%")], interval: "2min", count: 2)])"#;
     let (rolling, canary) = (run(&[]), run(&[canary]));
-    // Found after three quarters of an hour, and then once more: another run was under way with the same fault in it.
+    // The defect is found after 45 minutes, and then returns, because another pipeline run already contained it.
     assert_between(value(&rolling, "shop", "harmed"), 8_000.0, 12_000.0);
     assert_between(value(&rolling, "shop", "restore"), 45.0 * 60.0, 60.0 * 60.0);
     assert_between(value(&canary, "shop", "harmed"), 10.0, 150.0);
     assert!(value(&canary, "shop", "restore") < 300.0);
-    // What never gets to production harms nobody.
+    // A defect that tests catch harms no requests.
     let caught = run(&["pipelines.shop.jobs.test.catches=100%"]);
     assert_eq!([value(&caught, "shop", "change_failure_rate"), value(&caught, "shop", "harmed")], [0.0, 0.0]);
 }

@@ -11,7 +11,7 @@ fn hello_agrees_with_theory() {
     assert_in_interval(figure(&results, "server", "latency.mean"), 100.0);
     assert_in_interval(figure(&results, "server", "latency.p99"), 460.5);
     assert_in_interval(figure(&results, "server", "utilisation"), 90.0);
-    // The line holds rho^2 / (1 - rho) customers.
+    // The mean queue length is rho^2 / (1 - rho).
     assert_in_interval(figure(&results, "server", "waiting"), 8.1);
     let mean = |experiment| value(&support::run("hello", &["duration=20min", experiment]), "server", "latency.mean");
     assert_between(mean("workloads.customers.rate=80/s"), 48.5, 51.5);
@@ -35,7 +35,7 @@ fn balancers_differ_in_what_they_send_to_the_slow_server() {
         assert_between(value(results, "web[9]", "working"), 3.99, 4.0);
         assert_between(value(results, "web[0]", "working"), 1.6, 1.9);
     }
-    // Chance alone makes random splits worse than even ones.
+    // Random variation makes a random split worse than an even one.
     assert!(value(&blind[0], "", "latency.mean") < value(&blind[1], "", "latency.mean"));
 
     let weights = ["services.web.groups[0].weight=4", "services.web.groups[1].weight=2"];
@@ -47,7 +47,7 @@ fn balancers_differ_in_what_they_send_to_the_slow_server() {
         assert_eq!(value(results, "", "failed"), 0.0);
         assert_between(value(results, "", "latency.p99"), 80.0, 110.0);
         assert!(share_of_slow(results) < 0.075);
-        // All balancers face the very same customers.
+        // All balancers receive identical traffic.
         assert_eq!(results.requests, blind[0].requests);
     }
     assert!(value(&least, "", "latency.mean") < value(&two, "", "latency.mean"));
@@ -78,11 +78,11 @@ fn a_flushed_cache_costs_as_long_as_the_database_needs_to_fill_it() {
     assert!(failed("components.connections.holders=100").0 > 0.9 * flushed, "more connections do not read faster");
 }
 
-/// Share of the requests after the spike that are answered, attempts a request over the whole run.
+/// The success rate after the spike, and the attempts per request over the whole run.
 fn after_the_spike(name: &str, experiment: &str) -> (f64, f64) {
     let whole = support::run(name, &[experiment]);
     let after = support::run(name, &[experiment, "warm_up=60s"]);
-    // Of those that ended: a tenth of what is asked in twenty seconds is still under way after them.
+    // Count only completed requests, because a tenth of those sent in these 20 s are still in flight at the end.
     let share = value(&after, "clients", "ok_share") / 100.0;
     (share, value(&whole, "server", "attempts") / value(&whole, "clients", "requests"))
 }
@@ -90,7 +90,7 @@ fn after_the_spike(name: &str, experiment: &str) -> (f64, f64) {
 #[test]
 fn a_retry_storm_outlasts_its_cause_unless_clients_wait() {
     let (storm, attempts) = after_the_spike("retry-storm", "seed=7");
-    // The published program: 15 of 20 runs collapse, here 35 of 50.
+    // In the published simulation, 15 of 20 runs collapse. Here, 35 of 50 do.
     assert_between(storm, 0.1, 0.45);
     assert_between(attempts, 1.6, 2.1);
     assert_between(after_the_spike("retry-storm", "workloads.clients.rate.hold=7s").0, 0.0, 0.03);
@@ -102,7 +102,7 @@ fn a_retry_storm_outlasts_its_cause_unless_clients_wait() {
     assert_between(attempts, 1.02, 1.08);
     assert_between(after_the_spike("retry-storm-survives", "workloads.clients.policies[0].first=1s").0, 0.1, 0.6);
     assert_between(after_the_spike("retry-storm-survives", "workloads.clients.rate.hold=10s").0, 0.0, 0.15);
-    // Some of the last wait for longer than any who was answered, and count as badly served.
+    // Some unfinished requests have waited longer than any successful one, and count as bad.
     assert_between(after_the_spike("retry-storm-survives", "workloads.clients.policies[0].jitter=None").0, 0.95, 1.0);
 }
 
@@ -147,7 +147,7 @@ fn a_request_from_india_survives_any_single_failure_at_a_price() {
         return;
     }
     let lost = |what: &str| format!(r#"faults=[(what: LoseNodes, target: ({what}), when: At("90s"))]"#);
-    // Mean and p99 of reads, then of writes, in ms, as the lesson says.
+    // The mean and p99 of reads and then of writes, in ms, as the scenario's comment states them.
     for (experiment, expected) in [
         ("seed=1".to_owned(), [7.1, 68.0, 81.0, 102.0]),
         (lost(r#"service: "proxy", region: "mumbai""#), [39.0, 192.0, 233.0, 239.0]),
@@ -163,7 +163,7 @@ fn a_request_from_india_survives_any_single_failure_at_a_price() {
             assert!((measured / expected - 1.0).abs() < 0.1, "{experiment}: {measured}, not {expected}");
         }
     }
-    // Who comes back for a page has it from the edge in the same city.
+    // A repeated read is served by the edge cache in the same city.
     assert_between(value(&support::run("request-from-india", &[]), "reads", "latency.p50"), 4.5, 5.3);
 }
 
@@ -206,7 +206,7 @@ fn the_world_cup_is_replayed_request_by_request() {
     }
     let results = support::run("worldcup98", &[]);
     assert_eq!(results.requests, 45_548_487);
-    // Nobody was refused before 21:26, or after 21:52; the run begins at 15:57.
+    // No request is rejected before 21:26 or after 21:52. The run begins at 15:57.
     let clock = |hour: f64, minute: f64| ((hour - 15.0) * 60.0 + minute - 57.0) * 60.0;
     let failed = points(&results, "regions", "europe", "failed");
     assert!(failed.iter().all(|(t, rate)| *rate == 0.0 || (clock(21.0, 26.0)..=clock(21.0, 52.0)).contains(t)));

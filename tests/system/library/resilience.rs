@@ -14,12 +14,12 @@ fn a_breaker_keeps_those_alive_who_do_not_need_what_is_broken() {
     assert!(failed(&with, "buyers") < 0.2, "{}", failed(&with, "buyers"));
     let without = instead(r#"[Timeout("2s")]"#);
     assert_between(failed(&without, "buyers"), 20.0, 30.0);
-    // Nobody has recommendations either way.
+    // Requests that need recommendations fail in both cases.
     assert_between(failed(&with, "browsers"), 31.0, 35.0);
     assert_between(failed(&without, "browsers"), 31.0, 35.0);
-    // Of each server's fifty workers twelve at most wait for recommendations, and the others sell.
+    // At most 12 of each server's 50 workers wait for recommendations, and the others serve buyers.
     assert!(failed(&instead(r#"[Bulkhead(at_once: 12), Timeout("2s")]"#), "buyers") < 0.1);
-    // A timeout that fits what it is for needs no breaker.
+    // With a timeout that suits the call, no breaker is needed.
     assert_eq!(failed(&instead(r#"[Timeout("100ms")]"#), "buyers"), 0.0);
 }
 
@@ -59,7 +59,7 @@ fn a_slow_database_is_asked_only_as_much_as_it_can_answer() {
     assert!(with(r#"[Bulkhead(at_once: 8), Timeout("1s")]"#).0 > 99.9);
     let (served, degraded) = with(r#"[CircuitBreaker(), Timeout("1s")]"#);
     assert!(served > 98.0 && degraded > 25.0, "a breaker asks all or nothing: {served}, {degraded}");
-    // What goes by the calls just before takes slow for normal.
+    // Policies that adapt to recent calls come to treat the slowdown as normal.
     assert!(with("[AdaptiveTimeout()]").0 < 40.0);
     assert!(with(r#"[AdaptiveConcurrency(by: Gradient2(min: 4)), Timeout("1s")]"#).0 < 40.0);
     assert!(with(r#"[AdaptiveConcurrency(by: Gradient2(min: 4), window: "1s"), Timeout("1s")]"#).0 > 99.9);
@@ -116,7 +116,7 @@ fn each_layer_of_a_stack_has_its_moment() {
     assert!(with(&[layers[0], layers[2], layers[3]])[0] < buyers - 1.5, "without a breaker each tries the dead first");
     assert!(with(&[layers[0], layers[1], layers[3]])[0] < buyers - 0.3, "without retries the slower one is asked more");
     assert!(with(&layers[3..]).into_iter().all(|served| served < 90.0));
-    // Whoever asks again for a payment that was made does not pay twice.
+    // Retrying a completed payment does not charge twice.
     let asked_again = value(&whole, "charges", "avoided");
     assert_between(value(&whole, "money", "done_again"), 400.0, 650.0);
     assert!(asked_again > 4_000.0 && value(&whole, "charges", "done_again") == 0.0);

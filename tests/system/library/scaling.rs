@@ -13,7 +13,7 @@ fn servers_that_work_while_they_start_mislead_the_autoscaler() {
     assert_eq!(most(&desired(&results)), 100.0);
     assert_eq!(at(&desired(&results), 1_800.0), 18.0);
     assert_between(value(&results, "shop", "replica_hours"), 17.0, 18.5);
-    // All of it in two minutes, and busy with nothing but starting.
+    // The fleet reaches its maximum in two minutes, driven only by the CPU usage of starting pods.
     let steps: Vec<&str> = rows(&results, "scaling").iter().map(|row| row[3].as_str()).collect();
     assert_eq!(&steps[..7], ["12", "14", "22", "25", "45", "90", "100"]);
     let cpu = points(&results, "utilisation", "shop", "cpu");
@@ -36,7 +36,7 @@ fn servers_that_work_while_they_start_mislead_the_autoscaler() {
     assert_eq!(most(&desired(&run("services.shop.pod.startup_busy=false"))), 18.0);
 }
 
-/// The World Cup with this autoscaler: in all, or from one hour before the first kick-off to one after.
+/// Runs the World Cup scenario with this autoscaler. The overrides in `part` can select a shorter period.
 fn world_cup(autoscaler: &str, part: &[&str]) -> Results {
     let autoscaler = format!("services.site.autoscaler={autoscaler}");
     support::run("worldcup98-autoscaled", &[&[autoscaler.as_str()], part].concat())
@@ -44,7 +44,7 @@ fn world_cup(autoscaler: &str, part: &[&str]) -> Results {
 
 const HPA: &str = r#"Hpa(min: 3, max: 30, cpu: "70%")"#;
 
-/// What predicts, with this much of the recording known.
+/// A predictive autoscaler whose history is the recording up to `until`.
 fn predictive(until: Option<&str>) -> String {
     let history = until
         .map(|until| format!(r#", history: (file: "data/worldcup98.csv", scale: "3%", until: "{until}")"#))
@@ -80,7 +80,7 @@ fn a_day_of_the_world_cup_costs_two_fifths_of_a_fleet_for_the_peak() {
     let results = world_cup(HPA, &[]);
     assert_eq!(results.requests, 7_520_765);
     assert_between(value(&results, "site", "replica_hours"), 330.0, 345.0);
-    // Six seeds gave 48,000 to 108,000: it depends on when the last servers before the kick-off were asked for.
+    // Six seeds gave 48,000 to 108,000, depending on when the last replicas before the kick-off were requested.
     assert_between(value(&results, "visitors", "failed"), 40_000.0, 120_000.0);
     let failed = points(&results, "regions", "europe", "failed");
     let kick_off = |t: f64| (52_200.0..=53_700.0).contains(&t) || (68_400.0..=69_900.0).contains(&t);
@@ -109,7 +109,7 @@ fn a_provider_that_is_sold_out_stops_an_autoscaler_that_knows_no_other_machine()
         (most(&points(&results, "cluster", "", "nodes")), value(&results, "", "nodes.sold_out") > 6.0),
         (14.0, true)
     );
-    // What is reserved is paid for all the time, and no hour is paid for twice.
+    // Reserved nodes are billed for the whole run, and no node-hour is billed twice.
     let on_demand = value(&results, "", "node_hours") - 8.0 * 40.0 / 60.0;
     assert_between(
         cost,

@@ -10,8 +10,8 @@ use sim_core::results::DegradedPeriod;
 
 use crate::support;
 
-/// Whose requests, from when to when in seconds (0 where it was so from the beginning, infinity where it did not end),
-/// how many in a hundred went badly, and what they met with what is behind it.
+/// An incident's subject, its start and end in seconds, its percentage of bad requests, and its causal chain. The start
+/// is 0 if the run began with the incident, and the end is infinity if it never ended.
 type Worst = (&'static str, f64, f64, f64, &'static str);
 
 const END: f64 = f64::INFINITY;
@@ -119,7 +119,7 @@ fn agrees(told: Option<&DegradedPeriod>, worst: Option<Worst>) -> bool {
             told.subject == subject && chain.join(" < ") + fed == why
                 && told.from_s.unwrap_or(0.0) == from
                 && told.to_s.unwrap_or(END) == to
-                // As exact as it was written down.
+                // Compare to the precision of the table.
                 && (100.0 * told.share() - share).abs() < if share < 10.0 { 0.1 } else { 1.0 }
         }
         _ => false,

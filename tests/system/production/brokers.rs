@@ -1,4 +1,4 @@
-//! Queues and streams under faults, and as their products behave.
+//! Queues and streams under faults, and the behaviour of specific broker products.
 
 mod canaries;
 mod network;

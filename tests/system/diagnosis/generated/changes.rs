@@ -7,7 +7,7 @@ use sim_core::{Draw, Rng};
 
 use super::system::{Link, Service, System, between, pick};
 
-/// The names that are right as the place of a root cause.
+/// The names that count as a correct location of the root cause.
 type Places = Vec<String>;
 
 /// A kind of harmful change.

@@ -26,7 +26,7 @@ pub(super) struct Case {
     pub(super) seed: u64,
     /// The kind of harmful change, such as "slow release".
     pub(super) change: &'static str,
-    /// The services, components or workloads that are right as the place of the root cause.
+    /// The services, components or workloads that count as a correct location of the root cause.
     pub(super) places: Vec<String>,
     /// The service that the decoy changes. The harmful change is elsewhere.
     pub(super) decoy: &'static str,

@@ -1,4 +1,4 @@
-//! The time windows of checks keep their requests, however late these end.
+//! A check's time window counts the requests that started in it, however late they end.
 
 use sim_core::results::Verdict::{self, Fail, Pass};
 

@@ -1,4 +1,4 @@
-//! Rule files in the forms in which people keep them, with promtool's verdict on what is valid.
+//! The supported forms of rule files. A file is valid if promtool accepts it.
 
 use super::{ERRORS, OUTAGE, file, load, outcomes, run};
 use crate::support::scratch::Scratch;

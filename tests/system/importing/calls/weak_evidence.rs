@@ -1,4 +1,4 @@
-//! Shared lists, mounted files, start-up order and names.
+//! Calls inferred from weak evidence: shared address lists, mounted files, start-up order and names.
 
 use super::*;
 
