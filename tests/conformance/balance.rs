@@ -95,7 +95,7 @@ pub(crate) fn each<C: for<'de> Deserialize<'de>>(
     each_sayable(file, name, |_| None, run)
 }
 
-/// The same; a case that the models cannot run yet is left out, for the reason that `unsayable` gives.
+/// As [`each`], but skips a case that the models do not support, with the reason that `unsupported` returns.
 pub(crate) fn each_sayable<C: for<'de> Deserialize<'de>>(
     file: &str,
     name: impl Fn(&C) -> String,
@@ -117,7 +117,7 @@ pub(crate) fn each_sayable<C: for<'de> Deserialize<'de>>(
     }
 }
 
-/// Smooth weighted round robin, nothing failing: the order of servers.
+/// Checks the order of servers in nginx's smooth weighted round robin, without failures.
 pub(crate) fn nginx_swrr(file: &str) -> Vec<Case> {
     #[derive(Deserialize)]
     struct Turns {
@@ -142,7 +142,7 @@ fn smooth(weights: &[u32], health: PassiveHealth) -> Bench {
     Bench::new(&balancer, Some(health), weights)
 }
 
-/// The same with a server that refuses connections: which servers each request tried.
+/// Checks which servers each request tries in smooth weighted round robin when one refuses connections.
 pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
     #[derive(Deserialize)]
     struct Failures {
@@ -160,7 +160,7 @@ pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
             let fail_timeout = SimDuration::from_secs(case.fail_timeout_s);
             let health = PassiveHealth { max_fails: case.max_fails, fail_timeout, ..PassiveHealth::default() };
             let mut bench = smooth(&case.weights, health);
-            // They were sent one after another, all within 2 s.
+            // The recorded requests were sent one at a time, all within 2 s.
             let gap = SimDuration::from_secs(2) / (case.tries_per_request.len() as u64 + 1);
             let mut got = Vec::new();
             for _ in &case.tries_per_request {
@@ -183,15 +183,14 @@ pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
     )
 }
 
-/// What else was recorded of the same proxies: least connections, with requests held open, and
-/// round robin.
+/// Checks the recordings of least connections, with requests held open, and of round robin.
 pub(crate) fn leastconn(file: &str) -> Vec<Case> {
     #[derive(Deserialize)]
     struct Recorded {
         /// Name, version and algorithm.
         proxy: String,
         weights: Vec<u32>,
-        /// "+" or "-", the request, the server.
+        /// Each event is "+" (start) or "-" (end), the request number and the server.
         events: Option<Vec<(String, usize, String)>>,
         sequence: Option<String>,
     }
@@ -211,7 +210,7 @@ pub(crate) fn leastconn(file: &str) -> Vec<Case> {
     )
 }
 
-/// The balancer that does as `proxy`, such as "haproxy 2.6.12 leastconn".
+/// The balancer that models `proxy`, such as "haproxy 2.6.12 leastconn".
 fn balancer(proxy: &str) -> Option<Balancer> {
     let least = |ties| Some(Balancer::LeastConnections(LeastConnections { ties }));
     let words: Vec<&str> = proxy.split_whitespace().collect();

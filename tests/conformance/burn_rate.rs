@@ -33,7 +33,7 @@ struct Windows {
     long_window_minutes: u64,
 }
 
-/// The alerts of such a period have this burn rate, and it is what the share of the budget makes.
+/// Checks that the budget percentage gives the expected burn rate, and that the period's generated alerts use it.
 fn generated(windows: &Windows, expected: &Value) -> Result<(), String> {
     let period = MINUTE * (windows.slo_period_days * 24 * 60);
     let [short, long] = [windows.short_window_minutes, windows.long_window_minutes].map(|minutes| MINUTE * minutes);
@@ -58,7 +58,7 @@ struct Ratios {
     long_error_ratio: f64,
 }
 
-/// Whether the generated rules give alarm while the error ratios of the two windows are these.
+/// Whether the generated rules fire at the given error ratios of the two windows.
 fn fires(ratios: &Ratios) -> Result<bool, String> {
     let [short, long] = [5, 60].map(|minutes| MINUTE * minutes);
     let burn = Burn { short: Some(short), long, factor: ratios.factor };
@@ -72,7 +72,7 @@ fn fires(ratios: &Ratios) -> Result<bool, String> {
     };
     let mut rules = Rules::parse(&objective.rules(&[alert]), Settings::default()).map_err(|all| format!("{all:?}"))?;
     let mut store = Store::default();
-    // Nobody counts requests here, so the rules find the ratios that are given.
+    // There are no request counters here, so the error ratios are stored directly.
     let given =
         [("slo:errors:ratio_rate5m", ratios.short_error_ratio), ("slo:errors:ratio_rate1h", ratios.long_error_ratio)];
     for (name, ratio) in given {

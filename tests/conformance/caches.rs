@@ -16,7 +16,7 @@ use crate::estimate::Estimate;
 use crate::inputs;
 use crate::table::Row;
 
-/// A cache as a scenario file says it.
+/// Parses cache settings with the field names of a scenario file.
 pub(crate) fn cache(settings: serde_json::Value) -> Cache {
     crate::json::convert(settings).expect("the settings are those of a cache")
 }
@@ -28,10 +28,10 @@ fn recording(folder: &Path, name: &str) -> Option<Result<String, String>> {
     Some(GzDecoder::new(&packed[..]).read_to_string(&mut text).map(|_| text).map_err(|error| error.to_string()))
 }
 
-/// Whether what a row says holds of these requests.
+/// Checks the expected values of a row against a request trace.
 type Holds = fn(&Row, &[(u64, u64)]) -> Result<(), String>;
 
-/// One case a row, on the requests of a recording that `file_name` names: keys, and what else stands in a line.
+/// Runs one case per row, on the keys and sizes of the trace that `file_name` selects.
 fn recorded(
     file: &str,
     folder: &Path,
@@ -59,7 +59,8 @@ fn recorded(
     rows.iter().map(case).collect()
 }
 
-/// Keys numbered from 1 in the order of their first use, as libCacheSim numbers them, each with the size behind it, if any.
+/// Parses a trace into keys and sizes. Keys are numbered from 1 in order of first use, as in libCacheSim. The default
+/// size is 1.
 fn requests(text: &str) -> Result<Vec<(u64, u64)>, String> {
     let mut numbers = BTreeMap::new();
     let lines = text.lines().filter(|line| line.starts_with(|first: char| first.is_ascii_digit()));
@@ -76,7 +77,7 @@ fn trace(row: &Row) -> Result<String, String> {
     Ok(format!("{}.txt.gz", row.text("trace")?))
 }
 
-/// How many of these requests a cache misses, one at each nanosecond, and how much they ask for.
+/// Replays one request per nanosecond, and returns the number of misses and their total size.
 fn misses(store: &mut Store, settings: &Cache, requests: &[(u64, u64)]) -> (u32, u64) {
     let (mut count, mut size_of_all) = (0, 0);
     for (now, &(key, size)) in (0..).map(Time::from_nanos).zip(requests) {
@@ -137,14 +138,14 @@ fn miss_ratio(row: &Row, requests: &[(u64, u64)]) -> Result<(), String> {
     Err(format!("expected {low} to {high}, got {ratio:.5}"))
 }
 
-/// Belady's MIN: the one that will not be asked for for longest. No real cache can, and none does better; so it shows that nothing but the
-/// policy decides what is missed.
+/// Belady's MIN: evicts the entry whose next use is furthest away. It is optimal but needs to know the future. Matching
+/// it shows that only the policy determines the misses.
 #[derive(Clone)]
 struct Foresight {
-    /// When each request's key is asked for next; never is after all others.
+    /// For each request, the index of the next use of its key. A key that is never used again sorts last.
     next: Vec<u32>,
     now: usize,
-    /// Entries by that.
+    /// The cached entries, keyed by their next use.
     by_next: BTreeMap<u32, EntryId>,
 }
 
@@ -218,7 +219,7 @@ pub(crate) fn bytes(file: &str, folder: &Path) -> Vec<Case> {
     })
 }
 
-/// One case a row of figures that requests drawn at random show.
+/// Runs one case per row, for metrics that are measured with random requests.
 fn drawn(file: &str, columns: &[&str], run: fn(&Row) -> Result<(), String>) -> Vec<Case> {
     let case = |row: &Row| {
         let name = columns.iter().map(|column| row.label(column)).collect::<Vec<_>>().join(" ");
@@ -228,11 +229,11 @@ fn drawn(file: &str, columns: &[&str], run: fn(&Row) -> Result<(), String>) -> V
 }
 
 const SAMPLES: u32 = 40;
-/// Standard errors that a share may be off.
+/// The tolerance, in standard errors.
 const ERRORS_MAX: f64 = 3.0;
 
-/// Whether the figures that independent runs show are what is expected, give or take `also`. A deviation has to show again on fresh
-/// customers, three times as many, before it counts.
+/// Checks the mean of independent runs against `expected`, with a tolerance of at least `tolerance_min`. A deviation
+/// fails only if it recurs in a fresh sample three times as large.
 fn as_expected(what: &str, expected: f64, also: f64, sample: impl Fn(Seed) -> f64) -> Result<(), String> {
     let deviation = |from: u32, to: u32| {
         let samples: Vec<f64> = (from..to).map(|run| sample(Seed::new(15).replication(run))).collect();
@@ -246,8 +247,8 @@ fn as_expected(what: &str, expected: f64, also: f64, sample: impl Fn(Seed) -> f6
     }
 }
 
-/// The share of requests for keys of Zipf's popularity that a cache with room for `capacity` answers once it has settled, which takes until
-/// all that was there at first has gone a few times.
+/// The steady-state hit ratio of a cache of `capacity` entries under Zipf-distributed keys. The warm-up lasts until the
+/// initial contents have turned over several times.
 fn hit_ratio(eviction: &str, capacity: u32, keys: Keys, seed: Seed, requests: u32) -> f64 {
     let settings = cache(json!({ "entries": capacity, "eviction": { eviction: {} } }));
     let (mut store, sampler, mut rng) = (Store::new(&settings), keys.sampler(), seed.stream("keys"));
@@ -276,7 +277,7 @@ pub(crate) fn che_irm(file: &str) -> Vec<Case> {
         };
         near("hit_LRU_che", hit_ratio("Lru", capacity, keys, seed, 10 * REQUESTS))?;
         near("hit_FIFO_or_RANDOM_fixed_point", hit_ratio("Fifo", capacity, keys, seed, 10 * REQUESTS))?;
-        // The best of all that never change: the most popular keys, and no others.
+        // The optimal static cache holds only the most popular keys.
         let mut store = Store::new(&cache(json!({ "entries": capacity })));
         (1..=u64::from(capacity)).for_each(|key| store.keep(Time::ZERO, key, 1, Time::MAX));
         let (sampler, mut rng) = (keys.sampler(), seed.stream("keys"));
@@ -327,7 +328,7 @@ pub(crate) fn ttl_formula(file: &str) -> Vec<Case> {
                 missed(SETTLING);
                 missed(REQUESTS)
             };
-            // What is missed so rarely that hardly a run sees it is as good as never.
+            // Allow an absolute error of `RARE`, because most runs never see such rare misses.
             as_expected(hits, row.number(hits)?, RARE, |seed| 1.0 - run(seed).0 / f64::from(REQUESTS))?;
             as_expected(fetches, row.number(fetches)?, RARE * rate, |seed| {
                 let (missed, seconds) = run(seed);
@@ -349,18 +350,18 @@ struct ColdCaches {
     cases: Vec<ColdCache>,
 }
 
-/// A cache that is emptied, before a backend that answers so many misses a second.
+/// A cache that is flushed, in front of a backend that serves at most `backend_per_s` misses per second.
 #[derive(Deserialize)]
 struct ColdCache {
     backend_per_s: f64,
     hit_rate_by_second: BTreeMap<u32, f64>,
 }
 
-/// Brooker's program: keys of Zipf's popularity without an end, a request each millisecond, and when the cache is emptied.
+/// The parameters of Brooker's simulation: unbounded Zipf keys, one request per millisecond, and the time of the flush.
 const KEYS: Keys = Keys::Zipf { keys: 1 << 53, exponent: 1.3 };
 const ENTRIES: u64 = 1_000;
 const FLUSHED_MS: u32 = 4_000;
-/// Runs of theirs, and of ours.
+/// The number of runs in the published results. `RUNS` is the number that is simulated here.
 const THEIR_RUNS: f64 = 5.0;
 const RUNS: u32 = 50;
 
@@ -380,7 +381,7 @@ fn recovers_as_theirs(case: &ColdCache) -> Result<(), String> {
     for (second, expected) in &case.hit_rate_by_second {
         let rates: Vec<f64> = runs.iter().map(|run| run[*second as usize - 1]).collect();
         let ours = Estimate::of(&rates, &[]);
-        // Theirs scatter as ours do.
+        // Assume that the published runs have the same variance as these.
         let error = ours.error * (1.0 + f64::from(RUNS) / THEIR_RUNS).sqrt();
         if (ours.value - expected).abs() > (0.05 * expected).max(3.5 * error) {
             return Err(format!("second {second}: expected {expected:.3}, got {:.3} ± {error:.3}", ours.value));
@@ -389,8 +390,8 @@ fn recovers_as_theirs(case: &ColdCache) -> Result<(), String> {
     Ok(())
 }
 
-/// The share of hits in each second. As there, a second is over with the first request that is more than that after its beginning, and at
-/// first the most popular keys are the next to go.
+/// The hit ratio in each second. As in Brooker's code, a second ends with the first request more than 1 s after its
+/// start, and the most popular keys are initially first in the eviction order.
 fn cold_run(case: &ColdCache, seconds: u32, seed: Seed) -> Vec<f64> {
     let mut store = Store::new(&cache(json!({ "entries": ENTRIES })));
     (1..=ENTRIES).for_each(|key| store.keep(Time::ZERO, key, 1, Time::MAX));

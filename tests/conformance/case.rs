@@ -9,11 +9,11 @@ pub(crate) fn is_in_sample(name: &str) -> bool {
 
 /// A case and whether the models agree with it.
 pub(crate) struct Case {
-    /// What tells it from the other cases of its family.
+    /// The name of the case within its family.
     pub(crate) name: String,
-    /// If they disagree: how.
+    /// The result. An error describes the mismatch.
     pub(crate) verdict: Result<(), String>,
-    /// If it was not run, and so counts as neither passed nor failed: why.
+    /// The reason why the case was skipped, if it was. It then counts as neither passed nor failed.
     pub(crate) left_out: Option<String>,
 }
 
@@ -34,7 +34,7 @@ impl Case {
         Case { name: name.into(), verdict: Ok(()), left_out: Some(why.into()) }
     }
 
-    /// A file that could not be read as its family's: one failed case.
+    /// A single failed case for a file that could not be parsed.
     pub(crate) fn unreadable(error: impl std::fmt::Display) -> Vec<Case> {
         vec![Case::new("the file", || Err(error.to_string()))]
     }

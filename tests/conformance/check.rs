@@ -8,70 +8,69 @@
 use crate::estimate::{Control, Estimate};
 use crate::experiment::{Experiment, Figure, Run};
 
-/// Standard errors that an estimate may be off.
+/// The tolerance, in standard errors.
 const ERRORS_MAX: f64 = 3.5;
-/// How many times the replications of the first round there may be.
+/// The maximum number of replications, as a multiple of those in the first round.
 const GROWTH_MAX: u32 = 60;
-/// How many calls are made only for the sake of rare things.
+/// The maximum number of calls that are simulated only to measure rare events more precisely.
 const CALLS_MAX: f64 = 5e5;
 
-/// A figure and what is expected of it.
+/// A metric and its expected value.
 #[derive(Clone, Debug)]
 pub(crate) struct Check {
-    /// Its column in the file.
+    /// The name of the column in the case file.
     pub(crate) name: String,
-    /// What is measured.
+    /// The metric to measure.
     pub(crate) figure: Figure,
-    /// What is expected.
+    /// The expected value.
     pub(crate) expected: Expected,
     /// How wide the confidence interval may be.
     pub(crate) width: Width,
-    /// A figure of the same customers elsewhere, which goes along with this one, and its expectation.
-    /// The difference is looked at. (Regression would read too much into a jam or two in all.)
+    /// A correlated metric of the same requests, with its known mean. The difference between the two is estimated,
+    /// because regression would overfit the one or two congestion episodes in a sample.
     pub(crate) paired: Option<(Figure, f64)>,
 }
 
-/// What is expected of a figure.
+/// The expected value of a metric.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Expected {
-    /// Just this.
+    /// An exact value.
     Exactly(f64),
-    /// This, which has a standard error itself.
+    /// A measured value and its standard error.
     Measured(f64, f64),
-    /// This, but for a deviation up to the second.
+    /// An approximate value and the allowed deviation.
     Roughly(f64, f64),
-    /// This or less.
+    /// An upper bound.
     AtMost(f64),
-    /// The share of a rare event that comes in clusters with this index of dispersion (variance of
-    /// the count over its mean): so few may happen that their scatter cannot be judged from the runs.
+    /// The probability of a rare, clustered event, and its index of dispersion (the variance of the count over its
+    /// mean). The runs may have too few events to estimate the variance.
     Rare(f64, f64),
 }
 
-/// How wide the confidence interval of a figure may be.
+/// The limit on the width of a metric's confidence interval.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Width {
-    /// As wide as it is.
+    /// No limit.
     Any,
-    /// Half of it at most this.
+    /// The maximum half-width.
     Half(f64),
-    /// Half of it at most this, as far as [`CALLS_MAX`] go: for what few customers meet.
+    /// The target half-width for a rare event. It is pursued only up to [`CALLS_MAX`] calls.
     HalfOfFew(f64),
-    /// The figure is the share above a quantile, 5 % either way of which are these shares, and the
-    /// quantile's half width should be this multiple of the quantile itself. Far out in the tail of
-    /// a busy queue this is beyond reach: a thousandth of all customers may mean one jam in many
-    /// millions of them. So it is met as far as [`CALLS_MAX`] go.
+    /// For the fraction of requests above a quantile. Holds the fractions above 95% and 105% of the quantile, and the
+    /// target half-width relative to the quantile. Far in the tail of a busy queue, the slowest 0.1% can come from one
+    /// episode in millions of requests, so the target is pursued only up to [`CALLS_MAX`] calls.
     Quantile(Figure, Figure, f64),
 }
 
 impl Check {
-    /// A figure of which `expected` is known exactly, and half of whose interval may be `half` wide.
+    /// A check against an exact value, with a confidence interval of half-width at most `half`.
     pub(crate) fn new(name: &str, figure: Figure, expected: f64, half: f64) -> Check {
         let (expected, width) = (Expected::Exactly(expected), Width::Half(half));
         Check { name: name.to_owned(), figure, expected, width, paired: None }
     }
 
-    /// A check that time in line or response time exceed `quantile` with probability `share`: the
-    /// share above it has no bias, as a sample's quantile has. `half` is for the quantile, in seconds.
+    /// A check that the queueing or response time exceeds `quantile` with probability `share`. Unlike a sample
+    /// quantile, that fraction is unbiased. `half` is the quantile's target half-width, in seconds.
     pub(crate) fn quantile(name: &str, above: fn(f64) -> Figure, share: f64, quantile: f64, half: f64) -> Check {
         let (expected, width) = if quantile > 0.0 {
             let width = Width::Quantile(above(0.95 * quantile), above(1.05 * quantile), half / quantile);
@@ -82,7 +81,7 @@ impl Check {
         Check { name: name.to_owned(), figure: above(quantile), expected, width, paired: None }
     }
 
-    /// Looks at the difference from a figure of which the expectation is known.
+    /// Reduces the variance by pairing with another metric whose mean is known.
     pub(crate) fn paired(self, with: (Figure, f64)) -> Check {
         Check { paired: Some(with), ..self }
     }
@@ -122,11 +121,11 @@ impl Check {
             Expected::Measured(expected, of) => (expected, ERRORS_MAX * (error * error + of * of).sqrt()),
             Expected::Rare(expected, dispersion) => {
                 let scatter = (dispersion * expected / customers).sqrt();
-                // Up to four of them say nothing.
+                // A difference of up to four events is not significant.
                 (expected, (ERRORS_MAX * error.max(scatter)).max(4.0 / customers))
             }
         };
-        // Constant figures are as exact as their arithmetic.
+        // Allow for rounding errors in metrics without variance.
         let rounding = 1e-9 * (1.0 + expected.abs());
         if (value - expected).abs() <= tolerance + rounding {
             return Ok(());
@@ -138,7 +137,7 @@ impl Check {
     }
 }
 
-/// Runs an experiment until every figure is known well enough, and holds each to its check.
+/// Runs an experiment until every metric is precise enough, and evaluates each check.
 pub(crate) fn examine(experiment: &Experiment, checks: &[Check]) -> Result<Vec<Result<(), String>>, String> {
     let paired = checks.iter().filter_map(|check| check.paired).map(|(figure, _)| figure);
     let figures: Vec<Figure> = checks.iter().map(|check| check.figure).chain(paired).collect();
@@ -156,8 +155,8 @@ pub(crate) fn examine(experiment: &Experiment, checks: &[Check]) -> Result<Vec<R
     Ok(first_look.into_iter().zip(second_look).map(|(first, second)| first.or(second)).collect())
 }
 
-/// Replications in such a number that their half widths are under their limits, and the widest half
-/// width that had to be met, as a multiple of its limit.
+/// Adds replications until the half-widths are within their limits. Returns the runs, and the largest mandatory
+/// half-width as a multiple of its limit.
 fn run_long_enough(experiment: &Experiment, checks: &[Check], figures: &[Figure]) -> Result<(Vec<Run>, f64), String> {
     let first = experiment.replications;
     let most = first * GROWTH_MAX;

@@ -14,11 +14,11 @@ use sim_core::{Observer, Seed, Sim, Time};
 use crate::case::Case;
 
 const RUNS: u32 = 120;
-/// Standard errors that a mean may be off.
+/// The tolerance, in standard errors.
 const ERRORS_MAX: f64 = 3.5;
-/// The seconds from and to which the system is steady and not yet in danger.
+/// The start and end, in seconds, of the steady period before the overload.
 const BEFORE: (usize, usize) = (10, 20);
-/// The seconds at the end that tell its fate.
+/// The length in seconds of the final period, which shows whether the system recovered.
 const TAIL: usize = 20;
 
 #[derive(Deserialize)]
@@ -34,7 +34,7 @@ struct Run {
     per_second: Vec<Vec<f64>>,
 }
 
-/// Requests begun and answered in each second.
+/// The number of started and of successful requests in each second.
 #[derive(Clone, Debug, Default)]
 struct Seconds(Vec<[f64; 2]>);
 
@@ -57,8 +57,8 @@ impl Observer<World> for Seconds {
     }
 }
 
-/// The scenario of the published model, which counts a request itself among those that slow it down;
-/// `run` names its load and its back-off.
+/// The scenario of the published model, in which a request also counts towards its own contention. `run` names the load
+/// and the backoff.
 fn scenario(run: &str) -> Result<String, String> {
     let rate = match run {
         load if load.starts_with("spike") => "Steps([(\"0s\", \"40/s\"), (\"20s\", \"80/s\"), (\"25s\", \"40/s\")])",
@@ -113,7 +113,7 @@ fn same_fate(recorded: &Run) -> Result<(), String> {
         let expected = recorded.per_second[from..to].iter().map(|row| row[column + 1]).sum::<f64>() / length;
         let per_second = |run: &Seconds| run.0[from..to].iter().map(|row| row[column]).sum::<f64>() / length;
         let ours: Welford = runs.iter().map(per_second).collect();
-        // Their runs scatter as ours do.
+        // Assume that the published runs have the same variance as these.
         let scatter = ours.variance().sqrt().max(scatter);
         let (got, tolerance) = (ours.mean(), (0.05 * expected).max(ERRORS_MAX * scatter * both));
         if (got - expected).abs() <= tolerance {
@@ -135,8 +135,8 @@ fn same_fate(recorded: &Run) -> Result<(), String> {
         let (ours, theirs) = (share(ours), share(theirs));
         return Err(format!("in the tail {ours:.2} of the requests succeed, but {theirs:.2} of the published runs'"));
     }
-    // A run ends in one of two ways, so the share of successes is the share of runs that survived: one
-    // in twenty may not be met among ours.
+    // A run either recovers or collapses, so the success rate is the fraction of runs that recovered. Use the binomial
+    // variance, because a one-in-twenty outcome may be missing from these runs.
     let survived = ((share(ours) * count + share(theirs) * their_count) / (count + their_count)).clamp(0.0, 1.0);
     let scatter = theirs[0] / TAIL as f64 * (survived * (1.0 - survived)).sqrt();
     counted("successes in the tail", 1, tail, scatter)

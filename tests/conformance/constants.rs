@@ -19,16 +19,16 @@ use sim_core::SimDuration;
 use crate::case::Case;
 use crate::json::{self, expect, parameters};
 
-/// A default of a product.
+/// A default value of an upstream project.
 struct Constant {
-    /// Its names, the usual one first: the product's part, a dot, the product's word.
+    /// Its accepted names in the form `component.setting`, the usual one first.
     names: &'static [&'static str],
     value: Default,
 }
 
 enum Default {
     Span(SimDuration),
-    /// Of whatever its name counts.
+    /// A plain number, whose unit follows from the name.
     Number(f64),
     Amount(Amount),
     Text(&'static str),
@@ -50,7 +50,7 @@ fn text(names: &'static [&'static str], text: &'static str) -> Constant {
     Constant { names, value: Default::Text(text) }
 }
 
-/// All defaults, product by product. Panics if a name stands for two, or does not say whose it is.
+/// All defaults, grouped by project. Panics if a name is duplicated or lacks a component prefix.
 fn table() -> Vec<Constant> {
     let table: Vec<Constant> = [
         kubernetes::table(),
@@ -77,7 +77,7 @@ struct Named {
     name: String,
 }
 
-/// The value is in the unit named; what else the unit says of it is a comment.
+/// Compares each constant in the unit that the case names. Any text after the unit is a comment.
 pub(crate) fn constants(file: &str) -> Vec<Case> {
     let table = table();
     json::cases(file, |kind, input, expected| {
@@ -107,8 +107,8 @@ fn seconds(unit: &str) -> Result<f64, String> {
     }
 }
 
-/// By name, whose capitals and punctuation do not matter, or else by the words of it that matter if only one default
-/// has them all.
+/// Finds a constant by name, ignoring case and punctuation, or else by its significant words if exactly one constant
+/// matches.
 fn named<'a>(table: &'a [Constant], name: &str) -> Option<&'a Constant> {
     let (exact, wanted) = (folded(name), words(name));
     let with = |fits: &dyn Fn(&str) -> bool| -> Vec<&Constant> {
@@ -123,7 +123,7 @@ fn folded(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
 }
 
-/// The words of a name, less those that say only that it is a default or a time.
+/// The sorted words of a name, without generic ones such as "default" and "period".
 fn words(name: &str) -> Vec<String> {
     const EMPTY: [&str; 8] = ["default", "seconds", "sec", "period", "duration", "window", "time", "interval"];
     let mut words = vec![String::new()];

@@ -18,10 +18,10 @@ const MS: SimDuration = SimDuration::from_millis(1);
 /// How long a commit is given to return.
 const PATIENCE: SimDuration = SimDuration::from_secs(10);
 
-/// So much slower is a copy that does not apply at all.
+/// A slowdown factor so large that a replica never applies its log.
 const NEVER: f64 = 1e12;
 
-/// PostgreSQL's levels; what is handed to the operating system and what is on the disk is one here.
+/// Maps PostgreSQL's `synchronous_commit` levels. The model does not distinguish written from flushed data.
 fn level(name: &str) -> Result<Commit, String> {
     match name {
         "off" => Ok(Commit::Off),
@@ -32,7 +32,7 @@ fn level(name: &str) -> Result<Commit, String> {
     }
 }
 
-/// A primary whose standbys are those that `synchronous_standby_names` names, or s alone where it names none.
+/// A primary with the standbys in `synchronous_standby_names`, or only the standby `s` if that is empty.
 fn primary(names: &str, commit: &str, apply: SimDuration) -> Result<(ShardReplicas, Vec<char>), String> {
     let standbys: Vec<char> =
         names.split('(').next_back().unwrap_or_default().chars().filter(|name| "sr".contains(*name)).collect();
@@ -113,13 +113,13 @@ pub(crate) fn postgresql_read_your_writes(input: &Value, expected: &Value) -> Re
         Some("never") if is_seen => return Err("it is seen".to_owned()),
         _ => {}
     }
-    // What a commit takes by itself is up to the machine; what it waits for is not.
+    // Compare loosely: the commit's own cost depends on the machine, but its wait for the standby does not.
     let median = expected["commit_ms_median"].as_f64().unwrap_or_default();
     let waited = took.as_secs_f64() * 1e3;
     if (median - waited).abs() > 30.0 { Err(format!("{waited} ms instead of {median}")) } else { Ok(()) }
 }
 
-/// Fifty rows are written, the primary is gone, and s takes its place.
+/// Writes fifty rows, stops the primary and promotes the standby `s`.
 pub(crate) fn postgresql_failover(input: &Value, expected: &Value) -> Result<(), String> {
     #[derive(Deserialize)]
     struct Input {
@@ -147,7 +147,7 @@ pub(crate) fn postgresql_failover(input: &Value, expected: &Value) -> Result<(),
     expect(expected, "found_on_s", acknowledged - lost)
 }
 
-/// Fails unless a share of so many trials is what it should be, within 3.5 standard errors.
+/// Fails unless `count` of `trials` is within 3.5 standard errors of the probability `wanted`.
 fn is_share(what: &str, count: u32, trials: u32, wanted: f64) -> Result<(), String> {
     let (found, error) = (f64::from(count) / f64::from(trials), (wanted * (1.0 - wanted) / f64::from(trials)).sqrt());
     if (found - wanted).abs() <= 3.5 * error + 1e-9 {
@@ -161,7 +161,7 @@ const TRIALS: u32 = 100_000;
 const HERE: Way = Some((SimDuration::ZERO, SimDuration::ZERO));
 const LAST: Conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::ZERO };
 
-/// So many of so many, by chance.
+/// Chooses `count` of `total` items at random.
 fn some(draws: &mut RequestRng, count: usize, of: usize) -> Vec<bool> {
     let mut chosen = vec![false; of];
     let mut left = count;
@@ -179,7 +179,7 @@ struct Quorums {
     read_quorum: usize,
 }
 
-/// Only those that have acknowledged a write have it, and a read asks some by chance.
+/// Checks stale reads when only the write quorum has each write, and a read goes to a random read quorum.
 pub(crate) fn quorum_overlap(input: &Value, expected: &Value) -> Result<(), String> {
     let Quorums { replicas, write_quorum, read_quorum } = parameters_except(input, &["model"])?;
     let mut draws = RequestRng::new(replicas as u64);
@@ -207,7 +207,8 @@ pub(crate) fn quorum_overlap(input: &Value, expected: &Value) -> Result<(), Stri
     })
 }
 
-/// Copies get a write after exponential delays; it is acknowledged when enough have it, and read some time later.
+/// Replicas receive a write after exponential delays. It is acknowledged when a quorum has it, and read some time
+/// later.
 pub(crate) fn staleness_after_commit(input: &Value, expected: &Value) -> Result<(), String> {
     let Quorums { replicas, write_quorum, read_quorum } = parameters_except(input, &["copy_delay", "other_delays"])?;
     expect(input, "other_delays", 0)?;
@@ -220,7 +221,7 @@ pub(crate) fn staleness_after_commit(input: &Value, expected: &Value) -> Result<
         let after = MS * after.parse::<u64>().map_err(|_| format!("no time: {after:?}"))?;
         let mut stale = 0;
         for _ in 0..TRIALS {
-            // Whoever takes the write is none of them.
+            // The coordinator of the write is not one of the replicas.
             let delay = |draws: &mut RequestRng| mean.scale(-libm::log(1.0 - draws.unit()));
             let mut ways: Vec<Way> = (0..replicas).map(|_| Some((delay(&mut draws), SimDuration::ZERO))).collect();
             ways.push(HERE);
@@ -236,7 +237,7 @@ pub(crate) fn staleness_after_commit(input: &Value, expected: &Value) -> Result<
     Ok(())
 }
 
-/// A delay as Bailis et al. fitted it: Pareto as a rule, else exponential.
+/// A delay distribution fitted by Bailis et al.: a mixture of mostly Pareto and some exponential.
 #[derive(Deserialize)]
 struct Delay {
     pareto_share: f64,
@@ -256,7 +257,7 @@ impl Delay {
     }
 }
 
-/// A write goes to all copies and a read asks all, with delays that were measured.
+/// Checks staleness when writes and reads go to all replicas, with delays fitted to production measurements.
 pub(crate) fn staleness_real_delays(input: &Value, expected: &Value) -> Result<(), String> {
     let Quorums { replicas, write_quorum, read_quorum } = parameters_except(input, &["write", "ack_request_response"])?;
     let (write, other): (Delay, Delay) = (parameters(&input["write"])?, parameters(&input["ack_request_response"])?);
@@ -280,7 +281,7 @@ pub(crate) fn staleness_real_delays(input: &Value, expected: &Value) -> Result<(
     };
     let number = |key: &str| expected[key].as_f64().ok_or_else(|| format!("no {key}"));
     let (found, wanted) = (consistent(SimDuration::ZERO), number("consistent_at_commit")?);
-    // Both are simulated, and as often.
+    // The expected value comes from a simulation with as many trials, so the variance doubles.
     let error = 3.5 * (2.0 * wanted * (1.0 - wanted) / f64::from(4 * TRIALS)).sqrt();
     if (found - wanted).abs() > error.max(0.001) {
         return Err(format!("consistent at commit: {found} instead of {wanted}"));
@@ -375,7 +376,7 @@ pub(crate) fn two_phase_commit(input: &Value, expected: &Value) -> Result<(), St
     if dies > 4 {
         tell(&mut rows, &mut value, 1);
     } else {
-        // Whoever has not prepared sees the coordinator go.
+        // Participants that have not prepared abort when the coordinator dies.
         (0..2).for_each(|shard| _ = rows.forget(ID, shard));
     }
     if !is_early {

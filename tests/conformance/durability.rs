@@ -13,7 +13,7 @@ use crate::json::{Plain, parameters, parameters_except};
 
 const ERROR_MAX: f64 = 1e-9;
 
-/// Each case by its kind.
+/// Runs each case with the check for its kind.
 pub(crate) fn durability(file: &str) -> Vec<Case> {
     let name = |Plain { id, kind, .. }: &Plain| format!("{id} {kind}");
     each(file, name, |Plain { kind, input, expected, .. }| match kind.as_str() {
@@ -120,7 +120,7 @@ fn data_loss(input: &Value, expected: &Value) -> Result<(), String> {
     let loss = data.loss_within_a_year();
     agree(expected, "mean_years_to_loss", data.mean_years_to_loss())?;
     agree(expected, "loss_within_a_year", loss)?;
-    // As many places as there are.
+    // Round to the four decimal places of the expected value.
     agree(expected, "nines", (-libm::log10(loss) * 1e4).round() / 1e4)
 }
 

@@ -49,8 +49,8 @@ fn without_leader(timeout_ms: (f64, f64), trial: u32) -> f64 {
     let dead = MemberId(0);
     let others = Members::first(5).without(dead);
     group.crash(dead, Loss::Process);
-    // The last that they hear of it. Two of them have all of its log; the others lack one entry and two, as all lengths
-    // differed in the paper's trials.
+    // The last message from the leader. Two followers have its whole log, and the others lack one and two entries,
+    // because log lengths differed in the paper's trials.
     let delay = settings.delay.sampler(&Recordings::default());
     let mut heard: Vec<(SimDuration, MemberId)> = others.iter().map(|id| (delay.draw(&mut draws), id)).collect();
     heard.sort_unstable();
@@ -82,7 +82,7 @@ fn settings((shortest, longest): (f64, f64)) -> GroupSettings {
             ..Settings::default()
         },
         delay: uniform(0.1, 0.3),
-        // Together with the write, 4.9 to 9.1 ms for who gives a vote, and 0.5 ms and more for who runs.
+        // Including the write, persisting takes 4.9 to 9.1 ms for a voter, and at least 0.5 ms for a candidate.
         write: Distribution::Constant(span(0.5)),
         sync: uniform(4.4, 8.6),
         sync_candidate: Some(Distribution::Exponential { mean: span(4.5) }),

@@ -43,7 +43,7 @@ impl Bench {
         Bench { pool, now: Time::ZERO, draws: RequestRng::new(1) }
     }
 
-    /// Asks somebody who has not been tried, who answers so.
+    /// Sends a request to a backend that is not in `tried`. `respond` gives the outcome.
     fn ask(&mut self, tried: &[BackendId], answer: impl Fn(BackendId) -> Outcome) -> Result<BackendId, String> {
         let mut choice = Choice::new(0, RegionId(0), tried, &mut self.draws);
         let picked: Picked = self.pool.pick(self.now, &mut choice).ok_or("nobody is there")?;
@@ -71,7 +71,7 @@ struct PriorityCase {
     x_share: Option<f64>,
 }
 
-/// How requests are shared by two levels, by a level and its ill servers, or by two places of a level.
+/// Checks how traffic is split between two priority levels, healthy and unhealthy hosts, or two localities.
 pub(crate) fn priorities(file: &str) -> Vec<Case> {
     numbered(file, "case", |case: &PriorityCase| {
         let level = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
@@ -138,7 +138,7 @@ struct LimitCase {
     retries_admitted: Option<u32>,
 }
 
-/// Attempts, and how customers' requests ended, by when: before the server's first answer, and in all.
+/// Attempt and outcome counts. Index 0 is before the server's first response, and index 1 is from then on.
 #[derive(Default)]
 struct Seen {
     sent: [u32; 2],
@@ -146,7 +146,7 @@ struct Seen {
     answered: u32,
 }
 
-/// Requests come 10 ms apart; the server answers each after this.
+/// The server's response time. Requests arrive 10 ms apart.
 const HELD: SimDuration = SimDuration::from_secs(10);
 
 impl Observer<World> for Seen {
@@ -189,7 +189,7 @@ fn policies(config: &str) -> Result<(String, bool), String> {
     text.finish().map(|()| (policies.join(", "), budget.is_some()))
 }
 
-/// Requests that are held, and how many of them, or of their retries, reach the server.
+/// Holds requests open, and checks how many of them, or of their retries, reach the server.
 pub(crate) fn limits(file: &str) -> Vec<Case> {
     numbered(file, "case", |case: &LimitCase| {
         let (policies, fails) = policies(&case.config)?;

@@ -7,12 +7,12 @@
 
 use sim_core::stats::student;
 
-/// A figure of the same runs whose expectation is known.
+/// A control variate: a metric of the same runs whose expected value is known.
 #[derive(Clone, Debug)]
 pub(crate) struct Control {
-    /// What each run showed.
+    /// The value in each run.
     pub(crate) samples: Vec<f64>,
-    /// What is to be expected.
+    /// The known expected value.
     pub(crate) mean: f64,
 }
 
@@ -26,16 +26,16 @@ pub(crate) struct Estimate {
     df: f64,
 }
 
-/// A column of the regression, less its mean and what the columns before it explain.
+/// A regression column, centred and made orthogonal to the previous columns.
 struct Regressor {
     residues: Vec<f64>,
-    /// How far its mean is from what is to be expected.
+    /// The sample mean minus the known expected value.
     offset: f64,
     square: f64,
 }
 
 impl Regressor {
-    /// The part of `residues` that goes along with this column.
+    /// The regression coefficient of `residues` on this column.
     fn slope(&self, residues: &[f64]) -> f64 {
         dot(residues, &self.residues) / self.square
     }
@@ -48,7 +48,7 @@ impl Regressor {
 }
 
 impl Estimate {
-    /// The expectation that independent `samples` show; panics without enough of them.
+    /// Estimates the mean from independent `samples`. Panics if there are too few.
     pub(crate) fn of(samples: &[f64], controls: &[Control]) -> Estimate {
         let regressors = orthogonal(controls);
         let count = samples.len() as f64;
@@ -71,7 +71,7 @@ impl Estimate {
     }
 }
 
-/// Gram-Schmidt; controls that vary no further on their own are left out.
+/// Orthogonalises the controls by Gram-Schmidt, dropping those that are linearly dependent on earlier ones.
 fn orthogonal(controls: &[Control]) -> Vec<Regressor> {
     let mut regressors: Vec<Regressor> = Vec::new();
     for control in controls {
@@ -91,7 +91,7 @@ fn orthogonal(controls: &[Control]) -> Vec<Regressor> {
     regressors
 }
 
-/// The samples less their mean, and the mean.
+/// Subtracts the mean from the samples, and also returns that mean.
 fn centred(samples: &[f64]) -> (Vec<f64>, f64) {
     let mean = samples.iter().sum::<f64>() / samples.len() as f64;
     (samples.iter().map(|sample| sample - mean).collect(), mean)

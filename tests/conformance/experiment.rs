@@ -22,97 +22,97 @@ use sim_core::sim::{Observer, Sim};
 use sim_core::stats::Histogram;
 use sim_core::{Seed, SimDuration, Time, rng};
 
-/// What comes of a scenario.
+/// Runs the scenario `text` and returns its results.
 pub(crate) fn results(text: &str) -> Result<Results, String> {
     let loaded = load(text)?;
     Ok(scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results)
 }
 
-/// A system and its traffic. Equal ones are run once, whoever asks.
+/// A system and its traffic. Cases with equal experiments share their runs.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Experiment {
     /// The services of the scenario file.
     pub(crate) services: String,
-    /// The endpoint that customers call.
+    /// The endpoint that clients call.
     pub(crate) to: String,
-    /// The policies around their calls.
+    /// The call policies of the clients.
     pub(crate) policies: String,
-    /// Customers a second.
+    /// Client requests per second.
     pub(crate) rate: f64,
-    /// Calls that one customer leads to.
+    /// The number of calls per client request.
     pub(crate) fan_out: u32,
-    /// A rate at the beginning, and for how many seconds.
+    /// An initial request rate that fills the queue, and its duration in seconds.
     pub(crate) fill: Option<(f64, f64)>,
-    /// Seconds from then on that are not measured.
+    /// The unmeasured warm-up after the fill, in seconds.
     pub(crate) settle: f64,
-    /// Seconds that are measured.
+    /// The length of the measured period, in seconds.
     pub(crate) length: f64,
-    /// How many replications there are at least.
+    /// The minimum number of replications.
     pub(crate) replications: u32,
-    /// Figures whose expectations are known, to take their chance out of all others.
+    /// Control variates: metrics with known means, which reduce the variance of the others.
     pub(crate) controls: Vec<(Figure, f64)>,
-    /// Another system that faces the very same customers.
+    /// A reference system that receives identical traffic.
     pub(crate) twin: Option<Twin>,
 }
 
 /// A system whose response time is known to be exponential: M/M/1.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Twin {
-    /// Its services.
+    /// The services of its scenario.
     pub(crate) services: String,
     /// The mean response time, s.
     pub(crate) response: f64,
 }
 
 impl Twin {
-    /// The share above a time that `share` of the twin's response times exceed, which is a control.
+    /// A control variate: the fraction of the twin's response times above the time that `share` exceed in theory.
     pub(crate) fn above(&self, share: f64) -> (Figure, f64) {
         (Figure::TwinAbove(-libm::log(share) * self.response), share)
     }
 }
 
-/// What a run shows.
+/// A metric of one replication.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Figure {
     /// Mean response time, s.
     Response,
-    /// The share of response times above so many seconds.
+    /// The fraction of response times above the given number of seconds.
     ResponseAbove(f64),
-    /// Mean time in line, s.
+    /// Mean time in the queue, in seconds.
     Wait,
-    /// The share of attempts that wait at all.
+    /// The fraction of attempts that wait in the queue.
     Waited,
-    /// The share of times in line above so many seconds.
+    /// The fraction of queueing times above the given number of seconds.
     WaitAbove(f64),
-    /// The mean square of the difference of the time in line from so many seconds, s².
+    /// The mean squared difference between the queueing time and the given number of seconds, in s².
     WaitSpread(f64),
-    /// Mean number in line.
+    /// Mean number of queued requests.
     Waiting,
-    /// Mean number in line or in service.
+    /// Mean number of requests that are queued or in service.
     Present,
-    /// Mean number of cores or workers at work.
+    /// Mean number of busy cores or workers.
     Working,
-    /// Mean number of these servers that are not at work, each of which serves one at a time.
+    /// Mean number of idle servers, out of the given number of single-worker servers.
     Idle(u32),
-    /// The share of customers who find no room.
+    /// The fraction of requests that are rejected because the queue is full.
     Blocked,
-    /// The share of customers who end without success.
+    /// The fraction of requests that fail.
     Failed,
-    /// Successes a second.
+    /// Successful requests per second.
     Throughput,
-    /// Attempts a customer.
+    /// Attempts per client request.
     Attempts,
-    /// Attempts a customer at the service that is named last.
+    /// Attempts per client request at the last service of the scenario.
     BottomAttempts,
-    /// Mean square of the time in service, s²: for one server that takes its customers in turn.
+    /// Mean square of the service time, in s². Valid only for a single FIFO server.
     WorkSquare,
     /// Mean response time of the twin, s.
     Twin,
-    /// The share of the twin's response times above so many seconds.
+    /// The fraction of the twin's response times above the given number of seconds.
     TwinAbove(f64),
 }
 
-/// What one replication showed.
+/// The measurements of one replication.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Run {
     seconds: f64,
@@ -129,13 +129,13 @@ pub(crate) struct Run {
     waiting: f64,
 }
 
-/// Durations, in several respects.
+/// Summary statistics of durations.
 #[derive(Clone, Debug, Default)]
 struct Tally {
     count: u64,
     positive: u64,
     sum: u128,
-    /// In s².
+    /// The sum of squares, in s².
     square: f64,
     distribution: Option<Histogram>,
 }
@@ -166,7 +166,7 @@ impl Tally {
 }
 
 impl Run {
-    /// Nothing yet, with room for what `figures` need.
+    /// Empty measurements, with the histograms that `metrics` need.
     fn for_figures(figures: &[Figure]) -> Run {
         let any = |wanted: fn(&Figure) -> bool| figures.iter().any(wanted);
         let of_responses = |figure: &Figure| matches!(figure, Figure::ResponseAbove(_) | Figure::TwinAbove(_));
@@ -179,7 +179,7 @@ impl Run {
 }
 
 impl Figure {
-    /// The figure of one run.
+    /// The value of this metric in one replication.
     pub(crate) fn of(self, run: &Run) -> f64 {
         let share = |count: u64| count as f64 / run.arrived as f64;
         let waits = &run.waits;
@@ -206,12 +206,12 @@ impl Figure {
     }
 }
 
-/// Counts what happens after the warm-up.
+/// Records the measurements after the warm-up.
 struct Watch {
     last_service: ServiceId,
     begin: Time,
     run: Run,
-    /// The times in line of who is in service, in turn, if the work shall be known.
+    /// The queueing times of the requests in service, oldest first. Kept only if service times are needed.
     in_service: Option<VecDeque<SimDuration>>,
 }
 
@@ -290,12 +290,12 @@ impl Experiment {
         )
     }
 
-    /// Replications, each from its own number, for checks that look at `figures`.
+    /// Runs the replications with the given `numbers`, recording what `metrics` need.
     pub(crate) fn runs(&self, numbers: Range<u32>, figures: &[Figure]) -> Result<Vec<Run>, String> {
         let text = self.text(&self.services);
         let system = load(&text)?;
         let twin = self.twin.as_ref().map(|twin| load(&self.text(&twin.services))).transpose()?;
-        // Each system has customers of its own, lest chance fail or pass many at once.
+        // Each system has its own seed, so that one unlucky seed cannot fail or pass many cases at once.
         let seed = Seed::new(rng::hash_words(&text.bytes().map(u64::from).collect::<Vec<_>>()));
         let run = |number: u32| {
             let seed = seed.replication(number);

@@ -19,14 +19,14 @@ use crate::balance::each_sayable;
 use crate::case::Case;
 use crate::json::{Plain, parameters, parameters_except};
 
-/// Each case by its kind.
+/// Runs each case with the check for its kind.
 pub(crate) fn experiments(file: &str) -> Vec<Case> {
     let name = |Plain { id, kind, .. }: &Plain| format!("{id} {kind}");
     let unsayable = |Plain { kind, .. }: &Plain| {
         (kind == "routing-published").then_some("the source does not give the accuracy of the two models")
     };
     each_sayable(file, name, unsayable, |Plain { kind, input, expected, .. }| {
-        // The relative tolerance, and half a unit of the last place where numbers have few.
+        // The relative tolerance, and an absolute one for expected values that are rounded to few places.
         let (found, error_max, rounding) = match kind.as_str() {
             "two-proportion-z" => (two_proportions(input)?, 1e-6, 0.0),
             "welch" => (welchs(input)?, 1e-6, 0.0),
@@ -50,13 +50,13 @@ pub(crate) fn experiments(file: &str) -> Vec<Case> {
             _ => return Err(format!("nobody knows the kind {kind}")),
         };
         agree("", expected, &found, &|wanted, found| {
-            // The last is for what is zero but for the rounding of sums.
+            // The last term allows for rounding errors in sums that should be zero.
             (found - wanted).abs() <= error_max * wanted.abs() + rounding + 1e-14
         })
     })
 }
 
-/// Holds what was found to all that is expected, number by number.
+/// Compares every number in `expected` with the corresponding one in `found`.
 fn agree(place: &str, expected: &Value, found: &Value, close: &dyn Fn(f64, f64) -> bool) -> Result<(), String> {
     match (expected, found) {
         (Value::Object(fields), _) => fields.iter().try_for_each(|(name, expected)| match found.get(name) {
@@ -75,7 +75,7 @@ fn agree(place: &str, expected: &Value, found: &Value, close: &dyn Fn(f64, f64) 
     }
 }
 
-/// What was found in two arms.
+/// The observations of the two arms.
 #[derive(Deserialize)]
 struct Arms<T> {
     control: T,
@@ -288,8 +288,8 @@ fn always_valid(input: &Value) -> Result<Value, String> {
     }))
 }
 
-/// Simulated, unlike the others: within 3.5 standard errors. What strays is looked at again, with three times as many
-/// trials.
+/// Unlike the other cases, this one is simulated, with a tolerance of 3.5 standard errors. A deviation is tested again
+/// with three times as many trials.
 fn bandit(input: &Value, expected: &Value) -> Result<(), String> {
     #[derive(Deserialize)]
     struct Input {
@@ -374,10 +374,10 @@ fn routing(input: &Value) -> Result<Value, String> {
         parameters_except(input, &["questions", "strong", "weak"])?;
     let answers = Answers { both: both_right, first: only_weak_right, second: only_strong_right, neither: both_wrong };
     let [weak, strong] = answers.accuracy();
-    // A coin sends a share of the questions, whichever they are.
+    // Random routing sends a fraction of the questions to the strong model, regardless of their difficulty.
     let random =
         |share: f64| escalate(&[Group { share, weak, strong }, Group { share: 1.0 - share, weak, strong }])[1][1];
-    // Who knows the answers sends those which only the strong one has right.
+    // An oracle sends only the questions that the strong model alone gets right.
     let share = only_strong_right as f64 / answers.count() as f64;
     let rest = Group { share: 1.0 - share, weak: weak / (1.0 - share), strong: 0.0 };
     let [strong_calls, accuracy] = escalate(&[Group { share, weak: 0.0, strong: 1.0 }, rest])[1];
@@ -390,7 +390,7 @@ fn routing(input: &Value) -> Result<Value, String> {
     }))
 }
 
-/// As many points of the frontier as are expected, below their headings.
+/// Computes the frontier points that `expected` lists, and copies its header row.
 fn by_class(input: &Value, expected: &Value) -> Result<Value, String> {
     let classes: std::collections::BTreeMap<String, [u64; 4]> = parameters(&input["classes"])?;
     let mut classes: Vec<[u64; 4]> = classes.into_values().collect();

@@ -26,7 +26,7 @@ fn refuse(input: &Value, expected: &Value) -> Result<(), String> {
     }
 }
 
-/// A number, or one of those that JSON lacks in words.
+/// Parses a JSON number, or a string for a value that JSON cannot represent, such as "NaN".
 fn number(value: &Value) -> Result<f64, String> {
     let in_words = || value.as_str().and_then(|word| word.parse().ok());
     value.as_f64().or_else(in_words).ok_or_else(|| format!("no number: {value}"))

@@ -5,7 +5,7 @@ use sim_core::SimDuration;
 
 use super::{Constant, number, span, text};
 
-// What follows has no part in the model.
+// The following constants are not modelled.
 
 const GPU_UTILIZATION_THRESHOLD: f64 = 0.5;
 const EXPANDER: &str = "least-waste";

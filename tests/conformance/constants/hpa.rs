@@ -9,7 +9,7 @@ use models::scale::hpa::rates::{LEGACY_SCALE_UP_FACTOR, LEGACY_SCALE_UP_MINIMUM}
 
 use super::{Constant, number, span};
 
-/// Autoscalers that are looked at side by side; here none waits for another.
+/// The number of autoscalers that are reconciled concurrently. The model has no such limit.
 const CONCURRENT_SYNCS: u32 = 5;
 
 pub(super) fn table() -> Vec<Constant> {

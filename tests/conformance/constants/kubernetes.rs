@@ -10,33 +10,33 @@ use sim_core::SimDuration;
 
 use super::{Constant, number, span};
 
-// What follows has no part in the models: they are as if it were done at once.
+// The following constants are not modelled. The models treat these steps as instantaneous.
 
-/// Nodes that may lose their pods at once, after a time without (`EvictionRateLimiterBurst`).
+/// The burst size of the node eviction rate limiter (`EvictionRateLimiterBurst`).
 const EVICTION_BURST: u32 = 1;
 /// How long a kubelet's lease is valid (`nodeLeaseDurationSeconds`).
 const LEASE_DURATION: SimDuration = SimDuration::from_secs(40);
-/// How often a kubelet looks whether its node's status has changed (`nodeStatusUpdateFrequency`).
+/// How often the kubelet checks whether its node's status has changed (`nodeStatusUpdateFrequency`).
 const STATUS_UPDATE_FREQUENCY: SimDuration = SimDuration::from_secs(10);
-/// How often it posts one that has not (`nodeStatusReportFrequency`).
+/// How often the kubelet posts an unchanged status (`nodeStatusReportFrequency`).
 const STATUS_REPORT_FREQUENCY: SimDuration = SimDuration::from_secs(300);
-/// How often it tries again at once if the status cannot be posted (`nodeStatusUpdateRetry`).
+/// The number of immediate retries if the status cannot be posted (`nodeStatusUpdateRetry`).
 const STATUS_UPDATE_RETRIES: u32 = 5;
-/// How often it looks at each pod when nothing happens (`syncFrequency`).
+/// How often the kubelet syncs each pod when there are no events (`syncFrequency`).
 const SYNC_FREQUENCY: SimDuration = SimDuration::from_secs(60);
-/// How long it waits after an error with a pod (`backOffPeriod`).
+/// The kubelet's backoff after a pod sync error (`backOffPeriod`).
 const SYNC_BACKOFF: SimDuration = SimDuration::from_secs(10);
-/// How often it clears up after pods that are gone (`housekeepingPeriod`).
+/// How often the kubelet cleans up after deleted pods (`housekeepingPeriod`).
 const HOUSEKEEPING_PERIOD: SimDuration = SimDuration::from_secs(2);
-/// How often it looks what has become of its containers (`genericPlegRelistPeriod`).
+/// How often the kubelet relists the state of its containers (`genericPlegRelistPeriod`).
 const RELIST_PERIOD: SimDuration = SimDuration::from_secs(1);
 /// The first wait before an image is pulled again (`imageBackOffPeriod`).
 const IMAGE_BACKOFF_INITIAL: SimDuration = SimDuration::from_secs(10);
-/// The longest (`MaxImageBackOff`).
+/// The maximum image pull backoff (`MaxImageBackOff`).
 const IMAGE_BACKOFF_MAX: SimDuration = SimDuration::from_secs(300);
-/// The first wait of a crashed container where `ReduceDefaultCrashLoopBackOffDecay` is on.
+/// The initial crash loop backoff with `ReduceDefaultCrashLoopBackOffDecay` enabled.
 const REDUCED_BACKOFF_INITIAL: SimDuration = SimDuration::from_secs(1);
-/// The longest where it is on.
+/// The maximum crash loop backoff with `ReduceDefaultCrashLoopBackOffDecay` enabled.
 const REDUCED_BACKOFF_MAX: SimDuration = SimDuration::from_secs(60);
 
 pub(super) fn table() -> Vec<Constant> {

@@ -9,11 +9,11 @@ use sim_core::SimDuration;
 
 use super::{Constant, amount, number, span};
 
-/// Pods of a deployment that does not say how many.
+/// The default replica count of a Deployment.
 const REPLICAS: f64 = 1.0;
-/// Analysis runs that are kept, of either outcome.
+/// The number of successful, and of unsuccessful, analysis runs that Argo Rollouts keeps.
 const HISTORY_LIMIT: f64 = 5.0;
-/// What Flagger's checks look back on.
+/// The look-back window of Flagger's metric checks.
 const METRIC_INTERVAL: SimDuration = SimDuration::from_secs(60);
 /// The percentage of pods that Flagger waits for.
 const READY_THRESHOLD: f64 = 100.0;

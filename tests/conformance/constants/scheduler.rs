@@ -7,7 +7,7 @@ use models::schedule::{InterPodAffinity, SchedulerSettings};
 
 use super::{Constant, number, span, text};
 
-/// Nodes that are filtered side by side; here that takes no time.
+/// The number of nodes that are filtered in parallel. In the model, filtering takes no time.
 const PARALLELISM: u32 = 16;
 
 pub(super) fn table() -> Vec<Constant> {
