@@ -6,7 +6,7 @@ use crate::place::NodeId;
 use crate::support::slots::SlotId;
 use crate::support::table::Id;
 
-/// Numbers the injections of a run, of all faults together.
+/// The sequence number of a fault injection, counted over all faults of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct InjectionId(pub u32);
 
@@ -18,11 +18,11 @@ pub struct FaultId(pub u16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CheckId(pub u16);
 
-/// An alert's index among those that somebody waits for.
+/// An alert's index among the alerts that trigger something in the simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AlertId(pub u16);
 
-/// A behaviour's index.
+/// The index of a version's defects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DefectsId(pub(crate) u16);
 
@@ -30,7 +30,7 @@ pub struct DefectsId(pub(crate) u16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReleaseId(pub u16);
 
-/// The index of a service's versions.
+/// The index of a Deployment, which groups the versions of a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DeploymentId(pub(crate) u16);
 
@@ -38,7 +38,7 @@ pub struct DeploymentId(pub(crate) u16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplicaSetId(pub u16);
 
-/// A pool's index, in the order of adding.
+/// A node pool's index, in the order of adding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PoolId(pub u16);
 
@@ -46,14 +46,14 @@ pub struct PoolId(pub u16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ComponentId(pub u16);
 
-/// Whose members.
+/// Identifies a consensus group by its owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ConsensusGroupId {
-    /// Those of the control plane.
+    /// The group of the cluster's control plane.
     ControlPlane,
-    /// Those of a component.
+    /// The group that replicates a component.
     Component(ComponentId),
-    /// Those of the control plane of one region's cluster.
+    /// The group of the control plane of one region's cluster.
     RegionalControlPlane(crate::place::RegionId),
 }
 
@@ -69,12 +69,12 @@ pub struct JobId(pub u16);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SiteId(pub u16);
 
-/// A policy around the calls of a site.
+/// Identifies one of the policies that wrap the calls of a call site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PolicyId {
-    /// Which site.
+    /// The call site.
     pub site: SiteId,
-    /// Its place there, counted from the outermost.
+    /// The policy's position at the call site, counted from the outermost.
     pub layer: u8,
 }
 
@@ -95,19 +95,19 @@ pub struct ServiceId(pub u16);
 pub struct ReplicaId(pub(crate) u32);
 
 impl ReplicaId {
-    /// Its number among all replicas of the world, counted from 0.
+    /// Returns the replica's number among all replicas of the simulation, counted from 0.
     pub const fn number(self) -> u32 {
         self.0
     }
 }
 
-/// Names a call while it lasts.
+/// Identifies a call while it is in progress.
 pub type CallId = SlotId<Call>;
 
-/// Names a task while it lasts.
+/// Identifies a task while it is in progress.
 pub type TaskId = SlotId<Task>;
 
-/// Names a pod while it exists.
+/// Identifies a pod while it exists.
 pub type PodId = SlotId<Pod>;
 
 /// The type tag of a [`CallId`].

@@ -23,7 +23,7 @@ pub enum Amount {
 const EXPECTED: &str = "a count, such as 3, or a whole percentage, such as \"30%\"";
 
 impl Amount {
-    /// How many of `total` that is, fractions rounded up.
+    /// Resolves the amount against `total`, rounding a percentage up.
     pub const fn of_rounded_up(self, total: u32) -> u32 {
         match self {
             Amount::Count(count) => count,
@@ -31,7 +31,7 @@ impl Amount {
         }
     }
 
-    /// How many of `total` that is, fractions rounded down.
+    /// Resolves the amount against `total`, rounding a percentage down.
     pub const fn of_rounded_down(self, total: u32) -> u32 {
         match self {
             Amount::Count(count) => count,
@@ -44,7 +44,7 @@ const fn saturated(count: u64) -> u32 {
     if count > u32::MAX as u64 { u32::MAX } else { count as u32 }
 }
 
-/// Reads what is written as text: a percentage.
+/// Parses a percentage, such as `30%`.
 impl FromStr for Amount {
     type Err = String;
     fn from_str(text: &str) -> Result<Amount, String> {

@@ -23,7 +23,7 @@ use sim_core::{Draw, SettingsError, SimDuration, Time, forward_check};
 
 use crate::support::refuse::refuse;
 
-/// Seats that a list holds at most, and objects for which it holds one.
+/// A list request holds one seat per `OBJECTS_PER_SEAT` objects, up to `SEATS_MAX` seats.
 const SEATS_MAX: f64 = 10.0;
 const OBJECTS_PER_SEAT: f64 = 100.0;
 
@@ -77,17 +77,17 @@ impl Default for DnsCache {
 }
 
 impl DnsCache {
-    /// A change worth trying.
+    /// Returns candidate changes to these settings.
     pub fn levers(&self) -> Vec<CandidateChange> {
         vec![CandidateChange::new("", "None", "keep all records in memory")]
     }
 
-    /// How long all names are known after the API has fallen silent.
+    /// Returns how long all names still resolve after the API stops responding.
     pub fn lasts(self) -> SimDuration {
         self.without_api + self.serve_stale
     }
 
-    /// The share of names that are known no longer, so long after the API has fallen silent.
+    /// Returns the fraction of names that no longer resolve once the API has been unresponsive for `after`.
     pub fn forgotten(self, after: SimDuration) -> f64 {
         after.saturating_sub(self.lasts()).as_secs_f64() / self.ttl.as_secs_f64()
     }
@@ -110,7 +110,7 @@ impl Default for ApiSettings {
 }
 
 impl ApiSettings {
-    /// Whether the parameters make sense; the error says which does not, and why.
+    /// Validates the settings.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.servers == 0, "servers", "must be at least 1");
         refuse!(self.at_once == 0, "at_once", "must be at least 1");
@@ -122,7 +122,7 @@ impl ApiSettings {
 
     forward_check!(pub fn check(&self));
 
-    /// Changes worth trying.
+    /// Returns candidate changes to these settings.
     pub fn levers(&self) -> Vec<CandidateChange> {
         let more = self.servers.saturating_mul(3);
         let mut levers = vec![CandidateChange::new("servers", more, format!("run {more} API servers"))];
@@ -137,12 +137,12 @@ impl ApiSettings {
         f64::from(self.servers) * f64::from(self.at_once)
     }
 
-    /// What a request costs that lists so many objects, in seconds of a seat.
+    /// Returns the cost of a request that lists `objects` objects, in seat-seconds.
     pub fn list(&self, objects: f64) -> f64 {
         self.tell(objects) * (objects / OBJECTS_PER_SEAT).clamp(1.0, SEATS_MAX)
     }
 
-    /// What a change costs of which so many nodes are told.
+    /// Returns the cost of a write of which `nodes` nodes are notified, in seat-seconds.
     pub fn tell(&self, nodes: f64) -> f64 {
         self.request.as_secs_f64() + self.object.as_secs_f64() * nodes
     }
@@ -161,89 +161,90 @@ pub enum Level {
     Workloads,
 }
 
-/// What part of the seats is a level's own: `system` and `node-high`; `leader-election` and `workload-high`; the rest.
+/// The nominal concurrency shares of the three levels: `system` and `node-high`; `leader-election` and `workload-high`;
+/// all others.
 const SHARES: [f64; LEVELS] = [70.0, 50.0, 125.0];
-/// What part of its own a level lends to others when it does not need it (`lendablePercent`, weighted by those shares). How
-/// much one may borrow is not limited.
+/// The fraction of its seats that each level lends to others while they are idle (`lendablePercent`, weighted by the
+/// shares). Borrowing is not limited.
 const LENDABLE: [f64; LEVELS] = [0.28, 0.4, 0.8];
 const LEVELS: usize = 3;
 
-/// What is asked each second.
+/// A steady load on the API servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Load {
-    /// Requests.
+    /// The number of requests per second.
     pub requests: f64,
-    /// Seats that they hold all the time.
+    /// The mean number of seats that these requests occupy.
     pub seats: f64,
 }
 
-/// Those of a level who wait.
+/// The queue of one priority level.
 #[derive(Clone, Copy, Debug, Default)]
 struct Line {
     load: Load,
-    /// What those need who wait, in seconds of a seat.
+    /// The work of the queued requests, in seat-seconds.
     backlog: f64,
-    /// The share of newcomers whose turn comes in time, where not everybody's does.
+    /// The fraction of new requests that get a seat before they time out, or `None` if all do.
     heard: Option<f64>,
 }
 
-/// What becomes of a request, and after how long its client knows.
+/// The result of a request, with the time until the client receives it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// It is done.
+    /// The request completed.
     Done(SimDuration),
-    /// Its turn has not come in time.
+    /// The request was rejected because it was queued for too long.
     Refused(SimDuration),
 }
 
-/// How the servers fared since they were last read.
+/// The metrics of the API servers since they were last read.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Reading {
-    /// The share of seats that were taken.
+    /// The mean fraction of seats in use.
     pub load: f64,
-    /// The longest that anybody waited.
+    /// The longest queueing delay.
     pub wait: SimDuration,
-    /// Requests that were refused.
+    /// The number of rejected requests.
     pub refused: f64,
 }
 
-/// The servers.
+/// The state of all API servers, modelled as one pool of seats.
 #[derive(Clone, Debug)]
 pub struct ApiServers {
     settings: ApiSettings,
     lines: [Line; LEVELS],
-    /// Until when they have worked.
+    /// The time up to which the servers have been simulated.
     now: Time,
     read: Time,
-    /// Since they were read: seconds of seats that were taken, and the rest of the reading.
+    /// The seat-seconds used since the metrics were last read. `reading` holds the other metrics.
     taken: f64,
     reading: Reading,
 }
 
 impl ApiServers {
-    /// Servers of which nothing has been asked.
+    /// Creates idle API servers.
     pub fn new(settings: ApiSettings) -> ApiServers {
         let (lines, reading) = Default::default();
         ApiServers { settings, lines, now: Time::ZERO, read: Time::ZERO, taken: 0.0, reading }
     }
 
-    /// How they are set.
+    /// Returns the servers' settings.
     pub fn settings(&self) -> &ApiSettings {
         &self.settings
     }
 
-    /// The line in which a level waits: without priorities all wait in one.
+    /// Returns the index of a level's queue. Without priorities, all levels share one queue.
     fn line(&self, level: Level) -> usize {
         if self.settings.priorities { level as usize } else { 0 }
     }
 
-    /// Nobody asks anything from now on, but for whom [`ApiServers::add`] adds.
+    /// Removes all steady load from `now` on. Use [`ApiServers::add`] to set the new load.
     pub fn clear(&mut self, now: Time) {
         self.work_until(now);
         self.lines.iter_mut().for_each(|line| line.load = Load::default());
     }
 
-    /// So much more is asked from now on.
+    /// Adds steady load to a level.
     pub fn add(&mut self, level: Level, load: Load) {
         let line = self.line(level);
         let sum = &mut self.lines[line].load;
@@ -260,7 +261,7 @@ impl ApiServers {
         divide(self.settings.seats(), wants)[line]
     }
 
-    /// How long a newcomer waits.
+    /// Returns the queueing delay of a new request.
     pub fn wait(&self, level: Level) -> SimDuration {
         let line = self.line(level);
         match self.lines[line].heard {
@@ -269,7 +270,7 @@ impl ApiServers {
         }
     }
 
-    /// Lets them work until now.
+    /// Advances the fluid model to `now`.
     pub fn work_until(&mut self, now: Time) {
         let seconds = now.since(self.now).as_secs_f64();
         if seconds == 0.0 {
@@ -291,7 +292,7 @@ impl ApiServers {
         self.reading.wait = self.reading.wait.max(wait.unwrap_or_default());
     }
 
-    /// One request is asked by itself, which costs so many seconds of a seat.
+    /// Submits an individual request that costs `cost` seat-seconds.
     pub fn ask(&mut self, now: Time, level: Level, cost: f64, chance: &mut impl Draw) -> Answer {
         self.work_until(now);
         let (wait, line) = (self.wait(level), self.line(level));
@@ -311,7 +312,7 @@ impl ApiServers {
         Answer::Done(wait + self.settings.request)
     }
 
-    /// How they have fared since the last reading.
+    /// Returns the metrics since the previous call, and resets them.
     pub fn read(&mut self, now: Time) -> Reading {
         self.work_until(now);
         let seconds = now.since(self.read).as_secs_f64();
@@ -322,8 +323,8 @@ impl ApiServers {
     }
 }
 
-/// Divides seats among levels: each gets what it wants up to its share, and what is left and may be lent goes to those who
-/// want more.
+/// Divides the seats among the levels. Each gets its demand up to its share, and unused lendable seats go to the levels
+/// that need more.
 fn divide(seats: f64, wants: [f64; LEVELS]) -> [f64; LEVELS] {
     let all: f64 = SHARES.iter().sum();
     let kept = |level: usize| seats * SHARES[level] / all * (1.0 - LENDABLE[level]);
@@ -364,7 +365,7 @@ mod tests {
         let endless = f64::INFINITY;
         assert_eq!(divide(245.0, [60.0, 40.0, endless]), [60.0, 40.0, 145.0]);
         assert_eq!(divide(245.0, [endless; 3]), [70.0, 50.0, 125.0]);
-        // Of what they could do without, nodes keep 72 %, and controllers 60 %.
+        // Even when idle, nodes keep 72% of their seats and controllers keep 60%.
         let [nodes, _, others] = divide(245.0, [0.0, 0.0, endless]);
         assert_eq!((nodes, others.round()), (0.0, 245.0 - 50.0 - 30.0));
     }
@@ -375,7 +376,7 @@ mod tests {
         flood(&mut servers, Level::Nodes, 70.0);
         flood(&mut servers, Level::System, 50.0);
         flood(&mut servers, Level::Workloads, 250.0);
-        // Half of what is asked finds a seat: after 15 s the line is as long as anybody waits for.
+        // Half of the load gets a seat, so the queueing delay reaches its limit after 15 s.
         let mut wait = |seconds| {
             servers.work_until(Time::ZERO + SECOND * seconds);
             [servers.wait(Level::Nodes), servers.wait(Level::Workloads)]
@@ -397,7 +398,7 @@ mod tests {
         let done = answers.iter().filter(|answer| matches!(answer, Answer::Done(_))).count();
         assert!((450..550).contains(&done), "{done} of 1,000 are heard");
         assert!(answers.contains(&Answer::Refused(SECOND * 15)));
-        // The flood is over, and the line is worked off.
+        // After the overload ends, the queue drains.
         servers.clear(at);
         servers.work_until(at + SECOND * 15);
         assert_eq!(servers.wait(Level::System), SimDuration::ZERO);

@@ -40,7 +40,7 @@ impl Arm {
 pub trait Play {
     /// Returns the index in `arms` of the version for the next request. Ties go to the lowest index.
     ///
-    /// `arms` is not empty, but an arm may have no plays yet. Take all randomness from `draws`, so that runs stay
+    /// `arms` is not empty, but an arm may have no plays yet. Take all randomness from `rng`, so that runs stay
     /// deterministic.
     fn pick(&self, arms: &[Arm], draws: &mut RequestRng) -> usize;
 

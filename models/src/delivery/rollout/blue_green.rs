@@ -110,26 +110,26 @@ impl Settings for BlueGreen {
     }
 }
 
-/// How far a switch is.
+/// The stage of a blue-green deployment.
 #[derive(Clone)]
 enum Stage {
-    /// The new set starts.
+    /// The preview pods of the new version are starting.
     Preview,
-    /// It is tried with copies.
+    /// The pre-promotion analysis is running on mirrored requests.
     Before(Run),
-    /// It grows to its full size; since when it has been there.
+    /// The new set is scaling up to its full size. Holds the time at which it became fully available.
     Ready(Option<Time>),
-    /// It has the traffic.
+    /// Traffic has switched, and the post-promotion analysis is running.
     After(Run),
-    /// It is good, since then.
+    /// The new version was promoted at this time.
     Promoted(Time),
-    /// It was given up, then, and why.
+    /// The rollout was aborted at this time, for this reason.
     Aborted(Time, Reason),
-    /// Nobody could tell whether it is good; whether it has the traffic.
+    /// An analysis was inconclusive. The flag is whether traffic has already switched.
     Stalled(bool),
 }
 
-/// A switch at work.
+/// The state of a running blue-green deployment.
 #[derive(Clone)]
 struct Switching {
     settings: BlueGreen,
@@ -195,7 +195,7 @@ impl RollOut for Switching {
 }
 
 impl Switching {
-    /// Whether the new set does not come up.
+    /// Whether the new set has missed the progress deadline.
     fn is_late(&mut self, now: Time, view: &View<'_>) -> bool {
         match self.stage {
             Stage::Preview | Stage::Ready(None) => {
@@ -208,7 +208,7 @@ impl Switching {
         }
     }
 
-    /// One stage on, if it is time; false if not.
+    /// Moves to the next stage if the current one is complete. Returns whether it did.
     fn advance(&mut self, now: Time, view: &View<'_>) -> bool {
         let settings = &self.settings;
         let preview = settings.preview_replicas.unwrap_or(view.replicas).min(view.replicas);
@@ -245,7 +245,7 @@ impl Switching {
         true
     }
 
-    /// The old set goes, after a while.
+    /// Scales the old set down once traffic has switched and `scale_down_at` has passed.
     fn leave(&self, now: Time, gone: Time, view: &View<'_>, plan: &mut Plan) {
         let switched = view.weight == WEIGHT_MAX;
         plan.phase = if switched { Phase::Promoted } else { Phase::Promoting };
@@ -257,7 +257,7 @@ impl Switching {
         }
     }
 
-    /// The new set goes, after a while.
+    /// Scales the new set down once traffic has switched back and `scale_down_at` has passed.
     fn give_up(&self, now: Time, gone: Time, view: &View<'_>, plan: &mut Plan) {
         let back = view.weight == 0;
         plan.phase = if back { Phase::RolledBack } else { Phase::Aborting };

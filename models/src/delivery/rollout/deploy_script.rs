@@ -65,7 +65,7 @@ impl Settings for DeployScript {
     }
 }
 
-/// A script at work.
+/// The state of a running deploy script.
 #[derive(Clone)]
 struct Running {
     settings: DeployScript,
@@ -90,7 +90,7 @@ impl RollOut for Running {
         }
         let goes_back = !self.healthy && self.checked == checks;
         let (new, old) = if goes_back { (&view.stable, &view.canary) } else { (&view.canary, &view.stable) };
-        // What starts needs the ports of what stops.
+        // New containers need the ports of the old ones, so they start only after those have stopped.
         let is_free = view.older.iter().chain([old]).all(|set| set.pods + set.ending == 0);
         let size = if is_free { view.replicas } else { new.spec };
         let done = is_free && if goes_back { new.available >= view.replicas } else { self.healthy };
@@ -118,7 +118,8 @@ mod tests {
     use super::*;
     use crate::delivery::rollout::{Observed, SetView};
 
-    /// Looks every ten seconds at servers that take one look to stop or to start, and start for good only if they are `well`.
+    /// Runs the script in ten-second steps and returns its changes of state. Replicas take one step to stop or start,
+    /// and new ones become ready only if `healthy`.
     fn told(well: bool) -> Vec<String> {
         let mut script = DeployScript { checks: 3, ..DeployScript::default() }.build();
         let (mut stable, mut canary) = (2, 0);

@@ -361,7 +361,7 @@ pub struct Plan {
     pub done: bool,
 }
 
-/// The earlier of two times, where there are any.
+/// Returns the earlier of two optional times.
 pub(crate) fn earlier(one: Option<Time>, other: Option<Time>) -> Option<Time> {
     one.into_iter().chain(other).min()
 }

@@ -5,12 +5,12 @@ use sim_core::{SimDuration, Time};
 use super::sync::{self, Status};
 use super::{SetView, View};
 
-/// The status at the last look, and when it was last better than before.
+/// The latest status of a release, and when it last improved.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Progress(Option<(Status, Time)>);
 
 impl Progress {
-    /// Takes in how things stand; true if nothing has got better for longer than the deadline.
+    /// Records the current status. Returns true if there has been no progress for longer than `deadline`.
     pub(super) fn is_late(&mut self, now: Time, status: Status, deadline: SimDuration, through: bool) -> bool {
         let (before, at) = self.0.get_or_insert((status, now));
         if status.is_progress(before) {
@@ -20,12 +20,12 @@ impl Progress {
         sync::is_late(Some(deadline), now.since(*at), through)
     }
 
-    /// Begins anew: a pause, or a turn back.
+    /// Restarts the deadline, after a pause or at the start of a rollback.
     pub(super) fn restart(&mut self) {
         self.0 = None;
     }
 
-    /// When it would be too late, if that is to come.
+    /// Returns when the progress deadline expires, if that is in the future.
     pub(super) fn expires(&self, now: Time, deadline: SimDuration) -> Option<Time> {
         let (_, at) = self.0?;
         Some(at + deadline + SimDuration::from_nanos(1)).filter(|expires| *expires > now)
@@ -43,7 +43,7 @@ pub(super) fn status<'a>(new: &SetView, old: impl IntoIterator<Item = &'a SetVie
     }
 }
 
-/// The status of a release on its way to the canary.
+/// Returns the status of a release, with the canary as the new set.
 pub(super) fn forward(view: &View<'_>) -> Status {
     let old: Vec<SetView> = view.older.iter().copied().chain([view.stable]).collect();
     status(&view.canary, &old)

@@ -57,7 +57,7 @@ impl Settings for Recreate {
     }
 }
 
-/// An update by Recreate at work.
+/// The state of a running Recreate rollout.
 #[derive(Clone)]
 struct Recreating {
     settings: Recreate,

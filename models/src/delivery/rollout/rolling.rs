@@ -74,7 +74,8 @@ impl Rolling {
         Box::new(RollingUpdate::new(self, Some(held_back)))
     }
 
-    /// One sync of the deployment controller towards `new`: its size, and those of the old sets, newest first.
+    /// Runs one sync of the Deployment controller. Returns the size of the new set, and the sizes of the old sets,
+    /// newest first.
     pub fn sync(&self, replicas: u32, new: &SetView, old: &[SetView]) -> (u32, Vec<u32>) {
         let (surge, _) = sync::fenceposts(self.max_surge, self.max_unavailable, replicas);
         let occupied = |set: &SetView| sync::occupied(set, self.pod_replacement);
@@ -139,16 +140,16 @@ impl Settings for Rolling {
     }
 }
 
-/// A rolling update at work.
+/// The state of a running rolling update.
 #[derive(Clone)]
 struct RollingUpdate {
     settings: Rolling,
     /// For a StatefulSet, the number of pods that its controller does not update.
     held_back: Option<u32>,
-    /// The number wanted at the last look.
+    /// The desired replica count at the previous sync.
     replicas: Option<u32>,
     progress: Progress,
-    /// Why it goes back, if it does.
+    /// The reason for the rollback, if there is one.
     undone: Option<Reason>,
     judged: u64,
     run: Option<Run>,
@@ -210,8 +211,8 @@ impl RollingUpdate {
         status.updated >= view.replicas.saturating_sub(held_back) && status.available >= view.replicas
     }
 
-    /// The set that shall grow, and those that shall go, newest first: an undone version is newer than
-    /// what came before it.
+    /// Returns the set to scale up, and the sets to scale down, newest first. During a rollback, the failed version is
+    /// the newest of the old sets.
     fn sides(&self, view: &View<'_>) -> (SetView, Vec<SetView>) {
         let back = self.undone.is_some();
         let (new, other) = if back { (view.stable, view.canary) } else { (view.canary, view.stable) };
@@ -220,7 +221,8 @@ impl RollingUpdate {
         (new, old)
     }
 
-    /// Where the other one of stable and canary stands among the old sets, the last of which is `last`.
+    /// Returns the index among the old sets of the stable set or, during a rollback, of the canary. `last` is the
+    /// highest index.
     fn other(&self, last: usize) -> usize {
         if self.undone.is_some() { 0 } else { last }
     }
@@ -237,7 +239,7 @@ impl RollingUpdate {
         }
     }
 
-    /// Goes back, if there is anything to go back to.
+    /// Starts a rollback, if the previous replica set still exists.
     fn undo(&mut self, view: &View<'_>, reason: Reason) {
         if self.settings.revision_history_limit > 0 || view.stable.spec + view.stable.pods > 0 {
             self.judged = self.run.as_ref().map_or(0, Run::requests);

@@ -15,8 +15,8 @@ use sim_core::{SettingsError, SimDuration};
 use super::SetView;
 use crate::kubernetes::amount::Amount;
 
-/// The surge, rounded up, and how many may be unavailable, rounded down. If both come out as zero nothing
-/// could ever move, so one may be unavailable.
+/// Returns the maximum surge, rounded up, and the maximum number of unavailable pods, rounded down. If both are zero,
+/// the update could never progress, so one pod may be unavailable.
 pub fn fenceposts(max_surge: Amount, max_unavailable: Amount, replicas: u32) -> (u32, u32) {
     match (max_surge.of_rounded_up(replicas), max_unavailable.of_rounded_down(replicas)) {
         (0, 0) => (0, 1),
@@ -24,11 +24,11 @@ pub fn fenceposts(max_surge: Amount, max_unavailable: Amount, replicas: u32) -> 
     }
 }
 
-/// Whether an update within these bounds can move at all: what Kubernetes' API server refuses.
+/// Validates `max_surge` and `max_unavailable` as the Kubernetes API server does.
 ///
 /// # Errors
 ///
-/// Which of the two is wrong, and why.
+/// Fails if `max_unavailable` exceeds 100%, or if both are zero, so that the update could not progress.
 pub(super) fn check_bounds(max_surge: Amount, max_unavailable: Amount) -> Result<(), SettingsError> {
     let is_none = |amount| matches!(amount, Amount::Count(0) | Amount::Percent(0));
     match max_unavailable {
@@ -42,11 +42,11 @@ pub(super) fn check_bounds(max_surge: Amount, max_unavailable: Amount) -> Result
     }
 }
 
-/// Whether there is time to get on: a pod counts only after `min_ready`.
+/// Validates the progress deadline, given that a pod becomes available only after `min_ready`.
 ///
 /// # Errors
 ///
-/// Why there is none.
+/// Fails unless `progress_deadline` is greater than `min_ready`.
 pub(super) fn check_deadline(progress_deadline: SimDuration, min_ready: SimDuration) -> Result<(), SettingsError> {
     match progress_deadline > min_ready {
         true => Ok(()),
@@ -57,7 +57,7 @@ pub(super) fn check_deadline(progress_deadline: SimDuration, min_ready: SimDurat
     }
 }
 
-/// How many may be unavailable of a deployment that is updated so: no more than there are.
+/// Returns the maximum number of unavailable pods, capped at `replicas`.
 pub fn unavailable_max(max_surge: Amount, max_unavailable: Amount, replicas: u32) -> u32 {
     fenceposts(max_surge, max_unavailable, replicas).1.min(replicas)
 }
@@ -73,7 +73,7 @@ pub enum PodReplacement {
     TerminationComplete,
 }
 
-/// How many pods a set takes up.
+/// Returns how many of a set's pods count towards the surge limit.
 pub fn occupied(set: &SetView, replacement: PodReplacement) -> u32 {
     match replacement {
         PodReplacement::TerminationStarted => set.spec,
@@ -81,7 +81,8 @@ pub fn occupied(set: &SetView, replacement: PodReplacement) -> u32 {
     }
 }
 
-/// What the new set shall have when all sets, itself included, take up `occupied` pods.
+/// Returns the next size of the new set, given that all sets, including it, count `occupied` pods towards the surge
+/// limit.
 pub fn grown(replicas: u32, surge: u32, new: u32, occupied: u32) -> u32 {
     if new >= replicas {
         return replicas;
@@ -90,8 +91,8 @@ pub fn grown(replicas: u32, surge: u32, new: u32, occupied: u32) -> u32 {
     new + room.min(replicas - new)
 }
 
-/// What the old sets (newest first) shall have: first go pods that are of no use, oldest set first, then as
-/// many as can be spared.
+/// Returns the next sizes of the old sets, newest first. Unavailable pods are removed first, starting with the oldest
+/// set, and then as many pods as the availability limit allows.
 pub fn shrunk(replicas: u32, unavailable: u32, new: &SetView, old: &[SetView]) -> Vec<u32> {
     let mut sizes: Vec<u32> = old.iter().map(|set| set.spec).collect();
     let available_min = i64::from(replicas) - i64::from(unavailable);
@@ -106,7 +107,7 @@ pub fn shrunk(replicas: u32, unavailable: u32, new: &SetView, old: &[SetView]) -
     sizes
 }
 
-/// Takes at most `most` pods that are not available from the old sets, oldest first; says how many.
+/// Removes up to `most` unavailable pods from the old sets, oldest first. Returns the number removed.
 pub fn clean_up(old: &[SetView], sizes: &mut [u32], most: u32) -> u32 {
     let mut cleaned = 0;
     for (set, size) in old.iter().zip(sizes).rev() {
@@ -117,7 +118,7 @@ pub fn clean_up(old: &[SetView], sizes: &mut [u32], most: u32) -> u32 {
     cleaned
 }
 
-/// Takes as many pods from the old sets, oldest first, as there are available beyond what must be.
+/// Removes `beyond` pods from the old sets, oldest first. `beyond` is the number of available pods above the minimum.
 pub fn spare(sizes: &mut [u32], beyond: i64) {
     let mut left = u32::try_from(beyond).unwrap_or(0);
     for size in sizes.iter_mut().rev() {
@@ -130,7 +131,7 @@ pub fn spare(sizes: &mut [u32], beyond: i64) {
 /// A set that is scaled in the middle of an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scaled {
-    /// Pods it shall have so far.
+    /// The set's current desired size.
     pub size: u32,
     /// Replicas and surge of the deployment when the set was last scaled, if it is known.
     pub max_before: Option<u32>,
@@ -138,7 +139,7 @@ pub struct Scaled {
 
 /// By how much a set changes when its deployment is scaled, in proportion to its size.
 ///
-/// `pods` is how many the deployment has, which stands in for what is not known of the set.
+/// `pods` is the Deployment's pod count, which is used if the set's `max_before` is unknown.
 pub fn fraction(set: Scaled, replicas: u32, surge: u32, pods: u32) -> i64 {
     if replicas == 0 {
         return -i64::from(set.size);
@@ -151,15 +152,15 @@ pub fn fraction(set: Scaled, replicas: u32, surge: u32, pods: u32) -> i64 {
     (exact + 0.5).floor() as i64 - i64::from(set.size)
 }
 
-/// What the sets shall have when their deployment is scaled in the middle of an update, newest first.
+/// Returns the sizes of the sets, newest first, when their Deployment is scaled during an update.
 ///
-/// Kubernetes gives all to a new set that has the wanted number already, but only where that set was last
-/// scaled to this very number; then this was no scaling, and no one asks.
+/// Kubernetes has a special case that gives all pods to a new set which already has the desired count. It applies only
+/// if that set was last scaled to the same count, which is not a scaling event, so it cannot occur here.
 pub fn proportional(sets: &[Scaled], replicas: u32, surge: u32, pods: u32) -> Vec<u32> {
     let mut sizes: Vec<u32> = sets.iter().map(|set| set.size).collect();
     let mut active: Vec<usize> = (0..sets.len()).filter(|&index| sets[index].size > 0).collect();
     if active.len() <= 1 {
-        // Only one has pods, or none: the newest one takes them all.
+        // At most one set has pods. That set, or else the newest, gets all replicas.
         if let Some(size) = sizes.get_mut(active.first().copied().unwrap_or(0)) {
             *size = replicas;
         }
@@ -184,10 +185,10 @@ pub fn proportional(sets: &[Scaled], replicas: u32, surge: u32, pods: u32) -> Ve
     sizes
 }
 
-/// How a deployment stands.
+/// The pod counts in a Deployment's status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Status {
-    /// All pods.
+    /// The number of pods of all versions.
     pub replicas: u32,
     /// Pods of the new version.
     pub updated: u32,
@@ -198,7 +199,7 @@ pub struct Status {
 }
 
 impl Status {
-    /// Whether the new version is all there is, and all of it available.
+    /// Whether there are exactly `desired` pods, all of them updated and available.
     pub fn is_complete(&self, desired: u32) -> bool {
         [self.updated, self.replicas, self.available] == [desired; 3]
     }
@@ -213,13 +214,13 @@ impl Status {
     }
 }
 
-/// Whether an update has failed that made its last progress `since` ago; one that is through never does.
+/// Whether an update whose last progress was `since` ago has missed its deadline. A complete update never has.
 pub fn is_late(deadline: Option<SimDuration>, since: SimDuration, through: bool) -> bool {
     deadline.is_some_and(|deadline| !through && since > deadline)
 }
 
-/// Which of the old sets (newest first; wanted and actual pods) are forgotten: of those beyond the limit,
-/// the oldest, such as have no pods.
+/// Returns the indices of the old sets to delete: the empty ones beyond the revision history `limit`. `old` holds each
+/// set's desired and actual pod counts, newest first.
 pub fn forgotten(old: &[(u32, u32)], limit: usize) -> Vec<usize> {
     (limit.min(old.len())..old.len()).filter(|&index| old[index] == (0, 0)).collect()
 }

@@ -8,7 +8,7 @@ use super::bandit::{Bandit, Thompson};
 use super::*;
 use crate::kubernetes::amount::Amount;
 
-/// Pods start at once but become available one look later.
+/// A minimal cluster whose pods start at once and become available one sync later.
 struct Toy {
     rollout: Box<dyn RollOut>,
     now: Time,
@@ -19,7 +19,7 @@ struct Toy {
     error_rate: u64,
     /// Whether pods of the new version ever become available.
     starts: bool,
-    /// Pods of the old version that are away.
+    /// The number of pods of the old version that are unavailable.
     away: u32,
     plans: Vec<Plan>,
 }
@@ -42,7 +42,7 @@ impl Toy {
         }
     }
 
-    /// A look each five seconds, with a hundred requests to each version that has traffic.
+    /// Runs `syncs` syncs, five seconds apart, with 100 requests to each version per sync.
     fn run(&mut self, looks: usize) -> &Plan {
         for _ in 0..looks {
             let seen = |requests: u64, errors: u64| {
@@ -80,7 +80,7 @@ impl Toy {
         self.plans.last().expect("it has looked")
     }
 
-    /// The phases it went through, without repetitions.
+    /// Returns the phases of the rollout so far, without repetitions.
     fn phases(&self) -> Vec<Phase> {
         let mut phases: Vec<Phase> = self.plans.iter().map(|plan| plan.phase).collect();
         phases.dedup();
@@ -114,7 +114,7 @@ fn scaling_in_the_middle_of_a_rolling_update_keeps_both_versions_in_proportion()
     while toy.sets[1].available < 5 {
         toy.run(1);
     }
-    // The new version alone has as many pods as are wanted from now on, and is still to be tried.
+    // Scale down to the number of pods that the new version already has, before the update is complete.
     toy.replicas = toy.sets[1].available;
     let [stable, canary] = toy.sets.map(|set| set.spec);
     let plan = toy.run(1).clone();
@@ -172,7 +172,7 @@ fn a_bad_canary_loses_its_traffic_at_once_though_old_pods_are_away() {
     }
     assert!(toy.plans.iter().any(|plan| plan.traffic.is_some_and(|traffic| traffic.canary == 50)));
     assert_eq!(toy.run(1).traffic, Some(Traffic::default()));
-    // Nor has one any traffic whose pods have all died.
+    // A canary whose pods have all died gets no traffic either.
     let mut toy = Toy::new(&settings, 10);
     toy.run(4);
     (toy.starts, toy.away) = (false, 2);
@@ -225,8 +225,9 @@ fn the_test_finds_a_shift_and_nothing_where_there_is_none() {
     assert!(!few.is_high(0.25), "five requests say nothing: {few:?}");
 }
 
-/// How a test ends in which so many of a thousand answers of each version are good: its phase and reason, and the
-/// requests to the new one. Of these so many in a thousand never end.
+/// Runs an A/B test in which `good` of every 1,000 responses of each version are good, and `lost` of every 1,000
+/// requests to the new version never complete. Returns the final phase, its reason and the number of requests to the
+/// new version.
 fn tested(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (Phase, Option<Reason>, u64) {
     let mut draws = RequestRng::new(seed);
     let full = SetView { spec: 4, pods: 4, ready: 4, available: 4, ending: 0 };
@@ -259,7 +260,7 @@ fn tested(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (Phase
     }
 }
 
-/// To find a difference of five points from 90 %.
+/// A test that is sized to detect a difference of five percentage points from a baseline of 90%.
 fn five_points() -> AbTest {
     AbTest { baseline: Ratio::new(0.9), effect: Ratio::new(0.05), ..AbTest::default() }
 }
@@ -272,7 +273,7 @@ fn an_ab_test_errs_as_rarely_as_it_says() {
         let ends = (0..400).map(|seed| tested(&*rollout, good, 0, seed).1);
         ends.filter(|reason| !matches!(reason, Some(Reason::NoGain | Reason::Inconclusive))).count()
     };
-    // Give or take four standard errors.
+    // The ranges allow for four standard errors.
     let alike = found(&five_points(), [900, 900]);
     assert!((3..=37).contains(&alike), "5 % of the tests without a difference: {alike}");
     let worse = found(&five_points(), [900, 850]);
@@ -290,7 +291,7 @@ fn an_ab_test_picks_the_winner() {
     assert_eq!(end(&test, [850, 950], 300).1, Some(Reason::SampleRatio), "good are those that have ended");
     let guarded = AbTest { checks: errors(0.01), ..test.clone() };
     assert_eq!(end(&guarded, [850, 950], 0).1, Some(Reason::ErrorRate), "better, and not good enough");
-    // A bandit sends fewer to the worse version on the way.
+    // A bandit sends fewer requests to the worse version than a fixed split does.
     let (phase, reason, fewer) =
         end(&AbTest { bandit: Some(Bandit::Thompson(Thompson {})), ..test.clone() }, [950, 850], 0);
     let half = test.demands()[0].requests;

@@ -25,32 +25,32 @@ use crate::kubernetes::api::{Answer, ApiServers, ApiSettings, Level, Load};
 use crate::kubernetes::node::lifecycle::LEASE_RENEW_INTERVAL;
 use crate::world::{Event, Fact, World};
 
-/// From one sum of what is asked to the next.
+/// The interval at which the load on the API servers is recomputed.
 const ROUND: SimDuration = SimDuration::from_secs(1);
-/// How long kubelets wait for an answer (`nodeStatusUpdateFrequency`), and controllers (`--leader-elect-renew-deadline`).
+/// The API timeout of kubelets (`nodeStatusUpdateFrequency`) and of controllers (`--leader-elect-renew-deadline`).
 const LEASE_PATIENCE: SimDuration = SimDuration::from_secs(10);
-/// How long who looks up a name waits (`resolv.conf`).
+/// The timeout of a DNS lookup (`resolv.conf`).
 const NAME_PATIENCE: SimDuration = SimDuration::from_secs(5);
-/// Requests until a new pod runs: it is created, bound, given its secrets, and says how it is.
+/// The API requests needed to start a pod: creating it, binding it, fetching its secrets and reporting its status.
 const REQUESTS_PER_POD: f64 = 10.0;
-/// What who was refused waits at first, and at most (`DefaultTypedControllerRateLimiter`).
+/// The initial and maximum backoff after a rejected request (`DefaultTypedControllerRateLimiter`).
 const BACKOFF: (SimDuration, SimDuration) = (SimDuration::from_millis(5), SimDuration::from_secs(1_000));
 
-/// The API and who asks it.
+/// The API servers and the state of their clients.
 #[derive(Clone)]
 pub(crate) struct Api {
     servers: ApiServers,
     chance: Rng,
-    /// Programs on every node, each since an injection.
+    /// The node agents that load the API, each with the fault injection that added it.
     agents: Vec<(InjectionId, GreedyAgents)>,
-    /// Nodes and pods in all, when they were last counted.
+    /// The total numbers of nodes and pods at the last count.
     nodes: f64,
     pods: f64,
-    /// Commands that were refused, and will be asked again.
+    /// The rejected commands that are waiting for a retry.
     refused: Vec<IssuedId>,
-    /// From when until when kubelets were not heard, the last time.
+    /// The start and end of the latest period in which kubelets could not renew their leases.
     deaf: (Time, Time),
-    /// Whether controllers are cut off, and whether names are.
+    /// Whether controllers are cut off from the API. `is_dns_cut_off` is the same for cluster DNS.
     are_controllers_cut_off: bool,
     is_nameless: bool,
 }
@@ -70,12 +70,12 @@ impl Api {
         }
     }
 
-    /// Whether nobody is heard who waits no longer than this.
+    /// Whether the queueing delay of a level is too long for a client with this timeout.
     fn is_silent(&self, level: Level, patience: SimDuration) -> bool {
         self.servers.wait(level) >= patience.min(self.servers.settings().patience)
     }
 
-    /// Adds up what is asked from now on.
+    /// Recomputes the steady load from kubelets and agents.
     fn add_up(&mut self, now: Time) {
         self.servers.clear(now);
         let settings = self.servers.settings().clone();
@@ -90,7 +90,7 @@ impl Api {
         }
     }
 
-    /// Kubelets are heard, or have not been for a while.
+    /// Starts or ends the period in which kubelets cannot renew their leases.
     fn listen_to_kubelets(&mut self, now: Time) {
         let (since, until) = self.deaf;
         self.deaf = match self.is_silent(Level::Nodes, LEASE_PATIENCE) {
@@ -100,7 +100,7 @@ impl Api {
         };
     }
 
-    /// What a command costs, in seconds of a seat.
+    /// Returns the cost of a command, in seat-seconds.
     fn cost_of(&self, command: Command) -> f64 {
         let settings = self.servers.settings();
         match command {
@@ -112,7 +112,7 @@ impl Api {
 }
 
 impl World {
-    /// The API servers work for another second; what follows from how long they let everybody wait.
+    /// Advances the API servers by one second, and updates which clients are cut off by the queueing delay.
     pub(crate) fn serve_api(&mut self, cx: &mut Cx<'_, World>) {
         let Cluster { api: Some(api), nodes, replica_sets, lifecycles, .. } = &mut self.cluster else { return };
         let settings = api.servers.settings().clone();
@@ -139,7 +139,7 @@ impl World {
         cx.after(ROUND, Event::ServeApi);
     }
 
-    /// A command is asked for the first time: what it replaces need not be asked again.
+    /// Sends a new command to the API, and drops the pending retries of commands that it supersedes.
     pub(super) fn ask_api_first(&mut self, cx: &mut Cx<'_, World>, id: IssuedId) {
         let command = self.cluster.commands[id].command;
         let Some(api) = &mut self.cluster.api else { return };
@@ -154,9 +154,9 @@ impl World {
         self.ask_api(cx, id, 0);
     }
 
-    /// A command is asked, for the first time or again.
+    /// Sends a command to the API, as a first attempt or a retry.
     pub(crate) fn ask_api(&mut self, cx: &mut Cx<'_, World>, id: IssuedId, refusals: u8) {
-        // Something else may have been decided meanwhile.
+        // A newer command may have superseded this one in the meantime.
         let (Some(issued), Some(api)) = (self.cluster.commands.get(id), &mut self.cluster.api) else { return };
         let cost = api.cost_of(issued.command);
         api.refused.retain(|other| *other != id);
@@ -164,7 +164,8 @@ impl World {
             Answer::Done(after) => _ = cx.after(after, Event::HandIn(id)),
             Answer::Refused(after) => {
                 api.refused.push(id);
-                // Somebody at a terminal asks again at once. More doublings would go beyond the limit anyway.
+                // An operator retries without exponential backoff. More than 18 doublings would exceed the maximum
+                // anyway.
                 let is_person = matches!(issued.command, Command::Act { .. } | Command::Undo { .. });
                 let doublings = if is_person { 0 } else { refusals.min(18) };
                 let wait = (BACKOFF.0 * (1 << doublings)).min(BACKOFF.1);
@@ -173,14 +174,14 @@ impl World {
         }
     }
 
-    /// A program is on all nodes that asks the API for much.
+    /// Adds node agents that send expensive list requests to the API.
     pub(crate) fn add_agents(&mut self, injection: InjectionId, agents: GreedyAgents) {
         if let Some(api) = &mut self.cluster.api {
             api.agents.push((injection, agents));
         }
     }
 
-    /// It leaves them again.
+    /// Removes the agents of a fault injection.
     pub(crate) fn remove_agents(&mut self, injection: InjectionId) {
         if let Some(api) = &mut self.cluster.api {
             api.agents.retain(|(by, _)| *by != injection);
@@ -189,7 +190,7 @@ impl World {
 }
 
 impl Cluster {
-    /// How much longer it takes until balancers know what a pod says of itself.
+    /// Returns the delay that API queueing adds before a pod's status reaches load balancers.
     pub(super) fn api_wait(&self) -> SimDuration {
         self.api.as_ref().map_or(SimDuration::ZERO, |api| api.servers.wait(Level::System))
     }
@@ -199,7 +200,7 @@ impl Cluster {
         self.api.as_ref().is_some_and(|api| api.are_controllers_cut_off)
     }
 
-    /// When a node's lease was last renewed, as far as the API has heard it.
+    /// Returns the time of a node's last lease renewal that reached the API.
     pub(super) fn renewed(&self, now: Time, node: &Node) -> Time {
         let renewed = node.heartbeat(now);
         match &self.api {
@@ -210,7 +211,7 @@ impl Cluster {
         }
     }
 
-    /// Tells how the API has fared since it was last read.
+    /// Records the API servers' metrics since the previous sample.
     pub(super) fn survey_api(&mut self, cx: &mut Cx<'_, World>) {
         if let Some(api) = &mut self.api {
             cx.emit(Fact::ApiRead(api.servers.read(cx.now)));
@@ -218,7 +219,7 @@ impl Cluster {
     }
 }
 
-/// Whether a command says anew what an older one said.
+/// Whether the command `newer` supersedes `older`.
 fn is_replaced(older: Command, newer: Command) -> bool {
     match (older, newer) {
         (Command::Scale { replica_set: one, .. }, Command::Scale { replica_set: other, .. })

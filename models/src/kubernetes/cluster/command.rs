@@ -15,38 +15,38 @@ use crate::world::{Due, Event, Fact, World};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "ids and numbers of what their command speaks of")]
 pub enum Command {
-    /// The replica set shall have so many replicas; of a service with releases, all versions together.
+    /// Sets the desired replica count. For a service with releases, this is the total over all versions.
     Scale { replica_set: ReplicaSetId, replicas: u32 },
-    /// The replica set gets one more pod.
+    /// Creates a pod in a replica set.
     Create { replica_set: ReplicaSetId },
-    /// A pod goes to a node.
+    /// Binds a pod to a node.
     Bind { pod: PodId, node: NodeId },
-    /// Nodes are asked for.
+    /// Requests new nodes from the cloud provider.
     AddNodes { pool: PoolId, count: u32 },
-    /// A node is emptied and given back.
+    /// Drains a node and returns it to the cloud provider.
     RemoveNode { node: NodeId },
-    /// A release begins.
+    /// Starts a release.
     Release { release: ReleaseId },
-    /// The pods of one version shall be so many.
+    /// Sets the desired number of pods of one version.
     Resize { replica_set: ReplicaSetId, replicas: u32 },
-    /// The traffic of a service is to be divided so, on behalf of a release.
+    /// Sets the traffic split of a release.
     Route { release: ReleaseId, traffic: Traffic },
-    /// Somebody does something.
+    /// Performs an operator action.
     Act { action: FaultId },
-    /// What somebody did, or what came to the nodes, is taken back.
+    /// Reverts an operator action, or a fault that was rolled out to the nodes.
     Undo { injection: InjectionId },
-    /// A pod is to end, because of this if anything is wrong.
+    /// Deletes a pod. `cause` is set if a failure or disruption is the reason.
     Delete { pod: PodId, cause: Option<Cause> },
 }
 
-/// A command on its way.
+/// A command that has been issued and not applied yet.
 #[derive(Clone, Copy, Debug)]
 pub struct Issued {
     pub(crate) command: Command,
     pub(super) at: Time,
 }
 
-/// Names a command on its way.
+/// Identifies a command until it is applied.
 pub type IssuedId = SlotId<Issued>;
 
 impl World {
@@ -61,7 +61,7 @@ impl World {
         if has_api { self.ask_api_first(cx, id) } else { self.hand_in(cx, id) }
     }
 
-    /// A command is before the control plane.
+    /// Passes a command to the control plane, after the API servers, if any, have accepted it.
     pub(crate) fn hand_in(&mut self, cx: &mut Cx<'_, World>, id: IssuedId) {
         match self.cluster.settings.control_plane {
             ControlPlane::After(delay) => _ = cx.after(delay, Event::Apply(id)),
@@ -69,14 +69,14 @@ impl World {
         }
     }
 
-    /// The control plane has taken in a command.
+    /// Applies a command once the control plane's delay has passed.
     pub(crate) fn commit(&mut self, cx: &mut Cx<'_, World>, id: IssuedId) {
         let Issued { command, at } = self.cluster.commands[id];
         self.cluster.commands.remove(id);
         self.apply(cx, command, at);
     }
 
-    /// A command takes effect, unless what it speaks of is gone.
+    /// Applies a command, unless the object that it refers to no longer exists.
     pub(crate) fn apply(&mut self, cx: &mut Cx<'_, World>, command: Command, issued: Time) {
         self.cluster.note_delay(command, issued, cx.now);
         let effective = match command {

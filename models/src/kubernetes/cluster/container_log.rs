@@ -15,7 +15,7 @@ use crate::kubernetes::pod::container::ContainerTemplate;
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct ContainerStats {
-    /// Restarts.
+    /// The number of container restarts.
     pub restarts: u64,
     /// The cause of the latest of those restarts.
     pub cause: Option<Cause>,

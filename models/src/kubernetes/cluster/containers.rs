@@ -33,17 +33,17 @@ pub(super) const DRAWS: u64 = 1 << 42;
 /// The state of a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Container {
-    /// It waits for its image, for earlier containers or for the end of its backoff.
+    /// The container is waiting for its image, for earlier containers or for the end of its backoff.
     Waiting,
-    /// It runs, although its process may not listen yet.
+    /// The container is running, although its process may not be listening yet.
     Running,
-    /// It runs its preStop hook, or has received SIGTERM.
+    /// The container is running its preStop hook, or has received SIGTERM.
     Stopping,
-    /// It has exited.
+    /// The container has exited.
     Terminated,
 }
 
-/// How far the stop of a container has got.
+/// The stage of a container's shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Hook,

@@ -3,9 +3,8 @@
 //! With members, each command is an entry in their [`raft`](crate::raft) log. It takes effect when the first member
 //! applies it, which is after a majority has written it to disk. Without a leader, nothing is scheduled, scaled or
 //! rolled back, no lost node is detected and no endpoint is updated, but requests are still served.
-//! Commands wait for the next leader, because controllers retry until they
-//! succeed. A command that appears twice in the log takes effect once. [`council`](crate::council) handles the
-//! placement and faults of the members.
+//! Commands wait for the next leader, because controllers retry until they succeed. A command that appears twice in the
+//! log takes effect once. [`consensus`](crate::consensus) handles the placement and faults of the members.
 //!
 //! Not modelled: reads (controllers read from caches), the latency of other writes, and log snapshots.
 
@@ -21,28 +20,28 @@ use crate::ids::{ConsensusGroupId, ReplicaId};
 use crate::raft::{Index, Input, MemberId, Output, Payload};
 use crate::world::{Due, Event, Fact, Subsystem, World};
 
-/// How decisions take effect.
+/// How the control plane applies commands.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ControlPlane {
-    /// After this span; zero is at once.
+    /// After a fixed delay, or immediately if the delay is zero.
     After(SimDuration),
-    /// Once its members agree.
+    /// Once a Raft group has committed them.
     Agreed(Box<CouncilSettings>),
 }
 
-/// Commands, and the members that agree on them.
+/// The Raft group of a control plane, and the commands that wait for it.
 #[derive(Clone)]
 pub(super) struct Decisions {
     id: ConsensusGroupId,
     council: ConsensusGroup,
-    /// Commands without effect so far, by their number in the log.
+    /// The commands that have not been applied yet, by their number in the log.
     pending: BTreeMap<u64, IssuedId>,
     asked: u64,
     /// The replicas whose endpoints are updated once there is a leader.
     pub(super) stale_endpoints: Vec<ReplicaId>,
     /// The last entry that has taken effect.
     applied: Index,
-    /// Whether it was told that the members have broken a promise.
+    /// Whether a violation of Raft's guarantees has already been reported.
     is_broken: bool,
 }
 
@@ -75,14 +74,14 @@ impl Decisions {
         self.council.schedule_next_step(cx, self.id, event);
     }
 
-    /// Hands commands to whoever leads; without a leader they wait for the next.
+    /// Proposes commands to the leader. Without a leader, they stay pending until one is elected.
     fn propose(&mut self, commands: &[u64]) {
         if let Some(leader) = self.council.leader().filter(|_| !commands.is_empty()) {
             self.council.step(leader, Input::Propose(commands));
         }
     }
 
-    /// The commands up to this entry, but for those that had their effect before.
+    /// Removes and returns the pending commands in the log up to `index`, skipping those already applied.
     fn take_up_to(&mut self, member: MemberId, index: Index) -> Vec<IssuedId> {
         let log = self.council.member(member).log();
         let entries = (self.applied + 1..=index).filter_map(|index| log.get(index));
@@ -107,7 +106,7 @@ impl Cluster {
         self.decisions.get(index).is_some_and(|decisions| decisions.council.leader().is_none())
     }
 
-    /// The Raft group with this index in [`Cluster::councils`].
+    /// The Raft group with this index in [`Cluster::consensus_groups`].
     pub(crate) fn council_mut(&mut self, index: usize) -> Option<&mut ConsensusGroup> {
         self.decisions.get_mut(index).map(|decisions| &mut decisions.council)
     }

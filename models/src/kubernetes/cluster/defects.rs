@@ -17,23 +17,23 @@ use crate::kubernetes::incident::Cause;
 use crate::outcome::Outcome;
 use crate::world::World;
 
-/// What keeps the keys that a version fails for apart from other uses of keys.
+/// A hash salt that makes the choice of failing keys independent of other uses of keys.
 const KEYS: u64 = 0x6b_65_79_73;
 
-/// What is peculiar about a version.
+/// The defects of a version.
 #[derive(Clone, Debug, Default)]
 pub struct Defects {
-    /// The share of answers that are errors, whatever else.
+    /// The fraction of requests that fail regardless of load and key.
     pub error_rate: f64,
-    /// Memory that is never given back.
+    /// A memory leak.
     pub leak: Option<Leak>,
-    /// From its container's start until the program crashes.
+    /// The time from the start of the container until its process crashes.
     pub crash_after: Option<Sampler>,
-    /// What is wrong only under load.
+    /// A defect that appears only under load.
     pub under_load: Option<UnderLoad>,
-    /// The share of keys for which all answers are errors.
+    /// The fraction of keys for which every request fails.
     pub bad_keys: f64,
-    /// Endpoints of its service that it answers in another way: with these instead.
+    /// The endpoints that this version implements differently, as pairs of the original and its replacement.
     pub endpoints: Vec<(EndpointId, EndpointId)>,
 }
 
@@ -66,7 +66,7 @@ fn default_latency() -> f64 {
 }
 
 impl Defects {
-    /// How long a piece of work takes on a replica that holds so many requests.
+    /// Returns the duration of `work` on a replica that holds `held` requests.
     pub(crate) fn under_load(&self, work: SimDuration, held: u32) -> SimDuration {
         match self.under_load {
             Some(load) if held > load.above => work.scale(load.latency),
@@ -76,7 +76,7 @@ impl Defects {
 }
 
 impl World {
-    /// Adds what is peculiar about a version, to be named in its template.
+    /// Registers the defects of a version, and returns the id for its pod template.
     pub fn add_defects(&mut self, defects: Defects) -> DefectsId {
         self.cluster.defects.push(defects)
     }
@@ -98,7 +98,7 @@ impl World {
         }
     }
 
-    /// How a request of a peculiar version ends; `None` if its server ends with it.
+    /// Returns the outcome of a request to a defective version, or `None` if the replica is OOM-killed.
     pub(crate) fn defective_outcome(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> Option<Outcome> {
         let task = &mut self.requests[id];
         let replica = &self.servers[task.replica];
@@ -116,7 +116,7 @@ impl World {
         Some(if fails { Outcome::Error } else { Outcome::Ok })
     }
 
-    /// A leak has left less memory than before; true if there was none left, and the program is gone.
+    /// Updates a replica's leaked memory. Returns true if it exceeded its limit and was OOM-killed.
     fn leak(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) -> bool {
         let replica = &self.servers[of];
         let memory = self.servers[replica.service].settings.memory;

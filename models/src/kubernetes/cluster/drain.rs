@@ -35,7 +35,7 @@ impl World {
         self.cluster.unready_pods(&self.servers)
     }
 
-    /// A node takes no more pods, and those on it are to go.
+    /// Cordons a node and starts to evict its pods.
     pub(crate) fn drain(&mut self, cx: &mut Cx<'_, World>, id: NodeId, cause: Cause) {
         let node = self.cluster.node(id);
         (node.cordoned, node.is_struck) = (true, true);
@@ -75,7 +75,7 @@ impl World {
         }
     }
 
-    /// If nothing is left on a node that is being drained, that is done.
+    /// Completes the drain of a node if it has no pods left to wait for.
     pub(crate) fn drain_done(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let is_forsaken = self.cluster.is_forsaken(cx.now, id);
         let node = self.cluster.node(id);
@@ -87,7 +87,7 @@ impl World {
         }
     }
 
-    /// A node takes pods again.
+    /// Makes a node schedulable again.
     pub(crate) fn uncordon(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let node = self.cluster.node(id);
         let goes = node.leaving.is_some() || node.drain.is_some_and(|drain| drain.cause == Cause::Reclaimed);
@@ -103,7 +103,7 @@ impl World {
         self.schedule(cx);
     }
 
-    /// The provider takes a node back after a notice, of which whoever can makes use.
+    /// Reclaims a node for the cloud provider: drains it during the notice period, and then removes it.
     pub(crate) fn reclaim(&mut self, cx: &mut Cx<'_, World>, id: NodeId, notice: SimDuration) {
         self.drain(cx, id, Cause::Reclaimed);
         cx.after(notice, Event::Remove(id));
@@ -142,8 +142,8 @@ impl World {
 }
 
 impl Cluster {
-    /// Whether all that is left on a node was to end so long ago that whoever takes the machine away
-    /// no longer waits for it: its kubelet is dead.
+    /// Whether all pods on a node that is being removed are so far past their grace period that the removal stops
+    /// waiting. This happens if the kubelet is dead.
     fn is_forsaken(&self, now: Time, id: NodeId) -> bool {
         let is_over = |pod: &PodId| {
             let record = &self.pods[*pod];
@@ -154,14 +154,15 @@ impl Cluster {
         node.leaving.is_some() && node.pods.iter().all(is_over)
     }
 
-    /// The scheduler sends no pods to a node, or does again.
+    /// Marks a node as unschedulable or schedulable in the scheduler.
     fn cordon(&mut self, cx: &mut Cx<'_, World>, id: NodeId, cordoned: bool) {
         if let Some(scheduler) = &mut self.scheduler {
             scheduler.set_cordoned(cx.now, id, cordoned);
         }
     }
 
-    /// Where the budget stands that a replica set shares with all others of its service, if there is one.
+    /// Returns the status of the disruption budget, if any, that a replica set shares with the other sets of its
+    /// service.
     pub(crate) fn budget(&self, id: ReplicaSetId) -> Option<BudgetStatus> {
         let ReplicaSet { service, template, .. } = &self.replica_sets[id];
         let budget = template.budget?;

@@ -24,7 +24,7 @@ impl World {
         self.cluster.endpoint_lags.insert(service, lag);
     }
 
-    /// A pod becomes ready or not.
+    /// Sets the readiness of a pod.
     pub(crate) fn set_ready(&mut self, cx: &mut Cx<'_, World>, pod: PodId, ready: bool) {
         let record = &mut self.cluster.pods[pod];
         if record.ready == ready {
@@ -91,7 +91,7 @@ impl World {
         }
     }
 
-    /// The checks of a proxy will have found out by then whether a replica listens.
+    /// Schedules the time at which a proxy's health checks detect whether a replica is listening.
     fn find_out(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId) {
         let Replica { reachability, pod, .. } = self.servers[replica];
         let (Some(checks), Some(pod)) = (self.servers.checks_of(replica), pod) else { return };

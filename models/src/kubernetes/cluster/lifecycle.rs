@@ -117,7 +117,7 @@ impl World {
         self.apply_to_newcomer(cx, pod);
     }
 
-    /// A replica out of service: one that no pod needs any more, or a new one.
+    /// Returns a replica that gets no traffic yet: a vacant one if possible, and otherwise a new one.
     fn new_replica(
         &mut self,
         now: Time,
@@ -142,8 +142,8 @@ impl World {
         id
     }
 
-    /// The upstream of a subset that needs a replica at this place most: one that has too few, or none in this zone. Those that are
-    /// on their way out do not count.
+    /// Returns the upstream of a subset that most needs a replica at `place`: one with too few replicas, or with none
+    /// in this zone. Terminating replicas do not count.
     pub(crate) fn emptiest_upstream(&self, service: ServiceId, subset: u8, place: Place) -> u16 {
         let owner = &self.servers[service];
         let of_subset = (u16::from(subset)..owner.upstreams.len() as u16).step_by(usize::from(owner.subsets()));
@@ -167,7 +167,7 @@ impl World {
         of_subset.min_by_key(need).expect("a service has an upstream")
     }
 
-    /// A vacant replica of this zone that no call and no task knows any more.
+    /// Takes a vacant replica in this zone that no call or task refers to any more.
     fn take_vacant(&mut self, service: ServiceId, upstream: u16, place: Place) -> Option<ReplicaId> {
         let owner = &self.servers[service];
         let fits = |id: &ReplicaId| {
@@ -340,7 +340,7 @@ impl World {
         self.recover_if_serving(cx, pod);
     }
 
-    /// Where a pod is, if it has a place.
+    /// Returns the location of a pod, if it is bound to a node.
     pub(crate) fn place_of(&self, pod: PodId) -> Option<Place> {
         self.cluster.pods[pod].replica.map(|replica| self.servers[replica].settings.place)
     }
@@ -407,7 +407,7 @@ impl Cluster {
         self.schedule_launch(cx, pod, if is_there { SimDuration::ZERO } else { pull });
     }
 
-    /// A pod's incident is over, for good or bad.
+    /// Closes a pod's incident, and records whether the pod recovered.
     pub(crate) fn recovered(&mut self, cx: &mut Cx<'_, World>, pod: PodId, success: bool) {
         if let Some(incident) = self.pods[pod].incident.take() {
             cx.emit(Fact::Recovered(Recovery { incident, success, took: cx.now.since(incident.since) }));

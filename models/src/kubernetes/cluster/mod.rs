@@ -112,22 +112,22 @@ impl Default for MetricsSettings {
     }
 }
 
-/// How the cluster as a whole works.
+/// The cluster-wide settings.
 #[derive(Clone, Debug)]
 pub struct ClusterSettings {
-    /// How decisions take effect.
+    /// How the control plane applies commands.
     pub control_plane: ControlPlane,
-    /// What they have to get through before, if anything.
+    /// The API servers that commands must pass through first, if they are modelled.
     pub api: Option<ApiSettings>,
-    /// From a pod's change of readiness until balancers know of it.
+    /// The delay until load balancers learn of a change in a pod's readiness.
     pub endpoint_lag: Sampler,
-    /// How autoscalers learn what pods use.
+    /// The pipeline that reports pod resource usage to autoscalers.
     pub metrics: MetricsSettings,
-    /// How containers that end are started again.
+    /// The restart backoff of containers that exit.
     pub crash_loop: CrashLoopSettings,
-    /// When nodes are given up.
+    /// When unresponsive nodes are marked as lost and their pods are evicted.
     pub lifecycle: LifecycleSettings,
-    /// How fast new machines are handed out, if that is limited.
+    /// The cloud provider's rate limit on launching nodes, if any.
     pub provider: Option<ProviderSettings>,
 }
 
@@ -146,7 +146,7 @@ impl Default for ClusterSettings {
     }
 }
 
-/// Everything of the world that is not a request.
+/// The state of the cluster: its pods, nodes and controllers.
 #[derive(Clone)]
 pub(crate) struct Cluster {
     settings: ClusterSettings,
@@ -155,23 +155,23 @@ pub(crate) struct Cluster {
     replica_sets: Table<ReplicaSetId, ReplicaSet>,
     pods: Slots<PodRecord, Pod>,
     containers: ContainerLog,
-    /// What is peculiar about versions.
+    /// The defects of versions.
     defects: Table<DefectsId, Defects>,
     releases: Table<ReleaseId, Releasing>,
     deployments: Table<DeploymentId, Deployment>,
-    /// Decided, and not yet applied.
+    /// The commands that have been issued and not applied yet.
     commands: Slots<command::Issued>,
     delayed: Vec<DelayedCommand>,
-    /// What they have to get through first, if anything.
+    /// The API servers that commands must pass through first, if they are modelled.
     api: Option<Api>,
     /// The Raft groups that commit commands: none, one, or one for each region's cluster.
     decisions: Vec<Decisions>,
     /// The services that each operator action names.
     action_services: BTreeMap<FaultId, Vec<ServiceId>>,
     gitops: gitops::Controllers,
-    /// Without one, each pod has a machine of its own.
+    /// Without a scheduler, each pod gets a dedicated node.
     scheduler: Option<Scheduler>,
-    /// When the scheduler looks again, if nothing happens before.
+    /// The scheduler's next wake-up.
     wake: Option<(Time, EventHandle)>,
     /// Whether the metrics pipeline reads pods.
     is_scraped: bool,
@@ -179,19 +179,19 @@ pub(crate) struct Cluster {
     node_scaling: Option<NodeScaling>,
     provider: Option<Provider>,
     nodes: Table<NodeId, Node>,
-    /// Those that have left, to be used again.
+    /// Retired dedicated nodes whose ids can be reused.
     free_nodes: Vec<NodeId>,
-    /// Where no machine can be had at present.
+    /// The zones in which no node can currently be provisioned.
     lost_zones: Vec<ZoneId>,
-    /// The pools of which no node can be had.
+    /// The pools in which no node can currently be provisioned.
     lost_pools: Vec<PoolId>,
-    /// Nodes that were to come there: of which pool, and which order.
+    /// The node orders that wait for an unavailable zone or pool: the pool and the order number.
     overdue: Vec<(PoolId, u32)>,
-    /// Pods that were to get a machine of their own there.
+    /// The pods that wait for a dedicated node because their zones are unavailable.
     without_node: Vec<PodId>,
     /// The node lifecycle controller, or that of each region's cluster.
     lifecycles: Vec<Lifecycle>,
-    /// Hours of nodes that are gone, by pool; of those without one last.
+    /// The node-hours of removed nodes, by pool. The last entry is for dedicated nodes.
     hours: Vec<f64>,
     /// The periods in which disruption budgets refused evictions.
     refusals: obstacles::RefusalLog,
@@ -214,27 +214,26 @@ found_by_id!(Cluster {
 });
 
 impl Cluster {
-    /// A pod, unless it is gone.
+    /// Returns a pod, if it still exists.
     pub(crate) fn pod(&self, id: PodId) -> Option<&PodRecord> {
         self.pods.get(id)
     }
 
-    /// All sets of pods that are alike.
     pub(crate) fn replica_sets(&self) -> &Table<ReplicaSetId, ReplicaSet> {
         &self.replica_sets
     }
 
-    /// All nodes, those that have left among them.
+    /// Returns all nodes, including removed ones.
     pub(crate) fn nodes(&self) -> &Table<NodeId, Node> {
         &self.nodes
     }
 
-    /// Commands on their way.
+    /// Returns the commands that have not been applied yet.
     pub(crate) fn issued(&self) -> impl Iterator<Item = &Issued> {
         self.commands.iter()
     }
 
-    /// Whether a pod waits for a node to be found.
+    /// Whether a pod is waiting to be scheduled.
     pub(crate) fn waits_for_node(&self, pod: PodId) -> bool {
         match &self.scheduler {
             None => self.without_node.contains(&pod),
@@ -242,7 +241,7 @@ impl Cluster {
         }
     }
 
-    /// Whether there are places or pools of which no machine can be had.
+    /// Whether any zone or pool is currently unable to provide nodes.
     pub(crate) fn is_anything_closed(&self) -> bool {
         !(self.lost_zones.is_empty() && self.lost_pools.is_empty())
     }

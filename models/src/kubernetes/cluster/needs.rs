@@ -27,12 +27,12 @@ use crate::world::{Fact, World};
 /// How often a waiting container checks its dependencies.
 pub(super) const LOOKS_EVERY: SimDuration = SimDuration::from_secs(1);
 
-/// The services that a program needs to start.
+/// The services that a process needs in order to start.
 #[derive(Clone, Debug, Default)]
 pub struct Needs {
-    /// Which they are.
+    /// The required services.
     pub services: Vec<ServiceId>,
-    /// Whether it is not started before they are there, rather than exit.
+    /// Whether the container waits for the services, instead of starting and exiting with an error.
     pub waits: bool,
 }
 
@@ -80,7 +80,7 @@ impl Cluster {
         let Some(record) = self.pods.get(pod) else { return false };
         let containers = &record.containers;
         let is_down = |index: &u8| containers[*index].forwards_to(to) && !containers[*index].listens();
-        // The calls of a process that has exited run on, but nobody sees their outcome.
+        // The calls of a process that has exited continue, but their outcome is ignored.
         let Some(sidecar) = containers.ids().find(is_down).filter(|_| containers[MAIN].runs()) else { return false };
         let is_starting = containers[sidecar].state() == Container::Running;
         self.containers.count(self.replica_sets[record.replica_set].service, sidecar, |stats| {

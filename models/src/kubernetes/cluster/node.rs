@@ -15,41 +15,42 @@ use crate::place::{NodeId, Place, Reachability};
 use crate::support::table::Id;
 use crate::world::{Event, Fact, World};
 
-/// A machine.
+/// The cluster's record of a node.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Node {
     pub(crate) place: Place,
-    /// What it has for pods.
+    /// The resources available to pods.
     pub(crate) allocatable: Resources,
-    /// Of which pool it is, if it was declared, and what its chance goes by then: its name.
+    /// The node's pool, or `None` for a dedicated node. For a node of a pool, `identity` is the hash of its name, and
+    /// seeds its random choices.
     pub(crate) pool: Option<PoolId>,
     pub(crate) identity: u64,
     pub(crate) created: Time,
-    /// Whether the machine works and can be reached; since when.
+    /// Whether the machine is running and reachable. `changed` is when that last changed.
     pub(crate) alive: bool,
     pub(crate) changed: Time,
-    /// Whether the control plane takes it for ready.
+    /// Whether the control plane considers the node ready.
     pub(crate) ready: bool,
-    /// Whether pods may be sent there.
+    /// Whether the node is cordoned, so that no new pods are scheduled on it.
     pub(crate) cordoned: bool,
-    /// The replica sets whose image it has, or is fetching.
+    /// The replica sets whose image the node has or is pulling.
     pub(crate) images: Vec<ReplicaSetId>,
-    /// Those on it, the ones that are ending among them.
+    /// The pods on the node, including terminating ones.
     pub(crate) pods: Vec<PodId>,
-    /// That it was lost, until it is found to be back.
+    /// The open incident for the loss of the node, until its return is detected.
     pub(crate) incident: Option<Incident>,
-    /// That it is being emptied, until it is.
+    /// The open incident for a drain in progress.
     pub(crate) drain: Option<Incident>,
-    /// When its memory was last seen to run short.
+    /// When memory pressure was last detected.
     pub(crate) pressed: Option<Time>,
-    /// Since when it is to be given back.
+    /// When the cluster autoscaler decided to remove the node.
     pub(crate) leaving: Option<Time>,
-    /// The injections that took it, and those that keep pods off it.
+    /// The fault injections that have taken the node down. `cordons` holds those that have cordoned it.
     pub(crate) outages: Vec<InjectionId>,
     pub(crate) cordons: Vec<InjectionId>,
-    /// Whether it was ever lost, drained or called back.
+    /// Whether the node has ever been lost, drained or reclaimed.
     pub(crate) is_struck: bool,
-    /// Whether it has left the cluster.
+    /// Whether the node has been removed from the cluster.
     pub(crate) removed: bool,
 }
 
@@ -60,7 +61,7 @@ impl Node {
 
     /// When its kubelet last renewed its lease.
     pub(super) fn heartbeat(&self, now: Time) -> Time {
-        // From its start on, or from its return.
+        // Renewals are timed from the node's creation or, if it is running, from its latest return.
         let from = if self.alive { self.changed } else { self.created };
         let until = if self.alive { now } else { self.changed };
         let passed = until.since(from).as_nanos();
@@ -69,7 +70,7 @@ impl Node {
 }
 
 impl World {
-    /// A pod has left its machine; one of its own leaves the cluster with it.
+    /// Removes a pod from its node. A dedicated node is retired with its pod.
     pub(crate) fn vacate(&mut self, cx: &mut Cx<'_, World>, id: NodeId, pod: PodId) {
         let node = self.cluster.node(id);
         node.pods.retain(|&other| other != pod);
@@ -79,7 +80,7 @@ impl World {
             let (is_struck, alive) = (node.is_struck, node.alive);
             self.cluster.node_recovered(cx, id, alive);
             self.cluster.retire(cx.now, id);
-            // What struck a node may still follow it; only one that nothing struck is used again.
+            // Pending events of a fault may still refer to a disrupted node, so only undisrupted nodes are reused.
             if !is_struck {
                 self.cluster.free_nodes.push(id);
             }
@@ -240,14 +241,14 @@ impl World {
         self.schedule(cx);
     }
 
-    /// All pods of a lost node are to be replaced elsewhere.
+    /// Evicts all pods of a lost node, so that they are replaced elsewhere.
     fn evict_all(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         for pod in self.cluster.node(id).pods.clone() {
             self.mark_for_deletion(cx, pod, Some(Cause::NodeLost));
         }
     }
 
-    /// Commands that a pod end, unless that is under way.
+    /// Issues the command to delete a pod, unless its deletion is already in progress.
     pub(crate) fn mark_for_deletion(&mut self, cx: &mut Cx<'_, World>, pod: PodId, cause: Option<Cause>) {
         let record = &mut self.cluster.pods[pod];
         if record.deleting.is_some() || std::mem::replace(&mut record.marked, true) {
@@ -271,10 +272,10 @@ impl Cluster {
         }
     }
 
-    /// A machine for a pod that is to have its own.
+    /// Creates a dedicated node for a pod.
     pub(crate) fn own_node(&mut self, now: Time, place: Place) -> NodeId {
         let nodes = &mut self.nodes;
-        // The node lifecycle controller knows it by its number, and its zone with it.
+        // The node lifecycle controller remembers the zone of each node id, so an id is reused only in the same zone.
         let is_there = |id: &NodeId| nodes[*id].place.zone == place.zone;
         let free = self.free_nodes.iter().position(is_there);
         let free = free.map(|index| self.free_nodes.swap_remove(index));
@@ -287,7 +288,7 @@ impl Cluster {
         id
     }
 
-    /// A node has left the cluster.
+    /// Marks a node as removed, and records its node-hours.
     pub(crate) fn retire(&mut self, now: Time, id: NodeId) {
         let node = &mut self.nodes[id];
         if !std::mem::replace(&mut node.removed, true) {
@@ -304,14 +305,14 @@ impl Cluster {
         &mut self.nodes[id]
     }
 
-    /// A lost node is back, or will never be.
+    /// Closes the incident of a lost node, and records whether the node returned.
     pub(crate) fn node_recovered(&mut self, cx: &mut Cx<'_, World>, id: NodeId, success: bool) {
         if let Some(incident) = self.node(id).incident.take() {
             cx.emit(Fact::Recovered(Recovery { incident, success, took: cx.now.since(incident.since) }));
         }
     }
 
-    /// The node lifecycle controller begins to look, where there are nodes of pools or `any_may_fail`.
+    /// Starts the node lifecycle controller, if there are node pools or API servers, or if `any_may_fail`.
     pub(crate) fn start_monitoring(&self, cx: &mut Cx<'_, World>, any_may_fail: bool) {
         if any_may_fail || !self.pools.is_empty() || self.api.is_some() {
             cx.after(self.settings.lifecycle.monitor_period, Event::MonitorNodes);

@@ -22,7 +22,7 @@ use crate::place::{NodeId, Place};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct PodObject {
-    /// Its replica set.
+    /// The replica set that owns the pod.
     pub replica_set: ReplicaSetId,
     /// Its number in the replica set, or its ordinal in a StatefulSet.
     pub serial: u32,
@@ -30,9 +30,9 @@ pub struct PodObject {
     pub node: Option<NodeId>,
     /// The replica that its main container runs, once it has a node.
     pub replica: Option<ReplicaId>,
-    /// Its phase.
+    /// The pod's phase.
     pub phase: Phase,
-    /// Its Ready condition.
+    /// The pod's Ready condition.
     pub is_ready: bool,
     /// Whether the scheduler has found no node for it.
     pub is_unschedulable: bool,
@@ -44,11 +44,11 @@ pub struct PodObject {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct ContainerObject {
-    /// Its state.
+    /// The container's current state.
     pub state: ContainerState,
     /// Whether its probes pass.
     pub is_ready: bool,
-    /// Its restart count.
+    /// The container's restart count.
     pub restarts: u32,
     /// Why it last exited, if it has restarted.
     pub last_exit: Option<Cause>,
@@ -62,15 +62,15 @@ pub struct ContainerObject {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ContainerState {
-    /// It waits for its image or its volume.
+    /// The container is waiting for its image or its volume.
     Creating,
-    /// It waits for init containers, or for its startup dependencies.
+    /// The container is waiting for init containers, or for its startup dependencies.
     Initialising,
-    /// It has exited, and waits for the end of its restart backoff.
+    /// The container has exited, and is waiting for the end of its restart backoff.
     BackingOff,
-    /// It runs.
+    /// The container is running.
     Running,
-    /// It has exited and will not restart.
+    /// The container has exited and will not restart.
     Terminated,
 }
 
@@ -100,11 +100,11 @@ pub struct WorkloadObject {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct ReplicaSetObject {
-    /// Its id.
+    /// The id of the replica set.
     pub id: ReplicaSetId,
     /// The desired number of pods.
     pub desired: u32,
-    /// All its pods.
+    /// The number of pods, including terminating ones.
     pub pods: u32,
     /// The pods that are not terminating.
     pub active: u32,
@@ -118,7 +118,7 @@ pub struct ReplicaSetObject {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct NodeObject {
-    /// Its id and zone.
+    /// The node's id and zone.
     pub place: Place,
     /// Its pool and its number there. `None` for the dedicated node of a pod.
     pub pool: Option<(PoolId, u32)>,

@@ -11,14 +11,14 @@ use crate::kubernetes::pod::budget::BudgetStatus;
 use crate::place::{NodeId, Reachability};
 use crate::service::Servers;
 
-/// The most periods of refused evictions that are recorded.
+/// The maximum number of recorded periods of refused evictions.
 const REFUSALS_MAX: usize = 10_000;
 
 /// Why a pod is not ready. The reasons that matter most come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Unready {
-    /// No node has room for it.
+    /// The pod fits on no node.
     Unschedulable,
     /// Its container has exited, or waits for a service that it needs.
     Restarting(Cause),

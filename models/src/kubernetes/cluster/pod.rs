@@ -10,7 +10,7 @@ use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
 use crate::kubernetes::pod::Phase;
 use crate::place::NodeId;
 
-/// A pod.
+/// The state of one pod.
 #[derive(Clone, Debug)]
 pub(crate) struct PodRecord {
     pub(crate) replica_set: ReplicaSetId,
@@ -18,9 +18,9 @@ pub(crate) struct PodRecord {
     pub(crate) serial: u32,
     pub(crate) phase: Phase,
     pub(crate) created: Time,
-    /// Where the scheduler wants it.
+    /// The node that the scheduler has chosen.
     pub(crate) assigned: Option<NodeId>,
-    /// Where it was sent, and the replica that it runs.
+    /// The node that the pod is bound to. `replica` is the replica that it runs there.
     pub(crate) node: Option<NodeId>,
     pub(crate) replica: Option<ReplicaId>,
     pub(crate) containers: Containers,
@@ -31,32 +31,32 @@ pub(crate) struct PodRecord {
     /// The probes of all its containers.
     pub(crate) probes: Vec<Probing>,
     pub(crate) ready: bool,
-    /// When that last changed.
+    /// When `ready` last changed.
     pub(crate) ready_changed: Time,
-    /// Since when it is to end.
+    /// When the pod was deleted, if it is terminating.
     pub(crate) deleting: Option<Time>,
-    /// Whether its end has been commanded.
+    /// Whether a command to delete the pod has been issued.
     pub(crate) marked: bool,
-    /// What is being healed of it, or by it.
+    /// The open incident that ends when this pod is serving: its own failure, or that of the pod it replaces.
     pub(crate) incident: Option<Incident>,
     /// Pending until its containers can be launched, such as during the image pull.
     pub(crate) timer: Option<EventHandle>,
-    /// Its own chance.
+    /// The pod's random stream.
     pub(crate) draws: RequestRng,
 }
 
-/// What can happen to a pod at an instant.
+/// A timed step in the lifecycle of a pod's container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PodEvent {
-    /// Its container starts.
+    /// The container starts.
     Start,
-    /// The program in it listens.
+    /// The process starts to accept connections.
     Listen,
-    /// It is told to stop.
+    /// The process receives SIGTERM.
     Term,
-    /// It is stopped whether it has finished or not.
+    /// The process receives SIGKILL.
     Kill,
-    /// Its program crashes, as it is made to.
+    /// The process crashes because of a defect, or a sidecar exceeds its memory limit.
     Crash,
 }
 

@@ -19,13 +19,13 @@ use crate::kubernetes::schedule::{Effect, Taint};
 use crate::place::NodeId;
 use crate::world::{Event, World};
 
-/// How often a kubelet looks whether memory is short (`evictionMonitoringPeriod`).
+/// How often a kubelet checks for memory pressure (`evictionMonitoringPeriod`).
 pub const EVICTION_MONITORING_PERIOD: SimDuration = SimDuration::from_secs(10);
-/// How long a node must be better before it is no longer called short of it (`evictionPressureTransitionPeriod`).
+/// How long a node must have enough memory before its pressure condition clears (`evictionPressureTransitionPeriod`).
 pub const EVICTION_PRESSURE_TRANSITION_PERIOD: SimDuration = SimDuration::from_secs(300);
 /// With less free memory than this, a kubelet evicts pods (`memory.available<100Mi`).
 const EVICTION_MEMORY_AVAILABLE: Bytes = Bytes::new(100 << 20);
-/// What a node under pressure is marked with.
+/// The taint of a node under memory pressure.
 const PRESSURE_TAINT: &str = "node.kubernetes.io/memory-pressure";
 
 impl World {
@@ -40,7 +40,7 @@ impl World {
         }
     }
 
-    /// Every kubelet looks how much memory is left.
+    /// Runs every kubelet's check for memory pressure.
     pub(crate) fn check_memory(&mut self, cx: &mut Cx<'_, World>) {
         for id in self.cluster.nodes.ids() {
             let node = &self.cluster.nodes[id];
@@ -59,7 +59,7 @@ impl World {
         cx.after(EVICTION_MONITORING_PERIOD, Event::CheckMemory);
     }
 
-    /// A node under pressure evicts one pod.
+    /// Evicts one pod from a node under memory pressure.
     fn press(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         if self.cluster.node(id).pressed.replace(cx.now).is_none() {
             self.mark_pressure(cx, id, true);

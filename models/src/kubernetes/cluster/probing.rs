@@ -28,26 +28,26 @@ use crate::outcome::Outcome;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Event, Fact, World};
 
-/// What keeps the times of a pod's first probes apart from the rest of its chance.
+/// Keeps the offsets of a pod's first probes independent of its other random draws.
 const PHASES: u64 = 0x70_68_61_73_65;
 
 /// A probe that all pods of a replica set have.
 #[derive(Clone, Debug)]
 pub struct ProbeTemplate {
-    /// What it is for.
+    /// The kind of probe, such as liveness or readiness.
     pub kind: ProbeKind,
-    /// When, how often, how many.
+    /// The probe's timing and thresholds.
     pub settings: ProbeSettings,
-    /// What is asked.
+    /// What the probe checks.
     pub check: ProbeCheck,
 }
 
-/// What a probe asks.
+/// What a probe checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeCheck {
-    /// Whether somebody listens.
+    /// Checks that the process accepts connections, like a TCP probe.
     Listening,
-    /// This request, with a timeout among its policies.
+    /// Sends a request from this call site, whose policies include the probe's timeout.
     Request(SiteId),
 }
 
@@ -145,7 +145,7 @@ impl World {
         self.admit(cx, call, 0);
     }
 
-    /// A probe has its answer.
+    /// Handles the response to a probe request.
     pub(crate) fn probe_answered(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8, outcome: Outcome) {
         if self.cluster.pods.get(pod).is_some() {
             let outcome = if outcome.is_ok() { ProbeOutcome::Success } else { ProbeOutcome::Failure };

@@ -34,7 +34,7 @@ impl Default for ProviderSettings {
 }
 
 impl ProviderSettings {
-    /// Whether the parameters make sense; the error says which does not, and why.
+    /// Validates the settings.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.launches == Rate::default(), "launches", "must be greater than 0/s");
         refuse!(self.burst == 0, "burst", "must be at least 1");
@@ -44,13 +44,13 @@ impl ProviderSettings {
     forward_check!(pub fn check(&self));
 }
 
-/// The provider at work.
+/// The state of the provider's launch rate limiter.
 #[derive(Clone, Debug)]
 pub(crate) struct Provider {
-    /// From one machine to the next, and how far ahead of that pace it may be.
+    /// The time between launches at the sustained rate. `lead` is how far a burst may run ahead of that rate.
     interval: SimDuration,
     lead: SimDuration,
-    /// When the next machine would be due at that pace.
+    /// When the next launch would be due at the sustained rate.
     due: Time,
 }
 
@@ -60,7 +60,7 @@ impl Provider {
         Provider { interval, lead: interval * u64::from(settings.burst - 1), due: Time::ZERO }
     }
 
-    /// How long whoever asks for a machine waits until it is launched.
+    /// Requests a launch, and returns how long the rate limit delays it.
     pub(super) fn launch(&mut self, now: Time) -> SimDuration {
         self.due = self.due.max(now);
         let wait = self.due.since(now).saturating_sub(self.lead);
@@ -70,13 +70,14 @@ impl Provider {
 }
 
 impl Pool {
-    /// How many of so many nodes can be had, where others are on their way.
+    /// Returns how many of `wanted` nodes the provider can supply, given that `starting` nodes are already being
+    /// provisioned.
     pub(super) fn available(&self, wanted: u32, starting: u32) -> u32 {
         let taken = self.there + starting;
         self.provision.capacity.map_or(wanted, |capacity| capacity.saturating_sub(taken).min(wanted))
     }
 
-    /// A node comes or goes.
+    /// Sets the pool's node count, after accounting for the on-demand hours so far.
     pub(super) fn resize(&mut self, now: Time, there: u32) {
         (self.on_demand, self.there, self.resized) = (self.on_demand_hours(now), there, now);
     }

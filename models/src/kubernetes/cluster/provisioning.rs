@@ -14,31 +14,31 @@ use crate::kubernetes::incident::Cause;
 use crate::place::{NodeId, ZoneId};
 use crate::world::{Event, Fact, World};
 
-/// How nodes of a pool come and go.
+/// How the nodes of a pool are provisioned, reclaimed and priced.
 #[derive(Clone, Debug)]
 pub struct Provision {
-    /// The fewest and the most nodes; the autoscaler keeps between them.
+    /// The minimum and maximum number of nodes for the cluster autoscaler.
     pub bounds: Option<(u32, u32)>,
-    /// From asking for a node until it is ready.
+    /// The time from requesting a node until it is ready.
     pub delay: Sampler,
-    /// After how long a node is wanted back, and how long before it is told so.
+    /// For spot nodes, the time until the provider reclaims a node, and the notice period.
     pub spot: Option<(Sampler, SimDuration)>,
-    /// How many nodes of it the provider has, if they are few.
+    /// The maximum number of nodes that the provider can supply, if limited.
     pub capacity: Option<u32>,
-    /// What a node costs an hour.
+    /// The price of a node per hour.
     pub price: f64,
-    /// How many are paid for in another way.
+    /// The number of reserved nodes, which are not billed at the on-demand price.
     pub reserved: u32,
-    /// What its delays are drawn with.
+    /// The random stream for provisioning delays and spot lifetimes.
     pub rng: Rng,
 }
 
-/// The cluster autoscaler at work.
+/// The state of the running cluster autoscaler.
 #[derive(Clone)]
 pub(crate) struct NodeScaling {
     autoscaler: ClusterAutoscaler,
     scan_interval: SimDuration,
-    /// Nodes that were asked for and have not come.
+    /// The nodes that have been requested and not delivered yet.
     starting: Vec<Order>,
     asked: u32,
     /// The scale-ups for one zone that the control plane has yet to apply: pool, node count and index of the place.
@@ -88,7 +88,7 @@ impl World {
             Some(NodeScaling { autoscaler, scan_interval, starting: Vec::new(), asked: 0, zonal: Vec::new() });
     }
 
-    /// A spot node is wanted back.
+    /// Handles the reclaim notice of a spot node.
     pub(crate) fn reclaim_spot(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let pool = self.cluster.node(id).pool.expect("spot nodes are of a pool");
         let spot = self.cluster.pools[pool].provision.spot.as_ref();
@@ -164,14 +164,14 @@ impl World {
         self.schedule(cx);
     }
 
-    /// Machines can be had again somewhere: what was asked for may come.
+    /// Retries the overdue node orders after a zone or pool has become available again.
     pub(crate) fn deliver_overdue(&mut self, cx: &mut Cx<'_, World>) {
         for (pool, order) in std::mem::take(&mut self.cluster.overdue) {
             self.deliver_node(cx, pool, order);
         }
     }
 
-    /// A node that nobody needs is emptied and given back.
+    /// Starts to drain an unneeded node for removal. Returns false if it is already gone.
     pub(crate) fn give_back(&mut self, cx: &mut Cx<'_, World>, node: NodeId) -> bool {
         if self.cluster.node(node).removed {
             return false;
@@ -180,7 +180,7 @@ impl World {
         true
     }
 
-    /// A node is empty that was being drained: if it was to go, it goes.
+    /// Removes a drained node, if the cluster autoscaler is scaling it down.
     pub(crate) fn leave(&mut self, cx: &mut Cx<'_, World>, node: NodeId) {
         if self.cluster.node(node).leaving.is_some() {
             self.remove_node(cx, node);
@@ -189,7 +189,7 @@ impl World {
 }
 
 impl Cluster {
-    /// Begins what concerns nodes of pools.
+    /// Schedules the reclaim of the initial spot nodes, and the cluster autoscaler's first scan.
     pub(crate) fn start_pools(&mut self, cx: &mut Cx<'_, World>) {
         for id in self.nodes.ids() {
             self.lease(cx, id);
@@ -199,7 +199,7 @@ impl Cluster {
         }
     }
 
-    /// The time of a spot node begins.
+    /// Schedules the reclaim of a node, if it is a spot node.
     fn lease(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let Some(pool) = self.node(id).pool else { return };
         let Provision { spot: Some((lifetime, _)), rng, .. } = &mut self.pools[pool].provision else {
@@ -209,7 +209,7 @@ impl Cluster {
         cx.after(lifetime, Event::Reclaim(id));
     }
 
-    /// Nobody waits any longer for the oldest nodes of a pool that have not come.
+    /// Cancels the `count` oldest undelivered node orders of a pool.
     fn give_up(&mut self, pool: cluster_autoscaler::PoolId, count: u32) {
         let scaling = self.node_scaling.as_mut().expect("it has looked");
         let mut left = count;

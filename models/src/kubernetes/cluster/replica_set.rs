@@ -25,37 +25,37 @@ use crate::world::{Due, World};
 /// What all pods of a replica set have in common.
 #[derive(Clone, Debug)]
 pub struct Template {
-    /// Share of the traffic of each, relative to others.
+    /// The load balancing weight of each pod.
     pub weight: u32,
-    /// How much work each does in a unit of time; 1 is normal.
+    /// The processing speed of each pod; 1 is normal.
     pub speed: f64,
     /// A CPU limit as a fraction of each pod's cores; 1 is no limit. [`World::set_cpu`] takes precedence.
     pub cpu_share: f64,
-    /// The share of its answers that are errors.
+    /// The fraction of requests that fail.
     pub error_rate: f64,
-    /// Whether it refuses connections.
+    /// Whether the pods refuse connections.
     pub down: bool,
-    /// The zones it may run in, region by region; one nameless zone if there are none.
+    /// The zones in which the pods may run, grouped by region. If empty, they run in a single default zone.
     pub zones: Vec<Vec<(RegionId, ZoneId)>>,
     /// Each pod's effective resource request, over all its containers.
     pub requests: Option<Resources>,
-    /// Who makes room first when memory runs short; lower goes first.
+    /// The pod priority. Under memory pressure, pods with a lower priority are evicted first.
     pub priority: i32,
-    /// From being sent to a node until its image is there.
+    /// The time to pull the image after a pod is bound to a node.
     pub pull: Option<Sampler>,
-    /// From its container's start until the program listens.
+    /// The time from the start of the container until its process listens.
     pub startup: Option<Sampler>,
-    /// Whether that keeps its processors busy.
+    /// Whether the start-up is CPU work.
     pub startup_busy: bool,
-    /// What has to be there for it to start.
+    /// The services that the process needs in order to start.
     pub needs: Needs,
-    /// How it ends.
+    /// The graceful termination settings.
     pub termination: Termination,
-    /// How many of them may be missing on purpose.
+    /// The PodDisruptionBudget, which limits voluntary evictions.
     pub budget: Option<DisruptionBudget>,
-    /// What it is asked while it runs.
+    /// The probes of the main container.
     pub probes: Vec<ProbeTemplate>,
-    /// What is peculiar about this version, if anything is.
+    /// The defects of this version, if any.
     pub defects: Option<DefectsId>,
 }
 
@@ -64,45 +64,44 @@ pub struct Template {
 pub(crate) struct ReplicaSet {
     pub(crate) service: ServiceId,
     pub(crate) template: Template,
-    /// What the scheduler knows its pods and its budget by.
+    /// The scheduler's ids for the set's pod class and disruption budget.
     pub(crate) class: Option<ClassId>,
     pub(crate) budget: Option<BudgetId>,
     pub(crate) desired: u32,
-    /// All its pods, those that are ending among them, in the order of their creation.
+    /// All pods, including terminating ones, in order of creation.
     pub(crate) pods: Vec<PodId>,
-    /// How many of them count.
+    /// The number of pods that count as replicas, which excludes terminating ones.
     pub(crate) active: u32,
-    /// How many are ready and not ending.
+    /// The number of pods that are ready and not terminating.
     pub(crate) ready: u32,
-    /// Commanded, and not yet there.
+    /// The number of pod creations that have been issued and not applied yet.
     pub(crate) creating: u32,
-    /// Commanded to end, and still counted.
+    /// The number of active pods whose deletion has been issued and not applied yet.
     pub(crate) marked: u32,
     serial: u32,
     /// How many of its pods each zone of the template has.
     pub(crate) spread: Vec<Vec<u32>>,
-    /// Where the chance of its pods comes from.
+    /// The random stream from which the pods' streams are derived.
     pub(crate) draws: RequestRng,
     pub(crate) scaling: Option<Scaling>,
     /// Requests that reached pods which are gone.
     pub(crate) reached_before: u64,
-    /// What befell pods for which others shall come.
+    /// The incidents of deleted pods whose replacements have not been created yet.
     pub(crate) replacing: VecDeque<Incident>,
-    /// The versions of a service that this is one of, where there are releases, and which.
+    /// The set's deployment, if its service has releases. `version` is the set's index in it.
     pub(crate) deployment: Option<DeploymentId>,
     pub(crate) version: u8,
-    /// When that was released; `None` for the one that was there from the beginning.
+    /// When this version was released; `None` for the initial version.
     pub(crate) released: Option<Time>,
-    /// The pool that its pods are in, and whether they are to have traffic there.
+    /// The load balancer subset of the set's pods. `selected` is whether they may receive traffic there.
     pub(crate) subset: u8,
     pub(crate) selected: bool,
-    /// When that last changed.
+    /// When `selected` last changed.
     pub(crate) selected_changed: Time,
 }
 
 impl World {
-    /// Adds a replica set of `service` with so many pods, all of which run and are ready when the run
-    /// begins.
+    /// Adds a replica set of `service` with `replicas` pods, all of which are running and ready when the run begins.
     ///
     /// To be called before the world starts.
     pub fn add_replica_set(&mut self, service: ServiceId, replicas: u32, template: Template) -> ReplicaSetId {
@@ -190,7 +189,7 @@ impl World {
         self.place_first_pods(cx, stopped);
     }
 
-    /// An autoscaler or a user wants another size of a replica set, or of a service with all its versions.
+    /// Sets the desired size of a replica set or, if its service has releases, of all versions together.
     pub(crate) fn scale(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, replicas: u32) -> bool {
         let changed = match self.cluster.replica_sets[id].deployment {
             None => self.set_replicas(cx, id, replicas),
@@ -208,7 +207,7 @@ impl World {
         self.queue_sync(id);
     }
 
-    /// A replica set shall have so many replicas.
+    /// Sets the desired size of one replica set. Returns whether it changed.
     pub(crate) fn set_replicas(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, replicas: u32) -> bool {
         let replica_set = &mut self.cluster.replica_sets[id];
         let changed = replica_set.desired != replicas;
@@ -288,7 +287,7 @@ impl World {
         }
     }
 
-    /// There may be machines again for pods that have none.
+    /// Retries the pods that are waiting for a dedicated node, after a zone may have become available.
     pub(crate) fn place_waiting(&mut self, cx: &mut Cx<'_, World>) {
         for pod in std::mem::take(&mut self.cluster.without_node) {
             if self.cluster.pods.get(pod).is_some_and(PodRecord::is_active) {
@@ -325,7 +324,7 @@ impl ReplicaSet {
         Some((self.serial, self.replacing.pop_front()))
     }
 
-    /// How many pods it has that nobody has told to end.
+    /// Returns the number of active pods that are not marked for deletion.
     fn staying(&self) -> u32 {
         self.active - self.marked
     }

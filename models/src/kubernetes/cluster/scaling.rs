@@ -13,22 +13,22 @@ use crate::kubernetes::scale::hpa::controller::Conditions;
 use crate::kubernetes::scale::{Bounds, ContainerReading, Decision, PodReading, PodSample, Reading, Scale};
 use crate::world::{Event, Fact, World};
 
-/// What an autoscaler is shown besides its pods.
+/// A metric that an autoscaler reads in addition to its pods' resource usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// Requests a second that reach its own pods.
+    /// The requests per second that reach the autoscaler's own pods.
     OwnRate,
-    /// Requests a second that are sent to a service.
+    /// The requests per second sent to a service.
     Rate(ServiceId),
-    /// Requests that wait or are in service there, and those that found no backend.
+    /// The requests that a service has queued or in progress, plus those that found no backend.
     Waiting(ServiceId),
-    /// What is left to be done of what a component was given.
+    /// The unprocessed work items of a component, such as messages.
     Backlog(ComponentId),
-    /// Requests a second of a workload.
+    /// The requests per second that a workload sends.
     Workload(WorkloadId),
 }
 
-/// An autoscaler at work.
+/// The state of a running autoscaler.
 #[derive(Clone)]
 pub(crate) struct Scaling {
     scale: Box<dyn Scale>,
@@ -38,7 +38,7 @@ pub(crate) struct Scaling {
     /// The time integral of each source's backlog when it was last read, in request-nanoseconds.
     integrals: Vec<u128>,
     asked: Time,
-    /// When it is asked next.
+    /// The timer for the next evaluation.
     ticket: Option<EventHandle>,
 }
 
@@ -54,7 +54,7 @@ impl Scaling {
 }
 
 impl World {
-    /// Lets an autoscaler see to a replica set.
+    /// Attaches an autoscaler to a replica set.
     ///
     /// To be called before the world starts.
     pub fn set_autoscaler(&mut self, id: ReplicaSetId, scale: Box<dyn Scale>, sources: Vec<Source>) {
@@ -72,7 +72,7 @@ impl World {
         }
     }
 
-    /// Another autoscaler, or none, sees to a replica set from now on.
+    /// Replaces or removes the autoscaler of a replica set during the run.
     pub(crate) fn exchange_autoscaler(
         &mut self,
         cx: &mut Cx<'_, World>,
@@ -92,14 +92,14 @@ impl World {
         self.ask_later(cx, id);
     }
 
-    /// The autoscaler of a replica set, if it has one, is asked after its period.
+    /// Schedules the next evaluation of a replica set's autoscaler, if it has one.
     fn ask_later(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
         if let Some(scaling) = &mut self.cluster.replica_sets[id].scaling {
             scaling.ticket = Some(cx.after(scaling.scale.period(), Event::Autoscale(id)));
         }
     }
 
-    /// The metrics pipeline reads the pods of all replica sets that somebody scales.
+    /// Scrapes the pod metrics of all replica sets whose autoscalers use them.
     pub(crate) fn scrape(&mut self, cx: &mut Cx<'_, World>) {
         let (every, delay) = (self.cluster.settings.metrics.every, self.cluster.settings.metrics.delay);
         self.servers.update_cpu_gauges(cx.now);
@@ -142,7 +142,7 @@ impl World {
     pub(crate) fn autoscale(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
         let mut scaling = self.cluster.replica_sets[id].scaling.take().expect("only scaled deployments ask");
         let signals = self.read(cx.now, id, &mut scaling);
-        // Its selector finds the pods of all versions.
+        // The autoscaler's selector matches the pods of all versions.
         let sets = || self.cluster.versions(id).map(|set| &self.cluster.replica_sets[set]);
         let pods = sets().filter(|_| scaling.scale.looks_at_pods()).flat_map(|set| set.pods.iter().copied());
         let pods: Vec<PodId> = pods.collect();

@@ -17,26 +17,27 @@ use crate::world::{Event, Fact, World};
 /// What all nodes of a pool have in common.
 #[derive(Clone, Debug)]
 pub struct Pool {
-    /// What a node of it is like, but for its name and place.
+    /// The template for the pool's nodes, without name and location.
     pub node: NodeSpec,
-    /// What the names of its nodes begin with.
+    /// The prefix of the node names.
     pub name: String,
-    /// Where its nodes are, in turn: the place, and the labels that say so.
+    /// The locations over which nodes are spread in round-robin order, each with its topology labels.
     pub places: Vec<(Place, Vec<(String, String)>)>,
-    /// How its nodes come and go.
+    /// How the pool's nodes are provisioned.
     pub provision: Provision,
-    /// How many nodes it has had.
+    /// The number of nodes created so far.
     pub(crate) made: u32,
-    /// How many it has, since when, and the node-hours until then that were not reserved.
+    /// The current number of nodes. `resized` is when it last changed, and `on_demand` is the unreserved node-hours
+    /// until then.
     pub(super) there: u32,
     pub(super) resized: Time,
     pub(super) on_demand: f64,
-    /// Whose turn it is among its places.
+    /// The index in `places` for the next node.
     turn: usize,
 }
 
 impl Pool {
-    /// A pool of such nodes at these places, in turn.
+    /// Creates an empty pool whose nodes are spread over `places` in round-robin order.
     pub fn new(name: &str, node: NodeSpec, places: Vec<(Place, Vec<(String, String)>)>, provision: Provision) -> Pool {
         assert!(!places.is_empty(), "nodes are somewhere");
         let (name, resized) = (name.to_owned(), Time::ZERO);
@@ -53,7 +54,7 @@ impl World {
         self
     }
 
-    /// Adds a pool with so many nodes. Panics without a scheduler.
+    /// Adds a pool with `count` nodes. Panics without a scheduler.
     pub fn add_pool(&mut self, pool: Pool, count: u32) -> PoolId {
         let id = self.cluster.pools.push(pool);
         let others = self.cluster.hours.len() - 1;
@@ -62,7 +63,7 @@ impl World {
         id
     }
 
-    /// Registers the pods of a replica set with the scheduler; its labels must be its own.
+    /// Registers the pods of a replica set with the scheduler. Their labels must be unique to that set.
     pub fn set_class(&mut self, id: ReplicaSetId, class: ClassSpec) {
         let scheduler = self.cluster.scheduler.as_mut().expect("classes are for a scheduler");
         let replica_set = &mut self.cluster.replica_sets[id];
@@ -95,7 +96,7 @@ impl World {
         self.schedule(cx);
     }
 
-    /// The scheduler tries the pods that are to be tried now.
+    /// Runs the scheduler on the pending pods that are due for an attempt.
     pub(crate) fn schedule(&mut self, cx: &mut Cx<'_, World>) {
         let Some(scheduler) = &mut self.cluster.scheduler else { return };
         if !scheduler.has_active() && scheduler.wake_at().is_none_or(|at| at > cx.now) {
@@ -131,7 +132,7 @@ impl World {
         misfits.into_iter().map(|(class, pods, unfit)| (of(class), pods, unfit)).collect()
     }
 
-    /// It is time to look again.
+    /// Handles the scheduler's timer.
     pub(crate) fn schedule_again(&mut self, cx: &mut Cx<'_, World>) {
         self.cluster.wake = None;
         self.schedule(cx);
@@ -211,7 +212,7 @@ impl Cluster {
         cx.emit(Fact::Unschedulable { replica_set });
     }
 
-    /// Sees to it that the scheduler looks again when something in it is due.
+    /// Sets the timer for the scheduler's next wake-up.
     fn wake_scheduler(&mut self, cx: &mut Cx<'_, World>) {
         let wake_at = self.scheduler.as_ref().and_then(Scheduler::wake_at);
         if self.wake.map(|(at, _)| at) == wake_at {
@@ -223,7 +224,7 @@ impl Cluster {
         self.wake = wake_at.map(|at| (at, cx.at(at.max(cx.now), Event::Schedule)));
     }
 
-    /// The scheduler forgets a pod, and what it held is free.
+    /// Removes a pod from the scheduler, and frees its resources.
     pub(crate) fn unschedule(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let assigned = self.pods[pod].assigned;
         let Some(scheduler) = &mut self.scheduler else { return };
@@ -233,7 +234,7 @@ impl Cluster {
         }
     }
 
-    /// The scheduler learns how many pods may be taken away for others.
+    /// Passes to the scheduler the number of disruptions that each budget allows, for preemption.
     fn set_budgets(&mut self) {
         for id in self.replica_sets.ids() {
             let Some(budget) = self.replica_sets[id].budget else { continue };

@@ -19,26 +19,26 @@ use crate::place::{Place, Reachability};
 use crate::requests::meter::RequestMeter;
 use crate::world::World;
 
-/// How long a scrape waits for its answer.
+/// The timeout of a scrape.
 const TIMEOUT: SimDuration = SimDuration::from_secs(10);
 
-/// A pod whose metrics are asked for.
+/// A pod as a scrape target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scraped {
-    /// Of which replica set.
+    /// The pod's replica set.
     pub replica_set: ReplicaSetId,
-    /// Its number there.
+    /// The pod's number in its replica set.
     pub serial: u32,
-    /// Where its program runs.
+    /// The replica that the pod runs.
     pub replica: ReplicaId,
-    /// Whether it answers.
+    /// Whether the scrape succeeds.
     pub answers: bool,
-    /// What this replica has worked since the beginning, for all of its pods, in nanoseconds of one core.
+    /// The replica's cumulative CPU time in nanoseconds, over all the pods that have run it.
     pub worked: u64,
 }
 
 impl World {
-    /// All pods that have a node, as who stands at `from` finds them.
+    /// Returns all pods that have a node, as a monitoring system at `from` sees them.
     pub fn scraped(&self, now: Time, from: Place) -> impl Iterator<Item = Scraped> {
         self.cluster.pods.ids().filter_map(move |pod| {
             let record = &self.cluster.pods[pod];
@@ -123,7 +123,7 @@ impl World {
     fn answers_scrape(&self, now: Time, from: Place, pod: PodId, id: ReplicaId) -> bool {
         let replica = &self.servers[id];
         let in_time = || match replica.line.next() {
-            // Who comes now waits as long as who is next has done, at least.
+            // A new request would wait at least as long as the next request in the queue already has.
             Some(next) => now.since(self.requests[next].reached()) < TIMEOUT && replica.line.len() < replica.room(),
             None => replica.has_free_worker() || replica.room() > 0,
         };

@@ -34,7 +34,7 @@ struct Running {
     /// `minReadySeconds` while no release is in progress.
     min_ready: SimDuration,
     controller: Controller,
-    /// By ordinal. Claims outlive their pods.
+    /// The volume claims, by ordinal. Claims outlive their pods.
     claims: BTreeMap<u32, Claim>,
     is_queued: bool,
     /// The time of the last timer that was set for a pod to become available.

@@ -15,30 +15,30 @@ use crate::support::labelled::labelled;
 use crate::support::table::Id;
 use crate::world::{Fact, World};
 
-/// What is read of the cluster.
+/// A cluster-wide gauge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ClusterGauge {
-    /// Nodes there are.
+    /// The number of nodes.
     Nodes,
-    /// Nodes that the control plane takes for ready.
+    /// The number of nodes that the control plane considers ready.
     ReadyNodes,
     /// Pods that have no node yet, or whose image is being fetched.
     PendingPods,
     /// Pods whose container has started, now or before.
     RunningPods,
-    /// Pods that are to end.
+    /// The number of terminating pods.
     EndingPods,
-    /// Processor that ready nodes have for pods, in thousandths of a core.
+    /// The allocatable CPU of ready nodes, in millicores.
     CpuAllocatable,
-    /// Processor that pods on ready nodes request.
+    /// The CPU requests of pods on ready nodes, in millicores.
     CpuRequested,
-    /// Processor that they use, on average since the last reading.
+    /// The mean CPU usage of pods on ready nodes since the last sample, in millicores.
     CpuUsed,
-    /// Memory that ready nodes have for pods, in bytes.
+    /// The allocatable memory of ready nodes, in bytes.
     MemoryAllocatable,
     /// Memory that pods on ready nodes request.
     MemoryRequested,
-    /// Memory that they use.
+    /// The memory usage of pods on ready nodes, in bytes.
     MemoryUsed,
 }
 
@@ -60,23 +60,23 @@ impl ClusterGauge {
 }
 
 labelled! {
-    /// How a pod really is, whatever the control plane believes.
+    /// The actual state of a pod, which may differ from the control plane's view.
     pub enum PodState {
-        /// It serves, and nobody waits.
+        /// The pod is serving, and its queue is empty.
         Ready = "ready",
         /// Requests wait in its queue.
         Queueing = "queueing",
-        /// It has not been ready yet, or its probe fails.
+        /// The pod has not become ready yet, or is failing a probe.
         Unready = "unready",
-        /// It is to end.
+        /// The pod is terminating.
         Ending = "ending",
-        /// It has crashed or stands still, or its machine is dead.
+        /// The pod has crashed or is paused, or its node is down.
         Down = "down",
     }
 }
 
 impl World {
-    /// Every pod: whose it is, its number there, its zone once it has one, and how it is.
+    /// Returns each pod's replica set, its number in that set, its zone if it has one, and its state.
     pub fn pod_states(&self) -> impl Iterator<Item = (ReplicaSetId, u32, Option<ZoneId>, PodState)> {
         self.cluster.pods.iter().map(|pod| {
             let replica = pod.replica.map(|replica| &self.servers[replica]);
@@ -93,12 +93,12 @@ impl World {
         })
     }
 
-    /// Tells how many replicas each replica set has, and how the cluster as a whole stands.
+    /// Records the replica counts of each replica set, and the cluster-wide gauges.
     pub(crate) fn survey(&mut self, cx: &mut Cx<'_, World>) {
         for (id, replica_set) in self.cluster.replica_sets.entries() {
             let (mut desired, mut active, mut ready) = (replica_set.desired, replica_set.active, replica_set.ready);
             if let Some(deployment) = self.cluster.headed_by(id) {
-                // All versions of it together.
+                // The initial replica set reports the totals of all versions.
                 let sets = || deployment.sets.iter().map(|set| &self.cluster.replica_sets[*set]);
                 desired = deployment.wanted;
                 (active, ready) = (sets().map(|set| set.active).sum(), sets().map(|set| set.ready).sum());
@@ -116,7 +116,7 @@ impl World {
         };
         for node in self.cluster.nodes.iter().filter(|node| !node.removed) {
             add(ClusterGauge::Nodes, 1);
-            // A node that is lost has nothing for anybody; nor do the pods that it took along take any.
+            // A lost node counts towards neither the allocatable resources nor the requests and usage.
             if !node.ready {
                 continue;
             }
@@ -151,26 +151,26 @@ impl World {
         }
     }
 
-    /// What is wrong and not healed.
+    /// Returns the incidents of pods and nodes that are still open.
     pub fn incidents(&self) -> impl Iterator<Item = Incident> {
         let nodes = self.cluster.nodes.iter().flat_map(|node| node.incident.into_iter().chain(node.drain));
         let pods = self.cluster.pods.iter().filter_map(|pod| pod.incident);
         nodes.chain(pods).chain(self.cluster.replica_sets.iter().flat_map(|one| one.replacing.iter().copied()))
     }
 
-    /// When each command was decided that has had no effect so far.
+    /// Returns the issue time of each command that has not been applied yet.
     pub fn undecided(&self) -> impl Iterator<Item = Time> {
         self.cluster.commands.iter().map(|issued| issued.at)
     }
 
-    /// Node-hours so far that cost what their pool's nodes cost, by pool: all but those that are reserved.
+    /// Returns the node-hours billed at the on-demand price so far, by pool. Reserved nodes are excluded.
     pub fn on_demand_hours(&self, now: Time) -> Vec<f64> {
         let all = self.node_hours(now);
         let pools = self.cluster.pools.iter().zip(all);
         pools.map(|(pool, all)| if pool.provision.reserved == 0 { all } else { pool.on_demand_hours(now) }).collect()
     }
 
-    /// Node-hours so far, by pool, in the order of adding; those of nodes that belong to no pool last.
+    /// Returns the node-hours so far of each pool, in the order of adding. The last entry is for nodes without a pool.
     pub fn node_hours(&self, now: Time) -> Vec<f64> {
         let mut hours = self.cluster.hours.clone();
         for node in self.cluster.nodes.iter().filter(|node| !node.removed) {

@@ -11,13 +11,14 @@ use crate::service::{Effect, Servers};
 use crate::world::World;
 
 impl Cluster {
-    /// What a pod's lots go by: its replica set and its number there.
+    /// Returns a pod's stable identity for random choices, derived from its replica set and serial number.
     pub(crate) fn identity_of_pod(&self, pod: PodId) -> u64 {
         let record = &self.pods[pod];
         self.replica_sets[record.replica_set].draws.branch(u64::from(record.serial)).number()
     }
 
-    /// What a node's lots go by: its name, or the pod whose own machine it is.
+    /// Returns a node's stable identity for random choices, derived from its name or, for a dedicated node, from its
+    /// pod.
     pub(crate) fn identity_of_node(&self, id: NodeId) -> u64 {
         let node = &self.nodes[id];
         match node.pods.first() {
@@ -26,7 +27,7 @@ impl Cluster {
         }
     }
 
-    /// The pods that fit: those whose container runs.
+    /// Returns the matching pods whose main container is running.
     pub(crate) fn pods_in(&self, target: &Target) -> Vec<PodId> {
         let pods = self.replica_sets.iter().flat_map(|replica_set| replica_set.pods.iter().copied());
         let runs = |pod: &PodId| {
@@ -48,7 +49,7 @@ impl Cluster {
         pods.filter(|pod| self.is_of(target, *pod)).filter(is_stuck).collect()
     }
 
-    /// The nodes that fit; those that are down among them where `down` says so.
+    /// Returns the matching nodes. Nodes that are down are included only if `down` is true.
     pub(crate) fn nodes_in(&self, target: &Target, down: bool) -> Vec<NodeId> {
         let all = self.nodes.ids();
         let runs = |id: NodeId| {
@@ -58,7 +59,7 @@ impl Cluster {
         all.filter(|&node| self.is_on(target, node) && (down || self.is_up(node)) && runs(node)).collect()
     }
 
-    /// All places where machines of pools or of pods can be, in their order.
+    /// Returns the matching zones in which pool nodes or dedicated nodes can run, sorted.
     pub(crate) fn places_in(&self, target: &Target) -> Vec<(RegionId, ZoneId)> {
         let own = self.replica_sets.iter().flat_map(|replica_set| replica_set.template.zones.iter().flatten());
         let own = own.copied().filter(|_| self.pools.is_empty());
@@ -74,7 +75,7 @@ impl Cluster {
         self.nodes[node].alive
     }
 
-    /// Whether a node is where the target says.
+    /// Whether a node matches the target's location, pool and node.
     fn is_on(&self, target: &Target, id: NodeId) -> bool {
         let node = &self.nodes[id];
         !node.removed
@@ -83,7 +84,7 @@ impl Cluster {
             && target.node.is_none_or(|wanted| wanted == id)
     }
 
-    /// Whether a pod runs what the target says.
+    /// Whether a pod matches the target's service, replica sets and pod number.
     fn is_of(&self, target: &Target, pod: PodId) -> bool {
         let record = &self.pods[pod];
         let service = self.replica_sets[record.replica_set].service;
@@ -92,19 +93,19 @@ impl Cluster {
             && target.pod.is_none_or(|serial| serial == record.serial)
     }
 
-    /// Whether a pod is one of the target's, wherever it is in its life.
+    /// Whether a pod on a node matches the target, at any stage of its lifecycle.
     pub(crate) fn is_target_pod(&self, target: &Target, pod: PodId) -> bool {
         let node = self.pods[pod].node;
         self.is_of(target, pod) && node.is_some_and(|node| self.is_on(target, node))
     }
 
-    /// No machine can be had in these zones, or of these pools.
+    /// Stops nodes from being provisioned in these zones and pools.
     pub(crate) fn close(&mut self, zones: &[ZoneId], pools: &[PoolId]) {
         self.lost_zones.extend(zones);
         self.lost_pools.extend(pools);
     }
 
-    /// Takes back one [`Cluster::close`]; others may still hold.
+    /// Reverts one [`Cluster::close`]. Other calls may still keep the same zones and pools closed.
     pub(crate) fn reopen(&mut self, zones: &[ZoneId], pools: &[PoolId]) {
         fn take<T: PartialEq + std::fmt::Debug>(lost: &mut Vec<T>, one: &T) {
             let index = lost.iter().position(|other| other == one);

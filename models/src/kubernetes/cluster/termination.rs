@@ -34,7 +34,7 @@ impl World {
         replica_set.ready -= u32::from(ready);
         let service = replica_set.service;
         if let Some(cause) = cause {
-            // What a dead node took with it has been missing since then.
+            // A pod on a dead node has been unavailable since the node died.
             let dead = node.map(|node| &self.cluster.nodes[node]).filter(|node| !node.alive);
             let since = dead.map_or(cx.now, |node| node.changed);
             replica_set.replacing.push_back(Incident { affected, cause, action: Action::Replace, since });
@@ -57,7 +57,7 @@ impl World {
         true
     }
 
-    /// A pod ends at once, without grace, and another is to take its place.
+    /// Kills a pod without a grace period, so that its replica set replaces it.
     pub(crate) fn evict_at_once(&mut self, cx: &mut Cx<'_, World>, pod: PodId, cause: Cause) {
         self.end_containers(cx, pod, Some(Outcome::Reset));
         if self.cluster.pods[pod].deleting.is_some() {
@@ -317,8 +317,8 @@ impl Cluster {
         containers.sidecars().for_each(|sidecar| sidecar.detach(servers));
     }
 
-    /// The pods that a replica set can do without, `count` of them, in the order of their ending: of several shards
-    /// the fullest gives first.
+    /// Returns the `count` pods to delete when a replica set scales down, in deletion order. With several shards, the
+    /// shard with the most pods loses one first.
     pub(crate) fn surplus(
         &self,
         now: Time,

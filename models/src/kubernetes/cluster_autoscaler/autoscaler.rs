@@ -22,18 +22,18 @@ use crate::kubernetes::pod::Resources;
 use crate::kubernetes::schedule::{ClassId, Cluster, FilterChain, FilterPlugin, PodKey};
 use crate::place::NodeId;
 
-/// The most nodes that one scale-up adds.
+/// The maximum number of nodes that one scale-up adds.
 const MAX_NODES_PER_SCALE_UP: u32 = 1_000;
-/// What a pool that failed to grow waits at first (`utils/backoff`).
+/// The initial backoff of a pool after a failed scale-up (`utils/backoff`).
 const INITIAL_POOL_BACKOFF: SimDuration = SimDuration::from_secs(300);
-/// What it waits at most.
+/// The maximum backoff of a pool.
 const MAX_POOL_BACKOFF: SimDuration = SimDuration::from_secs(1_800);
-/// After so long without a failure, the next one counts as the first.
+/// The time without a failure after which a pool's backoff resets.
 const POOL_BACKOFF_RESET: SimDuration = SimDuration::from_secs(10_800);
-/// A node whose pods fit nowhere else is not looked at again for so long.
+/// The time before a node whose pods fit nowhere else is considered for removal again.
 pub const UNREMOVABLE_RECHECK_TIME: SimDuration = SimDuration::from_secs(300);
 
-/// What a pool waits after it has failed to grow.
+/// The backoff of a pool after a failed scale-up.
 #[derive(Clone, Copy, Debug)]
 struct Backoff {
     wait: SimDuration,
@@ -41,7 +41,7 @@ struct Backoff {
     failed_at: Time,
 }
 
-/// Adds nodes for pods that wait, and removes nodes that nobody needs.
+/// Adds nodes for pending pods, and removes unneeded nodes.
 #[derive(Clone)]
 pub struct ClusterAutoscaler {
     settings: ClusterAutoscalerSettings,
@@ -50,7 +50,7 @@ pub struct ClusterAutoscaler {
     filters: FilterChain,
     ties: Rng,
     unneeded: Unneeded,
-    /// Nodes that could not go, and until when they are not looked at again.
+    /// The nodes that could not be removed, each with the time of its next check.
     unremovable: BTreeMap<NodeId, Time>,
     backoffs: BTreeMap<PoolId, Backoff>,
     added_at: Option<Time>,
@@ -82,12 +82,12 @@ impl ClusterAutoscaler {
         }
     }
 
-    /// Since when nodes have been unneeded.
+    /// Returns the unneeded nodes, each with the time since which it has been unneeded.
     pub fn unneeded(&self) -> &Unneeded {
         &self.unneeded
     }
 
-    /// A pool could not grow: it rests for a while, and no node is removed for a shorter one.
+    /// Records a failed scale-up. The pool backs off, and scale-down pauses for `scale_down_delay_after_failure`.
     pub fn failed(&mut self, now: Time, pool: PoolId) {
         self.failed_at = Some(now);
         let before = self.backoffs.get(&pool).filter(|before| now <= before.failed_at + POOL_BACKOFF_RESET);
@@ -99,7 +99,7 @@ impl ClusterAutoscaler {
         self.backoffs.insert(pool, Backoff { wait, until: now + wait, failed_at: now });
     }
 
-    /// Looks at the cluster; to be called every `scan_interval`.
+    /// Runs one scan of the cluster. Call this every `scan_interval`.
     pub fn step(&mut self, now: Time, view: &View<'_>) -> Vec<Action> {
         self.step_in_zones(now, view, &Zones::default()).0
     }
@@ -128,7 +128,7 @@ impl ClusterAutoscaler {
         (actions, None)
     }
 
-    /// Nodes that have not come in time will not.
+    /// Gives up on the nodes that have exceeded `max_node_provision_time`, and backs off their pools.
     fn give_up(&mut self, now: Time, view: &View<'_>) -> Vec<Action> {
         let mut late: BTreeMap<PoolId, u32> = BTreeMap::new();
         for starting in view.starting.iter().filter(|starting| self.is_late(now, starting.since)) {
@@ -142,7 +142,7 @@ impl ClusterAutoscaler {
         since + self.settings.max_node_provision_time < now
     }
 
-    /// With too many nodes not ready, what is seen is not to be trusted.
+    /// Whether enough nodes are ready for the autoscaler to trust its view of the cluster.
     fn is_healthy(&self, now: Time, view: &View<'_>) -> bool {
         let late = view.starting.iter().filter(|starting| self.is_late(now, starting.since)).count();
         let unready = view.nodes.iter().filter(|node| !node.ready).count() + late;
@@ -199,7 +199,7 @@ impl ClusterAutoscaler {
         })
     }
 
-    /// Finds the nodes that could go, all together.
+    /// Finds a set of nodes that can all be removed together.
     fn find_unneeded(&mut self, now: Time, view: &View<'_>) {
         self.unremovable.retain(|_, until| now < *until);
         let candidates: Vec<&NodeView> = view
@@ -214,7 +214,7 @@ impl ClusterAutoscaler {
             .into_iter()
             .map(|view| (drains(view.node), self.unneeded.since(view.node).is_none(), view.node))
             .collect();
-        // Empty ones first, then those that were unneeded before: who waits shall not wait anew.
+        // Try empty nodes first, and then nodes that were already unneeded, so that their timers do not restart.
         candidates.order_by(Ord::cmp);
         let mut removal = Removal::new(view.cluster, &mut self.filters, now);
         let mut unneeded = Vec::new();
@@ -228,7 +228,7 @@ impl ClusterAutoscaler {
         self.unneeded.update(now, unneeded);
     }
 
-    /// Removes what has been unneeded for long enough, a few nodes at a time.
+    /// Removes the nodes that have been unneeded for long enough, a few at a time.
     fn scale_down(&mut self, now: Time, view: &View<'_>) -> Vec<Action> {
         if self.is_cooling_down(now) {
             return Vec::new();
@@ -269,7 +269,7 @@ impl ClusterAutoscaler {
     }
 }
 
-/// What pods ask for in all.
+/// Returns the total resource requests of these pods.
 fn sum(cluster: &Cluster, pods: &[(PodKey, ClassId)]) -> Resources {
     let requests = |of: fn(Resources) -> u64| pods.iter().map(|&(_, class)| of(cluster.requests(class))).sum();
     Resources {

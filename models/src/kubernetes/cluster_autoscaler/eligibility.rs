@@ -10,25 +10,25 @@ use super::utilization::utilization;
 use super::view::NodeView;
 use crate::kubernetes::schedule::Cluster;
 
-/// A removal that takes longer than this is forgotten.
+/// A node whose removal takes longer than this no longer counts as being deleted.
 const MAX_NODE_DELETION_TIME: SimDuration = SimDuration::from_secs(300);
 
-/// Why a node is not up for removal.
+/// Why a node is not eligible for scale-down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ineligible {
-    /// It is being removed.
+    /// The node is already being removed.
     BeingDeleted,
-    /// It is marked as not to be removed.
+    /// Scale-down is disabled for the node.
     ScaleDownDisabled,
-    /// It is not ready, and such nodes stay.
+    /// The node is not ready, and `scale_down_unready` is false.
     Unready,
-    /// Its pods ask for more of it than the threshold.
+    /// The node's utilisation exceeds the threshold.
     WellUsed,
-    /// It offers no processor or no memory, so nobody can say how well it is used.
+    /// The node has no allocatable CPU or memory, so its utilisation is undefined.
     OffersNothing,
 }
 
-/// Whether a node is up for removal.
+/// Checks whether a node is eligible for scale-down.
 pub fn eligible(
     settings: &ClusterAutoscalerSettings,
     cluster: &Cluster,
@@ -51,7 +51,7 @@ pub fn eligible(
     Ok(())
 }
 
-/// Whether a removal is under way, and has not been for so long that it must have been forgotten.
+/// Whether the removal of a node started less than `MAX_NODE_DELETION_TIME` ago.
 pub(super) fn is_being_deleted(node: &NodeView, now: Time) -> bool {
     node.deleting.is_some_and(|since| now < since + MAX_NODE_DELETION_TIME)
 }

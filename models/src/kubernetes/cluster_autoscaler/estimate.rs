@@ -14,18 +14,18 @@ use sim_core::order::Order;
 /// Pending pods of one class.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodGroup {
-    /// The class.
+    /// The scheduling class that the pods share.
     pub class: ClassId,
-    /// The pods.
+    /// The pending pods.
     pub pods: Vec<PodKey>,
 }
 
-/// What nodes of one kind would do.
+/// The result of packing pending pods onto new nodes of one type.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Estimate {
-    /// The nodes that would get pods.
+    /// The number of new nodes that would get pods.
     pub nodes: u32,
-    /// The pods that would find a place, in the order of placing.
+    /// The pods that would be scheduled, in order of placement.
     pub pods: Vec<(PodKey, ClassId)>,
 }
 
@@ -49,7 +49,7 @@ pub fn estimate(
     packing.estimate
 }
 
-/// The shares of a node's processor and memory that a pod asks for, together.
+/// Returns the sum of the fractions of a node's CPU and memory that one pod of the group requests.
 fn size(cluster: &Cluster, template: &NodeSpec, group: &PodGroup) -> f64 {
     let requests = &cluster.class(group.class).requests;
     let share = |asked: u64, offered: u64| if offered > 0 { asked as f64 / offered as f64 } else { 0.0 };
@@ -68,8 +68,7 @@ struct Packing<'a> {
 }
 
 impl Packing<'_> {
-    /// Puts pods on nodes that were added for other groups, until one fits on none; answers with how
-    /// many were placed.
+    /// Places pods on the nodes added for earlier groups, until a pod fits on none. Returns the number placed.
     fn fill_new_nodes(&mut self, group: &PodGroup) -> usize {
         for (placed, &pod) in group.pods.iter().enumerate() {
             self.filters.prepare(&self.fork, group.class);
@@ -82,7 +81,8 @@ impl Packing<'_> {
         group.pods.len()
     }
 
-    /// Puts pods on the last node or one more, until that does not help.
+    /// Places each pod on the last new node or on an additional one, until another node would not help or is not
+    /// allowed.
     fn add_nodes(&mut self, class: ClassId, pods: &[PodKey]) {
         for &pod in pods {
             if self.place_on_last(pod, class) {

@@ -78,7 +78,7 @@ expander!(Price, "Chooses the pool with the lowest cost per scheduled pod.", |of
     / f64::from(offer.pods.max(1)));
 expander!(Random, "Chooses a pool at random.", |_| 0.0);
 
-/// The idle share of processor and that of memory, together.
+/// Returns the sum of the fractions of CPU and memory that would be idle.
 fn waste(offer: &Offer) -> f64 {
     let idle = |offered: u64, requested: u64| {
         let available = offered as f64 * f64::from(offer.nodes);

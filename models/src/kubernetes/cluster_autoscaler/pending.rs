@@ -14,7 +14,7 @@ use super::view::{Pool, View, Zones};
 use crate::kubernetes::schedule::{ClassId, Cluster, FilterChain, NodeSpec, PodKey, Unplaced};
 use crate::place::NodeId;
 
-/// Pods that need new nodes, and the cluster as it will be when all others have found a place.
+/// The pods that need new nodes, and a copy of the cluster in which all other pending pods are scheduled.
 pub(super) struct Groups {
     groups: Vec<PodGroup>,
     cluster: Cluster,
@@ -46,7 +46,7 @@ impl Groups {
             cluster.add_node(&template.named(&format!("starting-{index}")));
         }
         let mut waiting: BTreeMap<ClassId, Vec<PodKey>> = BTreeMap::new();
-        // Where one pod of a class found no place, the next will not.
+        // If one pod of a class does not fit, neither will the next.
         let mut hopeless = BTreeSet::new();
         for Unplaced { pod, class, .. } in pending {
             let hope = (!hopeless.contains(class)).then(|| any_node(&cluster, filters, *class));
@@ -61,7 +61,7 @@ impl Groups {
         (!groups.is_empty()).then_some(Groups { groups, cluster })
     }
 
-    /// The cluster as it will be.
+    /// Returns the copy of the cluster with the upcoming nodes added and the other pending pods scheduled.
     pub(super) fn cluster(&self) -> &Cluster {
         &self.cluster
     }

@@ -11,12 +11,12 @@ use super::utilization::is_long_terminating;
 use crate::kubernetes::schedule::{BudgetsLeft, ClassId, Cluster, FilterChain, Owner, Placed};
 use crate::place::NodeId;
 
-/// A fork of the cluster in which nodes go.
+/// A copy of the cluster in which node removals are simulated.
 pub(super) struct Removal<'a> {
     fork: Cluster,
     filters: &'a mut FilterChain,
     budgets: BudgetsLeft,
-    /// Where the last pod found a place; the next is tried from there.
+    /// The position of the node that took the last pod. The search for the next pod starts there.
     cursor: usize,
     now: Time,
 }
@@ -26,7 +26,7 @@ impl Removal<'_> {
         Removal { fork: cluster.clone(), filters, budgets: cluster.budgets_left(), cursor: 0, now }
     }
 
-    /// The pods that would have to move; `None` if one of them holds the node.
+    /// Returns the pods that would have to move, or `None` if a pod without a controller blocks the removal.
     pub(super) fn pods_to_move(cluster: &Cluster, node: NodeId, now: Time) -> Option<Vec<Placed>> {
         let mut moving = Vec::new();
         for placed in cluster.pods(node) {
@@ -40,7 +40,7 @@ impl Removal<'_> {
         Some(moving)
     }
 
-    /// Takes a node away if all of its pods fit elsewhere; answers whether it did.
+    /// Removes a node if all its pods can move elsewhere. Returns whether it did.
     pub(super) fn take(&mut self, node: NodeId) -> bool {
         let Some(moving) = Removal::pods_to_move(&self.fork, node, self.now) else { return false };
         let mut budgets = self.budgets.clone();

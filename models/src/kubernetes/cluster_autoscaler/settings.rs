@@ -100,7 +100,7 @@ impl Default for ClusterAutoscalerSettings {
 }
 
 impl ClusterAutoscalerSettings {
-    /// Whether the parameters make sense; the error says which does not, and why.
+    /// Validates the settings.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.scan_interval == SimDuration::ZERO, "scan_interval", "must be greater than 0s");
         if self.scale_down_utilization_threshold > Ratio::ONE {

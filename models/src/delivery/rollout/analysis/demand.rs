@@ -22,7 +22,8 @@ pub struct Demand {
 }
 
 impl Demand {
-    /// Nothing if it puts up with measurements that say nothing, or adds up what they bring.
+    /// Returns the traffic that an analysis needs, or `None` if it tolerates any number of inconclusive measurements or
+    /// accumulates requests across them.
     pub(in crate::delivery::rollout) fn of(place: &str, percent: u32, analysis: &Analysis) -> Option<Demand> {
         let Analysis { interval, min_requests: requests, count, inconclusive_limit, .. } = *analysis;
         let adds_up = analysis.checks.iter().all(|check| matches!(check, Check::MannWhitney(_)));

@@ -4,25 +4,25 @@
 
 use super::Measured;
 
-/// Errors in a row that are put up with, by default.
+/// The default number of consecutive measurement errors that are tolerated.
 pub const CONSECUTIVE_ERROR_LIMIT: u32 = 4;
 
 /// Measurements of one metric so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Those that failed.
+    /// The number of failed measurements.
     pub failed: u32,
-    /// Those that were good.
+    /// The number of successful measurements.
     pub successful: u32,
-    /// Those that said nothing.
+    /// The number of inconclusive measurements.
     pub inconclusive: u32,
-    /// The last ones in a row that could not be taken at all.
+    /// The number of most recent consecutive measurements that could not be taken.
     pub consecutive_error: u32,
-    /// The last ones in a row that were good.
+    /// The number of most recent consecutive measurements that succeeded.
     pub consecutive_success: u32,
-    /// All of them, without those that could not be taken.
+    /// The total number of measurements, excluding those that could not be taken.
     pub count: u32,
-    /// Whether any was taken; if so, whether the last has come in.
+    /// Whether the latest measurement has completed, or `None` if none has started.
     pub last_is_complete: Option<bool>,
 }
 
@@ -40,37 +40,37 @@ impl Counters {
     }
 }
 
-/// When measurements of one metric are enough to decide; `None` is the default.
+/// The limits that decide the status of one metric. `None` selects a field's default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Limits {
-    /// Failures beyond which it has failed; below zero there is no such limit. Default 0.
+    /// The number of failed measurements tolerated. A negative value means no limit. Default: 0.
     pub failure: Option<i32>,
-    /// Inconclusive ones beyond which it is inconclusive. Default 0.
+    /// The number of inconclusive measurements tolerated. Default: 0.
     pub inconclusive: Option<u32>,
-    /// Errors in a row beyond which it is an error. Default 4.
+    /// The number of consecutive measurement errors tolerated. Default: 4.
     pub consecutive_error: Option<u32>,
-    /// Successes in a row that are enough. Default there is no such limit.
+    /// The number of consecutive successes after which the metric passes. Default: none.
     pub consecutive_success: Option<u32>,
-    /// Measurements to take. Default one, or without end if they are repeated.
+    /// The number of measurements to take. Default: 1, or unlimited if `repeated` is true.
     pub count: Option<u32>,
     /// Whether there is an interval after which a measurement is repeated.
     pub repeated: bool,
 }
 
-/// Where a metric, or a run of several, stands; the worse the later.
+/// The status of a metric or of a whole analysis run. Later variants are worse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Status {
     /// Nothing was measured yet.
     Pending,
-    /// More is to come.
+    /// More measurements are needed.
     Running,
-    /// Good.
+    /// The metric passed.
     Successful,
-    /// Nobody knows.
+    /// The measurements did not allow a decision.
     Inconclusive,
-    /// It could not be measured.
+    /// The metric could not be measured.
     Error,
-    /// Bad.
+    /// The metric failed.
     Failed,
 }
 
@@ -81,7 +81,7 @@ impl Status {
 }
 
 impl Limits {
-    /// Where a metric stands with these measurements; `terminating` is whether the run is being stopped.
+    /// Returns the status of a metric with these measurements. `terminating` is whether the run is being stopped.
     pub fn assess(&self, counters: &Counters, terminating: bool) -> Status {
         match counters.last_is_complete {
             None if terminating => return Status::Successful,
@@ -109,7 +109,7 @@ impl Limits {
         if terminating { Status::Successful } else { Status::Running }
     }
 
-    /// The last limit in this order that is exceeded decides.
+    /// Returns the status for an exceeded limit. If several are exceeded, the last one in the list wins.
     fn exceeded(&self, counters: &Counters) -> Option<Status> {
         let failure = u32::try_from(self.failure.unwrap_or(0)).ok();
         let limits = [
@@ -121,7 +121,7 @@ impl Limits {
     }
 }
 
-/// Where a run stands: running while any of its metrics is, then as bad as the worst.
+/// Returns the status of a run: `Running` while any metric is unfinished, and then the worst status of its metrics.
 pub fn verdict(metrics: &[Status]) -> Status {
     let is_open = |status: &Status| matches!(status, Status::Pending | Status::Running);
     let worst = metrics.iter().copied().max().unwrap_or(Status::Successful);

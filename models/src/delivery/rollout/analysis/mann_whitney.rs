@@ -12,7 +12,7 @@
 
 use sim_core::stats::{Histogram, normal_quantile};
 
-/// By how much one sample is above another.
+/// The estimated shift between two samples, with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Shift {
     /// The Hodges-Lehmann estimate.
@@ -24,13 +24,13 @@ pub struct Shift {
 }
 
 impl Shift {
-    /// Whether the first sample is larger for sure.
+    /// Whether the first sample is significantly larger: the whole interval lies above `tolerance` times the estimate.
     pub fn is_high(&self, tolerance: f64) -> bool {
         self.low > tolerance * self.estimate.abs()
     }
 }
 
-/// By how much `one` is above `other`; panics if one of them is empty.
+/// Estimates how much larger the values of `first` are than those of `second`. Panics if either is empty.
 pub fn shift(one: &Histogram, other: &Histogram, confidence: f64) -> Shift {
     assert!(!one.is_empty() && !other.is_empty(), "nothing can be compared with nothing");
     let middles = |sample: &Histogram| -> Vec<(f64, u64)> {
@@ -57,7 +57,7 @@ pub fn shift(one: &Histogram, other: &Histogram, confidence: f64) -> Shift {
     Shift { estimate: at(half), low: at((half - reach).max(1.0)), high: at((half + reach).min(m * n)) }
 }
 
-/// The sum over all values of the cubed number of their occurrences, less that number.
+/// Returns the tie correction: the sum of t³ - t over all groups of t tied values.
 fn ties(one: &Histogram, other: &Histogram) -> f64 {
     let mut both = one.clone();
     both.merge(other);

@@ -65,7 +65,7 @@ impl Default for Analysis {
 }
 
 impl Analysis {
-    /// Whether an analysis makes sense, if there is one; it is found at this place of the settings.
+    /// Validates an optional analysis, reporting errors under the settings path `place`.
     pub(super) fn check_in(place: &str, analysis: Option<&Analysis>) -> Result<(), SettingsError> {
         analysis.map_or(Ok(()), Analysis::validate).map_err(|error| error.under(place))
     }
@@ -84,7 +84,7 @@ impl Analysis {
             "must be at least 0, or -1 for no limit, found {}",
             self.failure_limit
         );
-        // As Argo Rollouts has it. There is no limit to what can fail where there is no count.
+        // As in Argo Rollouts, the limits must not exceed `count`. Without a count, any limit is valid.
         let limits =
             [("failure_limit", self.failure_limit.into()), ("inconclusive_limit", self.inconclusive_limit.into())];
         if let Some(count) = self.count
@@ -110,28 +110,28 @@ impl Analysis {
 /// What an analysis has found so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Nothing yet.
+    /// The analysis has not reached a verdict yet.
     Running,
-    /// All is well.
+    /// All checks passed.
     Successful,
-    /// The new version is worse, and in what.
+    /// The new version failed a check for this reason.
     Failed(Reason),
-    /// There were too few requests to say.
+    /// There were too few requests for a verdict.
     Inconclusive,
 }
 
-/// An analysis at work.
+/// The state of a running analysis.
 #[derive(Clone, Debug)]
 pub struct Run {
     settings: Analysis,
     next: Time,
-    /// Of stable and canary, since the last measurement.
+    /// The observations of stable and canary since the last measurement.
     window: [Observed; 2],
-    /// Of stable and canary, since it began.
+    /// The observations of stable and canary since the analysis began.
     all: [Observed; 2],
-    /// By check: its measurements, and the reason of its last failure.
+    /// The measurement counts of each check, and the reason for its last failure.
     checks: Vec<(Counters, Option<Reason>)>,
-    /// By check: what its script has kept.
+    /// The saved script state of each check.
     states: Vec<SavedState>,
     verdict: Verdict,
 }
@@ -150,7 +150,7 @@ impl Run {
         }
     }
 
-    /// Takes in what was seen, takes a measurement if it is time for one, and says what follows.
+    /// Adds the new observations, takes a measurement if one is due, and returns the current verdict.
     pub fn look(&mut self, now: Time, view: &View<'_>) -> Verdict {
         if self.verdict != Verdict::Running {
             return self.verdict;
@@ -165,12 +165,12 @@ impl Run {
         self.verdict
     }
 
-    /// When it has to be asked for the next measurement, unless it is over.
+    /// Returns the time of the next measurement, or `None` if the analysis has finished.
     pub fn next(&self) -> Option<Time> {
         (self.verdict == Verdict::Running).then_some(self.next)
     }
 
-    /// Requests to the canary that it has looked at.
+    /// Returns the number of canary requests measured so far.
     pub fn requests(&self) -> u64 {
         self.all[1].requests
     }

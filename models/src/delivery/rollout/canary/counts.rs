@@ -8,7 +8,7 @@
 
 use super::super::SetView;
 
-/// A split by numbers of pods.
+/// The replica counts of the canary and stable sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Counts {
     /// Pods of the canary.
@@ -17,9 +17,10 @@ pub struct Counts {
     pub stable: u32,
 }
 
-/// The whole numbers that come closest to a weight, over `replicas` pods, or one more where `surge` allows it.
+/// Returns the pod counts that best approximate a traffic weight, using `replicas` pods, or one more if `surge` allows
+/// it.
 ///
-/// Of equals the larger canary wins. Neither side is empty with 1 to 99 % and two pods or more.
+/// Ties go to the larger canary. With a weight of 1% to 99% and at least two pods, neither set is empty.
 pub fn approximate(replicas: u32, weight: u32, weight_max: u32, surge: bool) -> Counts {
     if replicas == 0 {
         return Counts { canary: 0, stable: 0 };
@@ -36,7 +37,7 @@ pub fn approximate(replicas: u32, weight: u32, weight_max: u32, surge: bool) -> 
             (!is_tied && (floor != 0 || zero_allowed)).then_some(floor),
         ];
         for canary in options.into_iter().flatten() {
-            // Off by |canary/total - weight/max|; compared without fractions.
+            // The error is |canary/total - weight/max|, cross-multiplied to stay in integers.
             let off = |(canary, total): (u64, u64)| (canary * weight_max).abs_diff(weight * total);
             let is_closer = |other: (u64, u64)| off((canary, total)) * other.1 < off(other) * total;
             if best.is_none_or(is_closer) {
@@ -48,34 +49,35 @@ pub fn approximate(replicas: u32, weight: u32, weight_max: u32, surge: bool) -> 
     Counts { canary: canary as u32, stable: (total - canary) as u32 }
 }
 
-/// As many pods as a share of the traffic needs, rounded up.
+/// Returns the number of pods needed for a traffic weight, rounded up.
 pub fn weight_to_replicas(replicas: u32, weight: u32, weight_max: u32) -> u32 {
     (u64::from(replicas) * u64::from(weight)).div_ceil(u64::from(weight_max)) as u32
 }
 
-/// A split without a router.
+/// The inputs for sizing a canary without a traffic router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Basic {
-    /// Pods that are wanted in all.
+    /// The desired total number of pods.
     pub replicas: u32,
-    /// The canary's share.
+    /// The canary's traffic weight.
     pub weight: u32,
-    /// What would be all.
+    /// The weight that stands for all traffic.
     pub weight_max: u32,
-    /// Pods above the wanted number.
+    /// The maximum number of pods above the desired count.
     pub surge: u32,
-    /// Pods missing below the wanted number.
+    /// The maximum number of unavailable pods.
     pub unavailable: u32,
 }
 
 impl Basic {
-    /// One step towards the split; `older` is what other sets shall have so far.
+    /// Returns the next replica counts on the way to the target split. `older` is the total desired size of the older
+    /// sets.
     pub fn step(&self, stable: &SetView, canary: &SetView, older: u32) -> Counts {
         let wish = approximate(self.replicas, self.weight, self.weight_max, self.surge > 0);
         let most = self.replicas + self.surge;
         let mut room = most.saturating_sub(stable.spec + canary.spec + older);
         let mut next = Counts { canary: canary.spec, stable: stable.spec };
-        // The stable version takes its room first.
+        // The stable set has first claim on the surge.
         let grow = |spec: u32, wish: u32, room: &mut u32| {
             let more = wish.saturating_sub(spec).min(*room);
             *room -= more;
@@ -87,7 +89,7 @@ impl Basic {
             return next;
         }
         let least = self.replicas.saturating_sub(self.unavailable);
-        // Of the side that is drained it does not matter who is available: it might never be.
+        // Availability is ignored for the set that is being drained, because its pods might never become available.
         let drains_stable = wish.canary >= canary.spec;
         let safe = counted(canary, !drains_stable) + counted(stable, drains_stable);
         let Some(spare) = safe.checked_sub(least).filter(|spare| *spare > 0) else { return next };
@@ -102,7 +104,7 @@ impl Basic {
     }
 }
 
-/// How many pods of a set count when others are taken away.
+/// Returns how many of a set's pods count towards the minimum availability during a scale-down.
 fn counted(set: &SetView, whether_available_or_not: bool) -> u32 {
     if whether_available_or_not { set.spec } else { set.spec.min(set.available) }
 }
@@ -111,54 +113,55 @@ fn drained(set: &SetView, wish: u32, spare: u32, next: u32) -> u32 {
     if set.spec > wish { set.spec.saturating_sub(spare).max(wish) } else { next }
 }
 
-/// What both sides may keep, the drained one first, so that there are neither too many pods nor too few.
+/// Adjusts the sizes of the drained set and the other set to the surge and availability limits, and returns them in
+/// that order.
 fn within_limits(drain: &SetView, other: &SetView, drained: u32, next: u32, (least, most): (u32, u32)) -> (u32, u32) {
     let over = |drained: u32, next: u32| (drained + next).saturating_sub(most);
     let kept = next.saturating_sub(over(drained, next));
     let available = drain.available.min(drained) + other.available.min(kept);
-    // The other side gets back what is missed there, and the drained one makes room for it.
+    // If too few pods would be available, the other set keeps more of its pods and the drained set shrinks instead.
     let lost = other.available.saturating_sub(kept);
     let kept = kept + lost.min(least.saturating_sub(available));
     (drained.saturating_sub(over(drained, kept)), kept)
 }
 
-/// What a step says of the canary's size, besides its weight.
+/// A canary size that a step sets independently of the traffic weight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scale {
-    /// So many pods.
+    /// A fixed number of pods.
     Replicas(u32),
-    /// As many as this share of the traffic would need.
+    /// The number of pods needed for this traffic weight.
     Weight(u32),
 }
 
-/// A split by a router.
+/// The inputs for sizing a canary behind a traffic router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Routed {
-    /// Pods that are wanted in all.
+    /// The desired total number of pods.
     pub replicas: u32,
-    /// The canary's share.
+    /// The canary's traffic weight.
     pub weight: u32,
-    /// What would be all.
+    /// The weight that stands for all traffic.
     pub weight_max: u32,
     /// The canary's size, if a step has set it.
     pub scale: Option<Scale>,
-    /// A side that is not empty has no fewer pods than this.
+    /// The minimum number of pods in a non-empty set.
     pub pods_min: u32,
-    /// Whether the stable set follows its share.
+    /// Whether the stable set scales with its traffic weight.
     pub dynamic: bool,
-    /// Whether it goes back.
+    /// Whether the rollout has been aborted.
     pub aborted: bool,
 }
 
 impl Routed {
-    /// The sizes; `actual` is the canary's share of the traffic at present, if it is known.
+    /// Returns the replica counts. `actual` is the canary's current traffic weight, if known.
     pub fn counts(&self, actual: Option<u32>) -> Counts {
         let pods = |weight| weight_to_replicas(self.replicas, weight, self.weight_max);
         let enough = |count: u32| if count == 0 { 0 } else { count.max(self.pods_min.min(self.replicas)) };
         let mut weight = self.weight;
         let mut canary = match self.scale {
             Some(Scale::Replicas(replicas)) => {
-                // Argo then takes the weight for zero.
+                // Argo Rollouts treats the weight as zero in this case.
                 weight = 0;
                 replicas
             }
@@ -173,7 +176,7 @@ impl Routed {
         }
         let mut stable = pods(self.weight_max.saturating_sub(weight));
         if let Some(actual) = actual {
-            // No side leaves before its traffic does.
+            // A set does not scale down before its traffic has moved away.
             stable = stable.max(pods(self.weight_max.saturating_sub(actual)));
             if self.aborted {
                 canary = canary.max(pods(actual));
@@ -183,15 +186,15 @@ impl Routed {
     }
 }
 
-/// How an aborted canary gives its traffic back where the stable set has shrunk: down the steps, so that
-/// the stable set need not start all of its pods at once.
+/// The rollback of an aborted canary whose stable set has scaled down. Traffic returns through the steps in reverse, so
+/// that the stable set need not start all its pods at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retreat<'a> {
-    /// Pods that are wanted in all.
+    /// The desired total number of pods.
     pub replicas: u32,
     /// The weights of all steps.
     pub steps: &'a [u32],
-    /// What would be all.
+    /// The weight that stands for all traffic.
     pub weight_max: u32,
     /// Pods of the stable version that are available.
     pub stable: u32,
@@ -200,15 +203,16 @@ pub struct Retreat<'a> {
 }
 
 impl Retreat<'_> {
-    /// The weight to prepare for: of the last step that needs fewer pods than the canary has or must have.
+    /// Returns the next weight to scale for: that of the last step which needs fewer pods than the canary has, or must
+    /// keep.
     pub fn weight(&self) -> u32 {
         let pods = self.canary.max(self.replicas.saturating_sub(self.stable));
         let needs_fewer = |step: &u32| weight_to_replicas(self.replicas, *step, self.weight_max) < pods;
         self.steps.iter().rev().copied().find(needs_fewer).unwrap_or(0)
     }
 
-    /// What the router gives the canary, which had the share `routed`: never more, and less only when the
-    /// stable set can carry the rest.
+    /// Returns the canary's next traffic weight, given its current weight `routed`. The weight never rises, and falls
+    /// only when the stable set can carry the remaining traffic.
     pub fn routed(&self, routed: u32) -> u32 {
         if self.replicas == 0 {
             return 0;

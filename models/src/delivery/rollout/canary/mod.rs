@@ -20,9 +20,9 @@ use super::{RollOut, Settings, sync};
 use crate::kubernetes::amount::Amount;
 use crate::support::refuse::refuse;
 
-/// All of the traffic.
+/// The weight that stands for all traffic.
 pub const WEIGHT_MAX: u32 = 100;
-/// The most pods of a canary, as for a service.
+/// The maximum number of canary pods, which is the same as the limit for a service.
 const REPLICAS_MAX: u32 = 100_000;
 
 /// A canary release, modelled on Argo Rollouts: traffic shifts to the new version in steps.
@@ -159,8 +159,8 @@ impl Settings for Canary {
         (!self.router).then(|| sync::fenceposts(self.max_surge, self.max_unavailable, replicas))
     }
 
-    /// Those of the analyses that are steps, each at the weight that was set last; and of the one in the background, if
-    /// its first interval passes at the first weight.
+    /// Returns the traffic needed by each analysis step, at the weight set before it. The background analysis is
+    /// included if its first interval ends while the first weight still applies.
     fn demands(&self) -> Vec<Demand> {
         if !self.router {
             return Vec::new();
@@ -191,7 +191,8 @@ impl Settings for Canary {
 }
 
 impl Canary {
-    /// With a router there are as many pods as the traffic needs, whatever the bounds.
+    /// Rejects `max_surge` and `max_unavailable`, which have no effect with a router: the pod counts follow the
+    /// traffic.
     fn check_unbounded(&self) -> Result<(), SettingsError> {
         let default = Canary::default();
         let name = match self {

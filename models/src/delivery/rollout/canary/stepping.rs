@@ -8,7 +8,7 @@ use crate::delivery::rollout::analysis::{Run, Verdict};
 use crate::delivery::rollout::progress::{Progress, forward};
 use crate::delivery::rollout::{Phase, Plan, Reason, RollOut, SetView, Traffic, View, earlier, sync};
 
-/// A canary at work.
+/// The state of a running canary release.
 #[derive(Clone, Default)]
 pub(super) struct Stepping {
     settings: Canary,
@@ -16,14 +16,14 @@ pub(super) struct Stepping {
     step: usize,
     /// When the present pause began.
     since: Option<Time>,
-    /// The weight of the last step that set one, and the one that the router was last given.
+    /// The weight set by the latest step. `routed` is the weight last sent to the router.
     weight: u32,
     routed: u32,
     scale: Option<Scale>,
     run: Option<Run>,
     background: Option<Run>,
     progress: Progress,
-    /// Since when it is over, and why it was aborted, if it was.
+    /// When the rollout ended and, if it was aborted, why.
     end: Option<(Time, Option<Reason>)>,
     judged: u64,
 }
@@ -73,10 +73,11 @@ impl RollOut for Stepping {
 }
 
 impl Stepping {
-    /// The analysis in the background, and the clock; true if the analysis could not decide, so that nothing
-    /// moves any more.
+    /// Runs the background analysis and checks the progress deadline. Returns true if the analysis is inconclusive,
+    /// which stalls the rollout.
     fn watch(&mut self, now: Time, view: &View<'_>) -> bool {
-        // It begins with the traffic (Argo's startingStep): before, there is nothing to measure.
+        // The analysis starts once the canary gets traffic (Argo's `startingStep`), because there is nothing to measure
+        // before.
         let is_seen = if self.settings.router { view.weight > 0 } else { view.canary.available > 0 };
         if let Some(analysis) = self.settings.analysis.as_ref().filter(|_| is_seen || self.background.is_some()) {
             let run = self.background.get_or_insert_with(|| Run::new(analysis, now));
@@ -153,7 +154,7 @@ impl Stepping {
         }
     }
 
-    /// All steps are done: everything to the new version.
+    /// Shifts all traffic to the new version after the last step.
     fn promote(&mut self, now: Time, view: &View<'_>) -> (Phase, Option<Time>, Option<Reason>) {
         (self.weight, self.scale) = (WEIGHT_MAX, None);
         if self.is_reached(view) {
@@ -167,7 +168,7 @@ impl Stepping {
         }
     }
 
-    /// Whether pods and traffic are what the last weight asks for.
+    /// Whether the pod counts and the traffic split match the current weight.
     fn is_reached(&mut self, view: &View<'_>) -> bool {
         let counts = self.counts(view);
         if self.settings.router {
@@ -216,7 +217,7 @@ impl Stepping {
         }
     }
 
-    /// The traffic moves when the pods for it are there.
+    /// Shifts traffic to the canary once it has enough available pods. A lower weight applies at once.
     fn route(&mut self, view: &View<'_>, counts: Counts) {
         if view.canary.available >= counts.canary || self.weight < self.routed {
             self.routed = self.weight;
@@ -227,7 +228,7 @@ impl Stepping {
         self.settings.router.then_some(Traffic { canary: self.routed, ..Traffic::default() })
     }
 
-    /// The new version has it all: the old set goes, after a while.
+    /// Scales down the old set after promotion, once the scale-down delay has passed.
     fn finish(&mut self, now: Time, view: &View<'_>, since: Time, plan: &mut Plan) {
         plan.phase = Phase::Promoted;
         let gone = since + self.settings.scale_down_delay;
@@ -240,16 +241,17 @@ impl Stepping {
         }
     }
 
-    /// Everything goes back to the old version.
+    /// Returns the plan for rolling back to the stable version.
     fn back(&mut self, now: Time, view: &View<'_>, reason: Reason) -> Plan {
         (self.weight, self.scale) = (0, None);
         let mut counts = self.counts(view);
         let dynamic = self.settings.dynamic_stable_scale;
-        // At once, unless the stable set has given up pods: then as they come back.
+        // Traffic returns at once, unless the stable set has scaled down: then it returns as stable pods become
+        // available.
         self.routed = if dynamic { self.retreat(view).routed(self.routed) } else { 0 };
         let mut again = None;
         if self.settings.router && !dynamic {
-            // The canary's last minutes begin when the stable set can do without it.
+            // The canary's scale-down delay starts once the stable set is fully available and has all the traffic.
             if view.stable.available < view.replicas || self.routed > 0 || view.weight > 0 {
                 self.end = Some((now, Some(reason)));
             }

@@ -9,40 +9,40 @@
 
 use super::super::Phase;
 
-/// All of the traffic.
+/// The weight that stands for all traffic.
 pub const TOTAL_WEIGHT: u32 = 100;
 
-/// How the weight rises.
+/// The settings that control how the canary's weight rises.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StepWeights {
-    /// What is added each tick.
+    /// The weight added at each tick.
     pub step_weight: u32,
-    /// The weights themselves, instead of `step_weight`.
+    /// An explicit list of weights, as an alternative to `step_weight`.
     pub step_weights: Vec<u32>,
-    /// The weight from which it is promoted. Default the last of `step_weights`, or all.
+    /// The weight at which the canary is promoted. Default: the last of `step_weights`, or 100.
     pub max_weight: Option<u32>,
-    /// What goes back to the primary each tick after that; all at once if zero.
+    /// The weight shifted back to the primary at each tick of the promotion. Zero shifts it all at once.
     pub step_weight_promotion: u32,
-    /// Failed checks after which it goes back.
+    /// The number of failed checks that triggers a rollback.
     pub threshold: u32,
-    /// Ticks of a comparison without weights, if it is one.
+    /// The number of ticks of an A/B or blue-green comparison. Zero uses weights instead.
     pub iterations: u32,
     /// Whether only those users take part who match a rule (an A/B test).
     pub matches: bool,
-    /// Whether the canary first gets copies of the requests.
+    /// Whether requests are first mirrored to the canary.
     pub mirror: bool,
 }
 
-/// Where a release stands.
+/// The phase and traffic split of a Flagger release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ladder {
-    /// How far it is; `None` before the new version was noticed.
+    /// The current phase, or `None` before the new version has been detected.
     pub phase: Option<Phase>,
-    /// The primary's share.
+    /// The primary's percentage of the traffic.
     pub primary: u32,
-    /// The canary's share.
+    /// The canary's percentage of the traffic.
     pub canary: u32,
-    /// Whether the canary gets copies.
+    /// Whether requests are mirrored to the canary.
     pub mirrored: bool,
     /// Checks that failed so far.
     pub failed_checks: u32,
@@ -64,7 +64,7 @@ impl StepWeights {
         }
     }
 
-    /// What is added to this weight.
+    /// Returns the increment from `weight` to the next step.
     fn next(&self, weight: u32) -> u32 {
         let Some(first) = self.step_weights.first().filter(|_| self.step_weight == 0) else {
             return self.step_weight;
@@ -83,7 +83,7 @@ impl Ladder {
         !matches!(self.phase, None | Some(Phase::Promoted | Phase::RolledBack))
     }
 
-    /// One tick; `passes` runs the checks, and is asked only where Flagger runs them.
+    /// Advances by one analysis interval. `passes` runs the checks, and is called only when Flagger would run them.
     pub fn tick(&mut self, rungs: &StepWeights, passes: impl FnOnce() -> bool) {
         match self.phase {
             None => self.phase = Some(Phase::Progressing),
@@ -98,7 +98,7 @@ impl Ladder {
         }
     }
 
-    /// Everything goes back to the primary.
+    /// Routes all traffic back to the primary and marks the release as rolled back.
     pub fn roll_back(&mut self) {
         self.route(0, false);
         self.phase = Some(Phase::RolledBack);
@@ -122,7 +122,8 @@ impl Ladder {
         }
     }
 
-    /// A comparison of so many ticks: of those who match, or of a second set without traffic.
+    /// Advances a comparison with a fixed number of iterations: an A/B test on matching users, or a blue-green test
+    /// without live traffic.
     fn compare(&mut self, rungs: &StepWeights) {
         let left = rungs.iterations > self.iterations;
         match (rungs.matches, left) {

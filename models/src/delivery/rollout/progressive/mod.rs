@@ -18,7 +18,7 @@ use super::{Observed, Phase, Plan, Reason, RollOut, Settings, Traffic, View, ear
 use crate::script::SavedState;
 use crate::support::refuse::refuse;
 
-/// The shortest interval there can be.
+/// Flagger's minimum analysis interval.
 pub const INTERVAL_MIN: SimDuration = SimDuration::from_secs(10);
 
 /// Progressive delivery, modelled on Flagger: more traffic shifts to the new version at each interval while checks
@@ -142,13 +142,13 @@ impl Settings for Progressive {
         SimDuration::ZERO
     }
 
-    /// That of the first look at the new version with traffic: without enough of it, it goes back.
+    /// Returns the traffic needed at the first evaluation. With less, the release is rolled back.
     fn demands(&self) -> Vec<Demand> {
         let first = self.step_weights.first().copied().or(self.step_weight).unwrap_or(10);
         let percent = match (self.matching, self.iterations) {
             (Some(share), _) => 100.0 * share.fraction(),
             (None, 0) => first.into(),
-            // Copies of all requests.
+            // All requests are mirrored.
             (None, _) => 100.0,
         };
         let (interval, requests) = (self.interval, self.min_requests);
@@ -171,10 +171,10 @@ impl Settings for Progressive {
     }
 }
 
-/// A progressive release at work.
+/// The state of a running progressive release.
 #[derive(Clone)]
 struct Climbing {
-    /// By check: what its script has kept.
+    /// The saved script state of each check.
     states: Vec<SavedState>,
     settings: Progressive,
     rungs: StepWeights,
@@ -183,7 +183,7 @@ struct Climbing {
     next: Option<Time>,
     /// Whether the primary runs the new version.
     taken_over: bool,
-    /// What stable and canary met since the last tick.
+    /// The observations of stable and canary since the last tick.
     window: [Observed; 2],
     progress: Progress,
     /// The last check that failed.
@@ -234,7 +234,7 @@ impl Climbing {
         }
     }
 
-    /// One interval is over.
+    /// Evaluates the interval that has just ended.
     fn tick(&mut self, now: Time, view: &View<'_>) {
         let begins = self.ladder.phase.is_none();
         let ready = view.canary.available >= view.replicas;
@@ -267,7 +267,7 @@ impl Climbing {
             self.judged += seen;
             self.reason = failed.or(self.reason);
         }
-        // Updated, the primary is the new version.
+        // Once Flagger has updated the primary, all traffic reaches the new version.
         self.taken_over |= before == Some(Phase::Promoting) || self.ladder.phase == Some(Phase::Finalising);
         self.window.iter_mut().for_each(Observed::clear);
     }

@@ -30,46 +30,46 @@ use crate::kubernetes::cluster::Cluster;
 use crate::service::Versions;
 use crate::world::{Due, Event, Fact, World};
 
-/// For how long after a release the last old pods may still end, and balancers not know it.
+/// How long after a release ends the last old pods may still be terminating without load balancers knowing.
 const AFTERMATH: SimDuration = SimDuration::from_secs(60);
 
 /// A new version of a service.
 #[derive(Clone, Debug)]
 pub struct Release {
-    /// When it is begun; `None` if only a fault begins it.
+    /// The start time, or `None` if the release is not scheduled and is started by something else, such as a fault.
     pub at: Option<Time>,
-    /// What is released.
+    /// The version to release.
     pub version: Version,
-    /// How it gets from the version before to this one.
+    /// The rollout strategy.
     pub rollout: Rollout,
-    /// An answer later than this harms who asked; by default only failures do.
+    /// The latency above which a request counts as harmed by the release. If `None`, only failures count.
     pub slow: Option<SimDuration>,
-    /// What is done to the data of a component before that.
+    /// A migration of a component's data, which runs before the rollout.
     pub migration: Option<(ComponentId, Migration)>,
-    /// Whether it may come again and again, each time as a version that was not there before.
+    /// Whether the release can be repeated, each time as a new version.
     pub again: bool,
 }
 
-/// What is released.
+/// The version that a release deploys.
 #[derive(Clone, Debug)]
 pub enum Version {
-    /// One that has not been there before, with pods like these.
+    /// A new version with this pod template.
     New(Box<Template>),
-    /// One whose pods there are, or were: as with `kubectl rollout undo`, its old set is scaled up again.
+    /// An earlier version. As with `kubectl rollout undo`, its old replica set is scaled up again.
     Earlier(ReplicaSetId),
 }
 
-/// A release as the world keeps it.
+/// The cluster's record of a release.
 #[derive(Clone)]
 pub(crate) struct Releasing {
     pub(crate) deployment: DeploymentId,
     pub(crate) replica_set: ReplicaSetId,
-    /// Where it may come again: pods that take the place of those which serve already.
+    /// For a repeatable release, the second replica set, which is deployed when the first one is already stable.
     other: Option<ReplicaSetId>,
     at: Option<Time>,
     pub(crate) rollout: Rollout,
     slow: Option<SimDuration>,
-    /// What has to be done to data before it begins.
+    /// The data migration that must complete before the rollout starts.
     migration: Option<(ComponentId, Migration)>,
     /// Whether it has begun; a manifest that is applied again changes nothing.
     begun: bool,
@@ -90,20 +90,20 @@ impl Releasing {
 #[derive(Clone)]
 pub(crate) struct Deployment {
     pub(crate) service: ServiceId,
-    /// Their sets, by version; the first one is known by all the world.
+    /// The replica sets, by version. The first one identifies the deployment to the rest of the simulation.
     pub(crate) sets: Vec<ReplicaSetId>,
-    /// Replicas that are wanted in all, and the most that were since the last release began.
+    /// The desired total replica count. `wanted_max` is its maximum since the last release began.
     pub(crate) wanted: u32,
     pub(crate) wanted_max: u32,
-    /// The set that serves, and the size that each set was last told to have.
+    /// The replica set of the stable version. `requested_sizes` holds the size last requested for each set.
     pub(crate) stable: ReplicaSetId,
     pub(crate) asked: Vec<u32>,
     pub(crate) active: Option<Active>,
-    /// The one that was last begun.
+    /// The most recently started release.
     pub(crate) last: Option<ReleaseId>,
-    /// From when on what fails is no longer put down to the last change of pods.
+    /// The time from which failures are no longer attributed to the last rollout's pod replacements.
     calm_from: Time,
-    /// Whether it is to be looked at already.
+    /// Whether an evaluation of the rollout is already queued.
     queued: bool,
     /// Whether one of its releases migrates data.
     migrates: bool,
@@ -116,12 +116,12 @@ pub(crate) struct Active {
     rollout: Box<dyn RollOut>,
     /// Sets that earlier releases have left, newest first.
     pub(crate) older: Vec<ReplicaSetId>,
-    /// What the router was last told, and what was last said of it.
+    /// The traffic split last sent to the router. `reported` is the status last reported.
     traffic: Option<Traffic>,
     told: Option<(Phase, Option<u32>, Option<Reason>)>,
-    /// The number wanted at the last look.
+    /// The desired replica count at the last evaluation.
     replicas: u32,
-    /// The new version's share at the last look, in percent.
+    /// The new version's percentage of the traffic at the last evaluation.
     share: u32,
     /// Whether the rollout has started to roll back.
     is_undone: bool,
@@ -134,9 +134,11 @@ impl World {
         self.cluster.release_status(&self.servers, id)
     }
 
-    /// Adds a release of the service that `head` runs; its versions must be all there is of the service.
+    /// Adds a release of the service that `head` runs. The service must have no replica sets other than `head` and its
+    /// versions.
     ///
-    /// Says by which id the pods of its version go; if it may come again, others follow. To be called before the world starts.
+    /// Returns the ids of the release and of its version's replica set. A repeatable release also gets a second set,
+    /// with the next id. Call this before the world starts.
     pub fn add_release(&mut self, head: ReplicaSetId, release: Release) -> (ReleaseId, ReplicaSetId) {
         let deployment = self.deployment_of(head);
         self.cluster.deployments[deployment].migrates |= release.migration.is_some();
@@ -165,7 +167,7 @@ impl World {
         (ReleaseId(id), replica_set)
     }
 
-    /// The set of pods of a new version, without pods.
+    /// Adds an empty replica set for a new version.
     fn add_version(&mut self, deployment: DeploymentId, template: Template) -> ReplicaSetId {
         let service = self.cluster.deployments[deployment].service;
         let replica_set = self.add_replica_set(service, 0, template);
@@ -205,7 +207,7 @@ impl World {
         deployment
     }
 
-    /// It is time for a release: somebody applies the new version's manifest, when the data have the form that it needs.
+    /// Starts a release: runs its data migration, if any, and then applies the new version's manifest.
     pub(crate) fn release(&mut self, cx: &mut Cx<'_, World>, release: ReleaseId) {
         let Releasing { replica_set, migration, is_migrating, .. } = &mut self.cluster.releases[release];
         *is_migrating = migration.is_some();
@@ -280,7 +282,7 @@ impl World {
         true
     }
 
-    /// The pods of a set are of this subset from now on; those that it has in the other are of no use.
+    /// Moves a replica set to a subset. Any pods that it has in the other subset are deleted.
     fn enter_subset(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, subset: u8) {
         let set = &mut self.cluster.replica_sets[id];
         if std::mem::replace(&mut set.subset, subset) == subset || set.pods.is_empty() {
@@ -293,7 +295,7 @@ impl World {
         pods.into_iter().for_each(|pod| _ = self.delete_pod(cx, pod, None));
     }
 
-    /// The next release has come before this one was through: what it has made is on its way out.
+    /// Ends a release that a newer one has superseded. Returns the replica sets that must now be scaled down.
     fn overtake(&mut self, cx: &mut Cx<'_, World>, active: Active) -> Vec<ReplicaSetId> {
         if let Some((_, timer)) = active.timer {
             cx.cancel(timer);
@@ -301,7 +303,7 @@ impl World {
         let Releasing { deployment, replica_set, phase, .. } = self.cluster.releases[active.release];
         let mut left = replica_set;
         if phase == Some(Phase::Promoted) {
-            // The new version serves already: it is what the next one starts from.
+            // The new version is already serving, so it becomes the stable version for the next release.
             left = std::mem::replace(&mut self.cluster.deployments[deployment].stable, replica_set);
             let subset = self.cluster.replica_sets[replica_set].subset;
             let service = self.cluster.deployments[deployment].service;
@@ -312,8 +314,8 @@ impl World {
         std::iter::once(left).chain(active.older).collect()
     }
 
-    /// Which versions may have traffic while this release is under way: with a router only stable and canary,
-    /// else all in the pool of the stable one.
+    /// Selects the versions that may receive traffic during a release: with a router, only stable and canary;
+    /// otherwise, all versions in the stable version's subset.
     fn select(&mut self, cx: &mut Cx<'_, World>, release: ReleaseId) {
         let Releasing { deployment, replica_set: canary, .. } = self.cluster.releases[release];
         let routes = self.cluster.releases[release].rollout.routes();
@@ -351,7 +353,7 @@ impl World {
         changed
     }
 
-    /// The router divides the traffic from now on as a release wants, unless another has taken over.
+    /// Applies a release's traffic split, unless the release is no longer active. Returns whether the split changed.
     pub(crate) fn set_traffic(&mut self, release: ReleaseId, traffic: Traffic) -> bool {
         let deployment = self.cluster.releases[release].deployment;
         let record = &self.cluster.deployments[deployment];
@@ -363,7 +365,7 @@ impl World {
         std::mem::replace(&mut versions.traffic, traffic) != traffic
     }
 
-    /// Something about the pods of a version has changed: its rollout has to look.
+    /// Queues an evaluation of the rollout, after the pods of one of its versions have changed.
     pub(crate) fn queue_look(&mut self, id: DeploymentId) {
         let record = &mut self.cluster.deployments[id];
         if record.active.is_some() && !std::mem::replace(&mut record.queued, true) {
@@ -371,7 +373,7 @@ impl World {
         }
     }
 
-    /// A command has taken effect that a rollout may wait for.
+    /// Notifies the rollout, if any, that may be waiting for this command to take effect.
     pub(crate) fn touch_command(&mut self, command: Command) {
         match command {
             Command::Resize { replica_set, .. } => self.touch(replica_set),
@@ -380,7 +382,7 @@ impl World {
         }
     }
 
-    /// It is the time for which a rollout asked.
+    /// Handles the timer of a rollout.
     pub(crate) fn look_again(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId) {
         if let Some(active) = &mut self.cluster.deployments[id].active {
             active.timer = None;
@@ -481,7 +483,7 @@ impl World {
         cx.emit(Fact::Released { release, phase, share, reason, judged, error_rates });
     }
 
-    /// Nothing is left to be done: the version that has won is the stable one.
+    /// Completes a release. If the new version was promoted, it becomes the stable one.
     fn end_release(&mut self, now: Time, release: ReleaseId, phase: Phase) {
         let Releasing { deployment, replica_set, .. } = self.cluster.releases[release];
         let record = &mut self.cluster.deployments[deployment];

@@ -8,36 +8,36 @@ use crate::ids::{ReleaseId, ReplicaSetId};
 use crate::kubernetes::cluster::Cluster;
 use crate::service::Servers;
 
-/// How a release stands.
+/// The current status of a release.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ReleaseStatus {
-    /// How far it is; `None` before it has begun.
+    /// The phase of the release, or `None` before it has started.
     pub phase: Option<Phase>,
-    /// Why it goes back, or no further.
+    /// The reason for a rollback or a stall.
     pub reason: Option<Reason>,
-    /// Whether it was told to go back.
+    /// Whether the release is being, or has been, rolled back.
     pub rollback: bool,
-    /// The share of traffic that the new version is given by the router, in percent; `None` where whoever is
-    /// ready gets some.
+    /// The percentage of traffic that the router sends to the new version. `None` if there is no router, or if the
+    /// release is not in progress.
     pub share: Option<u32>,
-    /// The version that was good before.
+    /// The status of the stable version.
     pub stable: VersionStatus,
-    /// The new one.
+    /// The status of the new version.
     pub canary: VersionStatus,
 }
 
-/// How a version does.
+/// The pod counts and request metrics of one version.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct VersionStatus {
-    /// Pods it shall have.
+    /// The desired number of pods.
     pub desired: u32,
     /// Pods that are ready.
     pub ready: u32,
     /// Requests that ended since the release began.
     pub requests: u64,
-    /// The share of these that failed.
+    /// The fraction of those requests that failed.
     pub error_rate: Option<f64>,
-    /// The 99th percentile of the time that the others took.
+    /// The 99th percentile latency of the successful requests.
     pub latency_p99: Option<SimDuration>,
 }
 

@@ -102,7 +102,7 @@ impl World {
         }
     }
 
-    /// A call found no backend.
+    /// Records whether a release is the reason that a call found no backend.
     pub(crate) fn unserved(&mut self, now: Time, id: CallId) {
         let call = &self.requests[id];
         let (service, subset) = (self.requests.target(call.site).1, (call.upstream % 2) as u8);
@@ -121,7 +121,8 @@ impl World {
         self.requests[id].blame = self.requests[id].blame.max(blame);
     }
 
-    /// A call is over of which a release has spoilt an attempt: it is harmed unless another one was good.
+    /// Handles the end of a call with an attempt that a release spoilt. The call counts as harmed if it finally failed
+    /// or was too slow.
     #[cold]
     pub(crate) fn blame_release(
         &mut self,
@@ -141,15 +142,15 @@ impl World {
 }
 
 impl Deployment {
-    /// Whether pods come and go for a release, or the last of them just have.
+    /// Whether a release is replacing pods, or has only just finished doing so.
     fn is_changing(&self, now: Time) -> bool {
         self.active.is_some() || now < self.calm_from
     }
 }
 
 impl Cluster {
-    /// Whether it is because of the last release that an attempt fared badly: because the new version had it, or
-    /// because its pod went for the other's.
+    /// Decides whether a failed or slow attempt is due to the last release: the new version served it, or its pod was
+    /// terminated for the rollout.
     fn blame(&self, now: Time, service: ServiceId, version: u8, pod: Option<PodId>, outcome: Outcome) -> Blame {
         let (deployment, new) = self.last_release(service);
         let is_new = version == self.replica_sets[new].version;
@@ -167,7 +168,7 @@ impl Cluster {
         }
     }
 
-    /// A service's versions, and the pods of the one that was last released.
+    /// Returns a service's deployment, and the replica set of its most recent release.
     fn last_release(&self, service: ServiceId) -> (&Deployment, ReplicaSetId) {
         let deployment = self.deployments.iter().find(|deployment| deployment.service == service);
         let deployment = deployment.expect("what is watched has versions");

@@ -125,26 +125,27 @@ impl Cluster {
         (stable, if active.is_undone { stable } else { release.replica_set }, rolling)
     }
 
-    /// The service's versions that this set is the first of.
+    /// Returns the deployment whose initial replica set is `id`, if any.
     pub(crate) fn headed_by(&self, id: ReplicaSetId) -> Option<&Deployment> {
         let deployment = self.replica_sets[id].deployment?;
         Some(&self.deployments[deployment]).filter(|deployment| deployment.sets[0] == id)
     }
 
-    /// The first version of a set's service.
+    /// Returns the initial replica set of the deployment that `id` belongs to.
     pub(crate) fn head_of(&self, id: ReplicaSetId) -> ReplicaSetId {
         let deployment = self.replica_sets[id].deployment;
         deployment.map_or(id, |deployment| self.deployments[deployment].sets[0])
     }
 
-    /// All versions that this set is the first of, itself included.
+    /// Returns `id` and, if it is the initial replica set of a deployment, the sets of all later versions.
     pub(crate) fn versions(&self, id: ReplicaSetId) -> impl Iterator<Item = ReplicaSetId> + Clone + '_ {
         let deployment = self.headed_by(id);
         let others = deployment.map_or(&[][..], |deployment| &deployment.sets[1..]);
         std::iter::once(id).chain(others.iter().copied())
     }
 
-    /// Replicas that are wanted of a replica set, or of a service with all its versions.
+    /// Returns the desired replica count of a replica set or, for the initial set of a deployment, of all its versions
+    /// together.
     pub(crate) fn wanted(&self, id: ReplicaSetId) -> u32 {
         let desired = self.replica_sets[id].desired;
         self.headed_by(id).map_or(desired, |deployment| deployment.wanted)

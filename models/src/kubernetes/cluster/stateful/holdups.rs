@@ -8,7 +8,7 @@ use crate::ids::{PodId, ReplicaSetId};
 use crate::kubernetes::cluster::Cluster;
 use crate::kubernetes::stateful::{Holdup, HoldupReason, Member, VolumeScope, Wait};
 
-/// The most periods that are recorded.
+/// The maximum number of recorded periods.
 const PERIODS_MAX: usize = 10_000;
 
 #[derive(Clone, Default)]
