@@ -198,8 +198,7 @@ impl<'q> Env<'_, 'q> {
         self.connection_runtime().close(id);
     }
 
-    /// Detaches the connections held by the tasks of a replica whose process has exited, so that their responses are
-    /// ignored.
+    /// Marks the pooled connections held by a replica's tasks as unusable, because its process has exited.
     pub(super) fn disown_connections(&mut self, replica: ReplicaId) {
         self.requests.disown_connections(replica);
     }
