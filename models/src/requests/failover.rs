@@ -78,7 +78,7 @@ pub(super) struct Failovers {
     steps: Vec<Rules>,
     /// Each group with the calling service followed by the called ones.
     groups: Vec<(Vec<ServiceId>, GroupState)>,
-    /// By the task's slot.
+    /// The progress of each task, indexed by its slot.
     progress: Vec<Progress>,
 }
 
@@ -99,7 +99,7 @@ impl Failovers {
         self.steps.len() as u32 - 1
     }
 
-    /// Decides how a task continues after `failed` calls of a step. `key` and `draws` are for the balancer.
+    /// Decides how a task continues after `failed` calls of a step. `key` and `rng` are for the balancer.
     #[cold]
     pub(super) fn next(
         &mut self,

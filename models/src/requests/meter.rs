@@ -28,17 +28,17 @@ pub enum Viewpoint {
     Unsent(SiteId),
 }
 
-/// What the requests of one counter have in common.
+/// The labels that identify one request counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct MeterKey {
     /// The replica whose current process counted them. `None` if that process has exited, or there is none.
     pub process: Option<ReplicaId>,
-    /// Where they were counted.
+    /// Where the requests were counted.
     pub viewpoint: Viewpoint,
     /// The endpoint that was called.
     pub endpoint: EndpointId,
-    /// How they ended.
+    /// The outcome of the requests.
     pub outcome: Outcome,
     /// The status of a failed response, if there was one.
     pub status: Option<u16>,

@@ -42,24 +42,24 @@ pub(crate) struct Requests {
     workloads: Table<WorkloadId, Workload>,
     calls: Slots<CallRecord, Call>,
     tasks: Slots<TaskRecord, Task>,
-    /// For each call's slot, its layers' memories: `depth` apiece.
+    /// The per-call state of the policy layers, with `depth` entries per call slot.
     layers: Vec<Layer>,
     depth: usize,
-    /// The backends to which calls shall not be sent again.
+    /// The backends that each call must avoid on further attempts.
     tried: Lists<BackendId>,
-    /// What policies mean for others than the call that they were asked about; empty but for the moment.
+    /// A scratch buffer for the side effects of a policy decision, which is drained immediately.
     effects: Vec<Effect>,
-    /// Of calls that are under way more than once, the others.
+    /// The forks of each call that has parallel attempts.
     forks: BTreeMap<CallId, Vec<CallId>>,
-    /// Attempts that lost against others of their call, until their server knows.
+    /// The cancelled attempts, such as losing hedges, that their replica has not dropped or finished yet.
     called_off: BTreeSet<(CallId, u32)>,
-    /// Attempts that nobody waits for any more, and that keep their places at servers who take only so many.
+    /// The abandoned attempts that still hold a slot at a replica with a connection limit.
     abandoned: BTreeMap<(CallId, u32), (ReplicaId, Picked)>,
-    /// Customers' requests since time zero.
+    /// The number of client requests since the start of the run.
     begun: u64,
-    /// For each call's slot, what it has met.
+    /// The delays and failures of each call, indexed by its slot.
     trails: Vec<Trail>,
-    /// Attempts that have failed since the last census, whether a customer was served badly, and customers' requests until then.
+    /// The number of failed attempts since the last sample of resource holders, by call site and cause.
     failures: BTreeMap<(SiteId, Cause), u64>,
     is_troubled: bool,
     begun_at_census: u64,
@@ -67,7 +67,7 @@ pub(crate) struct Requests {
     pub(crate) details: Details,
     /// Why replicas did not serve, over time.
     states: StateLog,
-    /// Keys that customers have added, whatever their workload.
+    /// The number of new keys that clients have created, across all workloads.
     new_keys: u64,
     /// The connections of channels, pools and persistent clients.
     pub(crate) connections: Connections,
@@ -86,12 +86,12 @@ impl Requests {
         &self.calls
     }
 
-    /// Attempts that have set out for a replica, or are on one.
+    /// The attempts that are in transit to a replica, or on one.
     pub(crate) fn tasks(&self) -> &Slots<TaskRecord, Task> {
         &self.tasks
     }
 
-    /// Attempts that nobody waits for any more, where they keep a place.
+    /// The abandoned attempts that still hold a slot at their replica.
     pub(crate) fn abandoned(&self) -> impl Iterator<Item = (ReplicaId, Picked)> {
         self.abandoned.values().copied()
     }
@@ -101,7 +101,7 @@ impl Requests {
         &self.workloads
     }
 
-    /// Customers' requests since time zero.
+    /// The number of client requests since the start of the run.
     pub(crate) fn begun(&self) -> u64 {
         self.begun
     }
@@ -126,12 +126,12 @@ impl Requests {
         &self.plan
     }
 
-    /// All endpoints and call sites, to change what surrounds calls.
+    /// Mutable access to the endpoints and call sites, for changing their policies.
     pub(crate) fn plan_mut(&mut self) -> &mut Plan {
         &mut self.plan
     }
 
-    /// Endpoints that nobody calls yet.
+    /// Creates the request state for a plan, without any workloads.
     pub(crate) fn new(plan: Plan) -> Requests {
         Requests {
             depth: plan.depth(),

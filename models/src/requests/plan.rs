@@ -20,67 +20,67 @@ pub(crate) type Position = u32;
 /// A step of an endpoint.
 #[derive(Clone, Debug)]
 pub enum Step {
-    /// Uses the processor for a time drawn anew for each request.
+    /// Uses the CPU for a time that is sampled for each request.
     Work(Sampler),
-    /// Uses the processor for as long as was recorded of the customer's request, whoever calls on its behalf.
+    /// Uses the CPU for the time recorded for the client's request, at any depth of the call graph.
     ///
-    /// Panics when it is reached for a customer of whom [no work is recorded](crate::requests::workload::Workload::with_works).
+    /// Panics if the request's workload has [no recorded work](crate::requests::workload::Workload::with_works).
     RecordedWork,
-    /// Waits without using the processor.
+    /// Waits without using the CPU.
     Sleep(Sampler),
-    /// Calls the sites until it has what it wants; fails when it cannot get that.
+    /// Makes downstream calls, and fails unless their results satisfy `wanted`.
     Call {
-        /// Where to; there is at least one.
+        /// The call sites, of which there is at least one.
         sites: Vec<SiteId>,
-        /// What it wants.
+        /// The condition under which the step succeeds.
         wanted: Wanted,
     },
-    /// Answers a question, rightly or wrongly.
+    /// Runs a model's prediction, which can be correct or wrong.
     Predict(Skill),
-    /// Goes one of several ways.
+    /// Takes one of several branches.
     Branch {
-        /// What decides.
+        /// How the branch is selected.
         by: By,
-        /// Each with its weight, or with the tokens that a prompt has less of which goes there.
+        /// The branches, each with its weight or, for [`By::Length`], its exclusive upper limit on prompt tokens.
         ways: Vec<(f64, Vec<Step>)>,
     },
-    /// Ends here with this answer.
+    /// Ends the endpoint with this outcome.
     Answer(Outcome),
-    /// Uses a component, which says whether the steps inside are done.
+    /// Uses a component, which decides whether the nested steps run.
     Use {
-        /// Which.
+        /// The component to use.
         component: ComponentId,
-        /// What for: an index in [`Settings::uses`](crate::component::Settings::uses).
+        /// The operation, as an index into [`Settings::uses`](crate::component::Settings::uses).
         does: u8,
-        /// The steps inside.
+        /// The nested steps.
         steps: Vec<Step>,
     },
 }
 
-/// What a step wants of its calls.
+/// The condition under which a call step succeeds.
 #[derive(Clone, Debug)]
 pub enum Wanted {
     /// This many successes among parallel calls, at most their number. With 0, the step does not wait for them.
     Successes(u16),
-    /// What most of them say, who are asked at once: when `enough` have answered, 1 to their number, or nobody else will.
+    /// A weighted majority vote among parallel calls, taken once `enough` have succeeded or all have ended.
     Majority {
-        /// How many answers are waited for.
+        /// The number of responses to wait for, from 1 to the number of calls.
         enough: u16,
-        /// What each one's vote weighs; together less than 2^15.
+        /// The weight of each call's vote. The sum must be below 2^15.
         weights: Box<[u16]>,
-        /// Whether it weighs the less, the less sure its model is.
+        /// Whether each vote is also weighted by its model's confidence.
         average: bool,
     },
-    /// An answer of the first, or of the next if that fails: all but the first are less than was asked for.
+    /// Tries the calls in order until one succeeds. A response from any but the first counts as degraded.
     Fallback {
-        /// Whether the endpoint goes on even if none answers.
+        /// Whether the endpoint continues with a default response if all calls fail.
         or_default: bool,
     },
-    /// An answer that seems right, of the first, or else of the next; that of the last is taken as it is.
+    /// Tries the calls in order until a response appears correct. The last call's response is always accepted.
     Cascade {
-        /// How often a wrong answer is doubted.
+        /// The probability that a wrong response is rejected.
         caught: f64,
-        /// How often a right one is.
+        /// The probability that a correct response is rejected.
         false_alarms: f64,
     },
 }
@@ -100,17 +100,17 @@ impl Wanted {
     }
 }
 
-/// What decides which way a request goes.
+/// How a branch is selected for a request.
 #[derive(Clone, Copy, Debug)]
 pub enum By {
-    /// Chance.
+    /// At random, by weight.
     Chance,
-    /// How hard the question is, the easiest first: but for the share `mistakes`, which go anywhere.
+    /// By the request's difficulty, with the easiest requests in the first branch.
     Difficulty {
-        /// How often whoever decides has no idea.
+        /// The fraction of requests that are routed at random instead.
         mistakes: f64,
     },
-    /// How long the prompt is.
+    /// By the number of tokens in the prompt.
     Length,
 }
 
@@ -122,21 +122,21 @@ pub(crate) enum Op {
     Call {
         sites: Box<[SiteId]>,
         wanted: Wanted,
-        // How many calls the endpoint has before these: what their chance goes by.
+        // The number of earlier calls in the endpoint, which selects the random streams of these calls.
         before: u32,
     },
     // A call that the task does not wait for, and its number among the endpoint's calls.
     Mirror(SiteId, u32),
-    // Before it the endpoint has so many other judgements: what its chance goes by.
+    // The number is that of the endpoint's earlier predictions and branches, and selects the random stream.
     Predict(Skill, u32),
     Answer(Outcome),
     // An error response with this HTTP status.
     Fail(u16),
-    // Up to where each way goes: a cumulative share, or tokens; and where it begins.
+    // Each branch has an upper bound (a cumulative fraction or a token count) and a start position.
     Branch(By, u32, Box<[(f64, Position)]>),
     Jump(Position),
-    // A task comes to a component, waits for its answer at the door, and leaves it.
-    // Before it the endpoint has so many others: what the chance of a use goes by.
+    // A component use compiles to `Enter`, `AwaitAdmission`, the nested steps and `Leave`. `before` counts the
+    // endpoint's earlier uses, and selects the random stream.
     Enter {
         component: ComponentId,
         does: u8,
@@ -153,39 +153,39 @@ pub(crate) enum Op {
 #[derive(Clone)]
 pub(crate) struct CallSite {
     pub(crate) target: EndpointId,
-    /// The target's.
+    /// The service of the target endpoint.
     pub(crate) service: ServiceId,
-    /// Outermost first.
+    /// The policies, outermost first.
     pub(crate) policies: Vec<SitePolicy>,
-    /// Whether all of them have habits, and nobody stays connected.
+    /// Whether calls can take the fast path: all policies have a hint, and no connections or failover are involved.
     pub(crate) is_plain: bool,
     /// Whether its calls can use or open connections.
     pub(super) connects: bool,
     /// Whether some pods call its service through a sidecar.
     pub(super) has_egress: bool,
-    /// What its calls ask for.
+    /// The key or shard that its calls request.
     pub(crate) asks: Asks,
     /// Its place in a step that has a [`Failover`].
     pub(super) failover: Option<FailoverCall>,
 }
 
-/// What a call asks for.
+/// The key or shard that a call requests.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum Asks {
     /// The key of the request that it is part of.
     #[default]
     Own,
-    /// Another key, drawn anew.
+    /// A different key, sampled for each call.
     Another(KeySampler),
-    /// Whatever a shard has: the first call asks the first, and so on.
+    /// One shard per call: the first call goes to the first shard, and so on.
     EachShard,
 }
 
-/// Keeps the chance of a call's key apart from all that follows.
+/// Separates the random stream that samples a call's key from the call's other streams.
 const KEYS: u64 = 1 << 35;
 
 impl Asks {
-    /// The key of a call that follows from a request with this one.
+    /// The key of a call made for a request whose key is `own`.
     #[inline]
     pub(crate) fn key(&self, own: u64, seed: RequestRng, new: &mut u64) -> u64 {
         match self {
@@ -206,7 +206,7 @@ impl CallSite {
 #[derive(Clone)]
 pub(crate) struct SitePolicy {
     pub(crate) policy: Box<dyn Policy>,
-    /// What it does to calls that go well.
+    /// How the policy treats successful calls.
     pub(crate) habit: FastPathHint,
 }
 
@@ -232,13 +232,13 @@ pub struct Plan {
     pub(crate) ops: Vec<Op>,
     pub(crate) endpoints: Table<EndpointId, Endpoint>,
     pub(crate) sites: Table<SiteId, CallSite>,
-    /// For each operation, where the innermost use of a component began that it is inside of. Empty without components.
+    /// For each operation, the start of the innermost component use that contains it. Empty without components.
     entered: Vec<Option<Position>>,
-    /// Calls of the endpoint that is being defined, its uses of components, and whatever is right or mistaken in it.
+    /// Counters for the endpoint being defined: its calls, its component uses, and its predictions and branches.
     calls: u32,
     uses: u32,
     judgements: u32,
-    /// By service. Services beyond its end have the defaults.
+    /// The error statuses, indexed by service. Services beyond the end have the defaults.
     statuses: Vec<ErrorStatuses>,
     pub(super) failovers: Failovers,
 }
@@ -266,12 +266,12 @@ impl Plan {
         })
     }
 
-    /// Lets the calls of a site ask for something else than the request's own key.
+    /// Sets the key or shard that the calls of a site request.
     pub fn ask(&mut self, site: SiteId, asks: Asks) {
         self.sites[site].asks = asks;
     }
 
-    /// Lets a policy at a call site exchange its settings; one that cannot is first wrapped in one that can.
+    /// Reconfigures a policy at a call site. A policy that does not support this is first wrapped in one that does.
     pub(crate) fn exchange_policy(
         &mut self,
         site: SiteId,
@@ -338,7 +338,8 @@ impl Plan {
         self.statuses.get(usize::from(service.0)).copied().unwrap_or_default()
     }
 
-    /// Where a task begins that was to begin here, on a server that answers some endpoints with others.
+    /// Maps a task's start position on a replica that substitutes endpoints. `instead` pairs each original with its
+    /// substitute.
     pub(crate) fn begin_instead(&self, start: Position, instead: &[(EndpointId, EndpointId)]) -> Position {
         let found = instead.iter().find(|(asked, _)| self.endpoints[*asked].start == start);
         found.map_or(start, |(_, other)| self.endpoints[*other].start)
@@ -351,7 +352,7 @@ impl Plan {
         })
     }
 
-    /// The most policies around any call.
+    /// The largest number of policies at any call site.
     pub(crate) fn depth(&self) -> usize {
         self.sites.iter().map(|site| site.policies.len()).max().unwrap_or(0)
     }
@@ -393,7 +394,7 @@ impl Plan {
         self.append(steps);
         self.ops.push(Op::Leave);
         self.ops[enter + 1] = Op::AwaitAdmission { behind: self.position() };
-        // What is inside of an inner use has been marked by it.
+        // Operations in a nested use are already marked, and keep that mark.
         self.entered.resize(self.ops.len(), None);
         self.entered[enter + 1..].iter_mut().for_each(|inside| _ = inside.get_or_insert(enter as Position));
     }

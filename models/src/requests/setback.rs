@@ -27,51 +27,51 @@ use crate::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
 use crate::support::labelled::labelled;
 
 labelled! {
-    /// What went wrong.
+    /// The kind of cause that made a request fail or slowed it down.
     pub enum Kind {
-        /// There was no room in the line.
+        /// The replica's queue was full.
         FullQueue = "full queue",
-        /// It stood in line.
+        /// The request waited in a queue.
         Queue = "wait for a worker",
-        /// It was turned away to have time for others.
+        /// The request was rejected by load shedding.
         Shed = "shed",
-        /// Others had the processor, or were in its way.
+        /// The request competed with others for the CPU or another shared resource.
         Contention = "contention",
-        /// The server had all the connections that it can have.
+        /// The connection limit was reached.
         NoConnection = "connection limit",
-        /// The server works more slowly than others would.
+        /// The replica ran below its normal speed.
         SlowServer = "slow server",
-        /// The server's program stood still.
+        /// The replica's process was paused.
         Paused = "paused server",
-        /// The server's machine is dead.
+        /// The replica's node was down.
         LostNode = "lost node",
-        /// Nothing listens there.
+        /// The connection was refused, because no process was listening.
         Refused = "connection refused",
-        /// The server ended while it had the request.
+        /// The replica exited while it held the request.
         Reset = "connection reset",
-        /// No server was there to send it to.
+        /// No replica was available.
         NoBackend = "no backend",
-        /// The server answered with an error.
+        /// The replica responded with an error.
         Error = "error",
-        /// It waited for a component.
+        /// The request waited for a component.
         Wait = "wait",
-        /// A component turned it away at once.
+        /// A component rejected the request.
         Rejected = "rejected",
         /// Messages were late or lost.
         Network = "network",
-        /// It was served in another region.
+        /// The request was served in another region.
         Distance = "distance",
         /// The service's name was not resolved.
         Unresolved = "name not resolved",
-        /// The connection was not trusted.
+        /// The TLS certificate was rejected.
         Certificate = "expired certificate",
         /// A circuit breaker was open.
         OpenBreaker = "open breaker",
-        /// A limit on rate or concurrency held it or turned it away.
+        /// A rate or concurrency limit delayed or rejected the request.
         Throttled = "throttled",
-        /// Its time was over though nothing had held it up.
+        /// The request timed out without any notable delay.
         Expired = "expired limit",
-        /// Nothing held it up: it takes that long.
+        /// The request was slow because of its own work, without any notable delay.
         LongWork = "long work",
     }
 }
@@ -85,27 +85,27 @@ pub enum Part {
     Component(ComponentId),
 }
 
-/// What went wrong, where, and on whose behalf.
+/// The cause of a failed or slow request, with its location and call site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DegradationCause {
-    /// What.
+    /// The kind of cause.
     pub kind: Kind,
-    /// Where.
+    /// The service or component at which it occurred.
     pub at: Part,
-    /// Who had called; not known of work that nobody waits for.
+    /// The call site that made the call. `None` if it is unknown, as for work that no caller waits for.
     pub site: Option<SiteId>,
-    /// The pods that erred or were slow, where the service has several versions.
+    /// The replica set whose pods failed or were slow, if the service has several versions.
     pub version: Option<ReplicaSetId>,
 }
 
 labelled! {
-    /// Why an attempt is made beyond the one that was asked for.
+    /// The reason for an additional attempt.
     pub enum Repeat {
-        /// The one before has failed.
+        /// The previous attempt failed.
         Retry = "retries",
-        /// The one before takes long.
+        /// The previous attempt is slow.
         Hedge = "hedges",
-        /// A version on trial gets a copy.
+        /// A new version receives a copy as shadow traffic.
         Shadow = "shadow traffic",
     }
 }

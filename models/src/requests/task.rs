@@ -24,13 +24,14 @@ use crate::requests::setback::{Kind, WaitOrFailure};
 use crate::requests::workload::Customer;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, World};
 
-/// Before it has reached its replica.
+/// The value of `reached` for a task that has not arrived at its replica.
 const ON_THE_WAY: Time = Time::MAX;
-/// Of a task that answers somebody: it ends where its endpoint does.
+/// The value of `use_start` for an ordinary task, which runs to the end of its endpoint.
 const ENDPOINT: Position = Position::MAX;
-/// Keeps the chance of how hard a question is apart from all else that follows from a request.
+/// Separates the random stream for a request's difficulty from its other streams.
 const DIFFICULTY: u64 = 1 << 37;
-/// Keeps what is right, doubted or mistaken apart from the work that comes after: that stays the same however good a model is.
+/// Separates the random stream for correctness from that for work, so that a model's accuracy does not change later
+/// work.
 const JUDGEMENT: u64 = 1 << 38;
 /// The number of queued tasks that may start inside each other before the next one goes through the agenda.
 const NESTED_STARTS_MAX: u16 = 128;
@@ -43,28 +44,28 @@ pub(crate) struct TaskRecord {
     pub(crate) replica: ReplicaId,
     route: Route,
     at: Position,
-    /// What it has of its present calls.
+    /// The state of the downstream calls of the current step.
     hearing: JoinState,
-    /// Whether it is using the processor.
+    /// Whether the task is running on its worker's own core.
     working: bool,
-    /// Whether it waits for a worker.
+    /// Whether the task is queued for a worker.
     in_line: bool,
-    /// What it answers if it comes through: Ok, or less than that.
+    /// The outcome if the task completes: `Ok`, `Degraded` or `Wrong`.
     quality: Outcome,
-    /// The last step that has brought it a wrong answer; 0 if none has.
+    /// The last step that produced a wrong response, or 0 if none has.
     wrong_at: Position,
-    /// Where the use of a component began that it was sent for and ends with, or [`ENDPOINT`].
+    /// For a task that runs only one component use, the start of that use. Otherwise [`ENDPOINT`].
     errand: Position,
     customer: Customer,
     home: RegionId,
     pub(crate) key: u64,
     deadline: Time,
     reached: Time,
-    /// What the calls it makes derive their chance from.
+    /// The seed from which the task's downstream calls derive their randomness.
     seed: RequestRng,
-    /// The customer's request that it is part of.
+    /// The seed of the client request that the task is part of.
     request: RequestRng,
-    /// What its own work is drawn from.
+    /// The random number generator for the task's own work.
     pub(crate) draws: RequestRng,
 }
 
@@ -103,7 +104,7 @@ impl TaskRecord {
 }
 
 impl TaskRecord {
-    /// It has used an answer of this quality.
+    /// Lowers the task's response quality after it has used a degraded or wrong response.
     fn lower(&mut self, to: Outcome) {
         if to == Outcome::Wrong {
             self.wrong_at = self.at;
@@ -113,12 +114,12 @@ impl TaskRecord {
         }
     }
 
-    /// How hard the customer's question is, from 0 to 1: the same for everybody who is asked it.
+    /// The difficulty of the client's request, from 0 to 1. It is the same for every model that handles the request.
     fn difficulty(&self) -> f64 {
         self.request.branch(DIFFICULTY).unit()
     }
 
-    /// The chance that decides whether an answer is right, by which of its endpoint's judgements that is.
+    /// The random stream of the endpoint's prediction or branch with this number.
     fn judgement(&self, number: u32) -> RequestRng {
         self.seed.branch(JUDGEMENT | u64::from(number))
     }
@@ -128,7 +129,7 @@ impl TaskRecord {
         (self.reached != ON_THE_WAY).then_some(self.replica)
     }
 
-    /// Whether a worker has taken it up.
+    /// Whether the task has a worker.
     pub(super) fn is_in_service(&self) -> bool {
         self.reached != ON_THE_WAY && !self.in_line
     }
@@ -138,17 +139,17 @@ impl TaskRecord {
         self.at == step && self.hearing.pending > 0
     }
 
-    /// Whether it calls somebody in place of another.
+    /// Whether the current step has moved on to a fallback call.
     pub(super) fn has_fallen_back(&self) -> bool {
         self.hearing.fallen > 0
     }
 
-    /// For whose customer it works.
+    /// The workload of the client request that the task serves.
     pub(super) fn workload(&self) -> Option<WorkloadId> {
         self.customer.workload()
     }
 
-    /// The operation that it has got to.
+    /// The position of the task's current operation.
     pub(super) fn position(&self) -> Position {
         self.at
     }
@@ -175,7 +176,7 @@ impl TaskRecord {
 }
 
 impl World {
-    /// An attempt reaches its replica: it is taken up, waits, or is refused.
+    /// Handles the arrival of an attempt at its replica, which starts, queues or refuses it.
     #[inline(always)]
     pub(crate) fn reach(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         if id.index() >= IN_FLIGHT_MAX {
@@ -290,7 +291,7 @@ impl World {
         }
     }
 
-    /// A task has ended, unless it failed inside of a component that has an answer: its worker takes up the next.
+    /// Ends a task and gives its worker the next one, unless an enclosing component recovers from the task's failure.
     fn finish_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId, outcome: Outcome) {
         if !outcome.is_ok() {
             if self.fall_back_on_components(cx, id, outcome) {
@@ -302,7 +303,7 @@ impl World {
         let of = self.requests.tasks[id].replica;
         self.answer(cx, id, outcome);
         let replica = &mut self.servers[of];
-        // The answer may have been the server's end, such as that of a probe; it has let go of all then.
+        // The response may have stopped the replica, as a failed probe can. Its workers are then already released.
         if replica.busy == 0 {
             return;
         }
@@ -321,7 +322,7 @@ impl World {
         }
     }
 
-    /// A worker who is free takes up the next that waits and has time left. False if there is none.
+    /// Starts the next queued task that is not cancelled, expired or shed. Returns false if none was started.
     pub(crate) fn take_up_next(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) -> bool {
         while self.servers[of].has_free_worker()
             && let Some(next) = self.servers[of].line.pop()
@@ -349,7 +350,7 @@ impl World {
 
     /// Reads the gauges, and the CPU for balancers that look at it.
     pub(crate) fn sample(&mut self, cx: &mut Cx<'_, World>) {
-        // What is counted belongs to the time before, which ends with the gauges.
+        // Emit the counters first: they belong to the interval that the gauges close.
         self.reports().for_each(|fact| cx.emit(fact));
         self.take_census(cx);
         self.servers.update_cpu_gauges(cx.now);

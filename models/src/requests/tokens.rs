@@ -21,16 +21,16 @@ pub struct Tokens {
     pub cv: f64,
 }
 
-/// The length that stands for a token where a distribution is one of lengths.
+/// The duration that represents one token, so that a duration sampler can sample token counts.
 const TOKEN: SimDuration = SimDuration::from_millis(1);
 
 impl Tokens {
-    /// Of a prompt, as people chatted in Azure in 2023.
+    /// The prompt lengths of Azure's 2023 conversation trace.
     pub const PROMPT: Tokens = Tokens { mean: 1_155, cv: 0.96 };
-    /// Of an answer there.
+    /// The output lengths of Azure's 2023 conversation trace.
     pub const OUTPUT: Tokens = Tokens { mean: 211, cv: 0.77 };
 
-    /// What is wrong with it.
+    /// Returns an error if the settings are invalid.
     pub fn validate(self) -> Result<(), SettingsError> {
         refuse!(self.mean == 0, "mean", "must be at least 1");
         refuse!(!(0.0..=100.0).contains(&self.cv), "cv", "must be from 0 to 100, found {}", self.cv);
@@ -49,23 +49,23 @@ impl Tokens {
     }
 }
 
-/// The lengths of a workload's prompts and answers.
+/// The prompt and output lengths of a workload.
 #[derive(Clone, Debug)]
 pub struct Lengths {
     prompt: Sampler,
     output: Sampler,
 }
 
-/// Keeps the chance of how long a prompt and its answer are apart from all other chance of a request.
+/// Separates the random stream for token counts from the request's other streams.
 const TOKENS: u64 = 1 << 36;
 
 impl Lengths {
-    /// Prompts and answers that are so long.
+    /// Creates samplers for the given prompt and output distributions.
     pub fn new(prompt: Tokens, output: Tokens) -> Lengths {
         Lengths { prompt: prompt.sampler(), output: output.sampler() }
     }
 
-    /// Those of a request, the prompt first.
+    /// Samples the prompt and output lengths of a request.
     pub(super) fn of(&self, request: RequestRng) -> (u32, u32) {
         let mut draws = request.branch(TOKENS);
         let mut count = |sampler: &Sampler| {

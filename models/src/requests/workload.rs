@@ -18,18 +18,19 @@ use crate::requests::tokens::Lengths;
 use crate::traffic::{Arrive, Works};
 use crate::world::{Event, Fact, World};
 
-/// The least that a user takes who was answered in no time at all, by a refusal, say. A user who takes
-/// no time either would ask for ever at one instant.
+/// The minimum think time after an instant response, such as a rejection. Without it, a user with zero think time would
+/// send requests forever at one instant.
 pub(super) const BREATH: SimDuration = SimDuration::from_millis(1);
 
-/// Keeps the chance of whether somebody stays apart from that of the request before.
+/// Separates the random stream that decides whether a session continues from the request's other streams.
 const VISIT: u64 = 1 << 34;
 
-/// The part of a request's chance that says whom it brings along under another load, and the time within which they come.
+/// The random stream that drops or multiplies an arrival under a load factor, and the time over which extra arrivals
+/// are spread.
 const LOAD: u64 = (1 << 34) + 1;
 const BROUGHT_WITHIN: SimDuration = SimDuration::from_secs(1);
 
-/// On whose behalf a call is made. It goes along with all calls further down.
+/// The client that a call is made for. It propagates to all downstream calls.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Customer {
     workload: WorkloadId,
@@ -37,12 +38,12 @@ pub(crate) struct Customer {
     pub(crate) priority: u8,
 }
 
-/// In one word: a user of a closed workload, or a request of which something is recorded.
+/// The number of a closed workload's user or of a recorded request, packed in one word.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Who(u32);
 
 impl Who {
-    /// Set where the rest is the number of a recorded request.
+    /// The flag that marks the other bits as the number of a recorded request.
     const RECORDED: u32 = 1 << 31;
 
     pub(crate) fn user(user: u32) -> Who {
@@ -51,10 +52,10 @@ impl Who {
 }
 
 impl Customer {
-    /// On nobody's behalf: a probe, or a program's own business.
+    /// No client: the call is a probe or background work.
     pub(crate) const NOBODY: Customer = Customer { workload: WorkloadId(u16::MAX), who: Who(0), priority: 0 };
 
-    /// The number of a request in its workload, if something is recorded of it.
+    /// The request's index in its workload's recording, if it has one.
     fn recorded(self) -> Option<usize> {
         (self.who.0 & Who::RECORDED != 0).then_some((self.who.0 & !Who::RECORDED) as usize)
     }
@@ -65,13 +66,13 @@ impl Customer {
         if self.recorded().is_none() { self.who.0 } else { 0 }
     }
 
-    /// Of which workload, if it is somebody.
+    /// The client's workload, or `None` if there is no client.
     pub(super) fn workload(self) -> Option<WorkloadId> {
         Some(self.workload).filter(|id| *id != Customer::NOBODY.workload)
     }
 }
 
-/// A stream of customers.
+/// A source of client requests.
 #[derive(Clone)]
 pub struct Workload {
     source: Source,
@@ -80,50 +81,50 @@ pub struct Workload {
     targets: Shares<SiteId>,
     keys: Option<KeySampler>,
     priority: u8,
-    /// Requests that have begun.
+    /// The number of requests started.
     asked: u64,
-    /// What is recorded of them, if anything is.
+    /// The recorded service times and token counts of its requests, if any.
     works: Works,
-    /// How long its prompts and their answers are, where that is not recorded.
+    /// The prompt and output lengths of requests without recorded ones.
     lengths: Lengths,
-    /// How likely somebody stays who has an answer, and how long they think.
+    /// For sessions: the probability that a user sends another request, and the think time before it.
     stays: Option<(f64, Sampler)>,
-    /// How soon a good answer comes.
+    /// The latency above which a response counts as slow.
     pub(super) limit: SimDuration,
-    /// The shares that people have turned it to; the last counts.
+    /// The load factors that operators have set. The last one applies.
     loads: Vec<(InjectionId, f64)>,
 }
 
-/// When customers ask.
+/// How a workload generates its requests.
 #[derive(Clone)]
 pub enum Source {
-    /// At arrivals that do not depend on the answers.
+    /// An open loop: arrivals are independent of the responses.
     Open(Box<ArrivalStream>),
-    /// Each of `users` thinks, asks, waits for the answer, and thinks again.
+    /// A closed loop: each user thinks, sends a request, waits for the response, and repeats.
     Closed {
-        /// How many there are.
+        /// The number of users.
         users: u32,
-        /// How long one thinks.
+        /// The think time.
         think: Sampler,
     },
-    /// Each holds a connection, and asks only when it has none.
+    /// Persistent clients, each of which sends a request only to establish its connection.
     Connected(Box<Clients>),
 }
 
-/// Arrivals, drawn a batch ahead from a stream of their own: one draw waits for the one before, and in a
-/// row a processor overlaps what does not.
+/// Arrival times, generated in batches from their own random stream. Each draw depends on the previous one, and
+/// batching lets the CPU overlap the remaining work.
 #[derive(Clone)]
 pub struct ArrivalStream {
     arrive: Box<dyn Arrive>,
     rng: Rng,
-    /// The next ones, last first.
+    /// The arrivals generated ahead, in reverse order.
     ahead: Vec<Time>,
 }
 
 impl ArrivalStream {
     const BATCH: usize = 64;
 
-    /// What `arrive` draws from `rng`.
+    /// Creates a stream of the arrivals that `arrive` generates from `rng`.
     pub fn new(arrive: Box<dyn Arrive>, rng: Rng) -> ArrivalStream {
         ArrivalStream { arrive, rng, ahead: Vec::with_capacity(ArrivalStream::BATCH) }
     }
@@ -143,7 +144,7 @@ impl ArrivalStream {
     }
 }
 
-/// Things with shares of a whole.
+/// A weighted random choice among values.
 #[derive(Clone, Debug)]
 pub struct Shares<T>(Vec<(f64, T)>);
 
@@ -159,7 +160,7 @@ impl<T: Copy> Shares<T> {
         (total > 0.0).then(|| Shares(cumulative.collect()))
     }
 
-    /// One of them; draws nothing when there is no choice.
+    /// Picks a value at random. A single value uses no random number.
     #[inline(always)]
     pub(crate) fn pick(&self, draws: &mut RequestRng) -> T {
         let (last, others) = self.0.split_last().expect("shares are never empty");
@@ -167,14 +168,14 @@ impl<T: Copy> Shares<T> {
             return last.1;
         }
         let at = draws.unit();
-        // Counted, not searched for: where a search ends cannot be predicted.
+        // Count instead of searching, to avoid an unpredictable branch.
         let index = others.iter().map(|(share, _)| usize::from(at >= *share)).sum::<usize>();
         self.0[index].1
     }
 }
 
 impl Workload {
-    /// A workload whose requests draw their numbers from `requests`.
+    /// Creates a workload that draws the seed of each request from `requests`.
     pub fn new(source: Source, requests: Rng, origins: Shares<RegionId>, targets: Shares<SiteId>) -> Workload {
         let works = Works::default();
         Workload {
@@ -193,12 +194,12 @@ impl Workload {
         }
     }
 
-    /// Lets its requests bring what is recorded of them, in the order in which they come.
+    /// Gives the requests recorded service times and token counts, in arrival order.
     pub fn with_works(self, works: Works) -> Workload {
         Workload { works, ..self }
     }
 
-    /// Lets those who come ask again with this chance once they have an answer, after having thought for so long.
+    /// Enables sessions: after each response, the user thinks and sends another request with probability `stay`.
     pub fn with_visits(self, stay: f64, think: Sampler) -> Workload {
         Workload { stays: Some((stay, think)), ..self }
     }
@@ -208,7 +209,7 @@ impl Workload {
         Workload { keys: Some(keys), ..self }
     }
 
-    /// Gives its prompts and their answers these lengths.
+    /// Sets the prompt and output lengths.
     pub fn with_lengths(self, lengths: Lengths) -> Workload {
         Workload { lengths, ..self }
     }
@@ -218,12 +219,12 @@ impl Workload {
         Workload { priority, ..self }
     }
 
-    /// Answers that take longer than this are late, and it is told why.
+    /// Sets the latency above which a response counts as slow, and its cause is reported.
     pub fn with_limit(self, limit: SimDuration) -> Workload {
         Workload { limit, ..self }
     }
 
-    /// Its requests that have begun.
+    /// The number of requests started.
     pub(crate) fn asked(&self) -> u64 {
         self.asked
     }
@@ -251,7 +252,7 @@ impl Workload {
         }
     }
 
-    /// What a customer asks for, from where, and with which key; new ones are counted in `new_keys`.
+    /// Builds a client's call, sampling its region, target and key. Newly created keys are counted in `new_keys`.
     #[inline(always)]
     pub(super) fn call(&self, id: WorkloadId, who: Who, seed: RequestRng, now: Time, new_keys: &mut u64) -> CallRecord {
         let mut draws = seed.branch(0);
@@ -261,13 +262,13 @@ impl Workload {
             Some(keys) => keys.draw(&mut draws, new_keys),
             None => draws.next_u64(),
         };
-        // Customers share no zone and no node with any server.
+        // Clients share no zone or node with any replica.
         let from = Place { region, zone: ZoneId(u16::MAX), node: NodeId(u32::MAX) };
         let customer = Customer { workload: id, who, priority: self.priority };
         CallRecord { customer, key, draws, ..CallRecord::new(Origin::Workload(id), site, from, seed, now) }
     }
 
-    /// Who asks next of an open workload.
+    /// The number of an open workload's next request in its recording, if it has one.
     #[inline]
     fn next_customer(&self) -> Who {
         self.works.index(self.asked).map_or(Who::default(), |index| Who(index | Who::RECORDED))
@@ -288,7 +289,7 @@ impl World {
         }
     }
 
-    /// Whether a customer comes, now that the load is turned up or down; those whom it brings along are scheduled.
+    /// Applies the load factor to an arrival: schedules any extra requests, and returns whether this one is sent.
     #[cold]
     fn comes_under_load(&self, cx: &mut Cx<'_, World>, workload: WorkloadId, seed: RequestRng) -> bool {
         let mut draws = seed.branch(LOAD);
@@ -300,12 +301,12 @@ impl World {
         coming > 0
     }
 
-    /// What a workload sends now, as a share of what it would by itself.
+    /// Returns a workload's current load factor, where 1 is its configured rate.
     pub fn load(&self, workload: WorkloadId) -> f64 {
         self.requests.workloads[workload].loads.last().map_or(1.0, |(_, share)| *share)
     }
 
-    /// A customer's request begins.
+    /// Starts a client's request.
     pub(crate) fn ask(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, who: Who, seed: RequestRng) {
         let workload = &mut self.requests.workloads[id];
         let call = workload.call(id, who, seed, cx.now, &mut self.requests.new_keys);
@@ -333,13 +334,13 @@ impl Requests {
     pub(crate) fn add_workload(&mut self, workload: Workload) -> WorkloadId {
         assert!(workload.works.len() < Who::RECORDED as usize, "more than 2^31 recorded requests");
         if workload.clients().is_some() {
-            // Somebody has to hear where each of them was connected.
+            // Avoid the fast path, which does not record the replica that a client connects to.
             workload.targets.0.iter().for_each(|(_, site)| self.plan.sites[*site].keep_connected());
         }
         self.workloads.push(workload)
     }
 
-    /// The shares that people have turned a workload to.
+    /// The load factors that operators have set for a workload.
     pub(crate) fn loads(&mut self, id: WorkloadId) -> &mut Vec<(InjectionId, f64)> {
         &mut self.workloads[id].loads
     }
@@ -356,13 +357,14 @@ impl Requests {
         }
     }
 
-    /// What the request cost that is behind a call, as it was recorded.
+    /// The recorded service time of a client's request.
     pub(crate) fn recorded_work(&self, of: Customer) -> SimDuration {
         let work = of.recorded().and_then(|number| self.workloads[of.workload].works.get(number));
         work.expect("recorded work is asked for only where a recording brings it")
     }
 
-    /// How many tokens the prompt and the answer have of a customer's request. Who only probes asks for a single one.
+    /// The prompt and output token counts of a client's request. A call without a client, such as a probe, has one of
+    /// each.
     pub(crate) fn tokens(&self, of: Customer, request: RequestRng) -> (u32, u32) {
         if of.workload == Customer::NOBODY.workload {
             return (1, 1);
@@ -371,13 +373,14 @@ impl Requests {
         of.recorded().and_then(|number| works.tokens(number)).unwrap_or_else(|| lengths.of(request))
     }
 
-    /// The number of the next request of a workload.
+    /// The seed of a workload's next request.
     #[inline(always)]
     pub(crate) fn next_seed(&mut self, of: WorkloadId) -> RequestRng {
         RequestRng::new(self.workloads[of].requests.next_u64())
     }
 
-    /// A customer has the answer to a request of this number: who waits for answers thinks, and asks again.
+    /// Handles the response to a client's request. A user of a closed workload or session may then think and send
+    /// another.
     #[inline(always)]
     pub(crate) fn answered(
         &mut self,

@@ -36,7 +36,7 @@ pub trait Program: Send + Sync + RefUnwindSafe {
     /// The retry policy with these settings.
     fn retry(&self, settings: &ScriptedRetry) -> Box<dyn Policy>;
 
-    /// Whether the new version is healthy, given the requests to the stable and to the new one. `None` if that is open.
+    /// Whether the new version is healthy, given the requests to the stable and to the new one. `None` if undecided.
     fn verdict(&self, versions: &[Observed; 2], state: &mut SavedState) -> Option<bool>;
 }
 
@@ -66,20 +66,20 @@ pub enum Role {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Script<'a> {
-    /// What it decides.
+    /// The decision that the script makes.
     pub role: Role,
-    /// Its text, if that is in the scenario.
+    /// The source code, if it is inline in the scenario.
     pub code: Option<&'a str>,
-    /// Its file otherwise.
+    /// The path of the source file, if the code is not inline.
     pub file: Option<&'a str>,
-    /// Its constants.
+    /// The script's constants, by name.
     pub params: &'a BTreeMap<String, Parameter>,
     /// The names of the variables that the settings add to those of the role.
     pub signals: Vec<&'a str>,
     slot: &'a Slot,
 }
 
-/// The program, or why there is none. Clones of the settings share it, and it does not count in a comparison.
+/// The compiled program or its compile error. Clones of the settings share it, and equality ignores it.
 #[derive(Clone, Default)]
 struct Slot(Arc<OnceLock<Result<Arc<dyn Program>, String>>>);
 

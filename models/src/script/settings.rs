@@ -14,7 +14,7 @@ use crate::policy::{self, Policy};
 use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
-/// The most attempts of a call, as for `Retry`.
+/// The upper limit on `attempts`, the same as for `Retry`.
 const ATTEMPTS_MAX: u32 = 1_000;
 
 /// Declares settings that have a script besides the given fields.
@@ -74,7 +74,7 @@ fn period_default() -> SimDuration {
 }
 
 impl ScriptedAutoscaler {
-    /// Its script.
+    /// Returns the autoscaler's script.
     pub fn script(&self) -> Script<'_> {
         Script { signals: self.signals.keys().map(String::as_str).collect(), ..self.script_for(Role::Autoscaler) }
     }
@@ -174,7 +174,7 @@ fn attempts_default() -> u32 {
 }
 
 impl ScriptedRetry {
-    /// Its script.
+    /// Returns the retry policy's script.
     pub fn script(&self) -> Script<'_> {
         self.script_for(Role::Retry)
     }
@@ -211,7 +211,7 @@ scripted! {
 }
 
 impl ScriptedVerdict {
-    /// Its script.
+    /// Returns the check's script.
     pub fn script(&self) -> Script<'_> {
         self.script_for(Role::Verdict)
     }

@@ -18,39 +18,39 @@ use crate::world::{Due, Event, World};
 /// What an injection does to a replica.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
-    /// Work takes so many times as long.
+    /// Multiplies the duration of work by this factor.
     Slow(f64),
-    /// This share of answers fails.
+    /// Fails this fraction of the responses.
     Errors(f64),
-    /// Answers fail by this script; so many were given.
+    /// Fails responses according to this script. The number counts the responses so far.
     Script(Script, usize),
-    /// This share of the cores is taken.
+    /// Takes away this fraction of the CPU.
     Cpu(f64),
-    /// So many bytes are taken.
+    /// Occupies this many bytes of memory.
     Memory(u64),
-    /// Waiting without the processor takes so many times as long.
+    /// Multiplies the duration of non-CPU waits by this factor.
     Disk(f64),
-    /// The program stands still.
+    /// Pauses the process.
     Paused,
-    /// Its clock is wrong, since then.
+    /// Skews the replica's clock from the given time on.
     Clock(ClockSkew, Time),
 }
 
 /// What injections do to a replica.
 #[derive(Clone, Debug)]
 pub(crate) struct Condition {
-    /// What it is like without.
+    /// The replica's settings without any faults.
     base: ReplicaSettings,
     effects: Vec<(InjectionId, Effect)>,
     disk: f64,
     pub(crate) memory: u64,
-    /// Since when it stands still, and how many workers were at work.
+    /// While paused: the start of the pause, and the number of workers that were using the CPU.
     stopped: Option<(Time, u64)>,
-    /// Steps that fell due while it stood still, and how much was left of them.
+    /// The steps that fell due during the pause, each with its remaining duration.
     held: Vec<(TaskId, SimDuration)>,
-    /// How much longer work takes that it had in hand when it was stopped.
+    /// The extra time that work in progress needs because of an earlier pause.
     owed: Vec<(TaskId, SimDuration)>,
-    /// What its tasks learnt meanwhile.
+    /// The events for its tasks that are deferred until the pause ends.
     later: Vec<Due>,
 }
 
@@ -60,7 +60,7 @@ impl Condition {
         Condition { base, effects, disk: 1.0, memory: 0, stopped: None, held, owed, later }
     }
 
-    /// What it would be without injections.
+    /// The replica's settings without any faults.
     pub(crate) fn base(&self) -> &ReplicaSettings {
         &self.base
     }
@@ -70,12 +70,12 @@ impl Condition {
         &self.effects
     }
 
-    /// Whether nothing is left of it.
+    /// Whether no effects or delays from a pause remain.
     pub(crate) fn is_over(&self) -> bool {
         self.effects.is_empty() && self.owed.is_empty()
     }
 
-    /// The injections that have a part in it.
+    /// The injections whose effects are active.
     pub(crate) fn injections(&self) -> impl Iterator<Item = InjectionId> {
         self.effects.iter().map(|(injection, _)| *injection)
     }
@@ -89,7 +89,7 @@ impl Condition {
         self.product(|effect| if let Effect::Cpu(share) = effect { Some(1.0 - share) } else { None })
     }
 
-    /// What time its clock says it is.
+    /// The time on the replica's skewed clock.
     #[cold]
     fn clock(&self, now: Time) -> Time {
         let mut clock = now;
@@ -102,7 +102,7 @@ impl Condition {
         clock
     }
 
-    /// Whether the next answer fails by script.
+    /// Advances the failure scripts, and returns whether the next response fails.
     #[cold]
     fn fails(&mut self) -> bool {
         let mut fails = false;
@@ -117,13 +117,13 @@ impl Condition {
 }
 
 impl Replica {
-    /// What time it is by its clock.
+    /// The time on the replica's clock, including any injected skew.
     #[inline]
     pub(crate) fn clock(&self, now: Time) -> Time {
         self.condition.as_ref().map_or(now, |condition| condition.clock(now))
     }
 
-    /// Whether its program stands still.
+    /// Whether the process is paused.
     #[inline]
     pub(crate) fn is_paused(&self) -> bool {
         self.condition.as_ref().is_some_and(|condition| condition.stopped.is_some())
@@ -135,30 +135,30 @@ impl Replica {
         stopped.map(|(_, busy)| *busy = cores).is_some()
     }
 
-    /// How long a wait without the processor takes.
+    /// The duration of a non-CPU wait, including any disk slowdown.
     #[inline]
     pub(crate) fn sleep(&self, span: SimDuration) -> SimDuration {
         self.condition.as_ref().map_or(span, |condition| span.scale(condition.disk))
     }
 
-    /// Whether the next answer fails by script.
+    /// Advances the failure scripts, and returns whether the next response fails.
     #[inline]
     pub(crate) fn fails_by_script(&mut self) -> bool {
         self.condition.as_mut().is_some_and(|condition| condition.fails())
     }
 
-    /// Whether it takes clearly longer for the same than a server should.
+    /// Whether the replica's speed, available CPU or disk speed is below 80% of normal.
     pub(crate) fn is_slow(&self) -> bool {
         let hampered = self.condition.as_ref().map_or(1.0, |condition| condition.cpu_left().min(1.0 / condition.disk));
         self.settings.speed.min(hampered) < 0.8
     }
 
-    /// Memory that is taken besides its own.
+    /// The bytes of memory that faults occupy.
     pub(crate) fn memory_taken(&self) -> u64 {
         self.condition.as_ref().map_or(0, |condition| condition.memory)
     }
 
-    /// Its pod is gone, and all that was done to it.
+    /// Removes all fault effects, after the replica's pod is gone.
     pub(crate) fn clear_condition(&mut self, common: &ServiceSettings) {
         if let Some(condition) = self.condition.take() {
             self.settings = condition.base;
@@ -167,7 +167,7 @@ impl Replica {
         }
     }
 
-    /// What holds now, from its own settings and all effects. False if it holds more than fits.
+    /// Recomputes the settings from the base and all effects. Returns false if the replica now holds too many requests.
     fn assess(&mut self, common: &ServiceSettings) -> bool {
         let Some(condition) = &mut self.condition else { return true };
         let (base, left) = (condition.base, condition.cpu_left());
@@ -220,7 +220,7 @@ impl World {
         self.reassess(cx, id);
     }
 
-    /// What holds of a replica has changed.
+    /// Updates a replica after its effects have changed.
     fn reassess(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
         let replica = &mut self.servers[id];
         let Some(condition) = &replica.condition else { return };
@@ -247,7 +247,7 @@ impl World {
         }
     }
 
-    /// A stopped program goes on with what it had in hand.
+    /// Resumes a paused process and its work in progress.
     fn thaw(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
         let condition = self.servers[id].condition.as_mut().expect("it stood still");
         let (since, at_work) = condition.stopped.take().expect("it stood still");
@@ -298,7 +298,7 @@ impl Servers {
         self.restrict_cpu(cx, id, left);
     }
 
-    /// A program is stopped with all its work.
+    /// Pauses a process and all its work.
     fn freeze(&mut self, now: Time, id: ReplicaId) {
         let replica = &mut self.replicas[id];
         let at_work = if replica.cgroup.is_none() { replica.working.value() } else { 0 };
@@ -307,7 +307,7 @@ impl Servers {
         self.work_on(now, id, 0, at_work);
     }
 
-    /// Workers with a core each stop, or go on.
+    /// Changes the number of busy cores from `from` to `to`, for a replica without a control group.
     fn work_on(&mut self, now: Time, id: ReplicaId, to: u64, from: u64) {
         let replica = &mut self.replicas[id];
         if replica.cgroup.is_none() {
@@ -317,7 +317,7 @@ impl Servers {
         }
     }
 
-    /// Whether a step has to wait, as its server stands or stood still; if so it comes later.
+    /// Postpones a step if its replica is or has been paused. Returns whether it did.
     #[cold]
     pub(crate) fn is_held_up(&mut self, cx: &mut Cx<'_, World>, id: TaskId, replica: ReplicaId, works: bool) -> bool {
         let Some(condition) = &mut self.replicas[replica].condition else { return false };
@@ -341,7 +341,7 @@ impl Servers {
         held_up
     }
 
-    /// Keeps what a task learns while its program stands still. False if it runs.
+    /// Defers a task's event until its paused process resumes. Returns false if the process is not paused.
     #[cold]
     pub(crate) fn keep_for_later(&mut self, of: ReplicaId, due: Due) -> bool {
         match &mut self.replicas[of].condition {

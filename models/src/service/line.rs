@@ -13,7 +13,7 @@ pub(crate) enum WaitQueue {
     Fifo(VecDeque<TaskId>),
     /// Last come, first served.
     Lifo(Vec<TaskId>),
-    /// Highest priority first, and first come among equals: a line for each priority that was ever there.
+    /// Highest priority first, with one FIFO queue for each priority seen so far.
     Priority(ByPriority),
 }
 
@@ -36,7 +36,7 @@ impl WaitQueue {
         }
     }
 
-    /// Who would be taken up next, of the least important.
+    /// The next task to be served or, with priorities, the oldest task of the lowest priority.
     pub(crate) fn next(&self) -> Option<TaskId> {
         match self {
             WaitQueue::Fifo(line) => line.front().copied(),
@@ -45,8 +45,8 @@ impl WaitQueue {
         }
     }
 
-    /// Takes out whoever has to go for a newcomer of this `priority`: the newest of the least important. None
-    /// where the newcomer is no more important than any.
+    /// Evicts the newest task of the lowest priority, to make room for one of this `priority`. Returns `None` if no
+    /// queued task has a lower priority.
     pub(crate) fn make_room(&mut self, priority: u8) -> Option<TaskId> {
         match self {
             WaitQueue::Fifo(_) | WaitQueue::Lifo(_) => None,
@@ -54,7 +54,7 @@ impl WaitQueue {
         }
     }
 
-    /// Which line somebody of this `priority` has stood in, where there are several, and whether nobody is left there.
+    /// The key of the sub-queue for this `priority` (0 if there is only one queue), and whether it is empty.
     pub(crate) fn behind(&self, priority: u8) -> (u8, bool) {
         match self {
             WaitQueue::Fifo(_) | WaitQueue::Lifo(_) => (0, self.is_empty()),

@@ -66,7 +66,7 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// Says what is wrong with the settings, if anything.
+    /// Returns an error if the settings are invalid.
     pub fn validate(&self) -> Result<(), SettingsError> {
         if self.limit.count() == 0 || self.base > self.limit {
             return Err(SettingsError::at(
@@ -79,7 +79,7 @@ impl Memory {
 
     forward_check!(pub fn check(&self));
 
-    /// What is in use while so many requests are held.
+    /// The memory in use while the replica holds this number of requests.
     pub(crate) fn used(&self, requests: u64) -> Bytes {
         Bytes::new(self.base.count().saturating_add(self.per_request.count().saturating_mul(requests)))
     }
@@ -88,7 +88,7 @@ impl Memory {
         (self.used(requests).count() + taken) as f64 / self.limit.count() as f64
     }
 
-    /// The most requests for which there is room, where others have taken so many bytes.
+    /// The maximum number of requests that fit in memory, if `taken` bytes are otherwise occupied.
     pub(crate) fn requests_max(&self, taken: u64) -> u32 {
         let room = self.limit.count().saturating_sub(self.base.count()).saturating_sub(taken);
         room.checked_div(self.per_request.count()).map_or(u32::MAX, |most| u32::try_from(most).unwrap_or(u32::MAX))
@@ -98,7 +98,7 @@ impl Memory {
 /// What all replicas of a service have in common.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ServiceSettings {
-    /// What chance and hashing balancers know it by: a hash of its name, say.
+    /// A stable ID, such as a hash of the name, that seeds random streams and hashing balancers.
     pub identity: u64,
     /// Requests a replica serves at once; `None` sets no limit.
     pub workers: Option<u32>,
@@ -108,15 +108,15 @@ pub struct ServiceSettings {
     pub discipline: Discipline,
     /// Added to the work of a request for each request already in service on the replica.
     pub contention: SimDuration,
-    /// Connections that a replica can have, of clients who stay and of requests that it holds; `None` sets no limit.
+    /// The connection limit per replica, which counts persistent connections and held requests. `None` sets no limit.
     pub connections: Option<u32>,
     /// The memory of each replica, if it is known.
     pub memory: Option<Memory>,
-    /// What the proxy in front of them does besides choosing one.
+    /// The settings of the proxy in front of the replicas, if there is one.
     pub proxy: Option<Proxy>,
-    /// What is turned away to have time for others.
+    /// The load shedding policy, if any.
     pub shedding: Option<Shedding>,
-    /// When those are told to come back for whom there was no room or no time.
+    /// The retry delay sent to callers that are rejected by a full queue or by load shedding.
     pub retry_after: Option<SimDuration>,
 }
 
@@ -126,27 +126,28 @@ impl ServiceSettings {
         self.proxy.is_some_and(|proxy| proxy.hold == Some(true))
     }
 
-    /// The most requests that a replica can hold, where others have taken so many bytes and so many clients are connected.
+    /// The maximum number of requests that a replica can hold, given `taken` bytes of other memory use and `connected`
+    /// connections.
     fn requests_max(&self, taken: u64, connected: u32) -> u32 {
         let by_memory = self.memory.map_or(u32::MAX, |memory| memory.requests_max(taken));
         self.connections.map_or(by_memory, |most| by_memory.min(most.saturating_sub(connected)))
     }
 }
 
-/// What one replica is like.
+/// The settings of one replica.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ReplicaSettings {
-    /// Where it runs.
+    /// The replica's location.
     pub place: Place,
-    /// How much work it does in a unit of time; 1 is normal.
+    /// The relative CPU speed, where 1 is normal.
     pub speed: f64,
-    /// The same of its GPUs, which do not slow down where it gets less of its cores.
+    /// The relative GPU speed, which a shortage of CPU does not affect.
     pub gpu_speed: f64,
-    /// The share of its answers that are errors.
+    /// The fraction of responses that are errors.
     pub error_rate: f64,
     /// Whether it refuses connections.
     pub down: bool,
-    /// What is peculiar about its version, if anything is.
+    /// The defects of the version that it runs, if any.
     pub defects: Option<DefectsId>,
 }
 
@@ -155,17 +156,17 @@ pub struct ReplicaSettings {
 pub(crate) struct Service {
     pub(crate) settings: ServiceSettings,
     pub(crate) cpu: CpuSettings,
-    /// One, unless something divides it: by shard, then by subset of versions.
+    /// The backend pools, ordered by shard and then by version subset. An undivided service has one.
     pub(crate) upstreams: Vec<Upstream>,
-    /// Whose data its replicas keep, if any: it divides them into shards.
+    /// The component whose data the replicas store, if any. It divides them into shards.
     pub(crate) data: Option<ComponentId>,
-    /// The regions that have a shard each, in their order, if that is how it does.
+    /// The region of each shard, if the data is sharded by region.
     pub(crate) regions: Vec<RegionId>,
-    /// What is known of its versions, where there are releases; they divide last.
+    /// The traffic split and metrics of its versions, if the service has releases.
     pub(crate) versions: Option<Box<Versions>>,
-    /// Those without a pod, which the next pods at their place take over.
+    /// The replicas without a pod, which new pods at the same location reuse.
     pub(crate) vacant: VecDeque<ReplicaId>,
-    /// How many identities were given away.
+    /// The number of replica identities assigned so far.
     pub(crate) identities: u64,
     /// How many replica sets run it.
     pub(crate) replica_sets: u32,
@@ -194,7 +195,7 @@ impl Service {
         }
     }
 
-    /// Divides each of its pools into so many, which are alike.
+    /// Splits each backend pool into `parts` identical ones.
     ///
     /// Panics if it has replicas.
     pub(crate) fn divide(&mut self, parts: u16) {
@@ -203,19 +204,19 @@ impl Service {
         self.upstreams = self.upstreams.iter().flat_map(|one| std::iter::repeat_n(one.clone(), parts)).collect();
     }
 
-    /// Whether something has to be asked which pool a call goes to.
+    /// Whether calls must be routed to a pool by version or shard.
     #[inline]
     pub(crate) fn is_routed(&self) -> bool {
         self.versions.is_some() || self.data.is_some()
     }
 
-    /// Whether each of its replicas takes only so many requests at once.
+    /// Whether a proxy limits the concurrent requests per replica (`maxconn`).
     #[inline]
     pub(crate) fn has_places(&self) -> bool {
         self.settings.proxy.is_some_and(|proxy| proxy.maxconn.is_some())
     }
 
-    /// Whether something waits for each attempt to end: a release that compares, or a proxy with a line.
+    /// Whether a release or a proxy must observe the end of each attempt.
     #[inline]
     pub(crate) fn watches_ends(&self) -> bool {
         self.versions.is_some() || self.settings.proxy.is_some()
@@ -232,8 +233,7 @@ impl Service {
         self.upstreams[usize::from(upstream)].replicas[backend.index()]
     }
 
-    /// The replica of an upstream to which its balancer sends a connection that stays.
-    /// That may have been decided before.
+    /// Selects the replica for a persistent connection: `decided` if it is given, or else the balancer's pick.
     pub(crate) fn place(
         &mut self,
         now: Time,
@@ -246,7 +246,7 @@ impl Service {
             None => pool.pick(now, choice),
             Some(backend) => pool.take(now, backend),
         }?;
-        // It is counted when it is there.
+        // Release the pick immediately. The connection is counted once it is established.
         pool.settle(now, picked, Settled { outcome: Outcome::Ok, latency: SimDuration::ZERO, from: choice.region });
         Some(self.replica(upstream, picked.backend))
     }
@@ -261,11 +261,11 @@ impl Service {
 #[derive(Clone)]
 pub(crate) struct Upstream {
     pub(crate) pool: Pool,
-    /// In the order of their backend ids.
+    /// The replicas, indexed by backend ID.
     pub(crate) replicas: Vec<ReplicaId>,
-    /// How many of them the balancer takes for ready.
+    /// The number of replicas that the balancer considers ready.
     pub(crate) ready_endpoints: u32,
-    /// Who waits for one of them, as they take only so many at once.
+    /// The attempts queued at the proxy until a replica is available.
     pub(crate) line: VecDeque<Queued>,
 }
 
@@ -275,7 +275,7 @@ impl Upstream {
     }
 }
 
-/// What a service's replicas do together, over time.
+/// Time-weighted gauges, summed over a service's replicas.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Levels {
     /// Requests in service.
@@ -298,28 +298,28 @@ pub(crate) struct Replica {
     /// The version that it runs.
     pub(crate) version: u8,
     pub(crate) settings: ReplicaSettings,
-    /// Requests that it serves at once; `u32::MAX` is any number.
+    /// The maximum number of requests served at once. `u32::MAX` means no limit.
     pub(crate) workers: u32,
     /// Requests that may wait for a worker.
     pub(crate) queue: u32,
     pub(crate) reachability: Reachability,
-    /// Whether its balancer takes it for ready.
+    /// Whether the balancer considers it ready.
     pub(crate) is_ready_endpoint: bool,
-    /// When the checks of a proxy will have found out how it is, if they do not know yet.
+    /// The pending event at which the proxy's health checks detect a change in its state.
     pub(crate) finds_out: Option<EventHandle>,
-    /// What injections do to it, if any does.
+    /// The effects of active faults, if any.
     pub(crate) condition: Option<Box<Condition>>,
     /// The pod that runs it, if a replica set does.
     pub(crate) pod: Option<PodId>,
-    /// The most requests it can hold: for more there is no memory, or no connection.
+    /// The maximum number of requests that it can hold within its memory and connection limits.
     pub(crate) held_max: u32,
-    /// Clients who stay connected to it.
+    /// The number of open connections that occupy a slot.
     pub(crate) connected: u32,
-    /// Bytes that its program has leaked.
+    /// The bytes that its process has leaked.
     pub(crate) leaked: u64,
     pub(crate) busy: u32,
     pub(crate) line: WaitQueue,
-    /// What it turns away though it could take it up: lines of their own are judged on their own.
+    /// The load shedding state of each priority's queue.
     shedders: BTreeMap<u8, Shedder>,
     /// Its control group. Without one, each worker has its own core.
     pub(crate) cgroup: Option<CgroupId>,
@@ -331,7 +331,7 @@ pub(crate) struct Replica {
     pub(crate) warming_since: Option<Time>,
     /// The whole cores in use.
     pub(crate) working: TimeWeighted,
-    /// The millionths of another core that are in use, and since when they are missing from `working`.
+    /// The time since which a fractional core has not been counted in `working`, and that fraction in millionths.
     part_core: (Time, u32),
     pub(crate) taken: u64,
     /// Attempts that reached its present pod.
@@ -386,7 +386,7 @@ impl Replica {
         }
     }
 
-    /// Becomes the replica of another pod; to be called when it holds nothing.
+    /// Resets the replica for a new pod. It must hold no requests.
     pub(crate) fn renew(&mut self, now: Time, common: &ServiceSettings, settings: ReplicaSettings) {
         assert!(self.held() == 0, "a replica with requests is in use");
         self.settings = settings;
@@ -396,19 +396,19 @@ impl Replica {
         self.refit(common);
     }
 
-    /// Serves so many requests at once from now on, and lets so many wait; what is there already stays.
+    /// Sets the worker and queue limits. Requests already held are kept.
     pub(crate) fn resize(&mut self, workers: Option<u32>, queue: u32) {
         self.workers = workers.unwrap_or(u32::MAX);
         self.queue = queue;
     }
 
-    /// Whether it could take one more up.
+    /// Whether a worker is free to start another request.
     #[inline(always)]
     pub(crate) fn has_free_worker(&self) -> bool {
         self.busy < self.workers
     }
 
-    /// How many requests may wait: where the program stands still, for free workers too, who cannot take them up.
+    /// The queue capacity. While the process is paused, it includes the idle workers, which cannot start requests.
     pub(crate) fn room(&self) -> usize {
         match self.is_paused() && self.workers == u32::MAX {
             true => usize::MAX,
@@ -417,7 +417,7 @@ impl Replica {
         }
     }
 
-    /// Finds out again for how many requests there is memory, besides what leaked and what others take.
+    /// Recomputes the request limit from leaked memory, memory taken by faults, and open connections.
     pub(crate) fn refit(&mut self, common: &ServiceSettings) {
         let taken = self.leaked.saturating_add(self.memory_taken());
         self.held_max = common.requests_max(taken, self.connected);
@@ -437,13 +437,13 @@ impl Replica {
             && !self.is_proxied
     }
 
-    /// Whether it turns away who has come out of the line just now, having waited so long.
+    /// Whether to shed a request that has just left the queue after `waited`.
     pub(crate) fn sheds(&mut self, now: Time, by: Shedding, waited: SimDuration, priority: u8) -> bool {
         let (line, is_last) = self.line.behind(priority);
         self.shedders.entry(line).or_insert_with(|| Shedder::new(by)).drops(now, waited, is_last)
     }
 
-    /// Whether one more can stay connected to it.
+    /// Whether the replica can accept another connection.
     pub(crate) fn has_room(&self) -> bool {
         self.reachability == Reachability::Listening && self.held() < self.held_max
     }

@@ -10,7 +10,7 @@ use crate::ids::ReplicaId;
 use crate::place::NodeId;
 use crate::world::World;
 
-/// More threads than this do not share the start-up of a process.
+/// The maximum number of threads that run a process's start-up.
 const STARTUP_THREADS_MAX: u32 = 1_024;
 
 /// What a pod's place and template contribute to its control group.
@@ -21,7 +21,7 @@ pub(crate) struct PodCpu {
     pub(crate) request: Cores,
     /// A CPU limit as a fraction of the replica's cores.
     pub(crate) share: Option<f64>,
-    /// A random number.
+    /// A random number that sets the phase of the control group's quota periods.
     pub(crate) phase: u64,
 }
 

@@ -27,7 +27,7 @@ impl Servers {
         self.services.push(service)
     }
 
-    /// Servers of a service turn away what this says from now on.
+    /// Replaces a service's load shedding policy, and resets the shedding state of its replicas.
     pub(crate) fn shed(&mut self, of: ServiceId, shedding: Option<Shedding>) {
         self.services[of].settings.shedding = shedding;
         let replicas: Vec<ReplicaId> = self.services[of].all_replicas().collect();
@@ -72,7 +72,7 @@ impl Servers {
         id
     }
 
-    /// A client stays connected to a replica: to its balancer that is a call which does not end.
+    /// Records a persistent connection to a replica, which its balancer counts as a call in flight.
     pub(crate) fn connect(&mut self, to: ReplicaId) {
         let (replica, service) = self.with_service(to);
         replica.connected += 1;
@@ -82,7 +82,7 @@ impl Servers {
         service.upstreams[usize::from(replica.upstream)].pool.hold(replica.backend);
     }
 
-    /// A connection to a replica is no more; a request may be in its place there.
+    /// Records a closed connection. `has_slot` is false if a request currently occupies its slot.
     pub(crate) fn disconnect(&mut self, from: ReplicaId, has_place: bool) {
         if has_place {
             self.count_connection(from, false);
@@ -91,19 +91,19 @@ impl Servers {
         service.upstreams[usize::from(replica.upstream)].pool.release(replica.backend, 1);
     }
 
-    /// A connection takes a place on a replica for itself, or no longer.
+    /// Adds or removes one connection in the count of a replica's occupied slots.
     pub(crate) fn count_connection(&mut self, at: ReplicaId, is_there: bool) {
         let (replica, service) = self.with_service(at);
         replica.connected = if is_there { replica.connected + 1 } else { replica.connected - 1 };
         replica.refit(&service.settings);
     }
 
-    /// How the proxy in front of a replica finds out whether it listens, if it does so itself.
+    /// The active health checks of the proxy in front of a replica, if it has any.
     pub(crate) fn checks_of(&self, id: ReplicaId) -> Option<Checks> {
         self.services[self.replicas[id].service].settings.proxy?.check
     }
 
-    /// Whether somebody waits in front of a replica and others like it.
+    /// Whether attempts are queued at the proxy for this replica's upstream.
     pub(crate) fn has_line(&self, id: ReplicaId) -> bool {
         let Replica { service, upstream, .. } = &self.replicas[id];
         !self.services[*service].upstreams[usize::from(*upstream)].line.is_empty()
@@ -115,7 +115,7 @@ impl Servers {
         &mut self.services[service].upstreams[usize::from(upstream)].pool
     }
 
-    /// Another balancer spreads the calls of a service from now on; each of its upstreams has one of its own.
+    /// Replaces a service's balancer, with a separate instance for each upstream.
     pub(crate) fn exchange_balancer(&mut self, now: Time, service: ServiceId, balancer: Box<dyn Balance>) {
         let balancer = crate::balance::cloneable(balancer);
         for upstream in &mut self.services[service].upstreams {
@@ -123,12 +123,12 @@ impl Servers {
         }
     }
 
-    /// What is known of the versions of a service with releases.
+    /// The version state of a service. Panics unless the service has releases.
     pub(crate) fn versions_of(&mut self, service: ServiceId) -> &mut Versions {
         self.services[service].versions.as_mut().expect("a service with releases has versions")
     }
 
-    /// A replica's pod is gone, and the next may take it over; says how many attempts had reached it.
+    /// Frees a replica for reuse after its pod is gone. Returns the number of attempts that reached that pod.
     pub(crate) fn vacate(&mut self, id: ReplicaId) -> u64 {
         self.detach_cpu(id);
         let (replica, service) = self.with_service(id);
@@ -138,7 +138,7 @@ impl Servers {
         std::mem::take(&mut replica.reached)
     }
 
-    /// Balancers are shown how much processor and memory each of their backends uses.
+    /// Reports each backend's CPU and memory utilisation to its balancer.
     pub(crate) fn read_signals(&mut self, now: Time, every: SimDuration) {
         let Servers { services, replicas, .. } = self;
         for service in services {

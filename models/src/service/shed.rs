@@ -38,7 +38,7 @@ fn interval() -> SimDuration {
 }
 
 impl Shedding {
-    /// Says what is wrong with the settings, if anything.
+    /// Returns an error if the settings are invalid.
     pub fn validate(&self) -> Result<(), SettingsError> {
         match *self {
             Shedding::Waited(span) => refuse!(span == SimDuration::ZERO, "", "must be longer than 0s"),
@@ -57,22 +57,22 @@ impl Shedding {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shedder {
     settings: Shedding,
-    /// Since an interval before this all have waited for too long.
+    /// The time at which the delay will have been above the target for a whole interval (`first_above_time`).
     above_until: Option<Time>,
-    /// Whether it drops now and then, when next, and how many it has.
+    /// Whether CoDel is in its dropping state, the time of the next drop, and the drop count.
     dropping: bool,
     next: Time,
     count: u32,
-    /// The count when it last began to.
+    /// The drop count when the dropping state was last entered.
     last_count: u32,
     before: Before,
 }
 
-/// What has become of the one before.
+/// What happened to the previous request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Before {
     Served,
-    /// It was the first that was dropped.
+    /// It was the first drop of a dropping state.
     First,
     Dropped,
 }
@@ -90,7 +90,7 @@ impl Shedder {
         }
     }
 
-    /// Whether a request is turned away that has waited so long, and behind which there are others or not.
+    /// Whether to shed a request that has queued for `waited`. `is_last` means that the queue is now empty.
     pub(crate) fn drops(&mut self, now: Time, waited: SimDuration, is_last: bool) -> bool {
         let (target, interval) = match self.settings {
             Shedding::Waited(span) => return waited > span,
@@ -104,7 +104,7 @@ impl Shedder {
         };
         let later = |from: Time, count: u32| from + interval.scale(1.0 / f64::from(count).sqrt());
         match std::mem::replace(&mut self.before, Before::Served) {
-            // Who comes next is served in any case.
+            // The request after the first drop is always served.
             Before::First => return false,
             Before::Dropped if is_late => self.next = later(self.next, self.count),
             Before::Dropped | Before::Served => {}
@@ -120,7 +120,7 @@ impl Shedder {
         }
         if is_late {
             self.dropping = true;
-            // Soon after the last time it begins about where it ended.
+            // Soon after the last dropping state, resume near its final drop rate.
             let made = self.count - self.last_count;
             self.count = if made > 1 && now.since(self.next) < interval * 16 { made } else { 1 };
             self.last_count = self.count;
@@ -135,7 +135,7 @@ impl Shedder {
 mod tests {
     use super::*;
 
-    /// Requests of 10 ms each come to one worker at twice its rate; how long do those wait that it serves?
+    /// The queueing delays of served requests, when requests of 10 ms arrive at twice the capacity of one worker.
     fn waits(shedding: Option<Shedding>) -> Vec<SimDuration> {
         let mut shedder = shedding.map(Shedder::new);
         let (mut now, mut waits, mut came) = (Time::ZERO, Vec::new(), 0);
@@ -189,7 +189,7 @@ mod tests {
             now >= self.first_above
         }
 
-        /// How many are dropped before one is served.
+        /// Returns the number of packets dropped before one is served.
         fn dequeue(&mut self, now: u64, line: &mut impl Iterator<Item = (u64, bool)>) -> Option<usize> {
             let mut dropped = 0;
             let mut late = self.late(now, line.next()?);

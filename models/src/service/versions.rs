@@ -11,39 +11,39 @@ use crate::delivery::rollout::canary::WEIGHT_MAX;
 use crate::delivery::rollout::{Observed, Traffic};
 use crate::outcome::Outcome;
 
-/// The part of a request's chance that decides about its version.
+/// The branch of a request's random stream that selects its version.
 const SPLIT: u64 = u64::MAX;
-/// What keeps the users of a comparison apart from other uses of their keys.
+/// The salt for hashing keys into an A/B test, which makes that independent of other uses of the keys.
 const USERS: u64 = 0x75_73_65_72;
 
-/// What a service with releases has besides.
+/// The traffic split and per-version metrics of a service with releases.
 #[derive(Clone)]
 pub(crate) struct Versions {
     /// The subset that the stable version is in.
     pub(crate) stable: u8,
     pub(crate) traffic: Traffic,
-    /// Whether what fails is to be told, and from which latency on an answer harms.
+    /// Whether failures are reported for the release, and the latency above which a response counts as harmful.
     pub(crate) watched: bool,
     pub(crate) slow: Option<SimDuration>,
-    /// By version.
+    /// The request metrics of each version.
     pub(crate) meters: Vec<Meter>,
     pub(crate) draws: SplitDraws,
 }
 
-/// What the requests of a version met.
+/// The request metrics of one version.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Meter {
-    /// Since its rollout last looked.
+    /// The requests since the rollout's last check.
     pub(crate) recent: Observed,
-    /// Since the last release began.
+    /// The requests since the latest release began.
     pub(crate) release: Observed,
-    /// Since the beginning.
+    /// The totals since the start of the run.
     pub(crate) requests: u64,
     pub(crate) errors: u64,
     pub(crate) wrong: u64,
 }
 
-/// How often the canary was drawn, and how often it should have been.
+/// The number of requests routed to the canary, with its expected value and variance.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SplitDraws {
     pub(crate) canary: u64,
@@ -63,7 +63,7 @@ impl Versions {
         }
     }
 
-    /// The subset that a call with this key and chance goes to; one that was divided before does not count again.
+    /// Selects the subset for a call. With `is_again`, the call was routed before and is not counted again.
     pub(crate) fn choose(&mut self, key: u64, seed: RequestRng, is_again: bool) -> u8 {
         let Traffic { canary, users, .. } = self.traffic;
         let takes_part = |share: u32| hash_words(&[key, USERS]) % 1_000_000 < u64::from(share);
@@ -80,12 +80,12 @@ impl Versions {
         if is_canary { 1 - self.stable } else { self.stable }
     }
 
-    /// The subset that copies go to, if there are any.
+    /// The subset that receives mirrored traffic, if mirroring is on.
     pub(crate) fn mirror(&self) -> Option<u8> {
         self.traffic.mirror.then_some(1 - self.stable)
     }
 
-    /// Counts an attempt that a version was sent and that has ended.
+    /// Records a completed attempt on a version.
     pub(crate) fn observe(&mut self, version: u8, is_retry: bool, outcome: Outcome, latency: SimDuration) {
         let meter = &mut self.meters[usize::from(version)];
         meter.recent.retries += u64::from(is_retry);

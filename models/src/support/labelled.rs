@@ -1,6 +1,6 @@
 //! A macro for enums whose variants have a label in results.
 
-/// Declares an enum with a list of all that it can be, and what each is called in results: itself, unless it says more.
+/// Declares an enum with a list of all its variants and a label for each, which defaults to the variant's name.
 macro_rules! labelled {
     ($(#[$about:meta])+ pub enum $name:ident { $($(#[$doc:meta])+ $entry:ident $(= $label:literal)?,)+ }) => {
         $(#[$about])+
@@ -10,7 +10,7 @@ macro_rules! labelled {
         }
 
         impl $name {
-            /// All of them, in the order of their declaration; `one as usize` is its index.
+            /// All variants in declaration order, so that `variant as usize` is the index.
             pub const ALL: [$name; [$($name::$entry),+].len()] = [$($name::$entry),+];
 
             /// The name in results.

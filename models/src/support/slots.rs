@@ -6,7 +6,7 @@
 use std::marker::PhantomData;
 use std::num::NonZeroU32;
 
-/// Names a thing in `Slots`; stale once it has been removed.
+/// The ID of a value in `Slots`. It becomes stale when the value is removed.
 pub struct SlotId<T> {
     index: u32,
     generation: u32,
@@ -24,7 +24,7 @@ impl<T> SlotId<T> {
         u64::from(self.index) << 32 | u64::from(self.generation)
     }
 
-    /// The id that this is the word of.
+    /// Unpacks an ID from the result of `word`.
     pub(crate) fn from_word(word: u64) -> SlotId<T> {
         SlotId { index: (word >> 32) as u32, generation: word as u32, of: PhantomData }
     }
@@ -150,24 +150,24 @@ impl<T, Tag> Slots<T, Tag> {
         self.free = id.index;
     }
 
-    /// The most that were ever alive at once: so many slots does a walk over all go through.
+    /// The number of slots, which is the peak number of live values. Iteration scans all of them.
     pub(crate) fn capacity(&self) -> usize {
         self.slots.len()
     }
 
-    /// The things alive, in no order that means anything.
+    /// The live values, in slot order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.slots.iter().filter(|slot| slot.generation % 2 == 1).map(|slot| &slot.thing)
     }
 
-    /// The ids of the things alive, in the order of their slots.
+    /// The IDs of the live values, in slot order.
     pub(crate) fn ids(&self) -> impl Iterator<Item = SlotId<Tag>> {
         let alive = self.slots.iter().enumerate().filter(|(_, slot)| slot.generation % 2 == 1);
         alive.map(|(index, slot)| SlotId { index: index as u32, generation: slot.generation, of: PhantomData })
     }
 }
 
-/// Panics if the thing was removed: for ids that their owner knows to be alive.
+/// Panics if the value was removed, so use it only for IDs that are known to be live.
 impl<T, Tag> std::ops::Index<SlotId<Tag>> for Slots<T, Tag> {
     type Output = T;
     #[inline(always)]
@@ -183,11 +183,11 @@ impl<T, Tag> std::ops::IndexMut<SlotId<Tag>> for Slots<T, Tag> {
     }
 }
 
-/// Names one of [`Lists`].
+/// The ID of a list in [`Lists`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ListId(NonZeroU32);
 
-/// Lists that few things need: those that are given back are used again, with their memory.
+/// A pool of lists that only a few objects need. Freed lists are reused with their allocations.
 #[derive(Clone, Debug)]
 pub(crate) struct Lists<T> {
     lists: Vec<Vec<T>>,
@@ -207,13 +207,13 @@ impl<T> Lists<T> {
         id.map_or(&[], |id| &self.lists[id.index()])
     }
 
-    /// Adds to the list at `id`, which begins with this if there was none.
+    /// Appends to the list at `id`, allocating a list first if `id` is `None`.
     pub(crate) fn push(&mut self, id: &mut Option<ListId>, thing: T) {
         let id = *id.get_or_insert_with(|| self.free.pop().unwrap_or_else(|| self.add()));
         self.lists[id.index()].push(thing);
     }
 
-    /// Takes the list back.
+    /// Clears the list and returns it to the pool.
     #[inline]
     pub(crate) fn remove(&mut self, id: Option<ListId>) {
         if let Some(id) = id {
@@ -231,7 +231,7 @@ impl<T> Lists<T> {
 
 impl ListId {
     fn index(self) -> usize {
-        // Counted from 1, so that no list at all takes no room of its own.
+        // IDs count from 1, so that `Option<ListId>` needs no extra space.
         self.0.get() as usize - 1
     }
 }

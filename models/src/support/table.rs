@@ -3,15 +3,15 @@
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut, Index, IndexMut};
 
-/// A number that names a thing in a [`Table`].
+/// The ID of an item in a [`Table`].
 pub(crate) trait Id: Copy {
-    /// The id of the thing at `index`.
+    /// The ID of the item at `index`.
     fn of(index: usize) -> Self;
-    /// Its index.
+    /// The index of the item in its table.
     fn index(self) -> usize;
 }
 
-/// Things of one kind, in the order of adding.
+/// Items of one type, in insertion order.
 #[derive(Clone, Debug)]
 pub(crate) struct Table<I, T> {
     things: Vec<T>,
@@ -25,14 +25,14 @@ impl<I, T> Default for Table<I, T> {
 }
 
 impl<I: Id, T> Table<I, T> {
-    /// Adds a thing and names it.
+    /// Appends an item and returns its ID.
     pub(crate) fn push(&mut self, thing: T) -> I {
         let id = self.next_id();
         self.things.push(thing);
         id
     }
 
-    /// What the next thing will be called.
+    /// The ID that the next item will get.
     pub(crate) fn next_id(&self) -> I {
         I::of(self.things.len())
     }
@@ -42,7 +42,7 @@ impl<I: Id, T> Table<I, T> {
         (0..self.things.len()).map(I::of)
     }
 
-    /// All things with their ids, in order.
+    /// All items with their IDs, in order.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (I, &T)> {
         self.things.iter().enumerate().map(|(index, thing)| (I::of(index), thing))
     }
@@ -98,7 +98,7 @@ impl<'a, I, T> IntoIterator for &'a mut Table<I, T> {
     }
 }
 
-/// Lets others find the things of an owner by their ids, but not add or remove any.
+/// Implements indexing by ID for a type that owns tables, without exposing insertion or removal.
 macro_rules! found_by_id {
     ($owner:ty { $($table:ident[$id:ty] => $thing:ty),+ $(,)? }) => {
         $(

@@ -36,13 +36,13 @@ pub struct Phase {
 }
 
 impl Bursty {
-    /// How often the rate is multiplied at most.
+    /// Returns the highest factor applied to the mean rate.
     pub fn factor_max(&self) -> f64 {
         let factors = self.phases.iter().map(|phase| phase.factor.fraction());
         factors.fold(0.0, f64::max) * self.scale()
     }
 
-    /// What makes the mean of all factors over time 1.
+    /// The multiplier that normalises the time average of the factors to 1.
     fn scale(&self) -> f64 {
         let nanos = |phase: &Phase| phase.mean.as_nanos() as f64;
         let total: f64 = self.phases.iter().map(nanos).sum();
@@ -55,7 +55,7 @@ impl Bursty {
 #[derive(Clone, Copy)]
 struct Level {
     factor: f64,
-    /// Nanoseconds.
+    /// The mean duration in nanoseconds.
     mean: f64,
 }
 
@@ -68,7 +68,7 @@ struct Running {
 }
 
 impl Running {
-    /// The first phase: each is found with the share of time that it takes.
+    /// Picks the initial phase, with probability proportional to its mean duration.
     fn begin(&self, rng: &mut Rng) -> usize {
         let total: f64 = self.levels.iter().map(|level| level.mean).sum();
         let mut rest = rng.unit() * total;
@@ -99,7 +99,7 @@ impl Arrive for Running {
             if arrival.is_some() || self.clock.is_spent() {
                 return arrival;
             }
-            // What was left of the draw may be forgotten: the exponential has no memory.
+            // The rest of the draw can be discarded, because the exponential distribution is memoryless.
             self.enter((phase + 1) % self.levels.len(), self.clock.halt(), rng);
         }
     }

@@ -36,7 +36,7 @@ fn half_a_minute() -> SimDuration {
 }
 
 impl Clients {
-    /// What is told of them, by its place here.
+    /// The metrics of persistent clients, which facts refer to by index.
     pub const READINGS: [Reading; 4] = [
         Reading { name: "connected", kind: Kind::Level("clients"), better: Better::Higher },
         Reading { name: "fullest", kind: Kind::Level("clients"), better: Better::Neither },
@@ -44,12 +44,12 @@ impl Clients {
         Reading { name: "away", kind: Kind::Span, better: Better::Lower },
     ];
 
-    /// Changes worth trying.
+    /// Returns the candidate changes for `gameday advise`.
     pub fn levers(&self) -> Vec<CandidateChange> {
         vec![CandidateChange::new("wait", r#"Uniform(low: "0s", high: "1min")"#, "spread reconnections over 1min")]
     }
 
-    /// Says what is wrong with the settings, if anything.
+    /// Returns an error if the settings are invalid.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.count == 0, "count", "must be at least 1");
         self.wait.validate().map_err(|error| error.under("wait"))

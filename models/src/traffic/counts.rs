@@ -23,7 +23,7 @@ use super::traces::CountTrace;
 use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;
 
-/// A float counts no further.
+/// The limit up to which an `f64` represents every integer exactly.
 const REQUESTS_MAX: f64 = (1_u64 << 53) as f64;
 
 /// Arrivals generated from recorded request counts per interval.
@@ -78,7 +78,7 @@ impl Density {
         Density { halves: [slope(left, middle), slope(middle, right)], half_length: half }
     }
 
-    /// The position in the interval that a share of its arrivals precedes.
+    /// The inverse cumulative density: the offset in the interval before which the fraction `share` of arrivals lies.
     fn position(&self, share: f64) -> f64 {
         let [first, second] = &self.halves;
         if share < first.area { first.position(share) } else { self.half_length + second.position(share - first.area) }
@@ -113,7 +113,7 @@ impl Running {
         Running { trace, scale, from, next, total, begin: 0, density, remaining: 0, beyond: 1.0, last: 0 }
     }
 
-    /// The number of arrivals that the recorded total comes to.
+    /// Scales a recorded total to a number of arrivals, rounded to the nearest.
     fn scaled(&self, total: u64) -> u64 {
         (total as f64 * self.scale + 0.5) as u64
     }
@@ -132,7 +132,7 @@ impl Running {
                 continue;
             }
             let present = self.next - 1;
-            // At its ends the recording is taken to go on level.
+            // The rate is assumed to be constant beyond both ends of the recording.
             let before = present.checked_sub(1).map_or(count, |index| counts[index]);
             let after = counts.get(self.next).copied().unwrap_or(count);
             let length = self.trace.interval.as_nanos();
@@ -197,7 +197,6 @@ impl Settings for Counts {
 
     forward_check!(fn check(&self, surroundings: &BuildContext));
 
-    /// Panics if the file has not been read, see [`Arrivals::validate`](super::Arrivals::validate).
     fn have_own_times(&self) -> bool {
         true
     }

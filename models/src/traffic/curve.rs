@@ -19,7 +19,7 @@ pub(super) struct Curve {
     pub(super) terms: Vec<Term>,
 }
 
-/// One product: a rate a second times dimensionless factors.
+/// One product: a rate per second times dimensionless factors.
 #[derive(Clone, Debug)]
 pub(super) struct Term {
     pub(super) per_second: f64,
@@ -29,7 +29,7 @@ pub(super) struct Term {
 /// A dimensionless function of time.
 #[derive(Clone, Debug)]
 pub(super) enum Factor {
-    /// Straight lines between knots in rising order; level before the first and after the last.
+    /// Linear interpolation between knots in time order, and constant before the first and after the last.
     Line(Vec<Knot>),
     /// `1 + amplitude * cos` with its peak at `peak_at` and every `period` (in ns) before and after.
     Wave { amplitude: f64, period: u64, peak_at: u64 },
@@ -57,7 +57,7 @@ impl Factor {
             Factor::Wave { amplitude, period, peak_at } => {
                 let phase = wave_phase(now, *period, *peak_at) as f64 / *period as f64;
                 let value = 1.0 + amplitude * libm::cos(std::f64::consts::TAU * phase);
-                // An amplitude of 1 rounds to a hair below zero in the trough.
+                // With an amplitude of 1, rounding can give a slightly negative value in the trough.
                 Limits { before: value.max(0.0), after: value.max(0.0) }
             }
         }
@@ -70,7 +70,7 @@ impl Factor {
         }
     }
 
-    /// The end of the straight piece that `now` begins; `fine` cuts slopes into chords as well.
+    /// The end of the linear segment that starts at `now`. `fine` also divides slopes into chords.
     fn piece_end(&self, now: u64, fine: bool) -> u64 {
         match self {
             Factor::Line(knots) => {
@@ -91,7 +91,7 @@ impl Factor {
         }
     }
 
-    /// If the factor is zero at `now` and stays so for a while: until when.
+    /// The time until which the factor stays zero, if it is zero from `now` on.
     fn zero_until(&self, now: u64) -> Option<u64> {
         let Factor::Line(knots) = self else { return None };
         let end = knots.get(knots.partition_point(|knot| knot.at <= now));
@@ -126,7 +126,7 @@ fn wave_phase(now: u64, period: u64, peak_at: u64) -> u64 {
 fn next_chord(offset: u64, length: u64) -> u64 {
     let length = u128::from(length);
     let index = u128::from(offset) * CHORDS / length + 1;
-    // At most `length` rounded up to a chord: it fits.
+    // The result is at most `length` rounded up to a chord, so it fits in a `u64`.
     (index * length).div_ceil(CHORDS) as u64
 }
 
@@ -140,7 +140,7 @@ impl Term {
     }
 
     fn piece_end(&self, now: u64) -> u64 {
-        // While one factor is zero the others do not matter: no need to follow a wave through the night.
+        // While one factor is zero, the product is too, so skip the segments of the others.
         if let Some(until) = self.factors.iter().filter_map(|factor| factor.zero_until(now)).max() {
             return until;
         }
@@ -150,7 +150,7 @@ impl Term {
 }
 
 impl Curve {
-    /// The rate a second from `now` on.
+    /// The rate per second just after `now`.
     pub(super) fn rate_at(&self, now: Time) -> f64 {
         self.at(now.as_nanos()).after
     }
@@ -166,17 +166,17 @@ impl Curve {
         self.terms.iter().map(|term| term.piece_end(now)).min().unwrap_or(u64::MAX)
     }
 
-    /// The straight piece that begins at `begin` and ends at the next bend, or at `limit` before it.
+    /// The linear segment from `begin` to the next bend, or to `limit` if that is earlier.
     fn piece(&self, begin: u64, limit: u64) -> Piece {
         let bend = self.piece_end(begin);
         let end = bend.min(limit);
         let rate = self.at(begin).after * 1e-9;
-        // Beyond the last bend the curve is level, whatever the last instant of time rounds to.
+        // After the last bend the rate is constant, so do not evaluate it at the end of time.
         let rate_end = if bend == u64::MAX { rate } else { self.at(end).before * 1e-9 };
         Piece { begin, end, slope: Slope::new((end - begin) as f64, rate, rate_end) }
     }
 
-    /// A rate a second that it never exceeds.
+    /// An upper bound on the rate per second.
     pub(super) fn max(&self) -> f64 {
         let max = |term: &Term| term.factors.iter().fold(term.per_second, |product, factor| product * factor.max());
         self.terms.iter().map(max).sum()
@@ -195,16 +195,16 @@ impl Curve {
     }
 }
 
-/// A rate that changes linearly over a stretch of time.
+/// A rate that changes linearly over an interval.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Slope {
     pub(super) rate: f64,
     pub(super) slope: f64,
-    /// `1 / slope`, or `1 / rate` where the rate is level: a product is cheaper than a quotient.
+    /// `1 / slope`, or `1 / rate` if the rate is constant. Multiplying is cheaper than dividing.
     inverse: f64,
     /// The rate changes so little that differences of rates would lose digits.
     gentle: bool,
-    /// The whole area under the stretch.
+    /// The integral of the rate over the interval.
     pub(super) area: f64,
 }
 
@@ -218,19 +218,19 @@ impl Slope {
         Slope { rate, slope, inverse, gentle, area: (rate + rate_end) * 0.5 * length }
     }
 
-    /// How far into the stretch the area under it has grown to `area`, which is at most [`Slope::area`].
+    /// The offset at which the integral of the rate reaches `area`, which is at most [`Slope::area`].
     #[inline]
     pub(super) fn position(&self, area: f64) -> f64 {
         if self.slope == 0.0 {
             return area * self.inverse;
         }
-        // The root of rate * x + slope * x^2 / 2 = area, with two ways to write it.
+        // Solve rate * x + slope * x^2 / 2 = area, in the numerically stable form if the slope is gentle.
         let rate_there = (self.rate * self.rate + 2.0 * self.slope * area).max(0.0).sqrt();
         if self.gentle { 2.0 * area / (self.rate + rate_there) } else { (rate_there - self.rate) * self.inverse }
     }
 }
 
-/// A straight piece of a curve, in nanoseconds and arrivals a nanosecond.
+/// A linear segment of a curve, in nanoseconds and arrivals per nanosecond.
 #[derive(Clone, Copy, Debug)]
 struct Piece {
     begin: u64,
@@ -238,12 +238,12 @@ struct Piece {
     slope: Slope,
 }
 
-/// Runs along a curve and stops wherever the area has grown by what is asked for.
+/// Converts expected numbers of arrivals into times, by integrating along a rate curve.
 #[derive(Clone, Debug)]
 pub(super) struct Clock {
     curve: Curve,
     piece: Piece,
-    /// Area between the piece's begin and the clock's hand.
+    /// The integral of the rate from the start of the segment to the clock's position.
     area: f64,
     last: u64,
     halt: u64,
@@ -251,15 +251,15 @@ pub(super) struct Clock {
 }
 
 impl Clock {
-    /// A clock at the beginning of time. It runs until `end`, or until a bend after it: to follow many bends
-    /// at a low rate for ever would take as long.
+    /// Creates a clock at time zero. It stops at the first bend at or after `end`, because otherwise a periodic curve
+    /// with a very low rate could be followed almost forever.
     pub(super) fn new(curve: Curve, end: Time) -> Clock {
         let piece = curve.piece(0, u64::MAX);
         Clock { curve, piece, area: 0.0, last: 0, halt: u64::MAX, end: end.as_nanos() }
     }
 
-    /// Moves on until `area` more arrivals are expected, and says when that is; `None` if the clock
-    /// reaches its halt, or its end, before that. Never goes back.
+    /// Advances until `area` more arrivals are expected, and returns that time, which never decreases. Returns `None`
+    /// if the clock reaches its halt or its end first.
     #[inline(always)]
     pub(super) fn advance(&mut self, area: f64) -> Option<Time> {
         self.area += area;
@@ -272,7 +272,7 @@ impl Clock {
         Some(Time::from_nanos(self.last))
     }
 
-    /// Moves on to the piece that holds the area. `None` if the halt or the end comes first.
+    /// Advances to the segment in which the area is reached. Returns `None` if the halt or the end comes first.
     #[cold]
     fn find_piece(&mut self) -> Option<()> {
         while self.area >= self.piece.slope.area {

@@ -9,7 +9,7 @@ use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, forward_check};
 use super::{Arrive, BuildContext, Settings};
 use crate::support::refuse::refuse;
 
-/// Backstops against typing errors.
+/// Generous upper limits, to catch typing errors.
 const COUNT_MAX: u32 = 10_000_000;
 const TIMES_MAX: u64 = 1_000_000;
 
@@ -63,10 +63,10 @@ impl Settings for Herd {
 #[derive(Clone)]
 struct Running {
     herd: Herd,
-    /// When the next come.
+    /// The time of the next burst.
     next: Option<Time>,
     end: Time,
-    /// Those of this time, last first.
+    /// The remaining arrivals of the current burst, in reverse order.
     coming: Vec<Time>,
 }
 
@@ -76,7 +76,7 @@ impl Arrive for Running {
             let Herd { count, within, every, .. } = self.herd;
             let begin = self.next.filter(|next| *next < self.end)?;
             self.next = every.map(|every| begin + every);
-            // Just after, so that who comes when a measurement begins is measured.
+            // Start 1 ns late, so that a burst at the start of a measurement is included in it.
             let begin = begin + SimDuration::from_nanos(1);
             self.coming.extend((0..count).map(|_| begin + within.scale(rng.unit())));
             self.coming.sort_unstable_by(|one, other| other.cmp(one));

@@ -123,7 +123,7 @@ strategies! {
     }
 }
 
-/// Poisson, as independent users are.
+/// The default is Poisson arrivals, which model independent users.
 impl Default for Arrivals {
     fn default() -> Arrivals {
         Arrivals::Poisson(Poisson::default())
@@ -131,7 +131,7 @@ impl Default for Arrivals {
 }
 
 impl Arrivals {
-    /// Says what is wrong with the settings in these surroundings, if anything: "rate: complaint" of the workload's.
+    /// Validates the settings together with the workload's rate, whose errors are reported under the field `rate`.
     pub fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
         match (self.have_own_times(), &surroundings.profile) {
             (true, None) => {}
@@ -165,7 +165,7 @@ pub struct Users {
 }
 
 impl Users {
-    /// Says what is wrong with the settings, if anything.
+    /// Returns an error if the settings are invalid.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(self.count == 0, "count", "must be at least 1");
         self.think.validate().map_err(|error| error.under("think"))
@@ -189,7 +189,7 @@ pub struct Visit {
 }
 
 impl Visit {
-    /// Says what is wrong with the settings, if anything.
+    /// Returns an error if the settings are invalid.
     pub fn validate(&self) -> Result<(), SettingsError> {
         refuse!(
             !(1.0..=1e6).contains(&self.requests),

@@ -35,7 +35,7 @@ pub(super) struct ClientRoute {
 pub(super) struct Server {
     pub(super) settings: ServerConnections,
     pub(super) draws: RequestRng,
-    /// Since the latest sample.
+    /// The statistics since the latest sample.
     pub(super) stats: ConnectionStats,
 }
 

@@ -15,7 +15,7 @@ const KIND: u32 = 3 * FIELD_BITS;
 /// Set in every cause, so that an `Option` of it takes no more space.
 const PRESENT: NonZeroU64 = NonZeroU64::new(1 << 63).unwrap();
 
-/// Sorts as the [`DegradationCause`] that it stands for.
+/// A packed cause, which sorts in the same order as the [`DegradationCause`] that it encodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::requests) struct Cause(NonZeroU64);
 

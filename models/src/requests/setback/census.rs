@@ -15,41 +15,42 @@ use crate::place::RegionId;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Fact, World};
 
-/// A look goes through at most so many slots, and so many more for each request since the last: it never costs much beside them.
+/// The maximum number of slots that a sample scans: a base, plus an allowance per request since the last sample. This
+/// keeps sampling cheap compared with the requests themselves.
 const SLOTS: (u64, u64) = (1_024, 4);
 
-/// What there is only so much of.
+/// A limited resource that a request holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Held {
-    /// A worker or the processor of a server that has none to spare, or a place inside a component.
+    /// A worker or the CPU of a saturated replica, or a slot in a component.
     Place(Part),
-    /// A place among the calls of a site that are under way.
+    /// A concurrency slot at a call site.
     Call(SiteId),
-    /// The patience of a site's breakers: these attempts have failed since the last look.
+    /// The failure allowance of a site's circuit breakers, used by attempts that failed since the last sample.
     Failure(SiteId),
 }
 
-/// Somebody who holds something.
+/// A request that holds a limited resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Holder {
-    /// What.
+    /// The resource that is held.
     pub held: Held,
-    /// What keeps it, other than its own work.
+    /// The cause that delays the request, other than its own work.
     pub kept_by: Option<DegradationCause>,
-    /// For whose customers.
+    /// The workload that the request belongs to.
     pub workload: Option<WorkloadId>,
-    /// Whether its caller has given up, or one further up.
+    /// Whether the work is wasted, because a caller upstream has given up.
     pub is_in_vain: bool,
 }
 
-/// The servers of a service in front of which requests wait.
+/// The replicas of a service that have queued requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lines {
-    /// How many they are, without those whose line is less than a tenth of the longest.
+    /// The number of replicas whose queue is longer than a tenth of the longest.
     pub servers: u32,
-    /// The region that all of them are in.
+    /// The region of these replicas, if they are all in the same one.
     pub region: Option<RegionId>,
-    /// The shard that all of them keep.
+    /// The shard of these replicas, if they all serve the same one.
     pub shard: Option<u16>,
 }
 
@@ -131,7 +132,7 @@ impl World {
         std::iter::successors(Some(id), |id| self.requests.caller(*id)).any(|id| !self.requests.is_awaited(id))
     }
 
-    /// What keeps a task that waits for no call.
+    /// The cause that delays a task which is not waiting for a call.
     fn kept_by(&self, id: TaskId) -> Option<DegradationCause> {
         let of = self.requests.tasks[id].replica;
         let replica = &self.servers[of];

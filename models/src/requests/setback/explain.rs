@@ -11,7 +11,7 @@ use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Fact, World};
 
-/// A delay explains a call that took up to this many times as long.
+/// A delay counts as a call's cause only if the call's latency is at most this many times the delay.
 const EXPLAINS: u64 = 5;
 
 impl Requests {
@@ -49,7 +49,8 @@ impl Requests {
         (lost >= now.since(call.began) / EXPLAINS).then_some(cause)
     }
 
-    /// The work that makes up most of a call which no delay explains: that of one of its calls, or else its own.
+    /// For a call without a significant delay, the work that took most of its time: a downstream call's, or else its
+    /// own.
     #[inline(always)]
     fn main_work(&self, now: Time, id: CallId, call: &CallRecord) -> Cause {
         let longest = if call.has_trail { self.trails[id.index()].longest } else { None };

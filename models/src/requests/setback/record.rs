@@ -10,14 +10,14 @@ use crate::requests::Requests;
 use crate::requests::call::CallRecord;
 use crate::world::World;
 
-/// What a task meets on its replica.
+/// A delay or failure of a task on its replica.
 #[derive(Clone, Copy)]
 pub(in crate::requests) enum WaitOrFailure {
-    /// It loses this much time.
+    /// The task is delayed by this duration.
     Delay(Kind, SimDuration),
-    /// It loses the time from then until it continues.
+    /// The task waits from this time until it continues.
     Wait(Kind, Time),
-    /// It fails.
+    /// The task fails.
     Failure(Kind),
 }
 
@@ -75,7 +75,7 @@ impl Requests {
         }
     }
 
-    /// Records that a call waits from now until it [continues](Requests::note_going_on).
+    /// Records that a call waits from now until it [continues](Requests::note_resumed).
     #[cold]
     pub(in crate::requests) fn note_wait(&mut self, now: Time, id: CallId, kind: Kind) {
         self.trail_mut(id).waiting = Some((now, self.at_callee(&self.calls[id], kind).into()));
@@ -137,7 +137,7 @@ impl Requests {
 }
 
 impl World {
-    /// Records what a task meets: at the component that it is entering, or else on its replica.
+    /// Records a task's delay or failure at `component`, or else on its replica.
     #[inline(never)]
     pub(in crate::requests) fn note(&mut self, id: TaskId, meets: WaitOrFailure, component: Option<ComponentId>) {
         let Some(task) = self.requests.tasks.get(id) else { return };
@@ -187,7 +187,7 @@ impl World {
         }
     }
 
-    /// Records the travel time of a message. More than a whole round trip is more than jitter.
+    /// Records a network delay if a message takes longer than a whole round trip, which jitter would not explain.
     #[inline]
     pub(crate) fn note_transit(&mut self, id: CallId, route: Route, delay: SimDuration) {
         let usual = self.network.round_trip(route);

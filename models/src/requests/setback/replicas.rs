@@ -1,7 +1,7 @@
 //! Records why replicas do not serve, as `kubectl get pods` and a proxy's admin page would show it.
 //!
-//! The states are read with the census, and then at every sample until all replicas serve again. Only changes are kept.
-//! A state that starts and ends between two samples is missed.
+//! The states are read when resource holders are sampled, and then at every sample until all replicas serve again. Only
+//! changes are kept. A state that starts and ends between two samples is missed.
 
 use sim_core::{Bytes, Time};
 

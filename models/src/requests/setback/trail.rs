@@ -1,15 +1,15 @@
-//! The delays and failures that one call has met.
+//! The record of one call's delays and failures.
 
 use sim_core::{SimDuration, Time};
 
 use super::Cause;
 use crate::ids::CallId;
 
-/// Time that was lost, and its cause. The longer delay is the greater.
+/// A delay and its cause, ordered by duration.
 pub(super) type Delay = (SimDuration, Cause);
 
-/// The four causes that have cost the most time, without gaps. A fifth replaces the least of them only if it costs more
-/// at once.
+/// The four causes with the largest total delay, filled from the front. A fifth cause replaces the smallest only if a
+/// single delay exceeds that total.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Lost([Option<Delay>; 4]);
 
@@ -49,17 +49,17 @@ impl Lost {
     }
 }
 
-/// What a call has met so far. Apart from `first`, it describes the current attempt.
+/// The delays and failures of a call so far. Apart from `first`, the fields describe the current attempt.
 ///
 /// The fields are ordered so that most calls touch only the first two cache lines.
 #[derive(Clone, Debug)]
 #[repr(C, align(64))]
 pub(in crate::requests) struct Trail {
-    /// What it waits for, and since when.
+    /// The start and cause of the current wait.
     pub(super) waiting: Option<(Time, Cause)>,
-    /// The largest delay of the call that ended last in its current step: the one that the step has waited for.
+    /// The largest delay of the downstream call that ended last in the current step, which is on the critical path.
     pub(super) heard: Option<Delay>,
-    /// The longest of all its calls that had no delay.
+    /// The longest downstream call that had no significant delay.
     pub(super) longest: Option<Delay>,
     /// The number of calls of its current step, and the first of them.
     call_count: usize,

@@ -72,7 +72,7 @@ impl World {
         call
     }
 
-    /// The first upstream of the shard that a call asks which is one of several: as many are before it as shards.
+    /// For the nth call of a fan-out to all shards, the first upstream of the nth shard.
     #[cold]
     fn shard(&self, task: &TaskRecord, site: SiteId, number: u64, service: ServiceId) -> u16 {
         let ops = &self.requests.plan.ops[..=task.at as usize];
@@ -133,9 +133,9 @@ impl World {
         }
     }
 
-    /// A call that a task made has ended; the task goes on if it has enough answers.
+    /// Handles the end of a downstream call, and continues the task if it has enough responses.
     ///
-    /// Calls whose answers are no longer needed run on by themselves, as they do without cancellation.
+    /// Calls whose responses are no longer needed are not cancelled, and run to completion.
     #[inline(never)]
     pub(crate) fn joined(
         &mut self,
@@ -169,7 +169,7 @@ impl World {
                 task.hearing.pending = 0;
                 task.hearing.fallen += 1;
                 match outcome {
-                    // Nobody else would answer a request that is wrong.
+                    // An invalid request would fail on every fallback too.
                     Outcome::Invalid => self.finish_task(cx, id, Outcome::Invalid),
                     _ => self.call_next(cx, id),
                 }

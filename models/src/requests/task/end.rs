@@ -14,7 +14,7 @@ use crate::requests::setback::Kind;
 use crate::world::{Event, Transit, World};
 
 impl World {
-    /// A task that needs more memory than there is: its server dies, and with it what it holds.
+    /// Crashes a replica that has no memory for this task, which also ends all its other tasks.
     pub(super) fn run_out_of_memory(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let of = self.requests.tasks[id].replica;
         self.answer(cx, id, Outcome::Reset);
@@ -24,19 +24,18 @@ impl World {
                 self.tell_components(cx, of, ProcessEvent::Ended);
                 self.drop_tasks(cx, of, Some(Outcome::Reset));
                 self.cut_clients(cx, of, false);
-                // It is there again at once.
+                // A replica without a pod restarts immediately.
                 self.tell_components(cx, of, ProcessEvent::Listens);
             }
         }
     }
 
-    /// Everything that a replica has in hand ends, as its server does: with this answer, or with none
-    /// if the machine is dead.
+    /// Ends all tasks of a replica whose process has exited: with `outcome`, or without a response if its node is down.
     pub(crate) fn drop_tasks(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId, outcome: Option<Outcome>) {
         self.servers.stop_jobs(cx, of);
         let (replica, service) = self.servers.with_service(of);
         let (busy, waiting) = (replica.busy, replica.line.len());
-        // A program that stands still has a line, and perhaps nothing in service.
+        // A paused process can have queued tasks even if none is in service.
         if busy == 0 && waiting == 0 {
             return;
         }
@@ -78,7 +77,7 @@ impl World {
         }
     }
 
-    /// A task's machine is dead: its caller hears nothing until the transport gives up.
+    /// Drops a task whose node is down. Its caller gets no response until the transport times out.
     pub(super) fn lose(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         self.abandon_components(cx, id);
         self.leave_place(id);
@@ -92,7 +91,7 @@ impl World {
         }
     }
 
-    /// A task's answer sets out for its caller, if the caller still waits for it.
+    /// Removes a task and sends its response, if the caller is still waiting for it.
     pub(super) fn answer(&mut self, cx: &mut Cx<'_, World>, id: TaskId, outcome: Outcome) {
         if outcome.is_failure() {
             self.note_answer(id, outcome);

@@ -10,40 +10,40 @@ use crate::ids::SiteId;
 use crate::outcome::Outcome;
 use crate::requests::plan::Wanted;
 
-/// Keeps what an answer is taken for apart from all else that follows from a request.
+/// Separates the random stream that judges responses from the request's other streams.
 const DOUBT: u64 = 1 << 39;
 
-/// What a task has of its present calls.
+/// The state of the downstream calls of a task's current step.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct JoinState {
-    /// Calls under way, and how many of them must still succeed.
+    /// The calls in flight, and how many of them must still succeed.
     pub(super) pending: u16,
     pub(super) needed: u16,
-    /// How many of those that it calls one after the other have had their turn.
+    /// The number of calls already tried, in a step that makes them one at a time.
     pub(super) fallen: u16,
-    /// By how much the right answer is ahead; below zero for a wrong one.
+    /// The weighted vote margin of the correct response. Negative if the wrong one is ahead.
     lead: i32,
 }
 
-/// Whether that will do.
+/// Whether the responses so far satisfy the step.
 pub(super) enum Heard {
-    /// It has what it wanted.
+    /// The step has succeeded.
     Enough,
-    /// Not yet.
+    /// The step must wait for more responses.
     TooLittle,
-    /// It has nothing that would do, and nothing more will come of those that are under way.
+    /// The calls in flight can no longer satisfy the step.
     Nothing,
 }
 
 impl JoinState {
-    /// So many calls are made at once, of which so many must succeed.
+    /// The state for `pending` parallel calls, of which `needed` must succeed.
     pub(super) fn of(pending: u16, needed: u16) -> JoinState {
         JoinState { pending, needed, ..JoinState::default() }
     }
 }
 
 impl TaskRecord {
-    /// One of its calls has ended.
+    /// Records the outcome of a downstream call.
     #[inline]
     pub(super) fn hear(
         &mut self,
@@ -100,13 +100,13 @@ impl TaskRecord {
         Heard::Enough
     }
 
-    /// Who is asked one after the other has answered or failed; an answer is doubted so often.
+    /// Judges the outcome of one call in a cascade. A response is rejected with probability `doubted`.
     fn judge(&mut self, call: u32, is_last: bool, doubted: f64, outcome: Outcome) -> Heard {
         if outcome.is_ok() {
             self.hearing.lead = if outcome == Outcome::Wrong { -1 } else { 1 };
         }
         let is_doubted = !outcome.is_ok() || self.doubt(call).chance(doubted);
-        // Where nobody else answers, one that was doubted is better than none.
+        // If the last call fails, an earlier rejected response is better than none.
         if is_doubted && !is_last || self.hearing.lead == 0 {
             return Heard::Nothing;
         }
@@ -118,7 +118,7 @@ impl TaskRecord {
         Heard::Enough
     }
 
-    /// The chance that decides what an answer is taken for, by which of its endpoint's calls has brought it.
+    /// The random stream that judges the response to the endpoint's call with this number.
     fn doubt(&self, call: u32) -> RequestRng {
         self.seed.branch(DOUBT | u64::from(call))
     }

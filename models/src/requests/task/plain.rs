@@ -19,11 +19,11 @@ use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
 
 /// What is left to do for a task that has reached its replica.
 enum Start {
-    /// It needs the general path.
+    /// The task needs the general path.
     General,
-    /// Nothing: it works on a core of its own.
+    /// The task is already running on its worker's own core.
     Working,
-    /// It has a worker, and this work is to run in a control group.
+    /// The task has a worker, and this work must be started in its control group.
     Thread(CgroupId, SimDuration),
 }
 

@@ -12,7 +12,7 @@ use crate::world::{Event, World};
 
 impl World {
     /// Runs a task's steps until one takes time.
-    // The steps are functions of their own. In one loop, the set-up of all of them would be paid for each.
+    // Each step is a separate function. Inlined into one loop, every step would pay for the set-up of all of them.
     #[inline(never)]
     pub(crate) fn run(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         self.requests.note_running(cx.now, id);
@@ -53,7 +53,7 @@ impl World {
     /// Continues a task whose own work or sleep has ended.
     #[inline(always)]
     pub(crate) fn step(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
-        // It may have ended with its replica.
+        // The task may have ended when its replica exited.
         let Some(task) = self.requests.tasks.get(id) else { return };
         if !(task.working && self.fast_path && self.finish_fast_path(cx, id, true)) {
             self.step_general(cx, id);
@@ -129,7 +129,7 @@ impl World {
                 f64::from(self.requests.tokens(customer, request).0)
             }
         };
-        // Rounding may leave the last share below 1, so the last way takes the rest.
+        // Rounding may leave the last bound below 1, so the last branch takes the rest.
         let way = ways.iter().position(|(end, _)| at < *end).unwrap_or(ways.len() - 1);
         self.requests.tasks[id].at = ways[way].1;
     }

@@ -16,10 +16,10 @@ use crate::requests::plan::{Op, Position};
 use crate::requests::setback::{Kind, WaitOrFailure};
 use crate::world::{Due, World};
 
-/// Keeps the chance of a task's uses of components apart from that of its calls.
+/// Separates the random streams of a task's component uses from those of its calls.
 const USES: u64 = 1 << 32;
 
-/// The call of who does not answer one.
+/// The placeholder call ID of a background task, which responds to no call.
 const NOBODY: u64 = 0;
 
 impl TaskRecord {
@@ -32,7 +32,7 @@ impl TaskRecord {
             replica: self.replica,
             key: self.key,
             is_errand: self.errand == enter,
-            // Steps follow each other in the plan.
+            // Positions increase as steps run, so a later position is inside this use.
             is_wrong: self.wrong_at > enter,
             seed,
             request: self.request,
@@ -42,14 +42,14 @@ impl TaskRecord {
         (component, user)
     }
 
-    /// One that does the steps inside of a use once more, and answers nobody.
+    /// Creates a background task that runs the nested steps of a component use, and responds to no caller.
     fn errand(user: &AccessContext, at: RegionId, route: Route, now: Time) -> TaskRecord {
         TaskRecord {
             call: CallId::from_word(NOBODY),
             attempt: 0,
             replica: user.replica,
             route,
-            // Behind the entrance and the door.
+            // Start after the `Enter` and `AwaitAdmission` operations.
             at: user.enter + 2,
             hearing: JoinState::default(),
             working: false,
@@ -58,7 +58,7 @@ impl TaskRecord {
             wrong_at: 0,
             errand: user.enter,
             customer: user.customer,
-            // It is where its replica is, and what it asks for belongs there.
+            // The task's requests belong to the region of its replica.
             home: at,
             key: user.key,
             deadline: Time::MAX,
@@ -71,7 +71,7 @@ impl TaskRecord {
 }
 
 impl Requests {
-    /// The task that waits for this one's answer, if one does.
+    /// The upstream task that made the call which this task serves, if any.
     pub(crate) fn caller(&self, id: TaskId) -> Option<TaskId> {
         let mut call = self.calls.get(self.tasks.get(id)?.call)?;
         while let Origin::Fork(of, _) = call.origin {
@@ -85,13 +85,13 @@ impl Requests {
         self.tasks.get(id).map(|task| task.replica)
     }
 
-    /// Whether somebody still waits for a task's answer, or nobody ever did.
+    /// Whether a caller still waits for the task's response. Always true for a background task.
     pub(crate) fn is_awaited(&self, id: TaskId) -> bool {
         let Some(task) = self.tasks.get(id) else { return false };
         task.errand != ENDPOINT || self.calls.get(task.call).is_some_and(|call| call.awaits(task.attempt))
     }
 
-    /// A task that has come to a component is where the answer sends it: inside, behind, or still at the door.
+    /// Applies a component's admission decision: the task enters the nested steps, skips them, or keeps waiting.
     pub(crate) fn leave_door(&mut self, id: TaskId, answer: Admission) {
         let task = &mut self.tasks[id];
         let Op::AwaitAdmission { behind } = self.plan.ops[task.at as usize] else {
@@ -104,12 +104,12 @@ impl Requests {
         }
     }
 
-    /// Where the innermost use of a component began that a task is inside of; what it was sent from does not count.
+    /// The start of the innermost component use that the task has entered.
     #[inline]
     fn innermost(&self, id: TaskId) -> Option<Position> {
         let task = &self.tasks[id];
         let enter = self.plan.entered(task.at)?;
-        // Behind its errand it is where others go on, who have entered what is around.
+        // A background task never entered the uses that enclose its own.
         (task.errand == ENDPOINT || enter >= task.errand).then_some(enter)
     }
 
@@ -133,12 +133,12 @@ impl Requests {
         entered.filter(|enter| task.at != enter + 1).map(|enter| self.component_at(enter))
     }
 
-    /// A task uses an answer of this quality.
+    /// Lowers a task's response quality after it has used a degraded or wrong response.
     pub(crate) fn lower(&mut self, id: TaskId, to: Outcome) {
         self.tasks[id].lower(to);
     }
 
-    /// A task begins that does the steps inside of this use, on the replica where they were to be done.
+    /// Starts a background task that runs the nested steps of this use, on the same replica.
     pub(crate) fn begin_errand(&mut self, user: &AccessContext, at: RegionId, route: Route, now: Time) -> TaskId {
         self.tasks.insert_with(|| TaskRecord::errand(user, at, route, now))
     }
@@ -182,7 +182,7 @@ impl World {
         self.note(id, WaitOrFailure::Failure(kind), Some(component));
     }
 
-    /// A task has done the steps inside. False if that is its end.
+    /// Leaves a component after its nested steps. Returns false if that ends the task.
     #[inline(never)]
     pub(super) fn leave_component(&mut self, cx: &mut Cx<'_, World>, id: TaskId) -> bool {
         let task = &mut self.requests.tasks[id];
@@ -197,8 +197,8 @@ impl World {
         goes_on
     }
 
-    /// A step of a task has failed: the components that it is inside of learn so, innermost first, until one has an answer
-    /// instead. True if one has.
+    /// Reports a failed step to the enclosing components, innermost first, until one supplies a fallback response.
+    /// Returns whether one did.
     pub(super) fn fall_back_on_components(&mut self, cx: &mut Cx<'_, World>, id: TaskId, outcome: Outcome) -> bool {
         while let Some(enter) = self.requests.innermost(id) {
             let task = &mut self.requests.tasks[id];
@@ -207,7 +207,7 @@ impl World {
                 unreachable!("behind an entrance is a door")
             };
             task.at = behind;
-            // What it has heard of its calls is over with the step that made them.
+            // Discard the state of the failed step's calls.
             task.hearing = JoinState::default();
             let has_answer = self.ask_component(cx, component, |component, env| component.fail(env, &user, outcome));
             if has_answer {
@@ -218,7 +218,7 @@ impl World {
         false
     }
 
-    /// A task has a component's answer. False if it does not go on now.
+    /// Ends the task if its admission failed. Returns whether the task continues now.
     fn follow(&mut self, cx: &mut Cx<'_, World>, id: TaskId, answer: Admission) -> bool {
         if let Admission::Fail(outcome) = answer {
             self.finish_task(cx, id, outcome);
@@ -226,7 +226,7 @@ impl World {
         matches!(answer, Admission::GoIn | Admission::PassOver)
     }
 
-    /// A task that waited for a component goes on, unless it has ended.
+    /// Resumes a task that waited for a component, unless it has ended.
     pub(crate) fn resume_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId, answer: Admission) {
         let Some(task) = self.requests.tasks.get(id) else { return };
         let of = task.replica;
@@ -238,7 +238,7 @@ impl World {
         }
     }
 
-    /// A task ends: the components that it has not left learn that it never will, innermost first.
+    /// Tells the components that an ending task is still in that it will not leave normally, innermost first.
     #[inline]
     pub(super) fn abandon_components(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         if let Some(enter) = self.requests.innermost(id) {
@@ -252,7 +252,7 @@ impl World {
         while let Some(enter) = next {
             let task = &self.requests.tasks[id];
             let (component, user) = task.user(id, enter, &self.requests.plan.ops[enter as usize]);
-            // The door is behind the entrance; who stands there waits.
+            // A task at the `AwaitAdmission` operation is still waiting to be admitted.
             let waited = task.at == enter + 1;
             let is_last = task.errand == enter;
             self.ask_component(cx, component, |component, env| {

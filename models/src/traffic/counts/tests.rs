@@ -30,7 +30,7 @@ fn binned(arrivals: &[u64], intervals: usize) -> Vec<u64> {
     bins
 }
 
-/// The rate at a fraction of interval `index`, relative to one arrival an interval, by definition.
+/// The reference rate at `fraction` of the way through interval `index`, in arrivals per interval.
 fn rate(counts: &[u64], index: usize, fraction: f64) -> f64 {
     let count = |index: isize| {
         let inside = usize::try_from(index).ok().and_then(|index| counts.get(index));
@@ -113,7 +113,7 @@ proptest! {
         prop_assert!(shifted.is_sorted());
         prop_assert_eq!(intervals(&shifted, from.as_nanos()), intervals(&whole, from.as_nanos()));
         if from < INTERVAL {
-            // In the first interval both runs draw the same.
+            // In the first interval, both runs use the same random numbers.
             let kept: Vec<u64> = whole.into_iter().filter(|&time| time >= from.as_nanos()).collect();
             prop_assert_eq!(shifted, kept);
         }
@@ -121,7 +121,7 @@ proptest! {
 }
 
 /// Pearson's chi-square of arrivals in 50 cells of each interval against the definition of the rate.
-/// The counts of an interval are fixed, so are 49 degrees of freedom an interval.
+/// Each interval's count is fixed, which leaves 49 degrees of freedom per interval.
 #[test]
 fn arrivals_within_an_interval_follow_its_density() {
     const CELLS: usize = 50;
@@ -136,7 +136,7 @@ fn arrivals_within_an_interval_follow_its_density() {
     let mut chi_square = 0.0;
     for (cell, &observed) in cells.iter().enumerate() {
         let fraction = (cell % CELLS) as f64 / CELLS as f64;
-        // Straight within a cell, as the middle is the edge of one: the midpoint rule is exact.
+        // The rate is linear within a cell, because its bend lies on a cell boundary, so the midpoint rule is exact.
         let expected = rate(&counts, cell / CELLS, fraction + 0.5 / CELLS as f64) / CELLS as f64 * runs as f64;
         if expected > 0.0 {
             chi_square += (observed - expected) * (observed - expected) / expected;
@@ -148,8 +148,7 @@ fn arrivals_within_an_interval_follow_its_density() {
     assert!((294.0 - 75.0..294.0 + 75.0).contains(&chi_square), "{chi_square}");
 }
 
-/// Independent draws, not merely the right mean: the number in the first half of an interval of 20
-/// level arrivals is binomial.
+/// If 20 arrivals at a constant rate are independent, the number in the first half of their interval is binomial.
 #[test]
 fn arrivals_within_an_interval_are_independent() {
     let runs = 10_000;
