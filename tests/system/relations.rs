@@ -12,10 +12,10 @@ use sim_core::results::Results;
 
 use crate::support;
 
-/// Faults that are over at once.
+/// Faults that have no duration.
 const AT_ONCE: [&str; 3] = ["Crash", "DeletePods", "Reclaim(\"0s\")"];
 
-/// What else can happen to a service alone; whole places and what machines can be had there concern others.
+/// The lasting faults that affect only one service. Losing a zone, a region or its capacity would affect others.
 const LASTING: [&str; 19] = [
     "Pause",
     "Slow(4.0)",
@@ -51,15 +51,15 @@ fn glimpse(name: &str, overrides: &[&str]) -> Loaded {
     support::load(name, &[overrides, &["replications=1"]].concat())
 }
 
-/// The figures of everybody. Not those of all machines together; nor those of servers, which stand under
-/// another heading as soon as there are faults; nor whom faults hit and which check noticed them.
+/// The metrics of a run, by name. Omits cluster totals, per-server metrics (which are listed differently once there are
+/// faults) and fault metrics.
 fn figures(results: &Results) -> BTreeMap<String, f64> {
     let of_all = |figure: &&MetricValue| ["cluster", "server", "fault"].contains(&figure.metric.kind.as_str());
     let own = results.figures.iter().filter(|figure| !of_all(figure));
     own.map(|one| (format!("{} {} {}", one.metric.kind, one.metric.subject, one.metric.name), one.value)).collect()
 }
 
-/// Panics if `after` lacks a figure of `before`, or has another value for it.
+/// Panics if `after` lacks a metric of `before`, or has another value for it.
 #[track_caller]
 fn assert_unmoved(before: &Results, after: &Results, what: &str) {
     let after = figures(after);
@@ -80,7 +80,7 @@ fn what_nobody_uses_changes_nothing_for_the_others() {
     for &(name, overrides) in support::sampled_library() {
         let mut before = glimpse(name, overrides);
         if before.scenario.raft_group().is_some() {
-            // Members agree on one log: whoever else decides anything moves the time of the next election.
+            // All decisions share one Raft log, so any additional decision shifts the next election.
             before.scenario.cluster.get_or_insert_default().control_plane = ControlPlane::Instant;
         }
         let service = "(memory: (base: \"64MiB\", per_request: \"1MiB\", limit: \"512MiB\"), \
@@ -91,7 +91,7 @@ fn what_nobody_uses_changes_nothing_for_the_others() {
              faults: [{faults}], steady_state: {{ \"calm\": (service: \"quiet\", ready: 1) }})"
         ));
         if !before.scenario.nodes.is_empty() {
-            // On nodes that others use, its pods would be in their way.
+            // On shared nodes, the idle pods would take room from the others.
             idle.scenario.services.values_mut().for_each(|service| service.replicas = Some(0));
         }
         let mut after = before.clone();
@@ -144,7 +144,7 @@ fn the_order_of_names_means_nothing() {
     }
 }
 
-/// A shop with a stock behind it that fails now and then; times in units of so many milliseconds.
+/// A shop that calls a stock service with occasional errors. All times are multiples of `unit` milliseconds.
 fn shop(unit: u64) -> Loaded {
     let ms = |units: u64| format!("\"{}ms\"", units * unit);
     let policies = format!("[Retry(attempts: 3, first: {}, max: {}), Timeout({})]", ms(10), ms(80), ms(100));
@@ -169,7 +169,7 @@ fn latency(results: &Results) -> &MetricValue {
     results.figure("run", "", "latency.mean").expect("requests were answered")
 }
 
-/// Asserts that one mean latency is not above the other, as far as both are known.
+/// Asserts that the first mean latency is not above the second, within their confidence intervals.
 #[track_caller]
 fn assert_not_longer(one: &Results, other: &Results, what: &str) {
     let (one, other) = (latency(one), latency(other));
@@ -183,7 +183,7 @@ fn ten_times_slower_takes_ten_times_as_long() {
     for name in ["latency.mean", "latency.p50", "latency.p99"] {
         let value = |results: &Results| results.figure("run", "", name).expect("requests were answered").value;
         let ratio = value(&slow) / value(&fast);
-        // Percentiles are known to a percent.
+        // Percentiles are accurate to 1%.
         assert!((ratio - 10.0).abs() < 0.1, "{name}: {ratio}");
     }
 }
@@ -245,13 +245,13 @@ fn a_policy_that_never_acts_changes_nothing() {
 fn a_shorter_run_is_the_beginning_of_a_longer_one() {
     for &(name, overrides) in support::sampled_library() {
         let mut short = glimpse(name, overrides);
-        // Both are read at the same times.
+        // Sample both runs at the same times.
         let step = short.scenario.step();
         let long = support::run(name, &[overrides, &["replications=1", &format!("sample_every={step}")]].concat());
         short.scenario.sample_every = Some(step);
         short.scenario.duration = short.scenario.duration / 2;
         let short = run(&short);
-        // Which causes are the most frequent, and who is never answered, is known only at the end.
+        // The most frequent causes, and the requests that never complete, are known only at the end.
         let [short, long] = [&short, &long].map(|run| run.series.iter().filter(|series| series.name != "causes"));
         for (short, long) in short.zip(long) {
             for (short, long) in short.groups.iter().zip(&long.groups) {

@@ -21,7 +21,7 @@ fn with_tiny(test: &str) -> Scratch {
 
 const SWEEP: [&str; 7] = ["sweep", "tiny.ron", "--param", "workloads.w.rate=50/s,100/s", "--reps", "2", "-q"];
 
-/// What the manifest of `folder` says, after a look whether all the files that it lists are there.
+/// Reads the manifest of `folder`, and checks that every file it lists exists.
 fn manifest(scratch: &Scratch, folder: &str) -> Value {
     let path = scratch.0.join(folder);
     let manifest: Value = serde_json::from_slice(&fs::read(path.join("manifest.json")).unwrap()).unwrap();
@@ -30,7 +30,7 @@ fn manifest(scratch: &Scratch, folder: &str) -> Value {
     manifest
 }
 
-/// Partial folders that lie about.
+/// The partial folders that are left in the scratch folder.
 fn partial(scratch: &Scratch) -> Vec<PathBuf> {
     let entries = fs::read_dir(&scratch.0).unwrap().map(|entry| entry.unwrap().path());
     entries.filter(|path| path.to_string_lossy().contains(".partial")).collect()
@@ -66,7 +66,7 @@ fn only_partial_folders_of_the_dead_are_cleared_away() {
     while !scratch.0.join("dl.partial-3/new").exists() {
         assert_eq!(child.try_wait().unwrap(), None);
     }
-    // Another one beside it, which leaves it alone.
+    // A concurrent run must not remove the first run's partial folder.
     assert_eq!(scratch.code(&["run", "tiny.ron", "--out", "dl"]), 0);
     assert!(scratch.0.join("dl.partial-3/new").exists());
     child.kill().unwrap();
@@ -76,7 +76,7 @@ fn only_partial_folders_of_the_dead_are_cleared_away() {
     assert_eq!(partial(&scratch).len(), 3);
 }
 
-/// Where two folders cannot be exchanged, there is a moment without results.
+/// Without an atomic exchange of folders, a crash can leave the old results inside the partial folder.
 #[test]
 fn results_that_were_taken_away_come_back() {
     let scratch = with_tiny("back");
@@ -89,7 +89,7 @@ fn results_that_were_taken_away_come_back() {
     child.kill().unwrap();
     child.wait().unwrap();
     fs::rename(scratch.0.join("x"), scratch.0.join("x.partial-1/old")).unwrap();
-    // The next command brings them back, though it fails itself.
+    // The next command restores them, even though it fails.
     let (code, text) = scratch.say(&["run", "tiny.ron", "--out", "x", "--junit", "no/such/folder.xml"]);
     assert!(code == 1 && text.contains("no/such/folder.xml"), "{text}");
     assert_eq!(scratch.files("x"), whole);
@@ -128,7 +128,7 @@ fn what_somebody_put_beside_the_results_stays() {
         #[cfg(unix)]
         fs::set_permissions(&empty, std::os::unix::fs::PermissionsExt::from_mode(0o700)).unwrap();
         let permissions = empty.metadata().unwrap().permissions();
-        // Of results that were fewer: what is now a result of that name was somebody's own.
+        // Simulate earlier results without a report, so that the existing report.html is a user's file.
         let list = scratch.0.join(folder).join("manifest.json");
         fs::write(&list, fs::read_to_string(&list).unwrap().replace("\"report.html\",", "")).unwrap();
         scratch.write(&format!("{folder}/report.html"), "mine");
@@ -141,7 +141,7 @@ fn what_somebody_put_beside_the_results_stays() {
     }
 }
 
-/// Its manifests listed no files, and studies had their plan elsewhere.
+/// In the first format, manifests list no files, and a study's plan is in another place.
 #[test]
 fn results_of_the_first_version_make_way() {
     let scratch = with_tiny("first");
@@ -237,7 +237,7 @@ fn odd_places_work_or_are_refused() {
 fn names_of_any_length_have_files() {
     let scratch = with_tiny("long");
     let long = "checkout-service-in-production-eu-central-1-".repeat(6);
-    // Those whose replicas change have a chart of their own.
+    // Each service whose replicas change gets its own chart.
     let service = |end: &str, replicas: u32| {
         format!(r#""{long}{end}": (replicas: {replicas}, pod: (startup: "300ms"), endpoints: {{ "x": [] }}),"#)
     };
@@ -263,7 +263,7 @@ fn a_report_is_the_same_from_any_folder_and_its_command_is_safe() {
     let page = fs::read_to_string(scratch.0.join("one/report.html")).unwrap();
     let told = page.split_once("aria-label=\"Command\"><code>").unwrap().1.split_once("</code>").unwrap().0;
     let told = told.replace("&quot;", "\"").replace("&#39;", "'").replace("&amp;", "&");
-    // A shell reads it as the words that were meant.
+    // A shell must split the command into the original arguments.
     let words = Command::new("sh").args(["-c", &told.replacen("gameday", "printf '%s\\n'", 1)]).output().unwrap();
     assert_eq!(String::from_utf8(words.stdout).unwrap(), "run\na b;touch PWN.ron\n--set\nname=\"it's\"\n", "{told}");
 }
@@ -283,7 +283,7 @@ fn a_full_disk_costs_the_files_and_not_the_figures() {
         assert_eq!(left, 0, "no partial folder stays");
         output
     } else {
-        // Only root mounts; then a file cannot grow beyond 16 KiB, which is as good as a full disk.
+        // Only root can mount. Otherwise, a file size limit of 16 KiB stands in for a full disk.
         let limited = "trap '' XFSZ; ulimit -f 16; exec \"$0\" \"$@\"";
         let program = env!("CARGO_BIN_EXE_gameday");
         Command::new("sh").args(["-c", limited, program]).args(run).current_dir(&scratch.0).output().unwrap()
@@ -294,7 +294,7 @@ fn a_full_disk_costs_the_files_and_not_the_figures() {
     assert!(!disk.join("x").exists());
 }
 
-/// Kills `child` as soon as it has made `file`, or removed it again; whether it was still at work.
+/// Kills `child` once it has created `file` or, with `removed`, deleted it again. Returns whether it was still running.
 fn kill_at(file: &Path, removed: bool, mut child: Child) -> bool {
     for state in [true, false].into_iter().take(1 + usize::from(removed)) {
         while file.exists() != state && child.try_wait().unwrap().is_none() {
@@ -305,14 +305,14 @@ fn kill_at(file: &Path, removed: bool, mut child: Child) -> bool {
     child.wait().unwrap().code().is_none()
 }
 
-/// 200 kills, each somewhere between the first file of new results and the last of the old ones.
+/// Kills 200 runs, each between writing the first new file and removing the last old one.
 #[test]
 fn whoever_is_killed_when_leaves_old_or_new_results() {
     if crate::support::skip_long() {
         return;
     }
     let scratch = with_tiny("kill");
-    // So short that there is nothing to draw, which takes longest.
+    // The run is too short to have charts, which are the slowest part to write.
     let run = ["run", "tiny.ron", "-q", "--duration", "10ms"];
     let sweep = [&SWEEP[..], &["--metric", "ok_share"]].concat();
     let mut chance = 1;
@@ -346,7 +346,8 @@ fn whoever_is_killed_when_leaves_old_or_new_results() {
             assert_eq!(results("x"), *wanted);
         }
         assert_eq!(partial(&scratch), Vec::<PathBuf>::new());
-        // A study's folder has the finished runs of both, the same bytes as without any kill; a run's has its own.
+        // A study's folder keeps the finished runs of both seeds, unaffected by the kills. A run's folder keeps only
+        // the last seed's.
         let cells = |out: &str| {
             let files = scratch.files(out).into_iter();
             files.filter(|(file, _)| file.extension() == Some("cell".as_ref())).collect::<BTreeSet<_>>()
@@ -376,7 +377,7 @@ fn a_disk_among_the_results_is_left_alone() {
     assert_eq!(kept.unwrap(), "the only copy");
 }
 
-/// More is under way at one of two settings than a run may hold.
+/// One of the two configurations exceeds the limit on work in flight.
 #[test]
 fn a_study_goes_on_without_a_setting_that_is_too_much() {
     let scratch = with_tiny("too_much");

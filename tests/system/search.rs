@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::support::scratch::Scratch;
 
-/// It asks again after 250 ms, and the bank, which takes 100 ms, knows no keys.
+/// The shop retries after 250 ms. The bank takes 100 ms and has no idempotency keys.
 const SHOP: &str = r#"Scenario(
     name: "shop", duration: "100s",
     components: { "money": Ledger(once: false) },
@@ -34,7 +34,7 @@ fn a_finding_is_the_least_that_breaks_it_and_a_test_of_its_cure() {
     let scratch = Scratch::new("search-finding", "shop.ron", SHOP);
     let (code, told) = search(&scratch, &TWICE);
     let finding = &told["finding"];
-    // Twice as slow is still in time.
+    // A slowdown of 2 would still be within the timeout.
     let least = r#"(what: Slow(3.0), target: (service: "bank"), when: At("10s"), lasts: "1s")"#;
     assert_eq!((code, &finding["faults"]), (99, &json!([least])));
     assert_eq!(finding["reduced"], json!(["duration=30s", "services.shop.replicas=2"]));
@@ -112,7 +112,8 @@ fn a_storm_of_retries_outlasts_its_fault() {
     let scratch = Scratch::new("search-recovery", "shop.ron", SHOP);
     let goal = ["--expect", "good again within 30 seconds after the last fault"];
     assert_eq!(search(&scratch, &goal).0, 0);
-    // Enough for all, but not for all twice; and its arrivals are read from a file, which the finding needs too.
+    // Three workers can serve the load, but not twice the load. Arrivals come from a file, which must be stored with
+    // the finding.
     let times: String = (0..4_000).map(|request| format!("{}\n", 50 * request)).collect();
     scratch.write("data/times.csv", &format!("t_ms\n{times}"));
     scratch.write(

@@ -58,7 +58,7 @@ fn a_killed_sweep_goes_on_and_ends_with_the_same_bytes() {
     let kept = cells(&scratch, "killed");
     assert!((5..48).contains(&kept), "killed too late: {kept} of 48");
     assert!(!scratch.0.join("killed/sweep.csv").exists() && !scratch.0.join("killed/manifest.json").exists());
-    // Worse than any kill: a finished run is torn, and an unfinished file lies about.
+    // Do more damage than a kill could: truncate a finished run, and leave a partial file behind.
     let cells = scratch.0.join("killed/cells");
     let paths: Vec<PathBuf> = fs::read_dir(&cells).unwrap().map(|entry| entry.unwrap().path()).collect();
     let cell = paths.iter().find(|path| path.extension().is_some_and(|ending| ending == "cell")).unwrap();
@@ -83,15 +83,16 @@ fn finished_runs_outlive_the_build() {
         cells
     };
     let before = cells();
-    // The same sources, another date and size.
+    // A copy of the binary with the same sources, but another date and size.
     let copy = scratch.0.join("gameday");
-    // Written by another process: what this one has open for writing may be so in a child of another test too, and cannot be run.
+    // Let another process write the copy. A child of a concurrent test could inherit our write handle, which would
+    // prevent executing it.
     let write = r#"cp "$0" "$1" && printf x >> "$1""#;
     let written = Command::new("sh").args(["-c", write, env!("CARGO_BIN_EXE_gameday")]).arg(&copy).status().unwrap();
     assert!(written.success());
     assert!(Command::new(&copy).current_dir(&scratch.0).args(sweep).output().unwrap().status.success());
     assert_eq!((cells(), before.len()), (before, 3));
-    // Other sources: their runs are made again, one by one, and are not mixed with those of today.
+    // Runs from a build with different sources are simulated again, and are never mixed with current ones.
     let plan = scratch.0.join("x/cells/plan.json");
     let text = fs::read_to_string(&plan).unwrap().replacen("\"sources\": \"", "\"sources\": \"0", 1);
     fs::write(&plan, text).unwrap();
@@ -105,7 +106,7 @@ fn finished_runs_outlive_the_build() {
 fn shards_give_the_bytes_of_one_run() {
     let scratch = with_queue("shards");
     assert_eq!(scratch.say(&with(&["--out", "whole"])).0, 0);
-    // Each in a folder of its own.
+    // Run each shard in its own folder.
     for (shard, out) in [("1/2", "one"), ("2/2", "two")] {
         let (code, text) = scratch.say(&with(&["--shard", shard, "--out", out]));
         assert!(code == 0 && text.contains("24 runs of other shards are missing"), "{code} {text}");
@@ -114,13 +115,13 @@ fn shards_give_the_bytes_of_one_run() {
     assert!(code == 1 && text.contains("24 runs are missing"), "{text}");
     assert_eq!(scratch.say(&["merge", "one", "two", "--out", "merged"]).0, 0);
     assert_eq!(scratch.files("merged"), scratch.files("whole"));
-    // Two at once in one folder, each taking what the other leaves.
+    // Run two automatic shards concurrently in one folder.
     let spawn =
         || scratch.command(&with(&["--shard", "auto", "--out", "shared", "-q"])).stdout(Stdio::null()).spawn().unwrap();
     let children = [spawn(), spawn()];
     assert!(children.into_iter().all(|mut child| child.wait().unwrap().success()));
     assert_eq!(scratch.files("shared"), scratch.files("whole"));
-    // Another study does not mix with it.
+    // A different study is refused in that folder.
     let (code, text) = scratch.say(&["sweep", "queue.ron", "--shard", "auto", "--out", "shared"]);
     assert!(code == 1 && text.contains("contains a different study"), "{text}");
 }
@@ -135,17 +136,17 @@ fn a_comparison_has_verdicts_and_an_exit_code() {
     assert_eq!(scratch.say(&worse).0, 0);
     let (code, text) = scratch.say(&[&worse[..], &["--fail-on-regression", "5%"]].concat());
     assert!(code == 4 && text.contains("regression: latency_all.p99"), "{code} {text}");
-    // The same run again differs in nothing.
+    // A scenario compared with itself shows no difference.
     let (code, text) = scratch.say(&["compare", "queue.ron", "queue.ron", "--fail-on-regression", "1%"]);
     assert!(code == 0 && text.contains("no difference") && !text.contains("worse"), "{text}");
-    // Finished runs, as they are.
+    // Compare the stored results of two runs.
     for (out, rate) in [("one", "150/s"), ("two", "170/s")] {
         let rate = format!("workloads.crowd.rate={rate}");
         assert_eq!(scratch.say(&["run", "queue.ron", "--reps", "3", "--set", &rate, "--out", out]).0, 0);
     }
     let (code, text) = scratch.say(&["compare", "one", "two"]);
     assert!(code == 0 && text.contains("6 replications in total") && text.contains("worse"), "{text}");
-    // What studies have found, point by point.
+    // Compare the stored results of two sweeps, point by point.
     for (out, rate) in [("base", "150/s"), ("slow", "170/s"), ("same", "150/s")] {
         let rate = format!("workloads.crowd.rate={rate}");
         assert_eq!(scratch.say(&["sweep", "queue.ron", "--set", &rate, "--out", out]).0, 0);

@@ -1,4 +1,4 @@
-//! What earlier releases wrote still opens, and what a newer release wrote is refused. See docs/compatibility.md.
+//! Files from earlier releases still open, and files from a newer release are refused. See docs/compatibility.md.
 
 use std::fs;
 use std::path::{Path, PathBuf};

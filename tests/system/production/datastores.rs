@@ -1,4 +1,4 @@
-//! etcd, Patroni and Redis as their products behave.
+//! Failover, persistence and disk behaviour of etcd, Patroni and Redis.
 
 use sim_core::results::Results;
 

@@ -1,4 +1,5 @@
-//! Users' own strategies, and the library. tests/plugin has a whole crate with one of each kind.
+//! Tests of user-defined strategies and the library API. tests/plugin is a complete crate with one strategy of each
+//! kind.
 
 mod registry;
 mod scripts;

@@ -2,7 +2,7 @@
 
 use sim_core::{Draw, Rng, Seed};
 
-/// A scenario's text in the making.
+/// Generates the text of a random scenario.
 pub(crate) struct Author {
     pub(crate) rng: Rng,
     pub(crate) services: usize,
@@ -11,23 +11,23 @@ pub(crate) struct Author {
     pub(crate) slow: bool,
     /// Whether some steps use components.
     pub(crate) components: bool,
-    /// Whether several members keep the store.
+    /// Whether the store has more than one member.
     pub(crate) store_has_several: bool,
-    /// The data that the last service keeps, if it does.
+    /// The database that the last service hosts, if any.
     pub(crate) data: Option<Data>,
 }
 
-/// Data that a service keeps.
+/// A generated database.
 pub(crate) struct Data {
     settings: String,
-    /// How many servers they need.
+    /// The number of servers that the database needs.
     pub(crate) servers: usize,
     has_transactions: bool,
     pub(crate) has_shards: bool,
     pub(crate) has_backups: bool,
 }
 
-/// Whoever is asked to vote has an answer.
+/// The last step of every endpoint, so that any endpoint can take part in a vote.
 const PREDICT: &str = "Predict(accuracy: \"80%\")";
 
 impl Author {
@@ -38,7 +38,7 @@ impl Author {
         Author { rng, services, regions, slow: false, components, store_has_several: false, data: None }
     }
 
-    /// Sometimes one more service keeps data.
+    /// Sometimes adds a service that hosts a database.
     pub(crate) fn add_data(&mut self) {
         if self.rng.chance(0.4) {
             self.services += 1;
@@ -46,7 +46,7 @@ impl Author {
         }
     }
 
-    /// How data are divided and kept alike.
+    /// Chooses a database's sharding and replication.
     fn data(&mut self) -> Data {
         const SHARDINGS: [(&str, usize); 7] = [
             ("Whole", 1),
@@ -73,11 +73,11 @@ impl Author {
             ("Quorum(write: 1, read: 1, local: true, conflicts: Merge)", 1),
             ("Quorum(write: 1, read: 2, conflicts: Siblings)", 2),
             ("Quorum(write: 2, read: 1, conflicts: LastWriterWins(clock_error: \"50ms\"))", 2),
-            // Only where there is a store.
+            // Must be last: it is chosen only if the scenario has a store.
             ("Leader(synchronous: Any(1), failover: Lease(\"store\"))", 2),
         ];
         let (replication, copies) = REPLICATIONS[self.rng.below(REPLICATIONS.len() - usize::from(!self.components))];
-        // The leaders of three shards have a majority when one is lost.
+        // Redis Cluster needs three shards to keep a majority of leaders when one is lost.
         let shardings = if replication.contains("RedisCluster") { &SHARDINGS[2..5] } else { &SHARDINGS[..] };
         let (sharding, shards) = shardings[self.rng.below(shardings.len())];
         let shards = if shards == 0 { self.regions.max(1) } else { shards };
@@ -99,7 +99,7 @@ impl Author {
         }
     }
 
-    /// Whether this service keeps the data; all others may call it.
+    /// Whether this service hosts the database. All other services may call it.
     pub(crate) fn keeps_data(&self, index: usize) -> bool {
         self.data.is_some() && index + 1 == self.services
     }
@@ -108,7 +108,7 @@ impl Author {
         self.data.as_ref().map_or(0, |data| data.servers)
     }
 
-    /// The last service that keeps no data.
+    /// The last service that does not host the database.
     fn last(&self) -> usize {
         self.services - 1 - usize::from(self.data.is_some())
     }
@@ -136,7 +136,7 @@ impl Author {
         )
     }
 
-    /// The room of a cache, and what it does for those who miss.
+    /// A cache's capacity, expiry and handling of misses.
     fn cache(&mut self) -> &'static str {
         self.pick(&[
             "entries: 3",
@@ -144,7 +144,7 @@ impl Author {
             "entries: 20, shared: true",
             "bytes: \"20kB\", entry: LogNormal(mean: \"1kB\", cv: 2), warm: 5, write_behind: \"300ms\"",
             "entries: 20, ttl: \"1s\", coalesce: Collapse, stale_while_revalidate: \"1s\", stale_if_error: \"3s\"",
-            // Who fetches may ask for the same further down: without a timeout for ever.
+            // A fetch may read the same key in a nested step, which would deadlock without a timeout.
             "entries: 20, ttl: \"1s\", shared: true, coalesce: Lock(timeout: \"700ms\"), negative_ttl: \"500ms\", write_behind: \"1s\"",
             "entries: 20, ttl: \"500ms\", purge_expired: true, expire_after_access: true, warm: 20",
             "entries: 20, ttl: \"1s\", stale_while_revalidate: \"1s\", background_update: false",
@@ -166,7 +166,8 @@ impl Author {
         ])
     }
 
-    /// The components, each of one kind; the last service without data consumes what is published, and is what pools connect to.
+    /// Generates one component of each kind. The last stateless service consumes the messages and is the target of the
+    /// pools.
     pub(crate) fn components(&mut self) -> String {
         let data =
             self.data.as_ref().map(|data| format!("\"rows\": Database({}), ", data.settings)).unwrap_or_default();
@@ -174,7 +175,7 @@ impl Author {
             return format!("components: {{ {data} }},\n");
         }
         let cache = format!("{}{}", self.cache(), self.eviction());
-        // Who holds a lock may wait for it further down: without a timeout for ever.
+        // A lock's holder may acquire it again in a nested step, which would deadlock without a timeout.
         let lock = self.pick(&["holders: 2, shared: false, timeout: \"30ms\"", "timeout: \"1s\""]);
         let queue = self.pick(&[
             "",
@@ -270,12 +271,12 @@ impl Author {
         )
     }
 
-    /// How many connections each server takes, where some are kept open to it.
+    /// An optional connection limit, for the service that the pools connect to.
     pub(crate) fn connections(&mut self, index: usize) -> &'static str {
         if self.components && index == self.last() { self.pick(&["", "connections: 12, "]) } else { "" }
     }
 
-    /// Some endpoints of a service; one that keeps data reads them at the first, and writes them at the second.
+    /// Generates a service's endpoints. The database service reads in `e0` and writes in `e1`.
     pub(crate) fn endpoints(&mut self, index: usize, depths: &[u32]) -> String {
         if self.keeps_data(index) {
             let (read, write) = (self.distribution(), self.distribution());
@@ -308,7 +309,7 @@ impl Author {
             "Anycast(convergence: \"3s\")",
             "Tiers([(split: Copies(2)), (split: Zone, balancer: Random), (balancer: PeakEwma)])",
         ];
-        // Tiers would not know who has the data.
+        // `Tiers` cannot route to the server that has the data.
         self.pick(&ALL[..ALL.len() - usize::from(self.keeps_data(index))])
     }
 
@@ -334,7 +335,7 @@ impl Author {
                 }
                 1 => format!("Use(of: \"lock\", steps: [{inside}])"),
                 2 => "Use(of: \"cache\", to: \"invalidate\")".to_owned(),
-                // Who holds a key of a store may want it again further down, and would wait for itself.
+                // Only in the last service: a downstream call could lock the same key again and deadlock.
                 3 if index == self.last() => format!("Use(of: \"store\", to: \"lock\", steps: [{inside}])"),
                 3 | 4 => format!("Use(of: \"store\", to: \"{}\")", self.pick(&["get", "put", "peek"])),
                 _ if index == self.last() => format!("Work({})", self.distribution()),
@@ -381,7 +382,7 @@ impl Author {
         }
     }
 
-    /// A call over a connection.
+    /// A call to the service that the pools connect to.
     fn query(&mut self) -> String {
         format!("Call(to: \"s{}/e0\", policies: [{}])", self.last(), self.policies())
     }
@@ -394,7 +395,7 @@ impl Author {
         format!("(to: \"s{to}/e0\", times: {}, policies: [{}])", 1 + self.rng.below(2), self.policies())
     }
 
-    /// A call that reads or writes: what the request is about, something else, or on each shard.
+    /// A database read or write: of the request's key, of another key, or on each shard.
     fn call_data(&mut self) -> String {
         let endpoint = self.pick(&["e0", "e1", "e1"]);
         let key = self.pick(&[
@@ -446,7 +447,7 @@ impl Author {
         (0..self.rng.below(4)).map(|_| format!("{}, ", self.pick(&ALL))).collect()
     }
 
-    /// Without keys nothing is ever found in a cache.
+    /// A workload's key distribution. Always set if there are components, because a cache has no hits without keys.
     pub(crate) fn keys(&mut self) -> &'static str {
         let keys = ["keys: Zipf(keys: 100, exponent: 1.1), ", "keys: Uniform(keys: 10), ", ""];
         self.pick(&keys[..if self.components { 2 } else { 3 }])

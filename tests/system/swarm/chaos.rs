@@ -4,7 +4,7 @@ use sim_core::Draw;
 
 use super::cluster::{Cluster, Promise};
 
-/// What a fault is about, which decides what it can be pointed at.
+/// What a fault acts on, which determines its valid targets.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum About {
     Pods,
@@ -14,7 +14,7 @@ enum About {
     Calls,
 }
 
-/// Faults that are healed, by what they are about.
+/// Faults that have a duration, with their scopes.
 const LASTING: [(&str, About); 22] = [
     ("Pause", About::Pods),
     ("Slow(4.0)", About::Pods),
@@ -40,7 +40,7 @@ const LASTING: [(&str, About); 22] = [
     ("DnsFailure(share: \"50%\")", About::Calls),
 ];
 
-/// More of those, and what is over at once.
+/// Further faults, each with its scope and whether it has a duration.
 const MORE: [(&str, About, bool); 6] = [
     ("Partition", About::Messages, true),
     ("ExpiredCertificate", About::Messages, true),
@@ -51,7 +51,7 @@ const MORE: [(&str, About, bool); 6] = [
 ];
 
 impl Cluster {
-    /// Faults and checks of a scenario with so many workloads.
+    /// Generates the faults and checks for a scenario with this number of workloads.
     pub(crate) fn chaos(&mut self, workloads: usize) -> String {
         let count = self.below(7);
         let faults: String = (0..count).map(|number| self.fault(number, workloads)).collect();
@@ -67,7 +67,7 @@ impl Cluster {
         format!("faults: [{faults}], {checks}{guard}{}", self.actions())
     }
 
-    /// What people do about it.
+    /// Generates operator actions.
     fn actions(&mut self) -> String {
         if self.promise != Promise::None {
             return String::new();
@@ -125,7 +125,7 @@ impl Cluster {
         self.author.data.as_ref().is_some_and(|data| data.has_backups)
     }
 
-    /// Somebody drops the tables of a database, which stays empty unless people restore it.
+    /// A fault that drops the database's tables. It stays empty unless an operator restores it.
     fn dropped_tables(&mut self) -> String {
         if self.promise != Promise::None || !self.has_backups() {
             return String::new();
@@ -134,7 +134,7 @@ impl Cluster {
         format!("(name: \"dropped\", what: Flush(\"rows\"), when: At(\"{at}s\")),\n")
     }
 
-    /// Faults that begin the releases which nobody else begins.
+    /// `Deploy` faults for the releases that have no start time.
     fn deploys(&mut self) -> String {
         let deployed = std::mem::take(&mut self.deployed);
         let deploy = |(number, release): (usize, String)| {
@@ -148,7 +148,7 @@ impl Cluster {
         deployed.into_iter().enumerate().map(deploy).collect()
     }
 
-    /// Faults that take the leader of the control plane, where one is elected.
+    /// Faults that remove the control plane's leader, if it uses Raft.
     fn silent_members(&mut self) -> String {
         if !self.members || self.promise == Promise::Calm {
             return String::new();
@@ -164,7 +164,7 @@ impl Cluster {
         })
     }
 
-    /// Programs on all nodes that drown the API, where it can be drowned.
+    /// A fault in which agents on all nodes overload the API server, if that is modelled.
     fn greedy_agents(&mut self) -> String {
         if !self.api {
             return String::new();
@@ -177,7 +177,7 @@ impl Cluster {
         })
     }
 
-    /// Faults about the members of a store, where there is one.
+    /// Faults of the store's members, if the scenario has a store.
     fn troubled_store(&mut self) -> String {
         if !self.author.components || self.promise == Promise::Calm {
             return String::new();
@@ -209,7 +209,7 @@ impl Cluster {
             index if index < LASTING.len() => (LASTING[index].0, LASTING[index].1, true),
             index => MORE[index - LASTING.len()],
         };
-        // Without regions there are no whole places.
+        // Zone and region faults need regions.
         let (what, about) = match about {
             About::Places if self.author.regions == 0 => ("LoseNodes", About::Nodes),
             about => (what, about),
@@ -233,7 +233,7 @@ impl Cluster {
         format!("(name: \"f{number}\", what: {what}, target: ({target}), {from}{lasts}when: {when}),\n")
     }
 
-    /// A schedule, and whether it draws its victims by itself.
+    /// Returns a schedule, and whether it selects its own targets.
     fn when(&mut self, number: usize, about: About) -> (String, bool) {
         let at = 10 + self.below(420);
         let messages = matches!(about, About::Messages | About::Calls);
@@ -251,7 +251,7 @@ impl Cluster {
             0 => format!("Times([\"{at}s\", \"{}s\"])", at + 60),
             1 => format!("Every(interval: \"90s\", from: \"{at}s\", until: \"8min\")"),
             2 => "Random(mean: \"2min\", until: \"8min\")".to_owned(),
-            // It goes on for as long as it is watched.
+            // This schedule never ends, so the system could not recover.
             3 if self.promise != Promise::Recovers => "BusinessHours(mean: \"3min\", day: Friday, hour: 14)".to_owned(),
             4 if !messages => return ("Monkey(level: 0.05, every: \"30s\", until: \"8min\")".to_owned(), true),
             5 => "On(fact: ReadyBelow(\"s0\", 1), after: \"1s\", times: 2)".to_owned(),

@@ -4,18 +4,18 @@ use sim_core::Draw;
 
 use super::author::Author;
 
-/// What else holds of a scenario, as only some things happen in it.
+/// An additional invariant, which holds because the scenario is restricted to certain features.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Promise {
-    /// Nothing.
+    /// No additional invariant.
     None,
-    /// Budgets are kept: nodes are drained, nothing else breaks, and nobody scales.
+    /// Disruption budgets are respected. The only faults are drains, and nothing scales.
     Calm,
-    /// In the end all is well: what breaks is mended, and nobody is restarted for being slow.
+    /// The system recovers. Every fault ends, and no probe restarts a slow pod.
     Recovers,
 }
 
-/// What is in a scenario.
+/// Generates a random scenario with a cluster, and records which features it has.
 pub(crate) struct Cluster {
     pub(crate) author: Author,
     pub(crate) promise: Promise,
@@ -24,16 +24,16 @@ pub(crate) struct Cluster {
     memory: bool,
     slow_starts: bool,
     pub(crate) nodes: bool,
-    /// Whether the control plane has members.
+    /// Whether the control plane is a Raft group.
     pub(crate) members: bool,
-    /// Whether its API can be drowned.
+    /// Whether the API server is modelled, and so can be overloaded.
     pub(crate) api: bool,
     /// The services that have one set of pods, which a release can replace.
     pub(crate) uniform: Vec<usize>,
-    /// The releases, such as "s0 n1", and those of them that a fault has to begin.
+    /// The releases, such as "s0 n1". `deployed` lists those that a fault must start.
     pub(crate) released: Vec<String>,
     pub(crate) deployed: Vec<String>,
-    /// New values that policies and an autoscaler take in while they run.
+    /// Overrides that policies and autoscalers accept during a run.
     pub(crate) changes: Vec<String>,
 }
 
@@ -44,7 +44,7 @@ impl Cluster {
         author.services = author.services.min(3);
         let promise = [Promise::None, Promise::None, Promise::None, Promise::None, Promise::Calm, Promise::Recovers];
         let promise = promise[author.rng.below(6)];
-        // Who waits for a lock fails probes, and is restarted for good.
+        // A pod that waits for a lock can fail its probes and restart indefinitely.
         author.components &= promise == Promise::None;
         author.add_data();
         let mut has = |chance| author.rng.chance(chance) && promise == Promise::None;
@@ -147,7 +147,7 @@ impl Cluster {
 
     fn pools(&mut self) -> String {
         if self.promise != Promise::None {
-            // Room for everybody, whatever is drained.
+            // Enough capacity for all pods, whichever nodes are drained.
             return "\"p0\": (count: 30, cpu: \"8\", memory: \"64GiB\", scale: (min: 20, max: 60), provision: \"10s\"), ".to_owned();
         }
         let pool = |it: &mut Cluster, index: usize| {
@@ -191,12 +191,12 @@ impl Cluster {
             _ if !self.memory => ["1MiB", "1kB", "500MiB"],
             0 => ["1MiB", "1MiB", "4MiB"],
             1 => ["1MiB", "1MiB", "8MiB"],
-            // Several on a node that is asked for less bring it under pressure.
+            // Several such pods that request less than they use put a node under memory pressure.
             _ => ["300MiB", "20MiB", "500MiB"],
         };
         let pod = self.pod(workers == "None" && !discipline.starts_with("Sharing"));
         let probes = self.probes();
-        // A budget may forbid for ever what a drain asks for.
+        // A disruption budget could block a drain indefinitely.
         let lax = self.promise == Promise::Recovers;
         let budget = self.pick(if lax {
             &["None"]
@@ -211,7 +211,7 @@ impl Cluster {
         )
     }
 
-    /// How many replicas, and who changes that.
+    /// Generates a service's replica counts and autoscalers.
     fn size(&mut self) -> String {
         match self.below(if self.promise == Promise::Calm { 2 } else { 3 }) {
             0 => format!("replicas: {}, autoscaler: {}", 1 + self.below(8), self.autoscaler()),
@@ -229,7 +229,7 @@ impl Cluster {
         }
     }
 
-    /// Enough for each shard, at all times.
+    /// Replica settings for the database service, with enough servers for every shard at all times.
     fn size_of_data(&mut self) -> String {
         let servers = self.author.servers_of_data();
         let autoscaler = match self.below(3) {
@@ -296,7 +296,7 @@ impl Cluster {
             "(grace_period: \"0s\")",
             "(on_term: Exit)",
         ]);
-        // Who needs itself, or somebody who never comes back, keeps no promise.
+        // A pod that depends on its own service, or stays down, would break the guarantee.
         let needs = match self.promise {
             Promise::None => {
                 self.pick(&["", "stays_down: true, ", "needs: [\"s0\"], ", "needs: [\"s0\"], waits: true, "])
@@ -307,7 +307,7 @@ impl Cluster {
         format!("pod: ({wishes}{needs}{cpu}{limit}pull: {pull}, startup: {startup}, termination: {termination}), ")
     }
 
-    /// What a pod wants of its node, and of the pods around it.
+    /// Generates a pod's scheduling constraints.
     fn wishes(&mut self) -> String {
         let priority = self.maybe(0.5, |it| format!("priority: {}, ", it.pick(&["10", "5", "-5", "-20"])));
         let memory = self.maybe(0.5, |_| "memory: \"4MiB\", ".to_owned());
@@ -360,7 +360,7 @@ impl Cluster {
             "users: (count: 5, think: Exponential(mean: \"2s\"))",
             "users: (count: 2, think: \"0s\")",
         ]);
-        // Users who ask again at once what fails at once would ask for ever.
+        // Without think time or backoff, immediate failures would cause an endless loop.
         let policies = if arrivals.contains("\"0s\")") && arrivals.starts_with("users") {
             "Retry(attempts: 1000, first: \"500ms\", max: \"1s\")".to_owned()
         } else {
@@ -377,9 +377,9 @@ impl Cluster {
         format!("\"w{index}\": (to: \"s0/e{endpoint}\", {arrivals}, {from}{keys}policies: [{policies}]),\n")
     }
 
-    /// Releases of services of which all pods are alike, some of them before the last is through.
+    /// Generates releases, which may overlap, of services without replica groups.
     fn releases(&mut self) -> String {
-        // A release takes pods away without asking budgets, and a bad version does not recover.
+        // A release ignores disruption budgets, and a bad version does not recover.
         if self.promise != Promise::None || self.uniform.is_empty() || !self.author.rng.chance(0.6) {
             return String::new();
         }
@@ -387,7 +387,7 @@ impl Cluster {
             let index = it.below(it.uniform.len());
             let service = it.uniform[index];
             let (rollout, version) = (it.rollout(it.author.keeps_data(service)), it.version());
-            // What changes data is an m: it happens once.
+            // Names of migrations start with `m`, so that pipelines do not repeat them.
             let kind = if version.starts_with("migration") { "m" } else { "n" };
             let name = format!("s{service} {kind}{number}");
             it.released.push(name.clone());
@@ -425,7 +425,7 @@ impl Cluster {
         ])
     }
 
-    /// Sometimes a pipeline brings what has no time of its own, again and again.
+    /// Sometimes adds a pipeline that repeatedly deploys a release without a start time.
     fn pipelines(&mut self) -> String {
         let pushed = self.deployed.iter().find(|release| !release.contains(" m")).cloned();
         let Some(change) = pushed.filter(|_| self.author.rng.chance(0.7)) else {
@@ -442,7 +442,7 @@ impl Cluster {
         )
     }
 
-    /// How a version comes; what data divide already is not divided by version.
+    /// Generates a rollout strategy. A database service gets none that splits traffic by version.
     fn rollout(&mut self, is_whole: bool) -> String {
         let checks = self.pick(&[
             "[ErrorRate(max: \"5%\")]",
@@ -499,7 +499,7 @@ impl Cluster {
     }
 }
 
-/// What policies can be set to while calls go on, each by its place: "[1].attempts=2".
+/// Overrides that these policies accept during a run, by index, such as "[1].attempts=2".
 fn changes(policies: &str) -> impl Iterator<Item = String> {
     const KINDS: [(&str, &str); 7] = [
         ("Hedge(", ""),

@@ -1,6 +1,6 @@
 //! Adds sidecars, init containers and faults of them to a generated scenario.
 //!
-//! They are drawn apart from the rest, so that a seed gives the same system with and without them.
+//! They use a separate random stream, so that a seed gives the same system with and without them.
 
 use std::path::Path;
 

@@ -20,10 +20,10 @@ use super::mutant::{Pieces, mutant};
 use super::seeds;
 
 const MUTANTS: u64 = 3_000;
-/// Of the swarm's scenarios, those with everything that a file can have.
+/// The number of seeds whose generated scenarios are mutated, to cover every feature of the file format.
 const AUTHORS: u64 = 60;
 
-/// Ends a run the first time that it tells how far it is.
+/// Stops a run at its first progress report.
 #[derive(Default)]
 struct Glance(AtomicBool);
 
@@ -37,7 +37,7 @@ fn library() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios")
 }
 
-/// What becomes of a file: the beginning of its run, or the messages with which it is refused.
+/// Loads a file and runs it briefly. Returns the diagnostics if it is rejected.
 fn attempt(text: &str) -> Result<Run, String> {
     let source = Source::new("file.ron", text);
     let mut loaded = scenarios::parse(&source, &library()).map_err(|refused| {

@@ -39,10 +39,10 @@ use sim_core::{Seed, Sim, SimDuration, Time};
 const SEEDS: u64 = 300;
 const CLUSTER_SEEDS: u64 = 500;
 
-/// Longer than balancers take to learn what has changed: thirty means of the slowest lag.
+/// Long enough for endpoint changes to reach the balancers: 30 times the largest mean lag.
 const LONG: SimDuration = SimDuration::from_secs(60);
 
-/// Longer than it takes until every pod is ready again: the last back-off, and the slowest start.
+/// Long enough for every pod to become ready again, after the longest back-off and the slowest start.
 const RECOVERY: SimDuration = SimDuration::from_secs(1_800);
 
 /// The fewest and the most replicas that each replica set's autoscaler may want.
@@ -55,7 +55,7 @@ fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
         Autoscaler::Threshold(threshold) => Some((threshold.min, threshold.max)),
         Autoscaler::Scheduled(schedule) => Some((schedule.min, schedule.max)),
         Autoscaler::Predictive(predictive) => Some((predictive.min, predictive.max)),
-        // It closes its service.
+        // With `idle`, it can scale to zero.
         Autoscaler::QueueLength(queue) => Some((if queue.idle { 0 } else { queue.min }, queue.max)),
     };
     let services = loaded.scenario.services.values();
@@ -71,11 +71,11 @@ fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
         .collect()
 }
 
-/// What databases never tell that promise to keep every write, whatever befalls their servers: those that wait for a majority or for
-/// the old leader, and those where no write replaces one that it does not know.
+/// The `lost` readings of the databases that must never lose a write. These wait for a majority or for the old leader,
+/// or never overwrite a concurrent write.
 fn lost(loaded: &Loaded) -> impl Iterator<Item = (ComponentId, u8)> {
     let keeps_all = |database: &Database| match &database.replication {
-        // Who restores a backup loses what was written since.
+        // Restoring a backup loses the writes made since.
         _ if !database.volumes || database.backup.is_some() => false,
         Replication::Quorum(quorum) => !matches!(quorum.conflicts, Conflicts::LastWriterWins { .. }),
         Replication::Leader(leader) => match leader.failover {
@@ -102,7 +102,7 @@ fn start(loaded: &Loaded) -> Sim<World, Ledger> {
     sim
 }
 
-/// Runs a scenario and looks at it again and again; tells its digest and how many events there were.
+/// Runs a scenario, checking its invariants at regular intervals. Returns its digest and event count.
 fn run_checked(loaded: &Loaded, promise: Promise) -> (u64, u64) {
     const LOOKS: u64 = 2_000;
     let mut sim = start(loaded);
@@ -127,7 +127,7 @@ fn run_checked(loaded: &Loaded, promise: Promise) -> (u64, u64) {
     found
 }
 
-/// The same without the checks, and with every request on the general path.
+/// Like `run_checked`, but without the checks and with the fast path disabled.
 fn run(loaded: &Loaded) -> (u64, u64) {
     let mut sim = start(loaded);
     sim.prime(|world, _| world.disable_fast_path());
@@ -144,7 +144,7 @@ fn seeds(first: u64) -> Vec<u64> {
     }
 }
 
-/// Tries the scenarios of many seeds.
+/// Generates and checks one scenario per seed.
 fn try_all(seeds: u64, write: impl Fn(u64) -> (String, Promise) + Sync) {
     let range = self::seeds(seeds);
     let (seeds, is_chosen) = (range.len() as u64, std::env::var_os("GAMEDAY_SEEDS").is_some());

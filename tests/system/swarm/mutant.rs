@@ -76,7 +76,7 @@ const NAMES: &[&str] = &[
     "-",
 ];
 
-/// A file in pieces: white space, words, texts with their quotes, single marks.
+/// A file split into tokens: white space, words, quoted strings and punctuation.
 #[derive(Clone)]
 pub(crate) struct Pieces(Vec<String>);
 
@@ -105,7 +105,7 @@ impl Pieces {
         self.0.concat()
     }
 
-    /// What stands between brackets and commas, at any depth.
+    /// The token ranges of all comma-separated elements, at any depth.
     fn elements(&self) -> Vec<Range<usize>> {
         let (mut begins, mut found) = (Vec::new(), Vec::new());
         for (index, piece) in self.0.iter().enumerate() {
@@ -127,7 +127,7 @@ impl Pieces {
         (!name.starts_with('"')).then_some((name, colon + 1))
     }
 
-    /// Changes one thing, or nothing where there is nothing of the kind that was drawn.
+    /// Applies one random mutation. Does nothing if the chosen mutation is not applicable.
     fn mutate(&mut self, rng: &mut Rng, others: &[Pieces]) {
         let elements = self.elements();
         let Some(element) = pick(rng, &elements) else { return };
@@ -173,14 +173,14 @@ impl Pieces {
         }
     }
 
-    /// Gives something another name, wherever it is named.
+    /// Replaces every occurrence of one string with an awkward name.
     fn rename(&mut self, rng: &mut Rng) {
         let names: Vec<String> = self.0.iter().filter(|piece| piece.starts_with('"')).cloned().collect();
         let (Some(old), Some(new)) = (pick(rng, &names), pick(rng, NAMES)) else { return };
         self.0.iter_mut().filter(|piece| **piece == old).for_each(|piece| *piece = format!("\"{new}\""));
     }
 
-    /// Makes a number or a quantity an extreme one of its kind.
+    /// Replaces a number or a quantity with an extreme value of its type.
     fn exaggerate(&mut self, rng: &mut Rng) {
         let values = self.0.iter().enumerate().filter_map(|(index, piece)| Some((index, extremes(piece)?)));
         let Some((index, extremes)) = pick(rng, &values.collect::<Vec<_>>()) else { return };
@@ -194,7 +194,7 @@ fn pick<T: Clone>(rng: &mut Rng, from: &[T]) -> Option<T> {
     (!from.is_empty()).then(|| from[rng.below(from.len())].clone())
 }
 
-/// How long the text is that begins here, with its quotes.
+/// The length of the string literal at the start of `rest`, including its quotes.
 fn text_length(rest: &str) -> usize {
     let mut escaped = true;
     let end = rest.char_indices().find(|&(_, letter)| {
@@ -205,7 +205,7 @@ fn text_length(rest: &str) -> usize {
     end.map_or(rest.len(), |(index, _)| index + 1)
 }
 
-/// The extremes of what a piece is, if it is a number or a quantity.
+/// The extreme values for a token's type, if it is a number or a quantity.
 fn extremes(piece: &str) -> Option<&'static [&'static str]> {
     fn is<T: FromStr>(text: &str) -> bool {
         text.parse::<T>().is_ok()

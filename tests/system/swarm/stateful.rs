@@ -1,4 +1,4 @@
-//! Turns the services of a generated cluster into StatefulSets, and adds what frees their pods from lost nodes.
+//! Turns the services of a generated cluster into StatefulSets, and adds ways to release their pods from lost nodes.
 
 use std::path::Path;
 

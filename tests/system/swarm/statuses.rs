@@ -5,7 +5,7 @@ use std::path::Path;
 use scenarios::text::Source;
 use sim_core::{Draw, RequestRng};
 
-/// Each pair is a text of the generators, and what may replace it.
+/// Pairs of generated text and its possible replacement.
 const REWRITES: &[(&str, &str)] = &[
     ("Retry(attempts", "Retry(retry_on: [GatewayError, NoReplica], attempts"),
     ("Retry(jitter", "Retry(retry_on: [ConnectFailure, Status(429)], jitter"),

@@ -4,7 +4,7 @@ use models::outcome::Outcome;
 
 use super::{Run, assert_near, run};
 
-/// One client calls two replicas that are 10ms away, there and back. The fault starts after 10s.
+/// One client calls two replicas with a round-trip time of 10ms. The fault starts after 10s.
 fn disturbed(client: &str, policies: &str, fault: &str) -> Run {
     run(&format!(
         r#"duration: "100s", network: (same_region: "5ms"),

@@ -4,7 +4,7 @@ use models::outcome::Outcome;
 
 use super::{Run, assert_near, run};
 
-/// Users with a mean think time of 1s call a server that is 100ms away, there and back, and has an idle timeout of 1s.
+/// Users with a mean think time of 1s call a server with a round-trip time of 100ms and an idle timeout of 1s.
 fn racing(client: &str, workload: &str) -> Run {
     run(&format!(
         r#"duration: "10min", network: (same_region: "50ms"),
