@@ -38,7 +38,7 @@ const RUNS: &str = "Scenario";
 const RESULTS: &str = "Output";
 const CHECKS: &str = "CI";
 const WORK: &str = "Execution";
-const COPIES: &str = "Replication";
+const REPLICATION: &str = "Replication";
 const BACKUPS: &str = "Backups";
 const HELM: &str = "Helm";
 const COMPOSE: &str = "Compose";
@@ -354,25 +354,25 @@ pub(crate) struct ListArgs {
 #[derive(Debug, Args)]
 pub(crate) struct DurabilityArgs {
     /// Number of replicas, or of fragments in an erasure code
-    #[arg(help_heading = COPIES, long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u32).range(1..=100))]
+    #[arg(help_heading = REPLICATION, long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u32).range(1..=100))]
     pub(crate) copies: u32,
     /// Number of replicas or fragments needed to recover the data, such as 6 for a 6+3 erasure code
-    #[arg(help_heading = COPIES, long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(help_heading = REPLICATION, long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) needed: u32,
     /// Failure rate of each replica, such as 2%/year or 3/year
-    #[arg(help_heading = COPIES, long, value_name = "RATE", value_parser = a_year, requires = "repair", required_unless_present = "backup_every")]
+    #[arg(help_heading = REPLICATION, long, value_name = "RATE", value_parser = positive_annual_rate, requires = "repair", required_unless_present = "backup_every")]
     pub(crate) failures: Option<f64>,
     /// Mean time to repair (MTTR) a failed replica
-    #[arg(help_heading = COPIES, long, value_name = "DURATION", value_parser = some_time, requires = "failures")]
+    #[arg(help_heading = REPLICATION, long, value_name = "DURATION", value_parser = positive_duration, requires = "failures")]
     pub(crate) repair: Option<SimDuration>,
     /// Repair failed replicas one at a time instead of in parallel
-    #[arg(help_heading = COPIES, long)]
+    #[arg(help_heading = REPLICATION, long)]
     pub(crate) one_at_a_time: bool,
     /// Rate of events that destroy all replicas at once, such as 0.0001%/year [default: none]
-    #[arg(help_heading = COPIES, long, value_name = "RATE", value_parser = any_annual_rate, requires = "failures")]
+    #[arg(help_heading = REPLICATION, long, value_name = "RATE", value_parser = any_annual_rate, requires = "failures")]
     pub(crate) correlated: Option<f64>,
     /// Durability target, such as 11 for 99.999999999% per year; exits with 99 if it is missed
-    #[arg(help_heading = COPIES, long, value_name = "N", requires = "failures", value_parser = clap::value_parser!(u32).range(1..=30))]
+    #[arg(help_heading = REPLICATION, long, value_name = "N", requires = "failures", value_parser = clap::value_parser!(u32).range(1..=30))]
     pub(crate) nines: Option<u32>,
     /// Interval between the starts of backups
     #[arg(help_heading = BACKUPS, long, value_name = "DURATION", requires = "backup_takes")]
@@ -400,12 +400,12 @@ fn any_annual_rate(text: &str) -> Result<f64, String> {
 }
 
 /// Parses an annual rate that is not negligible.
-fn a_year(text: &str) -> Result<f64, String> {
+fn positive_annual_rate(text: &str) -> Result<f64, String> {
     any_annual_rate(text)
         .and_then(|rate| if rate >= 1e-9 { Ok(rate) } else { Err("must be at least 1e-9/year".to_owned()) })
 }
 
-fn some_time(text: &str) -> Result<SimDuration, String> {
+fn positive_duration(text: &str) -> Result<SimDuration, String> {
     text.parse()
         .and_then(|span| if span > SimDuration::ZERO { Ok(span) } else { Err("must be greater than 0s".to_owned()) })
 }
@@ -541,7 +541,7 @@ mod tests {
     }
 
     #[test]
-    fn examples_can_be_typed_in() {
+    fn help_examples_are_valid_commands() {
         for example in super::examples::ALL.iter().flat_map(|text| text.lines().skip(1)) {
             // Split on spaces outside single quotes, as a shell does.
             let mut pieces = example.trim().split('\'').enumerate();
@@ -549,7 +549,7 @@ mod tests {
                 0 => piece.split_whitespace().collect::<Vec<_>>(),
                 _ => vec![piece],
             });
-            Cli::try_parse_from(words).unwrap_or_else(|wrong| panic!("{example}: {wrong}"));
+            Cli::try_parse_from(words).unwrap_or_else(|error| panic!("{example}: {error}"));
         }
     }
 }

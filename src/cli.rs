@@ -11,7 +11,7 @@ use scripting::Failure;
 use crate::args::{Cli, Verb};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::{Registry, interrupt, verbs};
+use crate::{Registry, commands, interrupt};
 
 /// Runs `gameday` with the arguments of this process, and with the strategies of `registry` beside the built-in ones.
 ///
@@ -34,29 +34,29 @@ pub fn main(registry: Registry) -> ExitCode {
     exit.into()
 }
 
-fn dispatch(verb: &Verb, console: &Console) -> anyhow::Result<Exit> {
-    match verb {
-        Verb::Run(args) => verbs::run::run(args, console),
-        Verb::Play(args) => verbs::play::play(args, console),
-        Verb::Sweep(args) => verbs::sweep::sweep(args, console),
-        Verb::Merge(args) => verbs::merge::merge(args, console),
-        Verb::Compare(args) => verbs::compare::compare(args, console),
-        Verb::Advise(args) => verbs::advise::advise(args, console),
-        Verb::Capacity(args) => verbs::capacity::capacity(args, console),
-        Verb::Review(args) => verbs::review::review(args, console),
-        Verb::Search(args) => verbs::search::search(args, console),
-        Verb::Tune(args) => verbs::tune::tune(args, console),
-        Verb::Check(args) => interrupt::exit_at_once().and_then(|()| verbs::check::check(args, console)),
-        Verb::Explain(args) => verbs::explain::explain(args, console),
-        Verb::List(args) => verbs::list::list(args, console),
-        Verb::Snapshot(args) => verbs::snapshot::snapshot(args, console),
-        Verb::Durability(args) => verbs::durability::durability(args, console),
-        Verb::New(args) => verbs::new::new(args, console),
-        Verb::Import(args) => interrupt::exit_at_once().and_then(|()| verbs::import::import(args, console)),
+fn dispatch(subcommand: &Verb, console: &Console) -> anyhow::Result<Exit> {
+    match subcommand {
+        Verb::Run(args) => commands::run::run(args, console),
+        Verb::Play(args) => commands::play::play(args, console),
+        Verb::Sweep(args) => commands::sweep::sweep(args, console),
+        Verb::Merge(args) => commands::merge::merge(args, console),
+        Verb::Compare(args) => commands::compare::compare(args, console),
+        Verb::Advise(args) => commands::advise::advise(args, console),
+        Verb::Capacity(args) => commands::capacity::capacity(args, console),
+        Verb::Review(args) => commands::review::review(args, console),
+        Verb::Search(args) => commands::search::search(args, console),
+        Verb::Tune(args) => commands::tune::tune(args, console),
+        Verb::Check(args) => interrupt::exit_at_once().and_then(|()| commands::check::check(args, console)),
+        Verb::Explain(args) => commands::explain::explain(args, console),
+        Verb::List(args) => commands::list::list(args, console),
+        Verb::Snapshot(args) => commands::snapshot::snapshot(args, console),
+        Verb::Durability(args) => commands::durability::durability(args, console),
+        Verb::New(args) => commands::new::new(args, console),
+        Verb::Import(args) => interrupt::exit_at_once().and_then(|()| commands::import::import(args, console)),
         #[cfg(feature = "mcp")]
-        Verb::Mcp(args) => verbs::mcp::mcp(args, console),
-        Verb::Completions(args) => verbs::completions::completions(args, console),
-        Verb::Man(args) => verbs::man::man(args, console),
-        Verb::Reference(args) => verbs::reference::reference(args, console),
+        Verb::Mcp(args) => commands::mcp::mcp(args, console),
+        Verb::Completions(args) => commands::completions::completions(args, console),
+        Verb::Man(args) => commands::man::man(args, console),
+        Verb::Reference(args) => commands::reference::reference(args, console),
     }
 }

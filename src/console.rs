@@ -54,9 +54,10 @@ impl Console {
 
     /// Calls `text` with the width and colour setting of standard output. COLUMNS overrides the terminal's width.
     pub(crate) fn fit(&self, text: impl FnOnce(usize, bool) -> String) -> String {
-        let said = env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok()).filter(|columns| *columns > 0);
+        let configured =
+            env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok()).filter(|columns| *columns > 0);
         let terminal = || Term::stdout().size_checked().map(|(_, columns)| usize::from(columns));
-        let width = said.or_else(terminal).unwrap_or(WIDTH_DEFAULT);
+        let width = configured.or_else(terminal).unwrap_or(WIDTH_DEFAULT);
         text(width, self.color.unwrap_or_else(|| io::stdout().is_terminal()))
     }
 
@@ -82,19 +83,19 @@ impl Console {
     /// Prints a note to standard error, unless quiet.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
-            complain(text);
+            print_stderr(text);
         }
     }
 
     /// Reports something that changes how the result must be read, even with `--quiet`.
     pub(crate) fn warning(&self, text: &str) {
-        complain(&format!("warning: {text}"));
+        print_stderr(&format!("warning: {text}"));
     }
 
     /// Prints a detail to standard error, if verbose.
     pub(crate) fn detail(&self, text: &str) {
         if self.verbose {
-            complain(text);
+            print_stderr(text);
         }
     }
 
@@ -105,8 +106,8 @@ impl Console {
     /// Warns where the simulation of these scenarios may be more optimistic than the real system, once per setting.
     pub(crate) fn caveats(&self, scenarios: impl IntoIterator<Item = impl Borrow<Loaded>>) {
         let (mut busiest, mut found, mut seen) = ((f64::MIN, Vec::new()), Vec::new(), BTreeSet::new());
-        for one in scenarios {
-            let Loaded { scenario, inputs, .. } = one.borrow();
+        for loaded in scenarios {
+            let Loaded { scenario, inputs, .. } = loaded.borrow();
             let factor = load_factor(scenario).unwrap_or(0.0);
             if factor >= busiest.0 {
                 busiest = (factor, calibration_caveats(scenario));
@@ -128,17 +129,17 @@ impl Console {
 
     /// Prints the errors and warnings of a scenario.
     pub(crate) fn diagnostics(&self, diagnostics: &Diagnostics) {
-        complain(&importable::with_hints(diagnostics.clone()).render(self.colors_errors()));
+        print_stderr(&importable::with_hints(diagnostics.clone()).render(self.colors_errors()));
     }
 
     /// Prints an error with its causes.
     pub(crate) fn error(&self, error: &anyhow::Error) {
         let (red, plain) = if self.colors_errors() { ("\u{1b}[1;91m", "\u{1b}[0m") } else { ("", "") };
-        complain(&format!("{red}error{plain}: {error:#}"));
+        print_stderr(&format!("{red}error{plain}: {error:#}"));
     }
 }
 
 /// Writes a line to standard error. A failure is ignored, because it could not be reported.
-fn complain(text: &str) {
+fn print_stderr(text: &str) {
     let _ = writeln!(io::stderr().lock(), "{text}");
 }

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use scenarios::Loaded;
-use scenarios::asked::AccessLogObserver;
-use scenarios::count::Count;
+use scenarios::access_log::AccessLogObserver;
+use scenarios::counters::Count;
 use scenarios::monitor::scraped_series;
 use scenarios::run::{Run, observe};
 use scenarios::spans::Spans;
@@ -82,7 +82,8 @@ fn files(
         Export::Openmetrics => {
             let counters = observe(scenario, inputs, Count::new(scenario), stop)?.finish(scenario);
             let scraped = scraped_series(scenario, inputs, stop)?;
-            let scraped: Vec<_> = scraped.iter().map(|one| (&*one.metric, &*one.labels, &*one.samples)).collect();
+            let scraped: Vec<_> =
+                scraped.iter().map(|series| (&*series.metric, &*series.labels, &*series.samples)).collect();
             vec![
                 file("openmetrics.txt", reports::openmetrics::over_time_with(results, &counters, &scraped)),
                 file("metrics.prom", reports::openmetrics::at_end(results, &counters)),

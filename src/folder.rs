@@ -66,13 +66,13 @@ impl Folder {
     pub(crate) fn begin(place: &Path, kind: Kind) -> anyhow::Result<Folder> {
         check(place, kind)?;
         let cannot = || format!("cannot write to {}", place.display());
-        let partial = real(place).and_then(|real| Partial::begin(&real)).with_context(cannot)?;
+        let partial = canonical(place).and_then(|real| Partial::begin(&real)).with_context(cannot)?;
         Ok(Folder { place: place.to_owned(), kind, partial, files: BTreeSet::new() })
     }
 
     /// The folder for an interrupted run. It is `NAME-interrupted` if the destination already holds complete results.
     pub(crate) fn for_unfinished(self) -> anyhow::Result<Folder> {
-        if !self.would_replace_whole() {
+        if !self.has_complete_results() {
             return Ok(self);
         }
         let mut name = self.place.file_name().unwrap_or_default().to_owned();
@@ -81,13 +81,14 @@ impl Folder {
     }
 
     /// Whether the destination holds complete results.
-    pub(crate) fn would_replace_whole(&self) -> bool {
-        ours(&self.place.join(MANIFEST)).is_some_and(|manifest| manifest["interrupted"] != true)
+    pub(crate) fn has_complete_results(&self) -> bool {
+        read_own_json(&self.place.join(MANIFEST)).is_some_and(|manifest| manifest["interrupted"] != true)
     }
 
     /// Whether the destination holds results with no file missing, in which the file `name` has the content `text`.
     pub(crate) fn has_already(&self, name: &str, text: &str) -> bool {
-        made_by_us(&self.place, self.kind).is_ok_and(|files| files.iter().all(|file| self.place.join(file).exists()))
+        replaceable_files(&self.place, self.kind)
+            .is_ok_and(|files| files.iter().all(|file| self.place.join(file).exists()))
             && fs::read_to_string(self.place.join(name)).is_ok_and(|there| there == text)
     }
 
@@ -98,7 +99,7 @@ impl Folder {
 
     /// Writes the file `name`, in which folders are separated by `/`.
     pub(crate) fn write(&mut self, name: &str, bytes: impl AsRef<[u8]>) -> anyhow::Result<()> {
-        let name = short(name);
+        let name = shorten(name);
         let path = self.partial.results().join(&name);
         let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(&path, bytes));
         written.with_context(|| format!("cannot write {name} for {}", self.place.display()))?;
@@ -108,7 +109,7 @@ impl Folder {
 
     /// As [`Folder::write`], unless `name` collides with a file or folder of the results. Returns the stored name.
     pub(crate) fn write_new(&mut self, name: &str, bytes: &[u8]) -> anyhow::Result<Option<String>> {
-        let name = short(name);
+        let name = shorten(name);
         let collides = |file: &str| Path::new(file).starts_with(&name) || Path::new(&name).starts_with(file);
         if collides(MANIFEST) || self.files.iter().any(|file| collides(file)) {
             return Ok(None);
@@ -134,7 +135,7 @@ impl Folder {
         manifest["files"] = json!(self.files);
         self.write(MANIFEST, format!("{manifest:#}\n"))?;
         let (new, mut kept) = (self.partial.results(), BTreeSet::new());
-        self.keep_others(&self.place, &new, &mut kept)?;
+        self.preserve_user_files(&self.place, &new, &mut kept)?;
         let earlier = self.place.metadata();
         self.partial.put().with_context(|| format!("cannot move the new results to {}", self.place.display()))?;
         // Keep the permissions of the previous folder, which the user may have set.
@@ -142,19 +143,19 @@ impl Folder {
             let _ = fs::set_permissions(&self.place, earlier.permissions());
         }
         // Also keep files that were added between the first pass and the exchange.
-        self.keep_others(&new, &self.place, &mut kept)?;
+        self.preserve_user_files(&new, &self.place, &mut kept)?;
         Ok(self.files.len())
     }
 
     /// Hard-links the files that gameday did not write from `from` into `to`, except those already in `kept`.
-    fn keep_others(&self, from: &Path, to: &Path, kept: &mut BTreeSet<PathBuf>) -> anyhow::Result<()> {
-        let ours = made_by_us(from, self.kind)?;
-        let others = ends_below(from)?.into_iter().filter(|file| !ours.contains(file));
+    fn preserve_user_files(&self, from: &Path, to: &Path, kept: &mut BTreeSet<PathBuf>) -> anyhow::Result<()> {
+        let ours = replaceable_files(from, self.kind)?;
+        let others = leaves_below(from)?.into_iter().filter(|file| !ours.contains(file));
         for file in others.filter(|file| kept.insert(file.clone())) {
             let (source, mut path) = (from.join(&file), to.join(&file));
             let is_folder = is_folder(&source);
             let folder = if is_folder { Some(file.as_path()) } else { file.parent() };
-            let made = folder.map_or(Ok(()), |folder| make_alike(from, to, folder));
+            let made = folder.map_or(Ok(()), |folder| mirror_folders(from, to, folder));
             if is_folder {
                 made.with_context(|| format!("cannot preserve {} in {}", file.display(), self.place.display()))?;
                 continue;
@@ -179,7 +180,7 @@ impl Folder {
 /// Fails if `place` holds anything other than results of this `kind`, or cannot be used as a results folder.
 pub(crate) fn check(place: &Path, kind: Kind) -> anyhow::Result<()> {
     check_format(place)?;
-    made_by_us(place, kind)?;
+    replaceable_files(place, kind)?;
     let shown = place.display();
     let Ok(real) = place.canonicalize() else {
         if place.is_symlink() {
@@ -191,7 +192,7 @@ pub(crate) fn check(place: &Path, kind: Kind) -> anyhow::Result<()> {
         return Ok(());
     };
     // Fail before simulating if the contents could not be preserved or replaced afterwards.
-    ends_below(place)?;
+    leaves_below(place)?;
     if !is_writable(&real) {
         bail!("{shown} is not writable; change its permissions or choose another folder");
     }
@@ -224,12 +225,12 @@ pub(crate) fn check_format(place: &Path) -> anyhow::Result<()> {
 
 /// The manifest of the results at `place`, if there are any.
 pub(crate) fn manifest(place: &Path) -> Option<Value> {
-    ours(&place.join(MANIFEST))
+    read_own_json(&place.join(MANIFEST))
 }
 
 /// The plan of the current or previous work in the folder `place`.
 pub(crate) fn plan(place: &Path) -> Option<Value> {
-    ours(&place.join(PLAN))
+    read_own_json(&place.join(PLAN))
 }
 
 /// The kind of results in `place`, finished or not. `None` if it has none.
@@ -252,7 +253,7 @@ pub(crate) fn kind(place: &Path) -> Option<Kind> {
 /// # Errors
 ///
 /// If `place` holds anything other than earlier results of that kind.
-fn made_by_us(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<PathBuf>> {
+fn replaceable_files(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<PathBuf>> {
     let shown = place.display();
     if place.metadata().is_ok_and(|metadata| !metadata.is_dir()) {
         bail!("{shown} is a file; --out must be a folder");
@@ -271,7 +272,7 @@ fn made_by_us(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<PathBuf>> {
         }
         _ => {}
     }
-    let Some(manifest) = ours(&place.join(MANIFEST)) else {
+    let Some(manifest) = read_own_json(&place.join(MANIFEST)) else {
         let unfinished = format1::plan(place).map(|_| [format1::PLAN, format1::BUILD].map(PathBuf::from));
         return Ok(unfinished.into_iter().flatten().collect());
     };
@@ -279,7 +280,7 @@ fn made_by_us(place: &Path, wanted: Kind) -> anyhow::Result<BTreeSet<PathBuf>> {
         return Ok(files.iter().filter_map(|file| file.as_str().map(PathBuf::from)).collect());
     }
     // Stored runs in `cells/` are not replaced. They are preserved like the user's files.
-    let mut found: BTreeSet<PathBuf> = ends_below(place)?.into_iter().collect();
+    let mut found: BTreeSet<PathBuf> = leaves_below(place)?.into_iter().collect();
     found.retain(|file| !file.starts_with("cells") && !is_folder(&place.join(file)));
     if let Some(other) = found.iter().find(|file| !is_of_first_version(file)) {
         bail!("{shown} contains {} as well as earlier results; move it or choose another folder", other.display());
@@ -298,7 +299,7 @@ fn is_free(place: &Path) -> io::Result<bool> {
 }
 
 /// The manifest or plan at `path`, if it exists and gameday wrote it.
-fn ours(path: &Path) -> Option<Value> {
+fn read_own_json(path: &Path) -> Option<Value> {
     let value = stored::parse_json(&fs::read_to_string(path).ok()?).ok()?;
     value["gameday"].is_string().then_some(value)
 }
@@ -325,7 +326,7 @@ fn is_folder(path: &Path) -> bool {
 }
 
 /// Creates the folder `name` and its parents below `to`, with the permissions that they have below `from`.
-fn make_alike(from: &Path, to: &Path, name: &Path) -> io::Result<()> {
+fn mirror_folders(from: &Path, to: &Path, name: &Path) -> io::Result<()> {
     let mut outermost_first: Vec<&Path> = name.ancestors().filter(|part| !part.as_os_str().is_empty()).collect();
     outermost_first.reverse();
     for part in outermost_first {
@@ -341,7 +342,7 @@ fn make_alike(from: &Path, to: &Path, name: &Path) -> io::Result<()> {
 
 /// Every file and every empty folder below `folder`, by its path from there; none if it does not exist. Links are
 /// not followed.
-fn ends_below(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
+fn leaves_below(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let (mut ends, mut folders) = (Vec::new(), vec![PathBuf::new()]);
     while let Some(next) = folders.pop() {
         let path = folder.join(&next);
@@ -368,7 +369,7 @@ fn ends_below(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 /// The canonical path of `place`. Creates its parent folder if necessary.
-fn real(place: &Path) -> io::Result<PathBuf> {
+fn canonical(place: &Path) -> io::Result<PathBuf> {
     if place.exists() {
         return place.canonicalize();
     }
@@ -403,16 +404,16 @@ fn is_mounted(folder: &Path) -> bool {
 }
 
 /// The longest file stem that is not shortened, in bytes. Many file systems allow names of 255, some only 143.
-const LONGEST: usize = 120;
+const STEM_MAX: usize = 120;
 
 /// Shortens a long file name so that every file system accepts it. A hash keeps different names distinct.
-fn short(name: &str) -> String {
+fn shorten(name: &str) -> String {
     let (folder, file) = name.rsplit_once('/').map_or(("", name), |(folder, file)| (&name[..=folder.len()], file));
     let (stem, ending) = file.rsplit_once('.').unwrap_or((file, ""));
-    if stem.len() <= LONGEST {
+    if stem.len() <= STEM_MAX {
         return name.to_owned();
     }
-    format!("{folder}{}-{:016x}.{ending}", &stem[..stem.floor_char_boundary(LONGEST)], hash_name(stem))
+    format!("{folder}{}-{:016x}.{ending}", &stem[..stem.floor_char_boundary(STEM_MAX)], hash_name(stem))
 }
 
 #[cfg(test)]
@@ -420,10 +421,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_names_are_cut_and_stay_apart() {
-        let long = |end: &str| short(&format!("plots/{}{end}.svg", "ü".repeat(200)));
+    fn long_names_are_shortened_and_stay_distinct() {
+        let long = |end: &str| shorten(&format!("plots/{}{end}.svg", "ü".repeat(200)));
         assert!(long("1").starts_with("plots/üü") && long("1").ends_with(".svg") && long("1").len() < 150);
         assert_ne!(long("1"), long("2"));
-        assert_eq!(short("plots/replicas-shop.svg"), "plots/replicas-shop.svg");
+        assert_eq!(shorten("plots/replicas-shop.svg"), "plots/replicas-shop.svg");
     }
 }

@@ -9,13 +9,14 @@ use std::path::Path;
 use measured::Recordings;
 use scenarios::text::{Code, Diagnostic, Diagnostics};
 
-use crate::command::quoted_path;
-use crate::verbs::import::SNIFFED_BYTES;
+use crate::commands::import::SNIFFED_BYTES;
+use crate::shell_command::quoted_path;
 
 /// Rewrites the errors about importable files so that they suggest `gameday import`. Codes and locations are kept.
 pub(crate) fn with_hints(mut diagnostics: Diagnostics) -> Diagnostics {
     // A data file that a scenario refers to is not expected to be a scenario.
-    for diagnostic in diagnostics.0.iter_mut().filter(|one| one.code != Code::TraceFile && !one.code.is_warning()) {
+    for diagnostic in diagnostics.0.iter_mut().filter(|entry| entry.code != Code::TraceFile && !entry.code.is_warning())
+    {
         if let Some(hint) = hint(&diagnostic.file) {
             (diagnostic.message, diagnostic.help) = (hint.message, hint.help);
         }
@@ -67,6 +68,6 @@ fn file_kind(path: &Path) -> Option<&'static str> {
     } else if extension == "conf" || has_line(&["http {", "server {", "upstream "]) {
         Some("an nginx configuration")
     } else {
-        Recordings::is_one(&path.to_string_lossy(), &start).then_some("an access log, trace or metrics file")
+        Recordings::is_telemetry(&path.to_string_lossy(), &start).then_some("an access log, trace or metrics file")
     }
 }

@@ -15,7 +15,7 @@ use sim_core::SimDuration;
 use crate::exit::Exit;
 
 /// The interval at which a budget is checked.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 static STOP: AtomicBool = AtomicBool::new(false);
 
@@ -105,7 +105,7 @@ impl Budget {
             // Dropped when the work ends, also in a panic.
             let (_working, ended) = mpsc::channel::<()>();
             scope.spawn(move || {
-                while ended.recv_timeout(LOOK) == Err(RecvTimeoutError::Timeout) {
+                while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                     over.fetch_or(is_over(), Ordering::Relaxed);
                 }
             });

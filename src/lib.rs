@@ -24,7 +24,7 @@
 mod api;
 mod args;
 pub mod cli;
-mod command;
+mod commands;
 mod console;
 pub mod contract;
 mod exit;
@@ -35,10 +35,10 @@ mod interrupt;
 mod opener;
 mod progress;
 mod reference;
+mod shell_command;
 mod stored;
 mod study;
 mod summary;
-mod verbs;
 
 pub use {models, sim_core};
 

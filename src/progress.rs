@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_lines_are_neither_many_nor_rare() {
+    fn plain_progress_lines_are_rate_limited_but_regular() {
         let lines = |seconds: u64| {
             let mut pace = Pace::default();
             let at = |step: u64| (Duration::from_millis(seconds * step), step as f64 / 1e3);

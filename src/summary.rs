@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use scenarios::run::Run;
 use serde_json::{Map, Value, json};
 use sim_core::alert::AlertRule;
-use sim_core::figure::MetricValue;
 use sim_core::harm::Harm;
 use sim_core::metric;
+use sim_core::metric_value::MetricValue;
 use sim_core::miss::Missed;
 use sim_core::results::{DegradedPeriod, Notice, Results};
 
@@ -18,8 +18,8 @@ use sim_core::results::{DegradedPeriod, Notice, Results};
 pub(crate) fn object(run: &Run) -> Value {
     let results = &run.results;
     let of_kind = |kind: &str| -> Value {
-        let subject = |figures: Vec<&MetricValue>| {
-            (figures[0].metric.subject.clone(), subject_object(&figures, results.replications))
+        let subject = |metrics: Vec<&MetricValue>| {
+            (metrics[0].metric.subject.clone(), subject_object(&metrics, results.replications))
         };
         by_subject(results, kind).into_iter().map(subject).collect::<Map<_, _>>().into()
     };
@@ -35,15 +35,15 @@ pub(crate) fn object(run: &Run) -> Value {
         "services": of_kind("service"),
         "workloads": of_kind("workload"),
     });
-    let telling =
+    let optional_kinds =
         [("component", "components"), ("shard", "shards"), ("policy", "policies"), ("telemetry", "telemetry")];
-    for (kind, kinds) in telling {
+    for (kind, kinds) in optional_kinds {
         if results.of_kind(kind).next().is_some() {
             object[kinds] = of_kind(kind);
         }
     }
     if !results.troubles.is_empty() {
-        object["troubles"] = results.troubles.iter().map(trouble_object).collect();
+        object["troubles"] = results.troubles.iter().map(incident_object).collect();
         results.triggers().iter().for_each(|found| object["troubles"][found.incident]["trigger"] = json!(found));
     }
     if !results.checks.is_empty() {
@@ -69,7 +69,7 @@ pub(crate) fn object(run: &Run) -> Value {
     if !results.scorecard.is_empty() {
         object["scorecard"] = json!(results.scorecard);
     }
-    if results.figures.iter().any(|figure| figure.metric.kind == "cluster") {
+    if results.figures.iter().any(|measured| measured.metric.kind == "cluster") {
         object["cluster"] = cluster_object(results);
     }
     crate::stored::marked(object)
@@ -78,21 +78,21 @@ pub(crate) fn object(run: &Run) -> Value {
 /// An incident: its kind of harm, subject, period, size and cause.
 ///
 /// `failed`, `late` and `requests` always count client requests, so they are zero for harm to anything else.
-fn trouble_object(trouble: &DegradedPeriod) -> Value {
-    let DegradedPeriod { kind, subject, from_s, to_s, trigger, why, .. } = trouble;
-    let harm = trouble.harm();
+fn incident_object(incident: &DegradedPeriod) -> Value {
+    let DegradedPeriod { kind, subject, from_s, to_s, trigger, why, .. } = incident;
+    let harm = incident.harm();
     let (subject_kind, failed, late, requests) = match harm {
-        Harm::Requests => (kind.as_str(), trouble.failed, trouble.late, trouble.ended),
-        Harm::DegradedResponses => ("workload", 0, 0, trouble.ended),
+        Harm::Requests => (kind.as_str(), incident.failed, incident.late, incident.ended),
+        Harm::DegradedResponses => ("workload", 0, 0, incident.ended),
         Harm::BlockedDrain => ("service", 0, 0, 0),
         Harm::BlockedRollout => ("release", 0, 0, 0),
         _ => ("component", 0, 0, 0),
     };
     let mut object = json!({
         subject_kind: subject, "from_s": from_s, "to_s": to_s, "failed": failed, "late": late, "requests": requests,
-        "just_before": trigger, "why": why, "harm": harm.id(), "size": trouble.size(), "unit": harm.unit(),
+        "just_before": trigger, "why": why, "harm": harm.id(), "size": incident.size(), "unit": harm.unit(),
     });
-    match &trouble.notice {
+    match &incident.notice {
         Notice::Unwatched => {}
         Notice::None(_) => object["detected"] = Value::Null,
         Notice::By(by) => {
@@ -114,14 +114,14 @@ fn alert_object(rule: &AlertRule) -> Value {
 fn cluster_object(results: &Results) -> Value {
     let mut object = Map::new();
     let mut healing = Map::new();
-    for figure in results.of_kind("cluster") {
-        let value = value(figure, results.replications);
-        match figure.metric.name.strip_prefix("healing.").and_then(|kind| kind.rsplit_once('.')) {
+    for measured in results.of_kind("cluster") {
+        let value = value(measured, results.replications);
+        match measured.metric.name.strip_prefix("healing.").and_then(|kind| kind.rsplit_once('.')) {
             Some((kind, what)) => {
-                let unit = if figure.metric.unit == "s" { "_s" } else { "" };
+                let unit = if measured.metric.unit == "s" { "_s" } else { "" };
                 healing.entry(kind.replace('.', "_")).or_insert_with(|| json!({}))[format!("{what}{unit}")] = value;
             }
-            None => drop(object.insert(figure.metric.name.replace('.', "_"), value)),
+            None => drop(object.insert(measured.metric.name.replace('.', "_"), value)),
         }
     }
     object.insert("healing".to_owned(), healing.into());
@@ -129,18 +129,19 @@ fn cluster_object(results: &Results) -> Value {
 }
 
 /// The metrics of one service, workload or component. Failures are nested under `failed`, by reason.
-fn subject_object(figures: &[&MetricValue], replications: u32) -> Value {
+fn subject_object(metrics: &[&MetricValue], replications: u32) -> Value {
     let mut object = Map::new();
     let mut failed = Map::new();
-    for figure in figures {
-        let value = value(figure, replications);
-        match figure.metric.name.split_once('.') {
+    for measured in metrics {
+        let value = value(measured, replications);
+        match measured.metric.name.split_once('.') {
             Some((metric::FAILED, reason)) => drop(failed.insert(reason.to_owned(), value)),
-            _ if figure.metric.name == metric::FAILED => drop(failed.insert("total".to_owned(), value)),
+            _ if measured.metric.name == metric::FAILED => drop(failed.insert("total".to_owned(), value)),
             // "latency.p99" is "p99_ms", "wait.mean" is "wait_mean_ms".
             _ => {
-                let unit = if figure.metric.unit == "ms" { "_ms" } else { "" };
-                let name = figure.metric.name.strip_prefix("latency.").unwrap_or(&figure.metric.name).replace('.', "_");
+                let unit = if measured.metric.unit == "ms" { "_ms" } else { "" };
+                let name =
+                    measured.metric.name.strip_prefix("latency.").unwrap_or(&measured.metric.name).replace('.', "_");
                 object.insert(format!("{name}{unit}"), value);
             }
         }
@@ -152,11 +153,11 @@ fn subject_object(figures: &[&MetricValue], replications: u32) -> Value {
 }
 
 /// A metric's value in JSON: counts as totals, percentages as fractions, and null if it was not measured.
-fn value(figure: &MetricValue, replications: u32) -> Value {
-    match figure.metric.unit.as_str() {
-        _ if figure.metric.counted => json!((figure.value * f64::from(replications)).round() as u64),
-        "%" => json!(figure.value / 100.0),
-        _ => json!(figure.value),
+fn value(measured: &MetricValue, replications: u32) -> Value {
+    match measured.metric.unit.as_str() {
+        _ if measured.metric.counted => json!((measured.value * f64::from(replications)).round() as u64),
+        "%" => json!(measured.value / 100.0),
+        _ => json!(measured.value),
     }
 }
 
@@ -164,15 +165,15 @@ fn value(figure: &MetricValue, replications: u32) -> Value {
 fn by_subject<'a>(results: &'a Results, kind: &str) -> Vec<Vec<&'a MetricValue>> {
     let (mut subjects, mut places) = (Vec::<Vec<_>>::new(), BTreeMap::new());
     let runs = results.figures.chunk_by(|a, b| a.metric.subject == b.metric.subject && a.metric.kind == b.metric.kind);
-    for figures in runs.filter(|figures| figures[0].metric.kind == kind) {
-        let at = *places.entry(&figures[0].metric.subject).or_insert(subjects.len());
+    for metrics in runs.filter(|metrics| metrics[0].metric.kind == kind) {
+        let at = *places.entry(&metrics[0].metric.subject).or_insert(subjects.len());
         subjects.resize_with(places.len(), Vec::new);
-        subjects[at].extend(figures);
+        subjects[at].extend(metrics);
     }
     subjects
 }
 
 /// A fault or an operator action that hit nothing.
-pub(crate) fn missed_object(one: &Missed) -> Value {
-    json!({ "kind": one.kind, "name": one.name, "reason": one.reason.id() })
+pub(crate) fn missed_object(missed: &Missed) -> Value {
+    json!({ "kind": missed.kind, "name": missed.name, "reason": missed.reason.id() })
 }

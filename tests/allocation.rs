@@ -17,7 +17,7 @@ use scenarios::text::Source;
 use sim_core::{Seed, Sim, SimDuration, Time};
 
 /// The length of the load spike, plus a quiet period in which histograms also see their lowest latencies.
-const RUSH: SimDuration = SimDuration::from_secs(60);
+const SPIKE: SimDuration = SimDuration::from_secs(60);
 
 /// A shop and its stock service with the same balancer, all call policies, and a network with delay and loss. One stock
 /// server is down, and the others fail occasionally.
@@ -63,7 +63,7 @@ fn shop(balancer: &str, discipline: &str, sample_every: &str) -> String {
 }
 
 /// Simulates the scenario until the load spike is over.
-fn after_rush(text: &str) -> Sim<World, Measure> {
+fn after_spike(text: &str) -> Sim<World, Measure> {
     let loaded = match scenarios::parse(&Source::new("shop", text), Path::new("")) {
         Ok(loaded) => loaded,
         Err(problems) => panic!("{problems:?}"),
@@ -72,12 +72,12 @@ fn after_rush(text: &str) -> Sim<World, Measure> {
     let measure = Measure::new(&Layout::of(scenario));
     let mut sim = Sim::new(assemble(scenario, &loaded.inputs, Seed::new(1)), measure);
     sim.prime(World::start);
-    sim.run_until(Time::ZERO + RUSH);
+    sim.run_until(Time::ZERO + SPIKE);
     sim
 }
 
 /// Continues for `span`, and returns the number of requests and the allocations in that time.
-fn go_on(sim: &mut Sim<World, Measure>, span: SimDuration) -> (u64, AllocationInfo) {
+fn run_for(sim: &mut Sim<World, Measure>, span: SimDuration) -> (u64, AllocationInfo) {
     let (before, end) = (sim.world().requests(), sim.now() + span);
     let info = measure(|| sim.run_until(end));
     (sim.world().requests() - before, info)
@@ -85,8 +85,8 @@ fn go_on(sim: &mut Sim<World, Measure>, span: SimDuration) -> (u64, AllocationIn
 
 /// The number of allocations in the `span` after the spike, at a load of at least 500 req/s.
 fn allocations(balancer: &str, discipline: &str, span: SimDuration) -> u64 {
-    let mut sim = after_rush(&shop(balancer, discipline, "1h"));
-    let (requests, info) = go_on(&mut sim, span);
+    let mut sim = after_spike(&shop(balancer, discipline, "1h"));
+    let (requests, info) = run_for(&mut sim, span);
     assert!(requests as f64 > 500.0 * span.as_secs_f64(), "only {requests} requests came");
     info.count_total
 }
@@ -97,7 +97,7 @@ fn a_hundred_thousand_requests_allocate_nothing() {
 }
 
 #[test]
-fn no_discipline_allocates() {
+fn no_queue_discipline_allocates() {
     for discipline in ["Lifo", "Priority", "Sharing(cores: 2)"] {
         assert_eq!(allocations("RoundRobin()", discipline, SimDuration::from_secs(20)), 0, "{discipline}");
     }
@@ -128,9 +128,9 @@ fn no_balancer_allocates_for_a_request() {
 }
 
 #[test]
-fn memory_grows_by_the_rows_of_the_series_alone() {
-    let mut sim = after_rush(&shop("PowerOfChoices(choices: 2)", "Fifo", "100ms"));
-    let (_, info) = go_on(&mut sim, SimDuration::from_secs(100));
+fn memory_grows_only_with_time_series_rows() {
+    let mut sim = after_spike(&shop("PowerOfChoices(choices: 2)", "Fifo", "100ms"));
+    let (_, info) = run_for(&mut sim, SimDuration::from_secs(100));
     // Each sample adds a row for two workloads, two regions, two services and the run, and for three gauges of two
     // services. A row is less than 100 bytes, and a vector's capacity may have doubled.
     let rows = (100 * 10) * (7 + 6);

@@ -45,10 +45,10 @@ fn measure(name: &str, millis: u64) -> (u64, u64) {
     let valgrind = ["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"];
     let mut run = Command::new("valgrind");
     let output = run.args(valgrind).arg(this).args(["run", name, &millis.to_string()]).output().expect("valgrind runs");
-    let (told, said) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    let instructions = said.lines().find_map(|line| Some(line.split_once("refs:")?.1.trim().replace(',', "")));
-    let instructions = instructions.unwrap_or_else(|| panic!("valgrind says something else: {said}"));
-    (instructions.parse().expect("a number"), told.trim().parse().expect("a number"))
+    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let instructions = stderr.lines().find_map(|line| Some(line.split_once("refs:")?.1.trim().replace(',', "")));
+    let instructions = instructions.unwrap_or_else(|| panic!("valgrind says something else: {stderr}"));
+    (instructions.parse().expect("a number"), stdout.trim().parse().expect("a number"))
 }
 
 fn main() -> ExitCode {

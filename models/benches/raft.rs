@@ -27,16 +27,16 @@ fn cpu_secs() -> f64 {
     counted.split(' ').next().and_then(|ns| ns.parse::<f64>().ok()).expect("nanoseconds come first") / 1e9
 }
 
-fn five<W: Watch>(seed: u64, rests: bool, watch: W) -> Group<W> {
+fn five_member_group<W: Watch>(seed: u64, rests: bool, watch: W) -> Group<W> {
     Group::new(&GroupSettings { rests, ..GroupSettings::default() }, Seed::new(seed), watch)
 }
 
 /// Commits `ENTRIES` commands, and returns the commits per CPU second. Clients have a think time of up to `pause`.
 fn commit<W: Watch>(pause: SimDuration, watch: W) -> (f64, W) {
-    let mut group = five(1, true, watch);
+    let mut group = five_member_group(1, true, watch);
     group.run_until(Time::ZERO + SimDuration::from_secs(5));
     let leader = group.leader().expect("one is elected within five seconds");
-    let mut draws = RequestRng::new(1);
+    let mut rng = RequestRng::new(1);
     let mut thinking: BinaryHeap<Reverse<(Time, u64)>> = (0..CLIENTS).map(|id| Reverse((group.now(), id))).collect();
     let mut commands = Vec::new();
     let before = group.member(leader).applied();
@@ -59,7 +59,7 @@ fn commit<W: Watch>(pause: SimDuration, watch: W) -> (f64, W) {
         }
         if id == leader {
             let now = group.now();
-            thinking.extend((applied..index).map(|command| Reverse((now + pause.scale(draws.unit()), command))));
+            thinking.extend((applied..index).map(|command| Reverse((now + pause.scale(rng.unit()), command))));
             if index - before >= ENTRIES {
                 break;
             }
@@ -71,7 +71,7 @@ fn commit<W: Watch>(pause: SimDuration, watch: W) -> (f64, W) {
 
 /// The simulated seconds per CPU second for an idle group.
 fn idle() -> f64 {
-    let mut group = five(2, false, Checks::default());
+    let mut group = five_member_group(2, false, Checks::default());
     let start = cpu_secs();
     group.run_until(Time::ZERO + IDLE);
     assert!(group.watch().violation().is_none());
@@ -80,7 +80,7 @@ fn idle() -> f64 {
 
 /// The elections per CPU second. In each round the leader crashes, another is elected, and the crashed member restarts.
 fn elections() -> f64 {
-    let mut group = five(3, true, Checks::default());
+    let mut group = five_member_group(3, true, Checks::default());
     let start = cpu_secs();
     for _ in 0..ELECTIONS {
         group.run_while(|group| group.leader().is_none());

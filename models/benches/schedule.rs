@@ -85,7 +85,7 @@ fn main() {
     let mut runs: Vec<([f64; 3], u64)> = (0..RUNS).map(|_| run()).collect();
     assert!(runs.iter().all(|(_, sum)| *sum == runs[0].1), "two runs differ");
     let total = |(parts, _): &([f64; 3], u64)| parts.iter().sum::<f64>();
-    runs.sort_by(|one, other| total(one).total_cmp(&total(other)));
+    runs.sort_by(|a, b| total(a).total_cmp(&total(b)));
     let median = &runs[RUNS / 2];
     let [placed, healed, scaled] = median.0;
     println!("{PODS} pods on {NODES} nodes: {:.0} ms of CPU (best {:.0})", total(median), total(&runs[0]));

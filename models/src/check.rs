@@ -12,10 +12,10 @@ use sim_core::{Observer, SimDuration, Time};
 use crate::connection::Owner;
 use crate::ids::{ComponentId, InjectionId, PodId, ReplicaId, ReplicaSetId, ServiceId};
 use crate::kubernetes::cluster::{Command, Issued, MAIN};
-use crate::kubernetes::incident::{Affected, Incident};
+use crate::kubernetes::self_healing::{Affected, Incident};
 use crate::outcome::Outcome;
 use crate::place::{NodeId, Reachability};
-use crate::service::{Service, SplitDraws};
+use crate::service::{Service, SplitStats};
 use crate::world::{Fact, World};
 
 impl World {
@@ -65,9 +65,9 @@ impl World {
                 "a node's outage or cordon outlived its injection"
             );
         }
-        let troubled = self.councils().flat_map(|(_, council)| council.injections());
+        let member_faults = self.consensus_groups().flat_map(|(_, group)| group.injections());
         assert!(
-            troubled.into_iter().all(|injection| lasts(&injection)),
+            member_faults.into_iter().all(|injection| lasts(&injection)),
             "a Raft member's fault outlived its injection"
         );
         let closed = self.cluster.is_anything_closed();
@@ -81,11 +81,11 @@ impl World {
         for replica in service.all_replicas().map(|id| &self.servers[id]) {
             assert_eq!(replica.service, id, "a replica belongs to its service");
             busy += u64::from(replica.busy);
-            waiting += replica.line.len() as u64;
+            waiting += replica.wait_queue.len() as u64;
             working += replica.working.value();
         }
         let calls = self.requests.calls().iter();
-        waiting += calls.filter(|call| call.in_line && self.requests.target(call.site).1 == id).count() as u64;
+        waiting += calls.filter(|call| call.is_queued && self.requests.target(call.site).1 == id).count() as u64;
         let levels = &service.levels;
         let kept = (levels.busy.value(), levels.waiting.value(), levels.working.value());
         assert_eq!(kept, (busy, waiting, working), "busy, waiting and working of service {}", id.0);
@@ -102,12 +102,12 @@ impl World {
         let was_resized = self.chaos.has_resized(replica.service);
         if !was_resized {
             assert!(replica.busy <= replica.workers, "{id:?} has more requests in service than workers");
-            let fits = replica.line.len() <= replica.room() || self.is_called_by_component(id);
+            let fits = replica.wait_queue.len() <= replica.room() || self.is_called_by_component(id);
             assert!(fits, "the queue of {id:?} exceeds its capacity");
         }
         assert!(replica.held() <= replica.held_max, "{id:?} holds more than fits into its memory");
         let served = replica.busy > 0 || replica.is_paused();
-        assert!(served || replica.line.is_empty(), "{id:?} is idle but has queued requests");
+        assert!(served || replica.wait_queue.is_empty(), "{id:?} is idle but has queued requests");
         if let Some(cores) = replica.cores().filter(|_| !was_resized) {
             assert!(replica.working.value() <= u64::from(cores), "{id:?} works on more cores than it has");
         }
@@ -125,7 +125,7 @@ impl World {
                 record.containers[MAIN].runs()
             }
             // A replica without a pod runs only if its service has no replica set.
-            None => !self.cluster.replica_sets().iter().any(|one| one.service == replica.service),
+            None => !self.cluster.replica_sets().iter().any(|set| set.service == replica.service),
         };
         if !runs {
             assert_ne!(replica.reachability, Reachability::Listening, "{id:?} listens but is not running");
@@ -212,9 +212,9 @@ impl World {
         for &pod in &node.pods {
             let record = self.cluster.pod(pod).unwrap_or_else(|| panic!("{pod:?} on {id:?} is gone"));
             assert_eq!(record.node, Some(id), "a pod must refer to its node");
-            let asked = self.cluster[record.replica_set].template.requests;
-            let asked = asked.unwrap_or_default();
-            (cpu, memory) = (cpu + asked.cpu.as_milli(), memory + asked.memory.count());
+            let requests = self.cluster[record.replica_set].template.requests;
+            let requests = requests.unwrap_or_default();
+            (cpu, memory) = (cpu + requests.cpu.as_milli(), memory + requests.memory.count());
         }
         let room = node.allocatable;
         let fits = cpu <= room.cpu.as_milli() && memory <= room.memory.count();
@@ -236,7 +236,8 @@ impl World {
     /// Checks that a balancer's connection counts equal the calls in flight plus the open connections of clients and
     /// pools.
     fn check_connections(&self) {
-        let none = |service: &Service| service.upstreams.iter().map(|one| vec![0; one.replicas.len()]).collect();
+        let none =
+            |service: &Service| service.upstreams.iter().map(|upstream| vec![0; upstream.replicas.len()]).collect();
         let mut in_flight: Vec<Vec<Vec<u32>>> = self.servers.services().iter().map(none).collect();
         for call in self.requests.calls().iter().filter(|call| call.in_flight) {
             // Some calls bypass the balancer.
@@ -281,7 +282,7 @@ impl World {
             assert_eq!(set(&deployment.stable).subset, versions.stable, "the stable version is in the stable pool");
             let Some(active) = &deployment.active else {
                 assert_eq!(versions.traffic.canary, 0, "without a release all traffic goes to the stable version");
-                let asked: u32 = deployment.asked.iter().sum();
+                let asked: u32 = deployment.requested_sizes.iter().sum();
                 assert_eq!(asked, deployment.wanted, "one version has all the pods that are wanted");
                 continue;
             };
@@ -292,7 +293,7 @@ impl World {
                 assert!(!serves, "{other:?} was overtaken and is to have no traffic");
             }
             // Scaling down, and what an earlier release has left, may exceed the bounds for a while.
-            let asked: u32 = deployment.asked.iter().sum();
+            let asked: u32 = deployment.requested_sizes.iter().sum();
             if let Some((surge, _)) = release.rollout.bounds(deployment.wanted_max).filter(|_| active.older.is_empty())
             {
                 assert!(
@@ -308,7 +309,7 @@ impl World {
     /// than six standard errors.
     pub fn check_shares(&self) {
         for versions in self.servers.services().iter().filter_map(|service| service.versions.as_ref()) {
-            let SplitDraws { canary, expected, variance } = versions.draws;
+            let SplitStats { canary, expected, variance } = versions.split_stats;
             let off = (canary as f64 - expected).abs();
             assert!(off <= 6.0 * variance.sqrt() + 1.0, "{canary} requests to new versions instead of {expected}");
         }
@@ -339,10 +340,10 @@ impl World {
     /// Panics if a PodDisruptionBudget is violated. Use this only if all pod terminations are evictions.
     pub fn check_budgets(&self) {
         for (id, replica_set) in self.cluster.replica_sets().entries() {
-            let kin = self.cluster.replica_sets().iter().filter(|other| other.service == replica_set.service);
-            let there: u32 = kin.map(|one| one.desired).sum();
+            let siblings = self.cluster.replica_sets().iter().filter(|other| other.service == replica_set.service);
+            let desired: u32 = siblings.map(|set| set.desired).sum();
             if let Some(status) = self.cluster.budget(id) {
-                assert!(status.healthy >= status.desired.min(there), "drained below its budget: {status:?}");
+                assert!(status.healthy >= status.desired.min(desired), "drained below its budget: {status:?}");
             }
         }
     }
@@ -367,8 +368,8 @@ impl World {
 pub struct Ledger {
     arrived: u64,
     ended: [u64; Outcome::ALL.len()],
-    struck: u64,
-    mended: u64,
+    injected: u64,
+    reverted: u64,
     /// The minimum and maximum replicas of each replica set, and whether its autoscaler has scaled it.
     bounds: Vec<Option<(u32, u32, bool)>>,
     /// The component metrics that must never be emitted.
@@ -394,17 +395,17 @@ impl Ledger {
         let (ended, in_flight) = (self.ended.iter().sum::<u64>(), world.requests_in_flight() as u64);
         assert_eq!(self.arrived, ended + in_flight, "requests are conserved");
         assert_eq!(self.ended[Outcome::Cancelled as usize], 0, "a workload request was cancelled");
-        assert!(self.mended <= self.struck, "more reverts than injections");
+        assert!(self.reverted <= self.injected, "more reverts than injections");
         let active = world.active_injections().count() as u64;
-        assert!(active <= self.struck - self.mended, "a reverted injection is still active");
+        assert!(active <= self.injected - self.reverted, "a reverted injection is still active");
     }
 
     fn scaled(&mut self, replica_set: ReplicaSetId, to: u32) {
-        let Some(Some((min, max, spoken))) = self.bounds.get_mut(usize::from(replica_set.0)) else {
+        let Some(Some((min, max, has_scaled))) = self.bounds.get_mut(usize::from(replica_set.0)) else {
             panic!("{replica_set:?} has no autoscaler")
         };
         assert!((*min..=*max).contains(&to), "{to} replicas of {replica_set:?} are not in {min}..={max}");
-        *spoken = true;
+        *has_scaled = true;
     }
 }
 
@@ -417,8 +418,8 @@ impl Observer<World> for Ledger {
             Fact::Component { component, reading, .. } => {
                 assert!(!self.never.contains(&(*component, *reading)), "{component:?} violates an invariant");
             }
-            Fact::Injected { .. } => self.struck += 1,
-            Fact::Reverted { .. } => self.mended += 1,
+            Fact::Injected { .. } => self.injected += 1,
+            Fact::Reverted { .. } => self.reverted += 1,
             Fact::Counted { active, ready, .. } => assert!(ready <= active, "{ready} of {active} pods are ready"),
             Fact::Broken { rule, .. } => panic!("a Raft invariant is violated: {}", rule.label()),
             Fact::Recovered(recovery) => {

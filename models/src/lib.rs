@@ -94,18 +94,18 @@ pub mod chaos;
 pub mod check;
 pub mod component;
 pub mod connection;
-pub mod council;
+pub mod consensus;
 pub mod cpu;
 mod delivery;
 mod ids;
 mod kubernetes;
+pub mod metric_spec;
 pub mod network;
 pub mod outcome;
 pub mod place;
 pub mod plugin;
 pub mod policy;
 pub mod raft;
-pub mod reading;
 pub mod requests;
 pub mod script;
 pub mod service;
@@ -115,9 +115,18 @@ pub mod world;
 
 // Folders group the modules by subject. The public paths are flat.
 pub use delivery::{gitops, pipeline, rollout};
-pub use kubernetes::{amount, api, cluster, cluster_autoscaler, incident, node, pod, scale, schedule, stateful};
+pub use kubernetes::{amount, api, cluster, cluster_autoscaler, node, pod, scale, schedule, self_healing, stateful};
 pub use support::slots;
 
 /// A hash of the sources of this crate that affect simulation results.
 #[doc(hidden)]
 pub const SOURCE_HASH: &str = env!("SOURCE_HASH");
+
+#[doc(hidden)]
+pub use self::consensus as council;
+
+#[doc(hidden)]
+pub use self::metric_spec as reading;
+
+#[doc(hidden)]
+pub use self::self_healing as incident;

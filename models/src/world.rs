@@ -29,10 +29,10 @@ use crate::outcome::Outcome;
 use crate::place::RegionId;
 use crate::policy::Turn;
 use crate::requests::Requests;
+use crate::requests::attribution::DegradationCause;
 use crate::requests::call::Origin;
 use crate::requests::plan::{Plan, Position};
-use crate::requests::setback::DegradationCause;
-use crate::requests::workload::{Who, Workload};
+use crate::requests::workload::{ClientNumber, Workload};
 use crate::service::{ReplicaSettings, Servers, Service, ServiceSettings};
 use crate::support::table::Table;
 
@@ -55,7 +55,7 @@ pub(crate) enum Due {
     /// The policy at this layer releases a call. The call continues, or ends with the outcome if there is one.
     Free(CallId, u8, Option<Outcome>),
     /// A circuit breaker changed state.
-    Turned(PolicyId, Turn),
+    BreakerChanged(PolicyId, Turn),
     /// Continues a task with its next step.
     Run(TaskId),
     /// A call made by a task ended, with this outcome and response confidence.
@@ -63,19 +63,19 @@ pub(crate) enum Due {
     /// A component responded to a waiting task.
     Resume(TaskId, Admission),
     /// Notifies the components of a change in a replica's process.
-    Tell(ReplicaId, ProcessEvent),
+    NotifyComponents(ReplicaId, ProcessEvent),
     /// Tells a component how many models, including itself, time-share a replica's GPUs; 0 if it has left the replica.
-    TakeTurns(ComponentId, ReplicaId, u32),
+    ShareGpus(ComponentId, ReplicaId, u32),
     /// Sends a mirrored request to the version under test.
     Mirror(CallId),
     /// Reconciles a rollout after a change.
-    Look(DeploymentId),
+    ReconcileRollout(DeploymentId),
     /// The controller of a StatefulSet reconciles its pods.
     SyncStatefulSet(ReplicaSetId),
     /// Picks another replica for a queued attempt whose replica is gone.
     Reassign(CallId, u32),
     /// A replica may have capacity for the attempts that are queued in front of it.
-    ServeLine(ReplicaId),
+    ServeQueue(ReplicaId),
     /// Applies a command that was issued at the given time.
     Apply(Command, Time),
 }
@@ -88,7 +88,7 @@ pub(crate) enum Transit {
     /// Every message has the same delay.
     Fixed(SimDuration),
     /// Each message has a random delay, and may be lost.
-    Drawn,
+    Random,
 }
 
 /// The complete state of a simulated system. A clone continues exactly as the original would.
@@ -186,10 +186,10 @@ impl World {
     /// there is one shard per region.
     ///
     /// Call this before the service has replicas.
-    pub fn keep_data(&mut self, service: ServiceId, of: ComponentId, shards: u16, regions: Vec<RegionId>) {
+    pub fn keep_data(&mut self, service: ServiceId, component: ComponentId, shards: u16, regions: Vec<RegionId>) {
         let service = &mut self.servers[service];
         service.divide(shards);
-        (service.data, service.regions) = (Some(of), regions);
+        (service.data, service.regions) = (Some(component), regions);
     }
 
     /// Replaces the balancer of `service` with a custom one.
@@ -205,8 +205,13 @@ impl World {
     }
 
     /// Makes components report to `listener` where each request's operations take effect.
-    pub fn tell_effects(&mut self, listener: Sender<Effect>) {
+    pub fn report_effects(&mut self, listener: Sender<Effect>) {
         self.effects = Some(listener);
+    }
+
+    #[doc(hidden)]
+    pub fn tell_effects(&mut self, listener: Sender<Effect>) {
+        self.report_effects(listener)
     }
 
     /// Adds a workload. Workloads get their ids in the order of adding.
@@ -224,11 +229,11 @@ impl World {
         let transit = |route| match self.network.fixed(route) {
             Some(SimDuration::ZERO) => Transit::Instant,
             Some(delay) => Transit::Fixed(delay),
-            None => Transit::Drawn,
+            None => Transit::Random,
         };
         self.transits = self.network.routes().map(transit).collect();
         self.start_components(cx);
-        self.start_councils(cx);
+        self.start_consensus_groups(cx);
         self.start_replica_sets(cx, stopped);
         if stopped() {
             return;
@@ -241,21 +246,21 @@ impl World {
         self.start_scaling(cx);
         self.cluster.start_releases(cx);
         self.pipelines.start(cx);
-        self.cluster.start_monitoring(cx, self.chaos.is_about_nodes());
+        self.cluster.start_monitoring(cx, self.chaos.targets_nodes());
         self.begin_connected(cx);
         self.sample(cx);
         self.requests.start_workloads(cx);
-        self.follow_up(cx);
+        self.drain_agenda(cx);
     }
 
     /// Processes the agenda until it is empty, including items that are added meanwhile.
-    fn follow_up(&mut self, cx: &mut Cx<'_, World>) {
+    fn drain_agenda(&mut self, cx: &mut Cx<'_, World>) {
         for _ in 0..IN_FLIGHT_MAX {
             let Some(due) = self.agenda.pop_front().filter(|_| !cx.is_halted()) else { return };
             match due {
                 Due::Admit(call, layer) => self.admit(cx, call, layer),
                 Due::Joined(task, step, site, answer) => self.joined(cx, task, step, site, answer),
-                _ => self.do_due(cx, due),
+                _ => self.process_agenda_item(cx, due),
             }
         }
         cx.halt();
@@ -263,23 +268,23 @@ impl World {
 
     /// Processes one agenda item. The caller handles the two most frequent kinds itself, to avoid this large function.
     #[inline(never)]
-    fn do_due(&mut self, cx: &mut Cx<'_, World>, due: Due) {
+    fn process_agenda_item(&mut self, cx: &mut Cx<'_, World>, due: Due) {
         match due {
             Due::Admit(call, layer) => self.admit(cx, call, layer),
             Due::Free(call, layer, refused) => self.free(cx, call, layer, refused),
-            Due::Turned(policy, turn) => self.turned(cx, policy, turn),
-            Due::Run(task) => self.go_on(cx, task),
+            Due::BreakerChanged(policy, turn) => self.breaker_changed(cx, policy, turn),
+            Due::Run(task) => self.continue_task(cx, task),
             Due::Joined(task, step, site, answer) => self.joined(cx, task, step, site, answer),
             Due::Resume(task, answer) => self.resume_task(cx, task, answer),
-            Due::Tell(replica, program) => self.tell_components(cx, replica, program),
-            Due::TakeTurns(model, replica, models) => {
-                self.ask_component(cx, model, |component, env| component.take_turns(env, replica, models));
+            Due::NotifyComponents(replica, event) => self.notify_components(cx, replica, event),
+            Due::ShareGpus(model, replica, models) => {
+                self.with_component(cx, model, |component, env| component.take_turns(env, replica, models));
             }
             Due::Mirror(copy) => self.send(cx, copy),
-            Due::Look(deployment) => self.look_at_release(cx, deployment),
+            Due::ReconcileRollout(deployment) => self.sync_rollout(cx, deployment),
             Due::SyncStatefulSet(set) => self.sync_stateful_set(cx, set),
             Due::Reassign(call, attempt) => self.reassign(cx, call, attempt),
-            Due::ServeLine(replica) => self.serve_line(cx, replica),
+            Due::ServeQueue(replica) => self.serve_pending_queue(cx, replica),
             Due::Apply(command, decided) => self.apply(cx, command, decided),
         }
     }
@@ -310,19 +315,25 @@ impl World {
     }
 
     /// Returns the degradation cause so far of each of the [open requests](World::open_requests), in the same order.
+    pub fn open_request_causes(&self, now: Time) -> impl Iterator<Item = DegradationCause> {
+        let client_calls =
+            self.requests.calls().ids().filter(|id| matches!(self.requests[*id].origin, Origin::Workload(_)));
+        client_calls.map(move |id| self.requests.latency_cause(now, id))
+    }
+
+    #[doc(hidden)]
     pub fn open_setbacks(&self, now: Time) -> impl Iterator<Item = DegradationCause> {
-        let asked = self.requests.calls().ids().filter(|id| matches!(self.requests[*id].origin, Origin::Workload(_)));
-        asked.map(move |id| self.requests.slow_of(now, id))
+        self.open_request_causes(now)
     }
 
     /// Returns the service with the most calls and attempts in flight, and their number.
     pub fn most_crowded(&self) -> Option<(ServiceId, usize)> {
-        let mut crowds = vec![0; self.servers.services().len()];
+        let mut counts = vec![0; self.servers.services().len()];
         let called = self.requests.calls().iter().map(|call| self.requests.target(call.site).1);
-        let asked = self.requests.tasks().iter().map(|task| self.servers[task.replica].service);
-        called.chain(asked).for_each(|service| crowds[usize::from(service.0)] += 1);
-        let crowds = crowds.into_iter().enumerate().map(|(index, crowd)| (ServiceId(index as u16), crowd));
-        crowds.max_by_key(|(_, crowd)| *crowd)
+        let attempted = self.requests.tasks().iter().map(|task| self.servers[task.replica].service);
+        called.chain(attempted).for_each(|service| counts[usize::from(service.0)] += 1);
+        let counts = counts.into_iter().enumerate().map(|(index, count)| (ServiceId(index as u16), count));
+        counts.max_by_key(|(_, count)| *count)
     }
 
     /// Returns the current gauge readings of every service.
@@ -372,9 +383,9 @@ impl sim::World for World {
             Event::Arrive(workload) => self.arrive(cx, workload),
             Event::Think { workload, user } => {
                 let seed = self.requests.next_seed(workload);
-                self.ask(cx, workload, Who::user(user), seed);
+                self.start_request(cx, workload, ClientNumber::user(user), seed);
             }
-            Event::AskAgain { workload, seed } => self.ask(cx, workload, Who::default(), seed),
+            Event::AskAgain { workload, seed } => self.start_request(cx, workload, ClientNumber::default(), seed),
             Event::Reach(task) => self.reach(cx, task),
             Event::Step(task) => self.step(cx, task),
             Event::Share(replica) => self.share(cx, replica),
@@ -386,8 +397,8 @@ impl sim::World for World {
             Event::Endpoint(replica) => self.publish_endpoint(cx.now, replica),
             Event::Apply(command) => self.commit(cx, command),
             Event::ServeApi => self.serve_api(cx),
-            Event::AskApi { command, refusals } => self.ask_api(cx, command, refusals),
-            Event::HandIn(command) => self.hand_in(cx, command),
+            Event::AskApi { command, refusals } => self.send_to_api(cx, command, refusals),
+            Event::HandIn(command) => self.submit_to_control_plane(cx, command),
             Event::Convene => self.wake_members(cx, 0),
             Event::Probe { pod, probe } => self.probe(cx, pod, probe),
             Event::MonitorNodes => self.monitor_nodes(cx),
@@ -398,12 +409,12 @@ impl sim::World for World {
             Event::Deliver { pool, order } => self.deliver_node(cx, pool, order),
             Event::Reclaim(node) => self.reclaim_spot(cx, node),
             Event::Autoscale(replica_set) => self.autoscale(cx, replica_set),
-            Event::Drain(node) => self.drain_on(cx, node),
+            Event::Drain(node) => self.continue_drain(cx, node),
             Event::Remove(node) => self.remove_node(cx, node),
             Event::Release(release) => self.publish_release(cx, release),
-            Event::Look(deployment) => self.look_again(cx, deployment),
+            Event::Look(deployment) => self.rollout_timer(cx, deployment),
             Event::Push { pipeline, team } => self.push(cx, pipeline, team),
-            Event::Job { pipeline, run, job } => self.go_on_with_job(cx, pipeline, run, job),
+            Event::Job { pipeline, run, job } => self.advance_job(cx, pipeline, run, job),
             Event::Inject(fault) => self.inject(cx, fault),
             Event::Advance(injection) => self.advance(cx, injection),
             Event::Revert(injection) => self.end(cx, injection),
@@ -413,7 +424,7 @@ impl sim::World for World {
             Event::Component(id, number) => self.fire_timer(cx, id, number),
         }
         if !self.agenda.is_empty() {
-            self.follow_up(cx);
+            self.drain_agenda(cx);
         }
     }
 

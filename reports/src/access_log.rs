@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_an_object() {
+    fn each_request_is_one_json_line() {
         let request = Logged { ended_ns: 1_500_000_000, took_ns: 20_000_000, target: 0, status: "503" };
         let log = AccessLog { targets: vec!["shop/buy".to_owned()], requests: vec![request] };
         let expected =

@@ -2,7 +2,7 @@
 
 use sim_core::results::{Check, Mark, Results, Score, Verdict};
 
-use crate::{placeholder, words};
+use crate::{format, placeholder};
 
 /// The value of [`Check::during`] for a check that covers the whole run.
 const WHOLE_RUN: &str = "whole run";
@@ -10,12 +10,12 @@ const WHOLE_RUN: &str = "whole run";
 /// The observed value, with its margin if `margin` is set: "212.0 ± 6.4 ms".
 ///
 /// Prefer [`observed`], which also detects a placeholder in only some of the replications.
-pub(crate) fn found(check: &Check, margin: bool) -> String {
-    let Some(value) = check.value else { return words::NOTHING.to_owned() };
+pub(crate) fn format_value(check: &Check, margin: bool) -> String {
+    let Some(value) = check.value else { return format::MISSING.to_owned() };
     match placeholder::text(&check.figure).filter(|_| placeholder::is_placeholder(&check.figure, value)) {
         Some(text) => text.to_owned(),
         None if value.is_infinite() => "n/a (no request succeeded)".to_owned(),
-        None => words::with_margin(value, check.low.zip(check.high).filter(|_| margin), &check.unit),
+        None => format::with_margin(value, check.low.zip(check.high).filter(|_| margin), &check.unit),
     }
 }
 
@@ -23,7 +23,7 @@ pub(crate) fn found(check: &Check, margin: bool) -> String {
 pub(crate) fn observed(results: &Results, check: &Check, margin: bool) -> String {
     let is_in = |value| placeholder::is_in_mean(&check.figure, value, check.high, results.replications);
     let text = placeholder::text(&check.figure).filter(|_| check.value.is_some_and(is_in));
-    text.map_or_else(|| found(check, margin), str::to_owned)
+    text.map_or_else(|| format_value(check, margin), str::to_owned)
 }
 
 /// Whether the check reports that a consensus store violated its guarantees.
@@ -71,7 +71,7 @@ pub(crate) fn miss_count(results: &Results) -> Option<String> {
     let missed = results.missed();
     let count = |kind| {
         let count = missed.iter().filter(|missed| missed.kind == kind).count();
-        (count > 0).then(|| words::plural(count as f64, kind))
+        (count > 0).then(|| format::plural(count as f64, kind))
     };
     let counts: Vec<String> = ["fault", "action"].into_iter().filter_map(count).collect();
     (!counts.is_empty()).then(|| format!("{} hit nothing", counts.join(" and ")))
@@ -100,7 +100,7 @@ pub(crate) fn resilience_score(results: &Results) -> Option<String> {
 }
 
 /// The totals of all checks: "2 of 3 checks passed, 1 inconclusive".
-pub(crate) fn sum(results: &Results) -> String {
+pub(crate) fn totals(results: &Results) -> String {
     let [passed, failed, inconclusive] =
         [Verdict::Pass, Verdict::Fail, Verdict::Inconclusive].map(|verdict| results.checked(verdict));
     let mut text = match (results.checks.len(), passed) {
@@ -131,7 +131,7 @@ mod tests {
             high: Some(high),
             ..results.checks[0].clone()
         };
-        assert_eq!(found(&check(3_600_000.0, 3_600_000.0), true), "n/a (over 1% failed)");
+        assert_eq!(format_value(&check(3_600_000.0, 3_600_000.0), true), "n/a (over 1% failed)");
         // One of the five replications had the placeholder.
         let results = Results { checks: vec![Check { verdict: Verdict::Fail, ..check(720_100.0, 2.7e6) }], ..results };
         let (junit, markdown) = (crate::junit::text(&results, true), crate::markdown::summary(&results, ""));

@@ -5,15 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::figure::MetricValue;
 use sim_core::harm::Harm;
 use sim_core::metric;
+use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::{Results, Table};
 
-use crate::figures;
-use crate::figures::index::Index;
-use crate::words;
+use crate::format;
+use crate::metrics;
+use crate::metrics::index::Index;
 
 /// The replica counts of one service.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ pub(crate) struct Fleet<'a> {
     /// The desired replicas over time in the first replication; empty if they were not recorded.
     pub(crate) desired: &'a [f64],
     /// The metrics, in the order of [`FLEET`].
-    pub(crate) figures: [Option<&'a MetricValue>; FLEET.len()],
+    pub(crate) values: [Option<&'a MetricValue>; FLEET.len()],
 }
 
 /// The replica metrics that tables show, with their headings.
@@ -38,30 +38,30 @@ pub(crate) const FLEET: [(&str, &str); 7] = [
 
 impl<'a> Fleet<'a> {
     /// The metric called `name`, if it was measured.
-    pub(crate) fn figure(&self, name: &str) -> Option<&'a MetricValue> {
+    pub(crate) fn metric(&self, name: &str) -> Option<&'a MetricValue> {
         let at = FLEET.iter().position(|(known, _)| *known == name)?;
-        self.figures[at]
+        self.values[at]
     }
 }
 
 /// The services whose replicas can change, in the order of the results.
 pub(crate) fn fleets<'a>(results: &'a Results) -> Vec<Fleet<'a>> {
-    let known = results.of_kind("service").filter(|figure| figure.metric.name == FLEET[0].0);
-    let metrics = Index::of(results);
+    let known = results.of_kind("service").filter(|measured| measured.metric.name == FLEET[0].0);
+    let metrics = Index::new(results);
     let groups = results.series("replicas").into_iter().flat_map(|series| &series.groups);
     let groups: BTreeMap<_, _> = groups.map(|group| (group.subject.as_str(), group)).collect();
     let released = results.entries("releases", ["service"]).into_iter().flatten();
     let blocked = results.troubles.iter().filter(|incident| incident.harm() == Harm::BlockedDrain);
     let eventful: BTreeSet<&str> = released.chain(blocked.map(|incident| incident.subject.as_str())).collect();
-    let fleet = |figure: &'a MetricValue| {
-        let service = figure.metric.subject.as_str();
+    let fleet = |measured: &'a MetricValue| {
+        let service = measured.metric.subject.as_str();
         let over_time = groups.get(service).copied();
         // The columns are the desired and the ready replicas.
         let columns = over_time.map_or(&[][..], |group| &group.values);
         let desired = columns.first().map_or(&[][..], Vec::as_slice);
-        let figures = FLEET.map(|(name, _)| metrics.figure(("service", service), name));
-        let fleet = Fleet { service, desired, figures };
-        let can_change = fleet.figure(metric::SCALED_OUT).is_some() || columns.iter().any(|column| changes(column));
+        let values = FLEET.map(|(name, _)| metrics.metric(("service", service), name));
+        let fleet = Fleet { service, desired, values };
+        let can_change = fleet.metric(metric::SCALED_OUT).is_some() || columns.iter().any(|column| changes(column));
         (can_change || eventful.contains(service)).then_some(fleet)
     };
     known.filter_map(fleet).collect()
@@ -76,7 +76,7 @@ pub(crate) fn changes(values: &[f64]) -> bool {
 
 /// The outcomes of one self-healing action for one cause.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Healed {
+pub(crate) struct HealingOutcomes {
     /// The cause, for display: "node lost".
     pub(crate) cause: String,
     /// The action: "replace".
@@ -89,48 +89,48 @@ pub(crate) struct Healed {
     pub(crate) took_s: f64,
 }
 
-impl Healed {
+impl HealingOutcomes {
     pub(crate) fn tried(&self) -> f64 {
         self.succeeded + self.failed + self.unfinished
     }
 
     /// ", 10 in progress" if any were unfinished at the end of the run; otherwise empty.
-    pub(crate) fn under_way(&self) -> String {
+    pub(crate) fn in_progress_suffix(&self) -> String {
         match self.unfinished {
-            some if some > 0.0 => format!(", {} in progress", words::count(some)),
+            some if some > 0.0 => format!(", {} in progress", format::count(some)),
             _ => String::new(),
         }
     }
 }
 
 /// Self-healing by cause and action, the most frequent first.
-pub(crate) fn healed(results: &Results) -> Vec<Healed> {
-    let mut all: Vec<Healed> = Vec::new();
-    for figure in results.of_kind("cluster") {
-        let parts: Vec<&str> = figure.metric.name.split('.').collect();
+pub(crate) fn healing_outcomes(results: &Results) -> Vec<HealingOutcomes> {
+    let mut all: Vec<HealingOutcomes> = Vec::new();
+    for measured in results.of_kind("cluster") {
+        let parts: Vec<&str> = measured.metric.name.split('.').collect();
         let ["healing", action, cause, what] = parts[..] else { continue };
         let cause = spaced(cause);
-        let at = all.iter().position(|one| one.cause == cause && one.action == action).unwrap_or_else(|| {
+        let at = all.iter().position(|entry| entry.cause == cause && entry.action == action).unwrap_or_else(|| {
             let action = action.to_owned();
-            all.push(Healed { cause, action, succeeded: 0.0, failed: 0.0, unfinished: 0.0, took_s: f64::NAN });
+            all.push(HealingOutcomes { cause, action, succeeded: 0.0, failed: 0.0, unfinished: 0.0, took_s: f64::NAN });
             all.len() - 1
         });
         match what {
-            "succeeded" => all[at].succeeded = figure.value,
-            "failed" => all[at].failed = figure.value,
-            "unfinished" => all[at].unfinished = figure.value,
-            "mean" => all[at].took_s = figure.value,
+            "succeeded" => all[at].succeeded = measured.value,
+            "failed" => all[at].failed = measured.value,
+            "unfinished" => all[at].unfinished = measured.value,
+            "mean" => all[at].took_s = measured.value,
             _ => {}
         }
     }
-    all.retain(|one| one.tried() > 0.0);
+    all.retain(|entry| entry.tried() > 0.0);
     all.order_by(|a, b| b.tried().total_cmp(&a.tried()));
     all
 }
 
 /// The cluster's mean resource use and its totals, as pairs of a label and a text.
 pub(crate) fn facts(results: &Results) -> Vec<(&'static str, String)> {
-    let metric = |name: &str| results.figure("cluster", "", name).filter(|figure| figure.value.is_finite());
+    let metric = |name: &str| results.figure("cluster", "", name).filter(|found| found.value.is_finite());
     let number = |name: &str| metric(name).map(count);
     let all_of = |parts: &[(&str, &str)]| {
         let part = |(name, what): &(&str, &str)| Some(format!("{} {what}", number(name)?));
@@ -157,9 +157,9 @@ pub(crate) fn facts(results: &Results) -> Vec<(&'static str, String)> {
 }
 
 /// A value with its margin, unless that is zero. Only `%` and `$` are shown as units.
-pub(crate) fn count(figure: &MetricValue) -> String {
-    let unit = if matches!(figure.metric.unit.as_str(), "%" | "$") { figure.metric.unit.as_str() } else { "" };
-    words::with_margin(figure.value, figures::interval(figure).filter(|(low, high)| high > low), unit)
+pub(crate) fn count(measured: &MetricValue) -> String {
+    let unit = if matches!(measured.metric.unit.as_str(), "%" | "$") { measured.metric.unit.as_str() } else { "" };
+    format::with_margin(measured.value, metrics::interval(measured).filter(|(low, high)| high > low), unit)
 }
 
 /// The table called `name`, if it has rows.

@@ -11,7 +11,7 @@ mod study;
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-use sim_core::figure::Metric;
+use sim_core::metric_value::Metric;
 use sim_core::results::{Results, Series};
 
 pub use study::study;
@@ -19,9 +19,9 @@ pub use study::study;
 /// All metrics, one per row: `kind,subject,metric,value,low,high,unit`.
 pub fn summary(results: &Results) -> String {
     let mut table = Table::new(["kind", "subject", "metric", "value", "low", "high", "unit"]);
-    for figure in &results.figures {
-        let Metric { kind, subject, name, unit, .. } = &figure.metric;
-        let ends = [Some(figure.value), figure.low, figure.high].map(|end| number(end.unwrap_or(f64::NAN)));
+    for metric in &results.figures {
+        let Metric { kind, subject, name, unit, .. } = &metric.metric;
+        let ends = [Some(metric.value), metric.low, metric.high].map(|end| number(end.unwrap_or(f64::NAN)));
         let [value, low, high] = &ends;
         table.row([kind, subject, name, value, low, high, unit]);
     }
@@ -60,13 +60,13 @@ pub fn series(series: &Series) -> String {
 /// Every series as (file name, text). The file is named after the series. If two series share a name, those that are
 /// not about the whole run add their kind: `traffic.csv`, `traffic-by-workload.csv`.
 pub fn all_series(results: &Results) -> Vec<(String, String)> {
-    results.series.iter().map(|one| (format!("{}.csv", file_stem(results, one)), series(one))).collect()
+    results.series.iter().map(|entry| (format!("{}.csv", file_stem(results, entry)), series(entry))).collect()
 }
 
 /// The file name of `series`, without its extension.
-pub(crate) fn file_stem(results: &Results, one: &Series) -> String {
-    let is_shared = results.series.iter().filter(|other| other.name == one.name).count() > 1;
-    if one.kind != "run" && is_shared { format!("{}-by-{}", one.name, one.kind) } else { one.name.clone() }
+pub(crate) fn file_stem(results: &Results, series: &Series) -> String {
+    let is_shared = results.series.iter().filter(|other| other.name == series.name).count() > 1;
+    if series.kind != "run" && is_shared { format!("{}-by-{}", series.name, series.kind) } else { series.name.clone() }
 }
 
 /// Every table that has entries as (file name, text).
@@ -99,7 +99,7 @@ fn push_number(text: &mut String, value: f64) {
 }
 
 /// `cell`, prefixed with an apostrophe if a spreadsheet would treat it as a formula.
-fn harmless(cell: &str) -> Cow<'_, str> {
+fn escape_formula(cell: &str) -> Cow<'_, str> {
     let like_formula = cell.starts_with(['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠']);
     match like_formula && cell.parse::<f64>().is_err() {
         true => Cow::Owned(format!("'{cell}")),
@@ -118,7 +118,8 @@ impl Table {
     }
 
     fn row(&mut self, cells: impl IntoIterator<Item: AsRef<str>>) {
-        let written = cells.into_iter().try_for_each(|cell| self.0.write_field(harmless(cell.as_ref()).as_bytes()));
+        let written =
+            cells.into_iter().try_for_each(|cell| self.0.write_field(escape_formula(cell.as_ref()).as_bytes()));
         written.and_then(|()| self.0.write_record(None::<&[u8]>)).expect("rows of one width, written to memory");
     }
 
@@ -134,7 +135,7 @@ mod tests {
     use crate::sample;
 
     #[test]
-    fn headers_are_a_promise() {
+    fn csv_headers_are_stable() {
         let results = sample::outage();
         assert_eq!(summary(&results).lines().next(), Some("kind,subject,metric,value,low,high,unit"));
         let files = all_series(&results);
@@ -153,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_shortest_and_gaps_are_empty() {
+    fn numbers_use_the_shortest_decimal_and_nan_is_empty() {
         let shown = [0.1 + 0.2, 1e21, -0.0, 1.0 / 3.0, 5.0, f64::NAN].map(number);
         assert_eq!(shown.join(" "), "0.30000000000000004 1000000000000000000000 0 0.3333333333333333 5 ");
     }
@@ -177,11 +178,11 @@ mod tests {
     }
 
     #[test]
-    fn no_name_is_a_formula_and_every_number_stays_one() {
+    fn formula_like_names_are_escaped_but_numbers_are_not() {
         let names = ["=HYPERLINK(\"evil\")", "+cmd", "-1+2", "@SUM(A1)", "\t=1", "shop-1", ""];
-        assert_eq!(names.map(harmless).join(" "), "'=HYPERLINK(\"evil\") '+cmd '-1+2 '@SUM(A1) '\t=1 shop-1 ");
+        assert_eq!(names.map(escape_formula).join(" "), "'=HYPERLINK(\"evil\") '+cmd '-1+2 '@SUM(A1) '\t=1 shop-1 ");
         let numbers = [-3.2, -1e-9, f64::NEG_INFINITY].map(number);
-        assert_eq!(numbers.each_ref().map(|text| harmless(text)), numbers.each_ref().map(Cow::from));
+        assert_eq!(numbers.each_ref().map(|text| escape_formula(text)), numbers.each_ref().map(Cow::from));
     }
 
     #[test]
@@ -192,9 +193,9 @@ mod tests {
         let mut reader = csv::Reader::from_reader(text.as_bytes());
         let rows: Vec<csv::StringRecord> = reader.records().collect::<Result<_, _>>().expect("well-formed");
         assert_eq!(rows.len(), results.figures.len());
-        for (row, figure) in rows.iter().zip(&results.figures) {
-            assert_eq!(&row[1], figure.metric.subject);
-            assert_eq!(row[3].parse::<f64>().ok(), Some(figure.value));
+        for (row, metric) in rows.iter().zip(&results.figures) {
+            assert_eq!(&row[1], metric.metric.subject);
+            assert_eq!(row[3].parse::<f64>().ok(), Some(metric.value));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use crate::story::incident::incidents;
+use crate::summary::incident::incidents;
 
 /// Sentences on the period, impact, trigger and root cause of the worst incident. Empty if there was no incident.
 pub fn describe_worst_incident(results: &Results) -> Vec<String> {

@@ -4,16 +4,16 @@ use sim_core::harm::Harm;
 use sim_core::order::Order;
 use sim_core::results::Results;
 
-use crate::story::story;
-use crate::words;
+use crate::format;
+use crate::summary::summarise;
 
 /// The most reactions of the system that a timeline lists. journal.csv has all of them.
 const REACTIONS_MAX: usize = 12;
 
 /// The sentences that open the run's report, the most serious finding first.
 pub fn why(results: &Results) -> Vec<String> {
-    let story = story(results);
-    [story.headline].into_iter().chain(story.details).collect()
+    let summary = summarise(results);
+    [summary.headline].into_iter().chain(summary.details).collect()
 }
 
 /// A value with its unit. An infinite latency means that no request succeeded.
@@ -22,14 +22,14 @@ pub fn quantity(value: f64, unit: &str) -> String {
     match unit.strip_suffix('s').filter(|_| is_count && value == 1.0) {
         _ if value.is_infinite() => "n/a (no request succeeded)".to_owned(),
         Some(singular) => format!("1 {singular}"),
-        None => words::quantity(value, unit),
+        None => format::quantity(value, unit),
     }
 }
 
 /// The start and end of an incident in seconds, as text: "from 0:01:00 to 0:02:30".
 pub fn period(from_s: Option<f64>, to_s: Option<f64>) -> String {
-    let end = to_s.map_or("the end of the run".to_owned(), words::clock);
-    format!("from {} to {end}", from_s.map_or("the start".to_owned(), words::clock))
+    let end = to_s.map_or("the end of the run".to_owned(), format::clock);
+    format!("from {} to {end}", from_s.map_or("the start".to_owned(), format::clock))
 }
 
 /// The faults, the system's reactions to them and the incidents, as pairs of a time and a description, in order.
@@ -38,13 +38,13 @@ pub fn timeline(results: &Results) -> Vec<(String, String)> {
     let mut lines: Vec<(f64, String)> = Vec::new();
     let mut reactions = 0;
     for row in journal.skip_while(|row| row[1] != "strike" && row[1] != "action") {
-        let [at, what, of, how] = &row[..] else { continue };
-        let how = if how.is_empty() { String::new() } else { format!(": {how}") };
-        reactions += usize::from(what != "strike" && what != "mended");
-        let line = match what.as_str() {
-            "strike" => format!("{of} injected{how}"),
-            "mended" => format!("{of} cleared"),
-            _ if reactions <= REACTIONS_MAX => format!("{} {of}{how}", event(what)),
+        let [at, kind, subject, details] = &row[..] else { continue };
+        let details = if details.is_empty() { String::new() } else { format!(": {details}") };
+        reactions += usize::from(kind != "strike" && kind != "mended");
+        let line = match kind.as_str() {
+            "strike" => format!("{subject} injected{details}"),
+            "mended" => format!("{subject} cleared"),
+            _ if reactions <= REACTIONS_MAX => format!("{} {subject}{details}", event(kind)),
             _ if reactions == REACTIONS_MAX + 1 => "(journal.csv of a run lists all further events)".to_owned(),
             _ => continue,
         };
@@ -62,7 +62,7 @@ pub fn timeline(results: &Results) -> Vec<(String, String)> {
         });
     }
     lines.order_by(|a, b| a.0.total_cmp(&b.0));
-    lines.into_iter().map(|(at, line)| (words::clock(at), line)).collect()
+    lines.into_iter().map(|(at, line)| (format::clock(at), line)).collect()
 }
 
 /// The displayed name of a value in the journal's `what` column. The event's subject follows it.

@@ -29,6 +29,6 @@ const METRICS: [(&str, &str); 10] = [
 
 /// Whether that release measured the metric `name` for subjects of `kind`.
 pub fn has_metric(kind: &str, name: &str) -> bool {
-    let mut patterns = METRICS.iter().filter(|(of, _)| *of == kind).flat_map(|(_, names)| names.split(' '));
+    let mut patterns = METRICS.iter().filter(|(known, _)| *known == kind).flat_map(|(_, names)| names.split(' '));
     patterns.any(|pattern| pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix)))
 }

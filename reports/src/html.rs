@@ -21,15 +21,15 @@ mod table;
 
 use std::fmt::Write as _;
 
-use sim_core::figure::MetricValue;
+use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::Results;
 
-use crate::figures::ranking::{Ranking, Role};
-use crate::figures::{self, LOADS, PERCENTILES, Row};
+use crate::metrics::ranking::{Ranking, Role};
+use crate::metrics::{self, LOADS, PERCENTILES, Row};
 use crate::plot::RunCharts;
-use crate::story::{margins, story};
-use crate::{placeholder, words};
+use crate::summary::{margins, summarise};
+use crate::{format, placeholder};
 
 pub use self::capacity::capacity;
 pub use study::{study, study_with_findings};
@@ -43,7 +43,7 @@ use table::{Column, table};
 /// A scenario longer than this many characters is cut; the results folder has all of it.
 const SCENARIO_MAX: usize = 60_000;
 /// The maximum number of rows in the table of all metrics. summary.csv has all of them.
-const FIGURES_MAX: usize = 400;
+const METRICS_MAX: usize = 400;
 /// The number of sentences between the headline and the first chart, which must fit on the first screen.
 const SENTENCES_ABOVE: usize = 1;
 /// The maximum number of rows in a table of key metrics.
@@ -63,11 +63,11 @@ pub fn report(results: &Results, written: &str, resolved: &str, command: &str) -
 pub fn report_with(results: &Results, charts: &RunCharts, written: &str, resolved: &str, command: &str) -> String {
     let mut page = String::new();
     frame::begin(&mut page, &results.scenario);
-    let story = story(results);
+    let summary = summarise(results);
     let (plots, cut) = charts.for_page();
     let (first, others) = plots.split_at(plots.len().min(1));
-    let (above, below) = story.details.split_at(story.details.len().min(SENTENCES_ABOVE));
-    frame::opening(&mut page, &results.scenario, "", (&story.headline, story.verdict), above);
+    let (above, below) = summary.details.split_at(summary.details.len().min(SENTENCES_ABOVE));
+    frame::opening(&mut page, &results.scenario, "", (&summary.headline, summary.verdict), above);
     page.push_str("<main>\n");
     page.extend(first.iter().map(frame::chart));
     frame::sentences(&mut page, &results.description, below);
@@ -76,11 +76,11 @@ pub fn report_with(results: &Results, charts: &RunCharts, written: &str, resolve
     causes::section(&mut page, results);
     alerts::section(&mut page, results);
     scorecard::section(&mut page, results);
-    key_figures(&mut page, results);
+    key_metrics(&mut page, results);
     let charts = page.len();
     health::section(&mut page, results);
     cluster::section(&mut page, results);
-    frame::again(&mut page, "Reproduce this run", command, &facts(results));
+    frame::reproduction(&mut page, "Reproduce this run", command, &facts(results));
     let rest = "\n… truncated; see scenario.ron for the full text";
     frame::file(&mut page, "Scenario", written, SCENARIO_MAX, "\n… truncated");
     if !resolved.is_empty() {
@@ -88,7 +88,7 @@ pub fn report_with(results: &Results, charts: &RunCharts, written: &str, resolve
         frame::text(&mut page, "Scenario with defaults filled in", resolved, SCENARIO_MAX, rest);
         page.push_str("</details>\n");
     }
-    all_figures(&mut page, results);
+    all_metrics(&mut page, results);
     frame::end(&mut page);
     frame::charts(&mut page, charts, others, cut);
     frame::contents(&mut page, contents);
@@ -107,15 +107,15 @@ fn unbroken(text: &str) -> String {
 }
 
 /// Writes one table per kind of subject, starting with the whole run.
-fn key_figures(page: &mut String, results: &Results) {
+fn key_metrics(page: &mut String, results: &Results) {
     page.push_str("<section aria-labelledby=\"figures\">\n<h2 id=\"figures\">Key metrics</h2>\n");
-    let ranking = Ranking::of(results);
-    let run = figures::rows(results, "run");
+    let ranking = Ranking::new(results);
+    let run = metrics::rows(results, "run");
     if !run.is_empty() {
         subjects(page, "All requests", "", &run, &ranking);
     }
-    for kind in figures::kinds(results) {
-        let mut rows = figures::rows(results, kind);
+    for kind in metrics::kinds(results) {
+        let mut rows = metrics::rows(results, kind);
         // A single workload or region would repeat the row of the whole run.
         if !run.is_empty() && rows.len() == 1 && ["workload", "region"].contains(&kind) {
             continue;
@@ -137,13 +137,13 @@ fn key_figures(page: &mut String, results: &Results) {
         let others: Vec<String> = order.map(|text| format!(", then {text}")).collect();
         subjects(page, &format!("By {kind}{}{first}{}", shown_of(all), others.concat()), kind, &rows, &ranking);
     }
-    for kind in figures::TELLING {
+    for kind in metrics::FREE_FORM_KINDS {
         let all = ranking.own_metrics(kind);
         let caption = format!("By {kind}{}", shown_of(all.len()));
         let (names, metrics): (Vec<_>, Vec<_>) = all.into_iter().take(SUBJECTS_MAX).unzip();
         if !names.is_empty() {
             let mut columns = name_columns(kind, &names, &ranking);
-            columns.push(Column::words("metrics", metrics.iter().map(|metrics| metrics.join(", ")).collect()));
+            columns.push(Column::long_text("metrics", metrics.iter().map(|metrics| metrics.join(", ")).collect()));
             table(page, &caption, &columns);
         }
     }
@@ -155,7 +155,7 @@ fn key_figures(page: &mut String, results: &Results) {
 
 /// ": 40 of 200" if a table has no room for `all` its rows; otherwise empty.
 fn shown_of(all: usize) -> String {
-    if all > SUBJECTS_MAX { format!(": {SUBJECTS_MAX} of {}", words::count(all as f64)) } else { String::new() }
+    if all > SUBJECTS_MAX { format!(": {SUBJECTS_MAX} of {}", format::count(all as f64)) } else { String::new() }
 }
 
 /// The column of names and, if any of them is in an incident, the column of their roles.
@@ -178,23 +178,23 @@ fn error_rate(row: &Row<'_>) -> f64 {
 
 /// Writes a table with one row per subject. Columns that are empty in every row are omitted.
 fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>], ranking: &Ranking<'_>) {
-    let figure = |figure: Option<&MetricValue>| figure.map_or(words::NOTHING.to_owned(), shown);
+    let metric = |metric: Option<&MetricValue>| metric.map_or(format::MISSING.to_owned(), shown);
     let column =
         |heading: &str, cell: &dyn Fn(&Row<'_>) -> String| Column::numbers(heading, rows.iter().map(cell).collect());
-    let ok = |row: &Row<'_>| row.ok.map_or(words::NOTHING.to_owned(), words::percent);
-    let mut columns = vec![column("requests", &|row| figure_count(row.requests)), column("success rate", &ok)];
-    columns.push(column("degraded", &|row| figure(row.degraded)));
-    columns.push(column("accuracy", &|row| figure(row.accuracy)));
-    columns.push(column("invalid", &|row| figure_count(row.invalid)));
+    let ok = |row: &Row<'_>| row.ok.map_or(format::MISSING.to_owned(), format::percent);
+    let mut columns = vec![column("requests", &|row| format_count(row.requests)), column("success rate", &ok)];
+    columns.push(column("degraded", &|row| metric(row.degraded)));
+    columns.push(column("accuracy", &|row| metric(row.accuracy)));
+    columns.push(column("invalid", &|row| format_count(row.invalid)));
     // Showing every percentile would make the table wider than the page. "All metrics" has the others.
     for (at, (_, heading)) in PERCENTILES.iter().enumerate().step_by(2) {
-        columns.push(column(heading, &|row| figure(row.percentiles[at])));
+        columns.push(column(heading, &|row| metric(row.percentiles[at])));
     }
     for (at, (_, heading)) in LOADS.iter().enumerate() {
-        columns.push(column(heading, &|row| figure(row.loads[at])));
+        columns.push(column(heading, &|row| metric(row.loads[at])));
     }
-    columns.push(Column::words("errors", rows.iter().map(failures).collect()));
-    columns.retain(Column::tells);
+    columns.push(Column::long_text("errors", rows.iter().map(failures).collect()));
+    columns.retain(Column::has_content);
     if columns.is_empty() {
         return;
     }
@@ -205,37 +205,37 @@ fn subjects(page: &mut String, caption: &str, kind: &str, rows: &[Row<'_>], rank
     table(page, caption, &columns);
 }
 
-fn shown(figure: &MetricValue) -> String {
-    words::with_margin(figure.value, figures::interval(figure), &figure.metric.unit)
+fn shown(metric: &MetricValue) -> String {
+    format::with_margin(metric.value, metrics::interval(metric), &metric.metric.unit)
 }
 
-fn figure_count(figure: Option<&MetricValue>) -> String {
-    figure.map_or(words::NOTHING.to_owned(), |figure| words::count(figure.value))
+fn format_count(metric: Option<&MetricValue>) -> String {
+    metric.map_or(format::MISSING.to_owned(), |metric| format::count(metric.value))
 }
 
 /// Formats the errors of a row: "timeout 1,203, queue-full 88".
 fn failures(row: &Row<'_>) -> String {
-    let reason = |(reason, count): &(&str, f64)| format!("{reason} {}", words::count(*count));
+    let reason = |(reason, count): &(&str, f64)| format!("{reason} {}", format::count(*count));
     match row.failed.is_empty() {
-        true => words::NOTHING.to_owned(),
+        true => format::MISSING.to_owned(),
         false => row.failed.iter().map(reason).collect::<Vec<_>>().join(", "),
     }
 }
 
 fn facts(results: &Results) -> [(&'static str, String); 6] {
-    let warm_up = words::length(results.warm_up_seconds);
+    let warm_up = format::duration(results.warm_up_seconds);
     [
         ("seed", results.seed.to_string()),
-        ("replications", words::count(f64::from(results.replications))),
+        ("replications", format::count(f64::from(results.replications))),
         ("digest", format!("{:016x}", results.digest)),
-        ("events", words::count(results.events as f64)),
-        ("simulated time", words::length(results.simulated_seconds)),
+        ("events", format::count(results.events as f64)),
+        ("simulated time", format::duration(results.simulated_seconds)),
         ("warm-up", if results.warm_up_seconds > 0.0 { warm_up } else { "none".to_owned() }),
     ]
 }
 
 /// Writes a collapsed table of every metric with its confidence interval.
-fn all_figures(page: &mut String, results: &Results) {
+fn all_metrics(page: &mut String, results: &Results) {
     page.push_str("<section aria-labelledby=\"all\">\n<h2 id=\"all\">All metrics</h2>\n<details>\n<summary>");
     let _ = write!(page, "{} metrics with 95% confidence intervals", results.figures.len());
     page.push_str(
@@ -245,46 +245,46 @@ fn all_figures(page: &mut String, results: &Results) {
          <th scope=\"col\">upper bound</th></tr></thead>\n<tbody>\n",
     );
     let mut shown: Vec<&MetricValue> = results.figures.iter().collect();
-    if shown.len() > FIGURES_MAX {
-        Ranking::of(results).sort(&mut shown, |&figure| ((&figure.metric.kind, &figure.metric.subject), 0.0));
-        shown.order_by_key(|figure| figure.metric.kind != "run");
+    if shown.len() > METRICS_MAX {
+        Ranking::new(results).sort(&mut shown, |&metric| ((&metric.metric.kind, &metric.metric.subject), 0.0));
+        shown.order_by_key(|metric| metric.metric.kind != "run");
     }
-    for figure in shown.into_iter().take(FIGURES_MAX) {
-        let [value, low, high] = value_and_bounds(figure, results.replications);
-        let subject = if figure.metric.subject.is_empty() { &figure.metric.kind } else { &figure.metric.subject };
+    for metric in shown.into_iter().take(METRICS_MAX) {
+        let [value, low, high] = value_and_bounds(metric, results.replications);
+        let subject = if metric.metric.subject.is_empty() { &metric.metric.kind } else { &metric.metric.subject };
         let _ = writeln!(
             page,
             "<tr><th scope=\"row\" class=\"name\">{}</th><td class=\"name\">{}</td><td>{}</td><td>{}</td><td>{}</td></tr>",
             escape(subject),
-            escape(&figure.metric.name),
+            escape(&metric.metric.name),
             escape(&value),
             escape(&low),
             escape(&high),
         );
     }
     page.push_str("</tbody>\n</table>\n</div>\n");
-    if results.figures.len() > FIGURES_MAX {
-        let more = words::plural((results.figures.len() - FIGURES_MAX) as f64, "more metric");
+    if results.figures.len() > METRICS_MAX {
+        let more = format::plural((results.figures.len() - METRICS_MAX) as f64, "more metric");
         let _ = writeln!(page, "<p>This table is truncated. See summary.csv for {more}.</p>");
     }
     page.push_str("</details>\n</section>\n");
 }
 
 /// A metric's value and the bounds of its confidence interval. None of them shows a [placeholder].
-fn value_and_bounds(figure: &MetricValue, replications: u32) -> [String; 3] {
-    let (name, unit) = (&figure.metric.name, &figure.metric.unit);
-    let includes_placeholder = placeholder::is_in_mean(name, figure.value, figure.high, replications);
+fn value_and_bounds(metric: &MetricValue, replications: u32) -> [String; 3] {
+    let (name, unit) = (&metric.metric.name, &metric.metric.unit);
+    let includes_placeholder = placeholder::is_in_mean(name, metric.value, metric.high, replications);
     let replacement = placeholder::text(name).filter(|_| includes_placeholder);
     // A single run's interval comes from batches, and one batch can hold the placeholder when the whole run does not.
     // One placeholder among n batches makes the half-width at least 1/n of the placeholder.
     let is_inflated =
-        figure.high.is_some_and(|high| placeholder::is_placeholder(name, (high - figure.value) * BATCHES_MAX));
+        metric.high.is_some_and(|high| placeholder::is_placeholder(name, (high - metric.value) * BATCHES_MAX));
     let bound = |bound: Option<f64>| match bound.filter(|_| !includes_placeholder && !is_inflated) {
-        Some(bound) => words::quantity(bound, unit),
-        None => words::NOTHING.to_owned(),
+        Some(bound) => format::quantity(bound, unit),
+        None => format::MISSING.to_owned(),
     };
-    let value = replacement.map_or_else(|| words::quantity(figure.value, unit), str::to_owned);
-    [value, bound(figure.low), bound(figure.high)]
+    let value = replacement.map_or_else(|| format::quantity(metric.value, unit), str::to_owned);
+    [value, bound(metric.low), bound(metric.high)]
 }
 
 /// Escapes `text` for use in HTML content and quoted attributes.
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_is_whole_small_and_the_same_twice() {
+    fn page_is_well_formed_small_and_deterministic() {
         for results in [sample::outage(), sample::quiet(), sample::cluster(), sample::checked(), sample::scored()] {
             let page = report(&results, "Scenario(name: \"a < b\")", "", "gameday run x.ron");
             assert_eq!(page, report(&results, "Scenario(name: \"a < b\")", "", "gameday run x.ron"));
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_has_its_figures_and_the_first_entries_of_its_logs() {
+    fn cluster_section_shows_metrics_and_truncated_logs() {
         let page = report(&sample::cluster(), "", "", "");
         let text = elements(&page);
         let tree = roxmltree::Document::parse(&text).expect("every element is closed");
@@ -366,8 +366,8 @@ mod tests {
         let entries = lines.iter().filter(|line| line.contains("shop-")).count();
         assert_eq!(entries, cluster::LOG_MAX);
         let later = |line: &&String| line.contains("shop-") || (line.contains("Desired") && !line.starts_with("0:05"));
-        let told: Vec<&str> = lines.iter().filter(|line| !later(line)).map(String::as_str).collect();
-        insta::assert_snapshot!(told.join("\n").replace('\u{a0}', " "), @"
+        let shown: Vec<&str> = lines.iter().filter(|line| !later(line)).map(String::as_str).collect();
+        insta::assert_snapshot!(shown.join("\n").replace('\u{a0}', " "), @"
         nodes | 10.4 on average · 9.90 ready
         pods | 71 running · 2.50 pending · 0.310 terminating
         CPU | 88.0% requested · 41.2% used
@@ -407,7 +407,7 @@ mod tests {
             };
             let results = Results { figures: (0..services).flat_map(service).collect(), ..sample::quiet() };
             let mut page = String::new();
-            key_figures(&mut page, &results);
+            key_metrics(&mut page, &results);
             let place = |at: u32| page.find(&format!(">s{at}<")).unwrap_or_else(|| panic!("s{at} in {page}"));
             assert!([services - 1, services - 2, 0, 1].map(place).is_sorted(), "{page}");
             assert!(page.contains(caption), "{page}");
@@ -417,8 +417,8 @@ mod tests {
     #[test]
     fn a_placeholder_is_shown_neither_as_a_value_nor_as_a_bound() {
         let shown = |value, high| {
-            let figure = MetricValue::new("run", "", metric::LATENCY_ALL_P99, "ms", value);
-            value_and_bounds(&MetricValue { low: Some(100.0), high: Some(high), ..figure }, 1).join(" | ")
+            let metric = MetricValue::new("run", "", metric::LATENCY_ALL_P99, "ms", value);
+            value_and_bounds(&MetricValue { low: Some(100.0), high: Some(high), ..metric }, 1).join(" | ")
         };
         assert_eq!(shown(3_600_000.0, 3_600_000.0), "n/a (over 1% failed) | – | –");
         assert_eq!(shown(120.0, 380_000.0), "120 ms | – | –");
@@ -426,13 +426,13 @@ mod tests {
     }
 
     #[test]
-    fn nothing_that_a_scenario_says_becomes_markup() {
+    fn scenario_text_is_escaped() {
         let evil = "</code></pre><script>alert('x')</script>\"'&";
         let mut results = sample::outage();
         results.scenario = evil.to_owned();
         results.description = evil.to_owned();
-        for figure in &mut results.figures {
-            (figure.metric.subject, figure.metric.unit) = (evil.to_owned(), evil.to_owned());
+        for metric in &mut results.figures {
+            (metric.metric.subject, metric.metric.unit) = (evil.to_owned(), evil.to_owned());
         }
         results.figures.push(MetricValue::new("run", "", &format!("failed.{evil}"), "requests", 3.0));
         for series in &mut results.series {
@@ -447,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn a_great_study_still_makes_a_page_below_two_megabytes() {
+    fn page_of_a_large_run_stays_below_two_megabytes() {
         let mut results = sample::cluster();
         for series in &mut results.series {
             let group = series.groups[0].clone();
@@ -466,8 +466,8 @@ mod tests {
             let series = sim_core::results::Series { name: format!("unforeseen {at}"), ..results.series[1].clone() };
             results.series.push(series);
         }
-        let figure = results.figures[0].clone();
-        results.figures.extend(std::iter::repeat_n(figure, 10_000));
+        let metric = results.figures[0].clone();
+        results.figures.extend(std::iter::repeat_n(metric, 10_000));
         let page = report(&results, &"x".repeat(1_000_000), "", "gameday");
         assert!(page.len() < 2_000_000, "{}", page.len());
     }

@@ -10,8 +10,8 @@ use std::fmt::Write as _;
 use sim_core::results::{Check, Results, Verdict};
 
 use crate::checks;
-use crate::story::{UNRELIABLE, contradicts_recording, story};
-use crate::words;
+use crate::format;
+use crate::summary::{UNRELIABLE, contradicts_recording, summarise};
 
 /// The checks of `results` as an XML document. The first test case reports an error unless `whole` is set, which means
 /// that the run was not interrupted.
@@ -67,7 +67,7 @@ fn document(results: &Results, whole: bool, is_strict: bool) -> String {
     }
     // Without a failure, a CI system would show nothing of an incident.
     if failed == 0 && !results.troubles.is_empty() {
-        let _ = writeln!(xml, "    <system-out>{}</system-out>", attribute(&story(results).headline));
+        let _ = writeln!(xml, "    <system-out>{}</system-out>", attribute(&summarise(results).headline));
     }
     xml.push_str("  </testsuite>\n</testsuites>\n");
     xml
@@ -98,7 +98,7 @@ fn outcome(results: &Results, check: &Check, is_strict: bool) -> Option<String> 
 
 /// `text` escaped for a double-quoted attribute, without characters that XML does not allow.
 pub(crate) fn attribute(text: &str) -> String {
-    let text = words::printable(text);
+    let text = format::printable(text);
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
@@ -108,7 +108,7 @@ mod tests {
     use crate::sample;
 
     #[test]
-    fn a_case_a_check() {
+    fn each_check_is_one_test_case() {
         insta::assert_snapshot!(text(&sample::checked(), true), @r#"
         <?xml version="1.0" encoding="UTF-8"?>
         <testsuites name="gameday" tests="5" failures="1" errors="0" skipped="1">
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn names_cannot_break_the_document() {
+    fn names_are_escaped_for_xml() {
         let mut results = sample::checked();
         results.scenario = "a \"b\" <c> & 'd' \u{1b}\u{ffff}\n".to_owned();
         results.checks[1].figure = "</testcase> ]]>".to_owned();

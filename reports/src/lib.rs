@@ -64,13 +64,14 @@ mod cluster;
 pub mod csv;
 mod diagnosis;
 pub mod exposition;
-mod figures;
 pub mod finding;
+mod format;
 pub mod format1;
 pub mod grafana;
 pub mod html;
 pub mod junit;
 pub mod markdown;
+mod metrics;
 pub mod openmetrics;
 pub mod otlp;
 #[cfg(feature = "parquet")]
@@ -80,11 +81,10 @@ pub mod plot;
 mod release;
 pub mod review;
 pub mod snapshot;
-mod story;
 mod study;
+mod summary;
 pub mod terminal;
 pub mod trace;
-mod words;
 
 #[cfg(test)]
 mod sample;
@@ -93,5 +93,5 @@ mod sample_study;
 
 pub use diagnosis::describe_worst_incident;
 pub use plot::{Plot, RunCharts, plots, png, study_plots};
-pub use story::trigger::describe_trigger;
 pub use study::{Constraint, describe_regression};
+pub use summary::trigger::describe_trigger;

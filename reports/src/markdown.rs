@@ -2,13 +2,13 @@
 
 use std::fmt::Write as _;
 
-use sim_core::figure::MetricValue;
+use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::{Check, Mark, Results, Score, Verdict};
 
-use crate::figures::{self, PERCENTILES, Row};
-use crate::story::{margins, story};
-use crate::{checks, words};
+use crate::metrics::{self, PERCENTILES, Row};
+use crate::summary::{margins, summarise};
+use crate::{checks, format};
 
 /// The most subjects of one kind that a table shows.
 const SUBJECTS_MAX: usize = 20;
@@ -16,9 +16,9 @@ const SUBJECTS_MAX: usize = 20;
 /// The summary of a run: its findings, checks and scorecard, and a collapsed section of metrics. `command` is the
 /// command line that reproduces the run.
 pub fn summary(results: &Results, command: &str) -> String {
-    let story = story(results);
-    let mut text = format!("## {}\n\n**{}**\n", plain(&results.scenario), plain(&story.headline));
-    for detail in &story.details {
+    let summary = summarise(results);
+    let mut text = format!("## {}\n\n**{}**\n", plain(&results.scenario), plain(&summary.headline));
+    for detail in &summary.details {
         // Writing to a String cannot fail.
         let _ = write!(text, "{}{}", if text.ends_with("**\n") { "\n- " } else { "- " }, plain(detail) + "\n");
     }
@@ -32,17 +32,17 @@ pub fn summary(results: &Results, command: &str) -> String {
         text.extend(checks::resilience_score(results).map(|score| format!("\n{score}.\n")));
     }
     text.push_str("\n<details><summary>Metrics</summary>\n\n");
-    for kind in std::iter::once("run").chain(figures::kinds(results)) {
-        text.push_str(&table(kind, &figures::rows(results, kind)));
+    for kind in std::iter::once("run").chain(metrics::kinds(results)) {
+        text.push_str(&table(kind, &metrics::rows(results, kind)));
     }
-    for kind in figures::TELLING {
-        let told = figures::told(results, kind);
-        if told.is_empty() {
+    for kind in metrics::FREE_FORM_KINDS {
+        let subjects = metrics::describe_subjects(results, kind);
+        if subjects.is_empty() {
             continue;
         }
         let _ = writeln!(text, "| {kind} | metrics |\n|---|---|");
-        for (name, figures) in told.into_iter().take(SUBJECTS_MAX) {
-            let _ = writeln!(text, "| {} | {} |", plain(name), plain(&figures.join(" · ")));
+        for (name, values) in subjects.into_iter().take(SUBJECTS_MAX) {
+            let _ = writeln!(text, "| {} | {} |", plain(name), plain(&values.join(" · ")));
         }
         // Only a blank line ends a table.
         text.push('\n');
@@ -83,7 +83,7 @@ fn scored(score: &Score) -> String {
         Mark::Not => "❌",
         Mark::Void | Mark::Unmeasured => "➖",
     };
-    let cells = [&words::capitalised(&score.principle), &score.finding, &score.advice].map(|cell| plain(cell));
+    let cells = [&format::capitalised(&score.principle), &score.finding, &score.advice].map(|cell| plain(cell));
     format!("| {sign} {} | {} |\n", checks::mark(score.mark), cells.join(" | "))
 }
 
@@ -95,17 +95,17 @@ fn table(kind: &str, rows: &[Row<'_>]) -> String {
     if rows.is_empty() {
         return String::new();
     }
-    let shown = |figure: Option<&MetricValue>| {
-        figure.map_or(words::NOTHING.to_owned(), |figure| {
-            words::with_margin(figure.value, figures::interval(figure), &figure.metric.unit)
+    let shown = |metric: Option<&MetricValue>| {
+        metric.map_or(format::MISSING.to_owned(), |metric| {
+            format::with_margin(metric.value, metrics::interval(metric), &metric.metric.unit)
         })
     };
     let headings: Vec<&str> = PERCENTILES.iter().map(|(_, heading)| *heading).collect();
     let mut text =
         format!("| {kind} | requests | errors | {} |\n|---|--:|--:|--:|--:|--:|--:|\n", headings.join(" | "));
     for row in rows {
-        let requests = row.requests.map_or(words::NOTHING.to_owned(), |figure| words::count(figure.value));
-        let errors = row.error_rate().map_or(words::NOTHING.to_owned(), words::percent);
+        let requests = row.requests.map_or(format::MISSING.to_owned(), |metric| format::count(metric.value));
+        let errors = row.error_rate().map_or(format::MISSING.to_owned(), format::percent);
         let percentiles = row.percentiles.map(shown).join(" | ");
         let _ = writeln!(
             text,
@@ -119,7 +119,7 @@ fn table(kind: &str, rows: &[Row<'_>]) -> String {
 /// `text` on one line, with Markdown and HTML syntax escaped.
 fn plain(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
-    for letter in words::printable(text).chars() {
+    for letter in format::printable(text).chars() {
         match letter {
             '&' => plain.push_str("&amp;"),
             '<' => plain.push_str("&lt;"),
@@ -136,7 +136,7 @@ mod tests {
     use crate::sample;
 
     #[test]
-    fn checks_come_first_and_figures_are_folded() {
+    fn checks_come_first_and_metrics_are_collapsed() {
         insta::assert_snapshot!(summary(&sample::checked(), "gameday run x.ron"), @"
         ## Black Friday &lt;rehearsal>
 

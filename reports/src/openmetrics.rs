@@ -19,7 +19,7 @@ pub const EPOCH: f64 = 946_684_800.0;
 
 /// All samples with their timestamps, in the OpenMetrics format.
 pub fn over_time(results: &Results, counters: &[Counters]) -> String {
-    Page::of(results, counters, true).text + "# EOF\n"
+    Page::new(results, counters, true).text + "# EOF\n"
 }
 
 /// A series that simulated monitoring has scraped: its metric, its labels, and the time and value of each sample.
@@ -29,11 +29,11 @@ pub type Scraped<'a> = (&'a str, &'a [(String, String)], &'a [(f64, f64)]);
 ///
 /// They have no type, because rules may ask for only some series of a histogram.
 pub fn over_time_with(results: &Results, counters: &[Counters], scraped: &[Scraped<'_>]) -> String {
-    let Page { mut text, families, .. } = Page::of(results, counters, true);
+    let Page { mut text, families, .. } = Page::new(results, counters, true);
     let own = text.len();
     // All series are scraped at the same few times.
     let mut timestamps = BTreeMap::new();
-    for family in scraped.chunk_by(|one, other| one.0 == other.0) {
+    for family in scraped.chunk_by(|series, other| series.0 == other.0) {
         let metric = family[0].0;
         // The series of releases are already there.
         if families.iter().any(|known| metric.starts_with(known)) && text[..own].contains(&format!("\n{metric}{{")) {
@@ -53,7 +53,7 @@ pub fn over_time_with(results: &Results, counters: &[Counters], scraped: &[Scrap
 
 /// The last samples, in the Prometheus text format.
 pub fn at_end(results: &Results, counters: &[Counters]) -> String {
-    Page::of(results, counters, false).text
+    Page::new(results, counters, false).text
 }
 
 /// The request streams: the kind of subject, the metric's noun, and the HELP texts of its counter and histogram.
@@ -68,7 +68,7 @@ struct Deployment<'a> {
     release: &'a str,
     from_s: f64,
     /// When it finished, in seconds, and the reason if it was rolled back. `None` if it never finished.
-    over: Option<(f64, Option<&'a str>)>,
+    finished: Option<(f64, Option<&'a str>)>,
 }
 
 /// All releases in order of their start. A repeated release counts again; a superseded one is left out.
@@ -78,18 +78,19 @@ fn deployments(results: &Results) -> Vec<Deployment<'_>> {
         results.entries("releases", ["t_s", "service", "release", "phase", "reason"])
     {
         let at = at.parse().unwrap_or(f64::NAN);
-        let over = match phase {
+        let finished = match phase {
             "promoted" => Some((at, None)),
             metric::ROLLED_BACK => Some((at, Some(reason))),
             _ => None,
         };
-        let under_way =
-            all.iter().position(|one| (one.service, one.release) == (service, release) && one.over.is_none());
-        match under_way {
+        let in_progress = all.iter().position(|deployment| {
+            (deployment.service, deployment.release) == (service, release) && deployment.finished.is_none()
+        });
+        match in_progress {
             Some(index) if reason == "superseded" => _ = all.remove(index),
-            Some(index) => all[index].over = over,
-            None if over.is_some() || reason == "superseded" => {}
-            None => all.push(Deployment { service, release, from_s: at, over }),
+            Some(index) => all[index].finished = finished,
+            None if finished.is_some() || reason == "superseded" => {}
+            None => all.push(Deployment { service, release, from_s: at, finished }),
         }
     }
     all
@@ -104,20 +105,20 @@ struct Page {
 }
 
 impl Page {
-    fn of(results: &Results, counters: &[Counters], timed: bool) -> Page {
+    fn new(results: &Results, counters: &[Counters], timed: bool) -> Page {
         let mut page = Page { text: String::new(), families: Vec::new(), timed };
         for (kind, what, about, about_duration) in STREAMS {
-            let of_kind = || counters.iter().filter(|one| one.kind == kind);
+            let of_kind = || counters.iter().filter(|counter| counter.kind == kind);
             // A metric family without samples is left out.
             if of_kind().next().is_none() {
                 continue;
             }
             let name = format!("gameday_{what}");
             page.head(&name, "counter", about);
-            of_kind().for_each(|one| page.counts(&format!("{name}_total"), one));
+            of_kind().for_each(|counter| page.counts(&format!("{name}_total"), counter));
             let name = format!("gameday_{}_duration_seconds", what.trim_end_matches('s'));
             page.head(&name, "histogram", about_duration);
-            of_kind().for_each(|one| page.durations(&name, one));
+            of_kind().for_each(|counter| page.durations(&name, counter));
         }
         if let Some(counters) = counters.first() {
             page.deployments(&deployments(results), &counters.t_s);
@@ -157,11 +158,11 @@ impl Page {
 
     fn durations(&mut self, name: &str, counters: &Counters) {
         let labels: Labels<'_> = &[(&counters.kind, &counters.subject)];
-        let answered = counters.ended.iter().find(|(outcome, _)| outcome == "ok").map(|(_, counts)| counts);
+        let succeeded = counters.ended.iter().find(|(outcome, _)| outcome == "ok").map(|(_, counts)| counts);
         for (at, time) in self.readings(&counters.t_s) {
             let buckets: Vec<(f64, u64)> =
                 counters.bounds_s.iter().zip(&counters.within).map(|(bound, within)| (*bound, within[at])).collect();
-            let count = answered.map_or(0, |counts| counts[at]);
+            let count = succeeded.map_or(0, |counts| counts[at]);
             histogram(&mut self.text, name, labels, (&buckets, count, counters.sum_s[at]), time.as_deref());
         }
     }
@@ -169,18 +170,19 @@ impl Page {
     /// The duration, promotions and rollbacks of the releases that have finished at each sample. The names are those of
     /// the simulated monitoring, so the same rules work on both.
     fn deployments(&mut self, all: &[Deployment<'_>], t_s: &[f64]) {
-        let services: BTreeSet<&str> = all.iter().map(|one| one.service).collect();
+        let services: BTreeSet<&str> = all.iter().map(|deployment| deployment.service).collect();
         if services.is_empty() {
             return;
         }
         let readings = self.readings(t_s);
         let mut by_service: BTreeMap<&str, Vec<&Deployment<'_>>> = BTreeMap::new();
-        all.iter().for_each(|one| by_service.entry(one.service).or_default().push(one));
+        all.iter().for_each(|deployment| by_service.entry(deployment.service).or_default().push(deployment));
         // The durations of the releases that had finished by sample `at` with a matching outcome.
         let took = |service: &str, at: usize, ended: &dyn Fn(Option<&str>) -> bool| -> Vec<f64> {
-            let over = by_service[service].iter().filter_map(|one| Some((one.from_s, one.over?)));
-            let over = over.filter(|(_, (to_s, back))| *to_s <= t_s[at] && ended(*back));
-            over.map(|(from_s, (to_s, _))| to_s - from_s).collect()
+            let finished =
+                by_service[service].iter().filter_map(|deployment| Some((deployment.from_s, deployment.finished?)));
+            let finished = finished.filter(|(_, (to_s, rollback_reason))| *to_s <= t_s[at] && ended(*rollback_reason));
+            finished.map(|(from_s, (to_s, _))| to_s - from_s).collect()
         };
         let name = "deployment_duration_seconds";
         self.head(name, "histogram", "Duration of finished releases.");
@@ -196,17 +198,18 @@ impl Page {
         self.head("deployment_success", "counter", "Releases that were promoted.");
         for service in &services {
             for (at, time) in &readings {
-                let count = took(service, *at, &|back| back.is_none()).len() as f64;
+                let count = took(service, *at, &|rollback_reason| rollback_reason.is_none()).len() as f64;
                 sample(&mut self.text, "deployment_success_total", &[("service", service)], count, time.as_deref());
             }
         }
-        let back: BTreeSet<(&str, &str)> = all.iter().filter_map(|one| Some((one.service, one.over?.1?))).collect();
-        if !back.is_empty() {
+        let rollbacks: BTreeSet<(&str, &str)> =
+            all.iter().filter_map(|deployment| Some((deployment.service, deployment.finished?.1?))).collect();
+        if !rollbacks.is_empty() {
             self.head("rollback", "counter", "Releases that were rolled back.");
         }
-        for (service, reason) in back {
+        for (service, reason) in rollbacks {
             for (at, time) in &readings {
-                let count = took(service, *at, &|back| back == Some(reason)).len() as f64;
+                let count = took(service, *at, &|rollback_reason| rollback_reason == Some(reason)).len() as f64;
                 let labels: Labels<'_> = &[("service", service), ("reason", reason)];
                 sample(&mut self.text, "rollback_total", labels, count, time.as_deref());
             }
@@ -252,7 +255,7 @@ mod tests {
     use crate::sample;
 
     fn counters() -> Vec<Counters> {
-        let of = |kind: &str, subject: &str| Counters {
+        let counters_for = |kind: &str, subject: &str| Counters {
             kind: kind.to_owned(),
             subject: subject.to_owned(),
             t_s: vec![0.0, 10.5],
@@ -261,11 +264,11 @@ mod tests {
             within: vec![vec![0, 1], vec![0, 3]],
             sum_s: vec![0.0, 5.25],
         };
-        vec![of("workload", "a \"crowd\""), of("service", "shop")]
+        vec![counters_for("workload", "a \"crowd\""), counters_for("service", "shop")]
     }
 
     #[test]
-    fn releases_are_counted_when_they_are_over() {
+    fn releases_are_counted_when_they_finish() {
         let mut results = sample::quiet();
         results.series.clear();
         let row = |text: &str| text.split(' ').map(str::to_owned).collect();
@@ -296,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn both_formats_of_the_same_readings() {
+    fn samples_are_written_as_openmetrics_and_prometheus_text() {
         let mut results = sample::quiet();
         results.series = vec![sample::outage().series[5].clone()];
         for group in &mut results.series[0].groups {
@@ -381,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_at_the_end_is_what_prometheus_accepts() {
+    fn final_samples_are_valid_prometheus_text() {
         for results in [sample::outage(), sample::quiet(), sample::cluster()] {
             assert_eq!(check(&at_end(&results, &counters())), Ok(()));
         }

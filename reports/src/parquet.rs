@@ -11,7 +11,7 @@ use parquet::errors::ParquetError;
 use parquet::file::properties::WriterProperties;
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::{Type, TypePtr};
-use sim_core::figure::MetricValue;
+use sim_core::metric_value::MetricValue;
 use sim_core::results::{Results, Series};
 
 enum Column {
@@ -26,35 +26,35 @@ enum Column {
 ///
 /// If the Parquet writer fails, which is not expected when writing to memory.
 pub fn files(results: &Results) -> Result<Vec<(String, Vec<u8>)>, ParquetError> {
-    let mut files = vec![("figures.parquet".to_owned(), figures(results)?)];
-    for one in &results.series {
-        files.push((format!("{}.parquet", crate::csv::file_stem(results, one)), series(one)?));
+    let mut files = vec![("figures.parquet".to_owned(), metrics(results)?)];
+    for entry in &results.series {
+        files.push((format!("{}.parquet", crate::csv::file_stem(results, entry)), series(entry)?));
     }
     Ok(files)
 }
 
 /// All metrics, one per row: kind, subject, metric, value, low, high, unit.
-fn figures(results: &Results) -> Result<Vec<u8>, ParquetError> {
-    let text = |of: fn(&MetricValue) -> &String| {
-        Column::Text(results.figures.iter().map(|figure| of(figure).clone()).collect())
+fn metrics(results: &Results) -> Result<Vec<u8>, ParquetError> {
+    let text = |select: fn(&MetricValue) -> &String| {
+        Column::Text(results.figures.iter().map(|metric| select(metric).clone()).collect())
     };
-    let number = |of: fn(&MetricValue) -> Option<f64>| {
-        Column::Numbers(results.figures.iter().map(|figure| of(figure).unwrap_or(f64::NAN)).collect())
+    let number = |select: fn(&MetricValue) -> Option<f64>| {
+        Column::Numbers(results.figures.iter().map(|metric| select(metric).unwrap_or(f64::NAN)).collect())
     };
     file(&[
-        ("kind", text(|figure| &figure.metric.kind)),
-        ("subject", text(|figure| &figure.metric.subject)),
-        ("metric", text(|figure| &figure.metric.name)),
-        ("value", number(|figure| Some(figure.value))),
-        ("low", number(|figure| figure.low)),
-        ("high", number(|figure| figure.high)),
-        ("unit", text(|figure| &figure.metric.unit)),
+        ("kind", text(|metric| &metric.metric.kind)),
+        ("subject", text(|metric| &metric.metric.subject)),
+        ("metric", text(|metric| &metric.metric.name)),
+        ("value", number(|metric| Some(metric.value))),
+        ("low", number(|metric| metric.low)),
+        ("high", number(|metric| metric.high)),
+        ("unit", text(|metric| &metric.metric.unit)),
     ])
 }
 
 /// One series: t_s, the subject unless it is the run, the columns.
 fn series(series: &Series) -> Result<Vec<u8>, ParquetError> {
-    let all = |of: &dyn Fn(usize) -> Vec<f64>| Column::Numbers((0..series.groups.len()).flat_map(of).collect());
+    let all = |select: &dyn Fn(usize) -> Vec<f64>| Column::Numbers((0..series.groups.len()).flat_map(select).collect());
     let mut columns = vec![("t_s", all(&|group| series.groups[group].t_s.clone()))];
     if series.kind != "run" {
         let subjects = series.groups.iter().flat_map(|group| vec![group.subject.clone(); group.t_s.len()]);
@@ -113,7 +113,7 @@ mod tests {
     use crate::sample;
 
     #[test]
-    fn what_was_written_reads_back() {
+    fn parquet_files_round_trip() {
         let results = sample::outage();
         let all = files(&results).expect("written to memory");
         assert_eq!(all.len(), 1 + results.series.len());
@@ -127,11 +127,11 @@ mod tests {
                 .collect();
             rows
         };
-        let figures = rows("figures.parquet");
-        assert_eq!(figures.len(), results.figures.len());
-        for (row, figure) in figures.iter().zip(&results.figures) {
-            assert_eq!((&row[1], &row[3]), (&Field::Str(figure.metric.subject.clone()), &Field::Double(figure.value)));
-            assert_eq!(row[4], figure.low.map_or(Field::Null, Field::Double));
+        let metrics = rows("figures.parquet");
+        assert_eq!(metrics.len(), results.figures.len());
+        for (row, metric) in metrics.iter().zip(&results.figures) {
+            assert_eq!((&row[1], &row[3]), (&Field::Str(metric.metric.subject.clone()), &Field::Double(metric.value)));
+            assert_eq!(row[4], metric.low.map_or(Field::Null, Field::Double));
         }
         let latency = rows("service_latency.parquet");
         assert_eq!(latency.len(), 3 * 180);

@@ -47,8 +47,8 @@ pub(crate) fn is_in_estimate(results: &StudyResults, point: usize, metric: usize
 }
 
 /// Whether either side of a comparison includes the placeholder, which makes its difference and ratio meaningless.
-pub(crate) fn is_in_comparison(results: &StudyResults, one: &Comparison) -> bool {
-    [one.baseline, one.other].into_iter().any(|point| is_in_estimate(results, point, one.metric))
+pub(crate) fn is_in_comparison(results: &StudyResults, comparison: &Comparison) -> bool {
+    [comparison.baseline, comparison.other].into_iter().any(|point| is_in_estimate(results, point, comparison.metric))
 }
 
 #[cfg(test)]

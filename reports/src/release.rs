@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use sim_core::figure::MetricValue;
 use sim_core::harm::Harm;
 use sim_core::metric;
+use sim_core::metric_value::MetricValue;
 use sim_core::results::{DegradedPeriod, Results};
 use sim_core::trigger::Role;
 
-use crate::figures::index::Index;
-use crate::{cluster, words};
+use crate::metrics::index::Index;
+use crate::{cluster, format};
 
 /// The outcome and metrics of one release.
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ pub(crate) struct Release<'a> {
     /// The service and the version: "shop v2".
     pub(crate) name: &'a str,
     /// The metrics, in the order of [`METRICS`].
-    pub(crate) figures: [Option<&'a MetricValue>; FIGURES.len()],
+    pub(crate) metrics: [Option<&'a MetricValue>; METRICS.len()],
     promoted: Option<&'a MetricValue>,
     rolled_back: Option<&'a MetricValue>,
     replications: u32,
@@ -30,7 +30,7 @@ pub(crate) struct Release<'a> {
 }
 
 /// The release metrics that tables show, with their headings.
-pub(crate) const FIGURES: [(&str, &str); 6] = [
+pub(crate) const METRICS: [(&str, &str); 6] = [
     (metric::HARMED, "affected requests"),
     (metric::USERS_HARMED, "affected users"),
     ("detect", "time to detect"),
@@ -41,8 +41,8 @@ pub(crate) const FIGURES: [(&str, &str); 6] = [
 
 /// The releases of the results, in their order.
 pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
-    let known = results.of_kind("release").filter(|figure| figure.metric.name == metric::PROMOTED);
-    let (metrics, triggers, reasons) = (Index::of(results), results.triggers(), reasons(results));
+    let known = results.of_kind("release").filter(|metric| metric.metric.name == metric::PROMOTED);
+    let (metrics, triggers, reasons) = (Index::new(results), results.triggers(), reasons(results));
     let incidents = |name: &str| {
         let blamed = triggers.iter().filter_map(|found| {
             let event = found.blamed().find(|event| event.release.as_deref() == Some(name))?;
@@ -51,18 +51,18 @@ pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
         blamed.collect()
     };
     known
-        .map(|figure| {
-            let name = figure.metric.subject.as_str();
+        .map(|metric| {
+            let name = metric.metric.subject.as_str();
             Release {
                 name,
-                figures: FIGURES.map(|(figure, _)| metrics.figure(("release", name), figure)),
-                promoted: Some(figure),
-                rolled_back: metrics.figure(("release", name), metric::ROLLED_BACK),
+                metrics: METRICS.map(|(metric, _)| metrics.metric(("release", name), metric)),
+                promoted: Some(metric),
+                rolled_back: metrics.metric(("release", name), metric::ROLLED_BACK),
                 replications: results.replications,
                 reason: reasons.get(name).copied().map(cluster::spaced),
                 incidents: incidents(name),
                 is_suspected: results.replications > 1
-                    && metrics.figure(("release", name), metric::INCIDENTS).is_some(),
+                    && metrics.metric(("release", name), metric::INCIDENTS).is_some(),
             }
         })
         .collect()
@@ -81,14 +81,14 @@ impl Release<'_> {
         match self.incidents.len() {
             0 if self.is_suspected => format!("{}, incidents", self.ending()),
             0 => self.ending(),
-            count => format!("{}, {}", self.ending(), words::plural(count as f64, "incident")),
+            count => format!("{}, {}", self.ending(), format::plural(count as f64, "incident")),
         }
     }
 
     /// "promoted", "rolled back" or "not completed", with a count if there are several replications: "rolled back in 28
     /// of 30 replications".
     pub(crate) fn ending(&self) -> String {
-        let happened = |figure: &&MetricValue| figure.value > 0.0;
+        let happened = |metric: &&MetricValue| metric.value > 0.0;
         // A rollback takes precedence if replications differ.
         let (what, share) = match (self.rolled_back.filter(happened), self.promoted.filter(happened)) {
             (Some(rolled_back), _) => ("rolled back", rolled_back.value),
@@ -104,14 +104,17 @@ impl Release<'_> {
     }
 
     /// Formats the metric with the index `at` in [`METRICS`].
-    pub(crate) fn figure(&self, at: usize) -> String {
-        let Some(figure) = self.figures[at] else { return words::NOTHING.to_owned() };
+    pub(crate) fn metric(&self, at: usize) -> String {
+        let Some(metric) = self.metrics[at] else { return format::MISSING.to_owned() };
         // These metrics leave out slow requests by default, so a zero would contradict an incident that counts them.
-        let is_harm = [metric::HARMED, metric::USERS_HARMED].contains(&FIGURES[at].0);
-        if is_harm && figure.value == 0.0 && self.incidents.iter().any(|(one, _)| one.harm() == Harm::Requests) {
-            return words::NOTHING.to_owned();
+        let is_harm = [metric::HARMED, metric::USERS_HARMED].contains(&METRICS[at].0);
+        if is_harm
+            && metric.value == 0.0
+            && self.incidents.iter().any(|(incident, _)| incident.harm() == Harm::Requests)
+        {
+            return format::MISSING.to_owned();
         }
-        if figure.metric.unit == "s" { words::lasting(figure.value) } else { cluster::count(figure) }
+        if metric.metric.unit == "s" { format::measured_duration(metric.value) } else { cluster::count(metric) }
     }
 }
 
@@ -120,18 +123,18 @@ mod tests {
     use super::*;
     use crate::sample;
 
-    fn told(replications: u32, promoted: f64, rolled_back: f64) -> String {
-        let figure = |name: &str, value| MetricValue::new("release", "shop v2", name, "of 1", value);
-        let figures = vec![figure("promoted", promoted), figure("rolled_back", rolled_back)];
-        let results = Results { replications, figures, ..sample::quiet() };
+    fn outcome_text(replications: u32, promoted: f64, rolled_back: f64) -> String {
+        let metric = |name: &str, value| MetricValue::new("release", "shop v2", name, "of 1", value);
+        let metrics = vec![metric("promoted", promoted), metric("rolled_back", rolled_back)];
+        let results = Results { replications, figures: metrics, ..sample::quiet() };
         releases(&results)[0].outcome()
     }
 
     #[test]
-    fn how_often_is_said() {
-        assert_eq!(told(1, 0.0, 1.0), "rolled back");
-        assert_eq!(told(1, 0.0, 0.0), "not completed");
-        assert_eq!(told(30, 1.0, 0.0), "promoted in all 30 replications");
-        assert_eq!(told(30, 2.0 / 30.0, 28.0 / 30.0), "rolled back in 28 of 30 replications");
+    fn outcome_includes_the_number_of_replications() {
+        assert_eq!(outcome_text(1, 0.0, 1.0), "rolled back");
+        assert_eq!(outcome_text(1, 0.0, 0.0), "not completed");
+        assert_eq!(outcome_text(30, 1.0, 0.0), "promoted in all 30 replications");
+        assert_eq!(outcome_text(30, 2.0 / 30.0, 28.0 / 30.0), "rolled back in 28 of 30 replications");
     }
 }

@@ -1,8 +1,8 @@
 //! Lays out the review of a change for a terminal, as a pull request comment and as JUnit XML.
 
+use crate::format::printable;
 use crate::junit::attribute;
 use crate::terminal::paragraph;
-use crate::words::printable;
 
 /// The most entries of a shortened section, and of any section in a comment. GitHub accepts 65,536 characters.
 const ENTRIES_MAX: (usize, usize) = (10, 25);
@@ -146,7 +146,7 @@ impl Report {
             Outcome::Failed(reason) | Outcome::Inconclusive(reason) => Some(("failure", attribute(reason))),
         };
         let count =
-            |name: &str| self.cases.iter().filter_map(|case| element(&case.1)).filter(|one| one.0 == name).count();
+            |name: &str| self.cases.iter().filter_map(|case| element(&case.1)).filter(|child| child.0 == name).count();
         let counts = format!(
             r#"tests="{}" failures="{}" errors="0" skipped="{}""#,
             self.cases.len(),
@@ -176,7 +176,8 @@ fn prose(text: &str) -> String {
     let word = |word: &str| {
         let opened = word.trim_start_matches('(');
         let inner = opened.trim_end_matches([')', '.', ',', ':', ';']);
-        let is_number = inner.trim_end_matches('%').chars().all(|one| one.is_ascii_digit() || ".,".contains(one));
+        let is_number =
+            inner.trim_end_matches('%').chars().all(|letter| letter.is_ascii_digit() || ".,".contains(letter));
         let is_word = inner.split(['-', '\'']).all(|part| !part.is_empty() && part.chars().all(char::is_alphabetic));
         let is_amount = inner.len() < 7 && inner.chars().all(char::is_alphanumeric);
         match is_number || is_word || is_amount {

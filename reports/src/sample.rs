@@ -1,11 +1,11 @@
 //! Run results for tests, from an outage with every metric to a quiet run with almost none.
 
-use sim_core::figure::MetricValue;
+use sim_core::metric_value::MetricValue;
 use sim_core::results::{
     Alarm, Check, DegradedPeriod, Distribution, Group, Mark, Notice, Results, Score, Series, Table, Verdict,
 };
+use sim_core::root_cause::{Cause, Evidence, Metastable, Why};
 use sim_core::stats::Histogram;
-use sim_core::why::{Cause, Evidence, Metastable, Why};
 
 /// The end times of the 10 s intervals of a 30 min run.
 fn instants() -> Vec<f64> {
@@ -13,7 +13,7 @@ fn instants() -> Vec<f64> {
 }
 
 /// Deterministic noise between 0 and 1 that does not depend on the platform.
-fn wobble(t_s: f64, salt: u32) -> f64 {
+fn noise(t_s: f64, salt: u32) -> f64 {
     let mixed = (t_s as u32).wrapping_mul(2_654_435_761).wrapping_add(salt.wrapping_mul(40_503)) ^ (t_s as u32 / 7);
     f64::from(mixed.wrapping_mul(2_246_822_519) >> 20) / 4_096.0
 }
@@ -29,24 +29,24 @@ fn group(subject: &str, columns: &[&dyn Fn(f64) -> f64]) -> Group {
     Group { subject: subject.to_owned(), t_s: instants(), values }
 }
 
-fn figure(kind: &str, subject: &str, name: &str, value: f64, margin: Option<f64>, unit: &str) -> MetricValue {
+fn metric(kind: &str, subject: &str, name: &str, value: f64, margin: Option<f64>, unit: &str) -> MetricValue {
     let (low, high) = (margin.map(|margin| value - margin), margin.map(|margin| value + margin));
     MetricValue { low, high, ..MetricValue::new(kind, subject, name, unit, value) }
 }
 
 /// The usual metrics of a subject with `requests` requests, of which `failed` failed.
 fn usual(kind: &str, subject: &str, requests: f64, failed: f64, p50: f64) -> Vec<MetricValue> {
-    let mut figures = vec![
-        figure(kind, subject, "requests", requests, None, "requests"),
-        figure(kind, subject, "ok", requests - failed, None, "requests"),
-        figure(kind, subject, "failed", failed, None, "requests"),
-        figure(kind, subject, "failed.timeout", (failed * 0.81).floor(), None, "requests"),
-        figure(kind, subject, "failed.queue-full", failed - (failed * 0.81).floor(), None, "requests"),
+    let mut metrics = vec![
+        metric(kind, subject, "requests", requests, None, "requests"),
+        metric(kind, subject, "ok", requests - failed, None, "requests"),
+        metric(kind, subject, "failed", failed, None, "requests"),
+        metric(kind, subject, "failed.timeout", (failed * 0.81).floor(), None, "requests"),
+        metric(kind, subject, "failed.queue-full", failed - (failed * 0.81).floor(), None, "requests"),
     ];
     for (name, factor) in [("latency.p50", 1.0), ("latency.p95", 3.1), ("latency.p99", 5.3), ("latency.p999", 21.0)] {
-        figures.push(figure(kind, subject, name, p50 * factor, Some(p50 * factor * 0.03), "ms"));
+        metrics.push(metric(kind, subject, name, p50 * factor, Some(p50 * factor * 0.03), "ms"));
     }
-    figures
+    metrics
 }
 
 /// A skewed distribution around `typical` milliseconds.
@@ -62,13 +62,13 @@ fn latencies(kind: &str, subject: &str, typical: f64, n: u64) -> Distribution {
 
 /// Half an hour of a shop with a queue that filled for five minutes; five replications.
 pub(crate) fn outage() -> Results {
-    let mut figures = usual("run", "", 2_053_411.0, 55_460.0, 40.0);
-    figures.extend(usual("workload", "crowd", 1_853_411.0, 55_000.0, 41.0));
-    figures.extend(usual("workload", "partners & friends", 200_000.0, 460.0, 22.0));
+    let mut metrics = usual("run", "", 2_053_411.0, 55_460.0, 40.0);
+    metrics.extend(usual("workload", "crowd", 1_853_411.0, 55_000.0, 41.0));
+    metrics.extend(usual("workload", "partners & friends", 200_000.0, 460.0, 22.0));
     for (service, p50, busy) in [("shop", 39.0, 61.2), ("stock", 5.1, 78.9), ("payments", 12.0, 22.0)] {
-        figures.extend(usual("service", service, 2_053_411.0 / p50 * 39.0, 800.0 * p50, p50));
-        figures.push(figure("service", service, "utilisation", busy, Some(1.3), "%"));
-        figures.push(figure("service", service, "cpu", 0.5 * busy, Some(0.7), "%"));
+        metrics.extend(usual("service", service, 2_053_411.0 / p50 * 39.0, 800.0 * p50, p50));
+        metrics.push(metric("service", service, "utilisation", busy, Some(1.3), "%"));
+        metrics.push(metric("service", service, "cpu", 0.5 * busy, Some(0.7), "%"));
     }
     Results {
         scenario: "Black Friday <rehearsal>".to_owned(),
@@ -80,7 +80,7 @@ pub(crate) fn outage() -> Results {
         requests: 10_267_055,
         simulated_seconds: 1_800.0,
         warm_up_seconds: 60.0,
-        figures,
+        figures: metrics,
         series: outage_series(),
         distributions: vec![
             latencies("workload", "crowd", 40.0, 9_000_000),
@@ -114,16 +114,16 @@ pub(crate) fn outage() -> Results {
 }
 
 fn outage_series() -> Vec<Series> {
-    let load = |t: f64| 900.0 + 500.0 * (t / 900.0 - 1.0).abs() + 60.0 * wobble(t, 1);
-    let failed = move |t: f64| outage_at(t) * 0.31 * load(t) * (0.8 + 0.2 * wobble(t, 2));
+    let load = |t: f64| 900.0 + 500.0 * (t / 900.0 - 1.0).abs() + 60.0 * noise(t, 1);
+    let failed = move |t: f64| outage_at(t) * 0.31 * load(t) * (0.8 + 0.2 * noise(t, 2));
     let ok = move |t: f64| load(t) - failed(t);
     let traffic = [("offered", "1/s"), ("ok", "1/s"), ("failed", "1/s")];
     let percentiles = [("p50", "ms"), ("p95", "ms"), ("p99", "ms")];
-    let p99 = |typical: f64, salt| move |t: f64| typical * (1.0 + 0.3 * wobble(t, salt)) * (1.0 + 30.0 * outage_at(t));
+    let p99 = |typical: f64, salt| move |t: f64| typical * (1.0 + 0.3 * noise(t, salt)) * (1.0 + 30.0 * outage_at(t));
     let calls = [("calls", "1/s"), ("ok", "1/s"), ("failed", "1/s")];
     let ready = |t: f64| if t < 300.0 { 40.0 } else { 40.0 + ((t - 300.0) / 60.0).floor().min(15.0) * 2.0 };
     let desired = |t: f64| if t < 240.0 { 40.0 } else { 40.0 + ((t - 180.0) / 60.0).floor().min(15.0) * 2.0 };
-    let busy = |base: f64, salt| move |t: f64| (base + 9.0 * wobble(t, salt) + 60.0 * outage_at(t)).min(100.0);
+    let busy = |base: f64, salt| move |t: f64| (base + 9.0 * noise(t, salt) + 60.0 * outage_at(t)).min(100.0);
     let waiting = |scale: f64| move |t: f64| scale * (outage_at(t) * (t - 600.0)).max(0.0);
     vec![
         Series::new("traffic", "run", &traffic, vec![group("", &[&load, &ok, &failed])]),
@@ -196,10 +196,10 @@ fn outage_series() -> Vec<Series> {
 
 /// One replication of one workload, without failures or confidence intervals.
 pub(crate) fn quiet() -> Results {
-    let load = |t: f64| 40.0 + 4.0 * wobble(t, 1);
-    let flat = |level: f64, salt| move |t: f64| level + 0.1 * level * wobble(t, salt);
-    let mut figures = usual("workload", "visitors", 75_600.0, 0.0, 0.8);
-    figures.iter_mut().for_each(|figure| (figure.low, figure.high) = (None, None));
+    let load = |t: f64| 40.0 + 4.0 * noise(t, 1);
+    let flat = |level: f64, salt| move |t: f64| level + 0.1 * level * noise(t, salt);
+    let mut metrics = usual("workload", "visitors", 75_600.0, 0.0, 0.8);
+    metrics.iter_mut().for_each(|metric| (metric.low, metric.high) = (None, None));
     Results {
         scenario: "hello".to_owned(),
         description: String::new(),
@@ -210,7 +210,7 @@ pub(crate) fn quiet() -> Results {
         requests: 75_600,
         simulated_seconds: 1_800.0,
         warm_up_seconds: 0.0,
-        figures,
+        figures: metrics,
         series: vec![
             Series::new(
                 "traffic",
@@ -261,15 +261,15 @@ pub(crate) fn cluster() -> Results {
     let mut results = outage();
     (results.replications, results.requests) = (1, 2_053_411);
     results.figures.extend([
-        figure("service", "shop", "replicas.mean", 61.4, None, "replicas"),
-        figure("service", "shop", "replicas.desired.max", 72.0, None, "replicas"),
-        figure("service", "shop", "replicas.ready.max", 70.0, None, "replicas"),
-        figure("service", "shop", "replicas.desired.end", 70.0, None, "replicas"),
-        figure("service", "shop", "replica_hours", 30.7, None, "h"),
-        figure("service", "shop", "scaled.out", 16.0, None, "times"),
-        figure("service", "shop", "scaled.in", 1.0, None, "times"),
-        figure("service", "stock", "replicas.mean", 12.0, None, "replicas"),
-        figure("service", "stock", "replica_hours", 6.0, None, "h"),
+        metric("service", "shop", "replicas.mean", 61.4, None, "replicas"),
+        metric("service", "shop", "replicas.desired.max", 72.0, None, "replicas"),
+        metric("service", "shop", "replicas.ready.max", 70.0, None, "replicas"),
+        metric("service", "shop", "replicas.desired.end", 70.0, None, "replicas"),
+        metric("service", "shop", "replica_hours", 30.7, None, "h"),
+        metric("service", "shop", "scaled.out", 16.0, None, "times"),
+        metric("service", "shop", "scaled.in", 1.0, None, "times"),
+        metric("service", "stock", "replicas.mean", 12.0, None, "replicas"),
+        metric("service", "stock", "replica_hours", 6.0, None, "h"),
     ]);
     let of_cluster = [
         ("nodes", 10.4, "nodes"),
@@ -289,7 +289,7 @@ pub(crate) fn cluster() -> Results {
         ("healing.restart.out_of_memory.succeeded", 4.0, "times"),
         ("healing.restart.out_of_memory.mean", 12.3, "s"),
     ];
-    results.figures.extend(of_cluster.map(|(name, value, unit)| figure("cluster", "", name, value, None, unit)));
+    results.figures.extend(of_cluster.map(|(name, value, unit)| metric("cluster", "", name, value, None, unit)));
     let nodes = |t: f64| if t < 420.0 { 9.0 } else { 11.0 };
     let ready = move |t: f64| nodes(t) - 2.0 * outage_at(t);
     let pods = |t: f64| (52.0 + 0.04 * t).floor();
@@ -306,7 +306,7 @@ pub(crate) fn cluster() -> Results {
         ("memory_used", "%"),
     ];
     let pending = |t: f64| 14.0 * outage_at(t);
-    let [requested, used] = [|_: f64| 88.0, |t: f64| 40.0 + 6.0 * wobble(t, 19)];
+    let [requested, used] = [|_: f64| 88.0, |t: f64| 40.0 + 6.0 * noise(t, 19)];
     let values: [&dyn Fn(f64) -> f64; 9] =
         [&nodes, &ready, &pending, &pods, &|_| 0.0, &requested, &used, &nothing, &nothing];
     results.series.push(Series::new("cluster", "run", &columns, vec![group("", &values)]));
@@ -337,9 +337,9 @@ pub(crate) fn meshed() -> Results {
         .flat_map(|(name, unit)| lines.map(|line| (format!("{name}.{line}"), unit)))
         .collect();
     let columns: Vec<(&str, &str)> = names.iter().map(|(name, unit)| (name.as_str(), *unit)).collect();
-    let failed = |spread: f64| move |t: f64| outage_at(t) * (300.0 + spread * (40.0 + 30.0 * wobble(t, 30)));
+    let failed = |spread: f64| move |t: f64| outage_at(t) * (300.0 + spread * (40.0 + 30.0 * noise(t, 30)));
     let slow =
-        |spread: f64| move |t: f64| (200.0 + 1_800.0 * outage_at(t)) * (1.0 + 0.1 * spread * (1.0 + wobble(t, 31)));
+        |spread: f64| move |t: f64| (200.0 + 1_800.0 * outage_at(t)) * (1.0 + 0.1 * spread * (1.0 + noise(t, 31)));
     let [a, b, c, d, e] = [-2.0, -0.7, 0.0, 0.7, 2.0].map(failed);
     let [f, g, h, i, j] = [-2.0, -0.7, 0.0, 0.7, 2.0].map(slow);
     results.series.push(Series::new(
@@ -369,9 +369,9 @@ pub(crate) fn meshed() -> Results {
 /// A log of faults with these names, beginnings and ends.
 pub(crate) fn faults(entries: &[(&str, &str, &str)]) -> Table {
     let row = |(name, begun, ended): &(&str, &str, &str)| {
-        let strike =
+        let injection =
             [*name, "0", begun, ended, "3", "node-1 node-4 node-7", "2.5", "41", "100.000", "97.500", "99.900"];
-        strike.map(str::to_owned).to_vec()
+        injection.map(str::to_owned).to_vec()
     };
     let header =
         "fault,strike,begun_s,ended_s,victims,hit,detect_s,recover_s,good_before_pct,good_during_pct,good_after_pct";
@@ -380,8 +380,8 @@ pub(crate) fn faults(entries: &[(&str, &str, &str)]) -> Table {
 
 /// The outage with four checks: two passed, one failed and one is inconclusive.
 pub(crate) fn checked() -> Results {
-    let check = |figure: &str, demand: &str, during: &str, value: Option<f64>, margin: Option<f64>, unit: &str| Check {
-        figure: figure.to_owned(),
+    let check = |metric: &str, demand: &str, during: &str, value: Option<f64>, margin: Option<f64>, unit: &str| Check {
+        figure: metric.to_owned(),
         demand: demand.to_owned(),
         during: during.to_owned(),
         value,
@@ -435,7 +435,7 @@ pub(crate) fn explained() -> Results {
     };
     let (alert, paged) = ("HighErrorRate".to_owned(), "on-call".to_owned());
     results.troubles[0].notice = Notice::By(Alarm { alert, after_s: 105.0, paged, paged_after_s: Some(135.0) });
-    results.figures.push(figure("component", "orders", "lost", 6_055.0, None, "writes").loss());
+    results.figures.push(metric("component", "orders", "lost", 6_055.0, None, "writes").loss());
     results.tables.push(Table::new("guesses", "line,text", vec![vec!["7".to_owned(), String::new()]; 4]));
     results
 }

@@ -1,6 +1,6 @@
 //! Study results for tests: two balancers at two loads, a tie, a regression, and studies of any size.
 
-use sim_core::figure::MetricValue;
+use sim_core::metric_value::MetricValue;
 use sim_core::study::{Comparison, Estimate, Factor, Level, Point, StudyResults, Verdict, Winner};
 
 /// Two balancers at two request rates.
@@ -122,8 +122,8 @@ pub(crate) fn grown(loads: usize, strategies: usize) -> StudyResults {
     results.winners = (0..loads).map(winner).collect();
     results.frontier_metrics = vec![2, 0];
     let beats = |a: &Point, b: &Point| {
-        let figures = |point: &Point| (point.estimates[2].mean, point.estimates[0].mean);
-        let (a, b) = (figures(a), figures(b));
+        let means = |point: &Point| (point.estimates[2].mean, point.estimates[0].mean);
+        let (a, b) = (means(a), means(b));
         a.0 <= b.0 && a.1 <= b.1 && a != b
     };
     let on = |at: &usize| !results.points.iter().any(|other| beats(other, &results.points[*at]));

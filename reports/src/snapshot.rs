@@ -9,10 +9,10 @@ mod file;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use sim_core::figure::Metric;
+use sim_core::metric_value::Metric;
 use sim_core::results::Results;
 
-use crate::{placeholder, words};
+use crate::{format, placeholder};
 use file::Snapshot;
 pub use file::{check_format, file_text};
 
@@ -24,16 +24,16 @@ pub fn text(results: &Results) -> String {
     let Results { scenario, seed, replications, simulated_seconds, digest, .. } = results;
     let mut text = format!(
         "scenario: {}\nseed: {seed}\nreplications: {replications}\nsimulated_s: {simulated_seconds}\ndigest: {digest:016x}\n",
-        words::printable(scenario)
+        format::printable(scenario)
     );
     let mut subject = None;
-    for figure in results.figures.iter().filter(|figure| figure.metric.kind != LEFT_OUT) {
-        let of = (&figure.metric.kind, &figure.metric.subject);
-        if subject.replace(of) != Some(of) {
+    for metric in results.figures.iter().filter(|metric| metric.metric.kind != LEFT_OUT) {
+        let key = (&metric.metric.kind, &metric.metric.subject);
+        if subject.replace(key) != Some(key) {
             // Writing to a String cannot fail.
-            let _ = writeln!(text, "\n[{}]", words::printable(format!("{} {}", of.0, of.1).trim_end()));
+            let _ = writeln!(text, "\n[{}]", format::printable(format!("{} {}", key.0, key.1).trim_end()));
         }
-        let _ = writeln!(text, "{} {} {}", figure.metric.name, six_digits(figure.value), figure.metric.unit);
+        let _ = writeln!(text, "{} {} {}", metric.metric.name, six_digits(metric.value), metric.metric.unit);
     }
     text
 }
@@ -86,7 +86,7 @@ pub fn compare_across_releases(
     possible: &[Metric],
 ) -> Result<(Comparison, Vec<String>), String> {
     let (golden, now) = (Snapshot::read(golden)?, Snapshot::read(now)?);
-    let mut comparison = Comparison { figures: golden.figures.len(), ..Comparison::default() };
+    let mut comparison = Comparison { figures: golden.metrics.len(), ..Comparison::default() };
     for (name, was) in golden.settings.iter().filter(|(name, _)| **name != "digest") {
         let is = now.settings.get(name).copied().unwrap_or("not recorded");
         if is != *was {
@@ -102,7 +102,7 @@ pub fn compare_across_releases(
         };
         let shown = |value: Option<f64>| match (placeholder(value), value) {
             (Some(text), _) => text.to_owned(),
-            (None, Some(value)) => words::quantity(value, unit),
+            (None, Some(value)) => format::quantity(value, unit),
             (None, None) => "none".to_owned(),
         };
         let is_measured = placeholder(was).or(placeholder(is)).is_none();
@@ -111,15 +111,15 @@ pub fn compare_across_releases(
         Difference { cells, tolerated: change.is_some_and(|change| change.abs() <= tolerance) }
     };
     let mut rest: BTreeMap<(&str, &str), f64> =
-        now.figures.iter().map(|&(subject, name, value, _)| ((subject, name), value)).collect();
-    for &(subject, name, was, unit) in &golden.figures {
+        now.metrics.iter().map(|&(subject, name, value, _)| ((subject, name), value)).collect();
+    for &(subject, name, was, unit) in &golden.metrics {
         let is = rest.remove(&(subject, name));
         if is != Some(was) {
             comparison.differences.push(difference(subject, name, unit, Some(was), is));
         }
     }
     let mut added = Vec::new();
-    for &(subject, name, is, unit) in now.figures.iter().filter(|one| rest.contains_key(&(one.0, one.1))) {
+    for &(subject, name, is, unit) in now.metrics.iter().filter(|entry| rest.contains_key(&(entry.0, entry.1))) {
         if golden.predates(subject, name, possible) {
             added.push(format!("{subject}: {name}"));
         } else {
@@ -146,9 +146,9 @@ impl Comparison {
         let rows = || std::iter::once(&header).chain(&self.differences);
         let width = |column: usize| rows().map(|row| row.cells[column].chars().count()).max().unwrap_or(0);
         let [a, b, c, d] = [0, 1, 2, 3].map(width);
-        for Difference { cells: [figure, golden, now, change], tolerated } in rows() {
+        for Difference { cells: [metric, golden, now, change], tolerated } in rows() {
             let mark = if *tolerated { ' ' } else { '!' };
-            let line = format!("{mark} {figure:a$}  {golden:>b$}  {now:>c$}  {change:>d$}");
+            let line = format!("{mark} {metric:a$}  {golden:>b$}  {now:>c$}  {change:>d$}");
             text.push_str(line.trim_end());
             text.push('\n');
         }
@@ -159,7 +159,7 @@ impl Comparison {
 /// A signed percentage: "+17.9%", "−0.500%".
 fn signed(percent: f64) -> String {
     let sign = if percent > 0.0 { "+" } else { "" };
-    format!("{sign}{}%", words::figure(percent))
+    format!("{sign}{}%", format::significant(percent))
 }
 
 #[cfg(test)]
@@ -168,7 +168,7 @@ mod tests {
     use crate::sample;
 
     #[test]
-    fn a_text_that_can_be_read() {
+    fn snapshot_lists_metrics_by_subject() {
         insta::assert_snapshot!(text(&sample::quiet()), @r"
         scenario: hello
         seed: 1
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_differs_from_itself() {
+    fn identical_snapshots_have_no_differences() {
         for results in [sample::outage(), sample::quiet(), sample::cluster()] {
             let text = text(&results);
             let comparison = compare(&text, &text, 0.0).expect("readable");
@@ -199,12 +199,12 @@ mod tests {
     }
 
     #[test]
-    fn what_changed_is_told_figure_by_figure() {
+    fn differences_are_reported_per_metric() {
         let golden = text(&sample::quiet());
         let mut results = sample::quiet();
         results.digest += 1;
         let metric =
-            |name: &str| results.figures.iter().position(|figure| figure.metric.name == name).expect("measured");
+            |name: &str| results.figures.iter().position(|metric| metric.metric.name == name).expect("measured");
         let (p50, p99, failed, requests) =
             (metric("latency.p50"), metric("latency.p99"), metric("failed"), metric("requests"));
         results.figures[p50].value *= 1.02;
@@ -233,9 +233,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_snapshot_is_said_so() {
+    fn malformed_snapshot_is_rejected() {
         assert_eq!(
-            compare("scenario: x\n[run]\nlatency\n", "", 0.0).map_err(|said| said.contains("line 3")),
+            compare("scenario: x\n[run]\nlatency\n", "", 0.0).map_err(|message| message.contains("line 3")),
             Err(true)
         );
         assert!(compare("hello\n", "", 0.0).is_err());

@@ -11,7 +11,7 @@ use sim_core::results::possible;
 use sim_core::stats::Interval;
 use sim_core::study::{Comparison, Estimate, StudyResults, Winner};
 
-use crate::{placeholder, words};
+use crate::{format, placeholder};
 pub(crate) use ranking::{headline, infeasible, leaders, sentence};
 
 /// The confidence level of all intervals.
@@ -51,24 +51,24 @@ pub fn describe_regression(results: &StudyResults, comparison: &Comparison) -> S
         let instead = failure_change(results, comparison).map_or_else(String::new, |change| format!("; {change}"));
         return format!("{subject} is {text}{instead}");
     }
-    let by = comparison.relative.map(|(share, ..)| format!(" by {}%", words::grouped(100.0 * share.abs(), 1)));
+    let by = comparison.relative.map(|(share, ..)| format!(" by {}%", format::grouped(100.0 * share.abs(), 1)));
     let [from, to] = [comparison.baseline, comparison.other]
-        .map(|point| words::quantity(results.points[point].estimates[comparison.metric].mean, &metric.unit));
+        .map(|point| format::quantity(results.points[point].estimates[comparison.metric].mean, &metric.unit));
     format!("{subject} is worse{} (from {from} to {to})", by.unwrap_or_default())
 }
 
 /// The change in error rate between the points of a comparison, or else in good request rate, if either was recorded.
-pub(crate) fn failure_change(results: &StudyResults, one: &Comparison) -> Option<String> {
-    let compared = &results.metrics[one.metric];
+pub(crate) fn failure_change(results: &StudyResults, comparison: &Comparison) -> Option<String> {
+    let compared = &results.metrics[comparison.metric];
     let means = |name: &str| {
         let at = results.metrics.iter().position(|known| {
             (&known.kind, &known.subject, known.name.as_str()) == (&compared.kind, &compared.subject, name)
         })?;
-        Some([one.baseline, one.other].map(|point| results.points[point].estimates[at].mean))
+        Some([comparison.baseline, comparison.other].map(|point| results.points[point].estimates[at].mean))
     };
     let errors = means(metric::OK_SHARE).map(|means| ("error rate", means.map(|ok| 100.0 - ok)));
     let (name, [from, to]) = errors.or_else(|| Some(("good request rate", means(metric::GOOD_SHARE)?)))?;
-    let [from, to] = [from, to].map(words::percent);
+    let [from, to] = [from, to].map(format::percent);
     Some(if from == to { format!("{name} {from} in both") } else { format!("{name} from {from} to {to}") })
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn runs(results: &StudyResults) -> u64 {
 }
 
 /// The parameter values that the points of a group share: "rate=100/s". Empty if there are none.
-pub(crate) fn place(results: &StudyResults, shared: &[Option<usize>]) -> String {
+pub(crate) fn group_label(results: &StudyResults, shared: &[Option<usize>]) -> String {
     let shared = results.factors.iter().zip(shared);
     let shared =
         shared.filter_map(|(factor, level)| Some(format!("{}={}", factor.name, factor.levels[(*level)?].label)));
@@ -91,14 +91,14 @@ pub(crate) fn point_label(results: &StudyResults, point: usize) -> String {
 }
 
 /// Like [`point_label`], without the parameters that are the same throughout the winner's group.
-pub(crate) fn own(results: &StudyResults, winner: &Winner, point: usize) -> String {
+pub(crate) fn label_within_group(results: &StudyResults, winner: &Winner, point: usize) -> String {
     label_without(results, point, &winner.shared)
 }
 
 fn label_without(results: &StudyResults, point: usize, shared: &[Option<usize>]) -> String {
     let levels = results.points[point].levels.iter().enumerate();
     let own = levels.map(|(factor, level)| shared.get(factor).is_none_or(Option::is_none).then_some(*level));
-    match place(results, &own.collect::<Vec<_>>()) {
+    match group_label(results, &own.collect::<Vec<_>>()) {
         label if label.is_empty() => results.points[point].label.clone(),
         label => label,
     }
@@ -108,39 +108,41 @@ fn label_without(results: &StudyResults, point: usize, shared: &[Option<usize>])
 pub(crate) fn estimate(estimate: &Estimate, unit: &str) -> String {
     let half = estimate.half_width.filter(|half| *half > ROUNDING * estimate.mean.abs());
     let interval = half.map(|half| possible(unit, estimate.mean, half));
-    if estimate.mean.is_nan() { words::NOTHING.to_owned() } else { words::with_margin(estimate.mean, interval, unit) }
+    if estimate.mean.is_nan() { format::MISSING.to_owned() } else { format::with_margin(estimate.mean, interval, unit) }
 }
 
 /// The estimate of a metric at a point, or "n/a (over 1% failed)" if it includes a placeholder.
 pub(crate) fn value(results: &StudyResults, point: usize, metric: usize) -> String {
-    let of = &results.metrics[metric];
-    match placeholder::text(&of.name).filter(|_| placeholder::is_in_estimate(results, point, metric)) {
+    let definition = &results.metrics[metric];
+    match placeholder::text(&definition.name).filter(|_| placeholder::is_in_estimate(results, point, metric)) {
         Some(text) => text.to_owned(),
-        None => estimate(&results.points[point].estimates[metric], &of.unit),
+        None => estimate(&results.points[point].estimates[metric], &definition.unit),
     }
 }
 
 /// The text that replaces the difference of a comparison, if that rests on a placeholder.
-pub(crate) fn placeholder_text(results: &StudyResults, one: &Comparison) -> Option<&'static str> {
-    placeholder::text(&results.metrics[one.metric].name).filter(|_| placeholder::is_in_comparison(results, one))
+pub(crate) fn placeholder_text(results: &StudyResults, comparison: &Comparison) -> Option<&'static str> {
+    placeholder::text(&results.metrics[comparison.metric].name)
+        .filter(|_| placeholder::is_in_comparison(results, comparison))
 }
 
 /// The difference of a comparison with its margin, or "n/a (over 1% failed)" if it rests on a placeholder.
-pub(crate) fn difference(results: &StudyResults, one: &Comparison) -> String {
-    let unit = difference_unit(&results.metrics[one.metric].unit);
-    placeholder_text(results, one).map_or_else(|| words::with_margin(one.difference, one.interval, unit), str::to_owned)
+pub(crate) fn difference(results: &StudyResults, comparison: &Comparison) -> String {
+    let unit = difference_unit(&results.metrics[comparison.metric].unit);
+    placeholder_text(results, comparison)
+        .map_or_else(|| format::with_margin(comparison.difference, comparison.interval, unit), str::to_owned)
 }
 
 /// The relative difference and the ends of its interval, as fractions. `None` if it rests on a placeholder.
-pub(crate) fn relative(results: &StudyResults, one: &Comparison) -> Option<(f64, f64, f64)> {
-    one.relative.filter(|_| !placeholder::is_in_comparison(results, one))
+pub(crate) fn relative(results: &StudyResults, comparison: &Comparison) -> Option<(f64, f64, f64)> {
+    comparison.relative.filter(|_| !placeholder::is_in_comparison(results, comparison))
 }
 
 /// The absolute difference of a comparison with its margin. The caller must rule out a placeholder.
-pub(crate) fn behind(one: &Comparison, unit: &str) -> String {
-    let size = one.difference.abs();
-    let half = one.interval.map(|(low, high)| (high - low) / 2.0).filter(|half| *half > ROUNDING * size);
-    let text = words::with_margin(size, half.map(|half| (size - half, size + half)), difference_unit(unit));
+pub(crate) fn behind(comparison: &Comparison, unit: &str) -> String {
+    let size = comparison.difference.abs();
+    let half = comparison.interval.map(|(low, high)| (high - low) / 2.0).filter(|half| *half > ROUNDING * size);
+    let text = format::with_margin(size, half.map(|half| (size - half, size + half)), difference_unit(unit));
     match text.as_str() {
         "1 replicas" | "1 nodes" | "1 pods" | "1 requests" => text.trim_end_matches('s').to_owned(),
         _ => text,
@@ -159,13 +161,13 @@ pub(crate) fn p_value(p: f64) -> String {
 
 /// A fraction as a signed percentage: "+12.3%".
 pub(crate) fn percent(share: f64) -> String {
-    format!("{}{}%", if share > 0.0 { "+" } else { "" }, words::grouped(100.0 * share, 1))
+    format!("{}{}%", if share > 0.0 { "+" } else { "" }, format::grouped(100.0 * share, 1))
 }
 
 /// The mean of a metric over `points`, with the half-width of its 95% interval. `None` if the metric has no value.
 ///
 /// All points see identical traffic, so they are averaged within each replication first.
-pub(crate) fn together(results: &StudyResults, metric: usize, points: &[usize]) -> Option<(f64, Option<f64>)> {
+pub(crate) fn mean_over(results: &StudyResults, metric: usize, points: &[usize]) -> Option<(f64, Option<f64>)> {
     let estimates: Vec<&Estimate> = points.iter().map(|point| &results.points[*point].estimates[metric]).collect();
     if let [only] = estimates[..] {
         return only.mean.is_finite().then_some((only.mean, only.half_width));
@@ -178,24 +180,27 @@ pub(crate) fn together(results: &StudyResults, metric: usize, points: &[usize]) 
 }
 
 /// The footer of a study, without a final full stop: what was run, and the median variance reduction from pairing.
-pub(crate) fn closing(results: &StudyResults) -> String {
+pub(crate) fn footer(results: &StudyResults) -> String {
     let mut text = format!(
         "Seed {}, {}, {} in total",
         results.seed,
-        words::plural(results.points.len() as f64, "configuration"),
-        words::plural(runs(results) as f64, "replication")
+        format::plural(results.points.len() as f64, "configuration"),
+        format::plural(runs(results) as f64, "replication")
     );
     if results.warm_up_seconds > 0.0 {
         let detected = if results.warm_up_found { " (detected)" } else { "" };
-        text.push_str(&format!(", warm-up {}{detected}", words::length(results.warm_up_seconds)));
+        text.push_str(&format!(", warm-up {}{detected}", format::duration(results.warm_up_seconds)));
     }
     let pairs = results.comparisons.iter().chain(results.winners.iter().flat_map(|winner| &winner.comparisons));
-    let mut gains: Vec<f64> = pairs.filter_map(|one| one.gain).collect();
+    let mut gains: Vec<f64> = pairs.filter_map(|comparison| comparison.gain).collect();
     gains.order_by(f64::total_cmp);
     if let Some(median) = gains.get(gains.len() / 2) {
         text.push_str(". Paired runs on identical traffic");
         if *median >= GAIN_MIN {
-            text.push_str(&format!(" ({}x variance reduction)", words::trimmed(*median, usize::from(*median < 100.0))));
+            text.push_str(&format!(
+                " ({}x variance reduction)",
+                format::trimmed(*median, usize::from(*median < 100.0))
+            ));
         }
     }
     text + ". ± is the half-width of the 95% confidence interval"
@@ -207,7 +212,7 @@ mod tests {
     use crate::sample_study::{balancers, failing, tied};
 
     #[test]
-    fn the_headline_names_winners_and_how_sure_they_are() {
+    fn headline_names_winners_and_their_significance() {
         let mut results = balancers();
         insta::assert_snapshot!(headline(&results), @"Best by p99 latency across 2 settings of rate: a tie at 1 and balancer=LeastConnections at 1. The lead is clear at 1 of 2.");
         results.winners.remove(0);
@@ -223,20 +228,20 @@ mod tests {
     }
 
     #[test]
-    fn points_together_are_averaged_replication_by_replication() {
+    fn mean_over_points_averages_within_each_replication() {
         let results = balancers();
         // The points have the samples (50, 52) and (49, 51), so the replications' means are 49.5 and 51.5.
-        let (mean, half) = together(&results, 0, &[0, 1]).unwrap();
+        let (mean, half) = mean_over(&results, 0, &[0, 1]).unwrap();
         assert_eq!(mean, 50.5);
         assert!((half.unwrap() - 12.706).abs() < 0.01, "Student's quantile for one degree of freedom: {half:?}");
-        assert_eq!(together(&results, 0, &[3]), Some((90.0, Some(1.8))));
+        assert_eq!(mean_over(&results, 0, &[3]), Some((90.0, Some(1.8))));
     }
 
     #[test]
     fn points_carry_their_parameter_names() {
         let results = balancers();
         assert_eq!(point_label(&results, 1), "rate=100/s balancer=LeastConnections");
-        assert_eq!(own(&results, &results.winners[0], 1), "balancer=LeastConnections");
+        assert_eq!(label_within_group(&results, &results.winners[0], 1), "balancer=LeastConnections");
         assert_eq!(point_label(&failing(), 1), "pr");
     }
 

@@ -16,7 +16,7 @@ mod table;
 
 use sim_core::results::{Results, Verdict};
 
-use crate::{figures, story, words};
+use crate::{format, metrics, summary};
 
 pub use study::{study, study_with_constraints};
 
@@ -41,16 +41,16 @@ pub fn summary(results: &Results, width: usize, color: bool) -> String {
     sections.extend(overview::findings(results, width, pen));
     sections.push(scorecard::section(results, width, pen));
     sections.push(overview::requests(results, width, pen));
-    sections.extend(figures::kinds(results).into_iter().map(|kind| subjects::table(results, kind, width, pen)));
-    sections.extend(figures::TELLING.map(|kind| subjects::own_metrics(results, kind, width, pen)));
+    sections.extend(metrics::kinds(results).into_iter().map(|kind| subjects::table(results, kind, width, pen)));
+    sections.extend(metrics::FREE_FORM_KINDS.map(|kind| subjects::own_metrics(results, kind, width, pen)));
     sections.push(release::section(results, width, pen));
     sections.extend(cluster::sections(results, width, pen));
     sections.extend(chaos::sections(results, width, pen));
     sections.push(charts::section(results, width, pen));
     // A narrow terminal shows no margins, so they need no explanation.
-    let margins = story::margins(results).filter(|_| sections.iter().flatten().any(|line| line.contains('±')));
-    let events = format!("{} simulated.", words::plural(results.events as f64, "event"));
-    let notes = [Some(events), story::warm_up(results), margins.map(str::to_owned)];
+    let margins = summary::margins(results).filter(|_| sections.iter().flatten().any(|line| line.contains('±')));
+    let events = format!("{} simulated.", format::plural(results.events as f64, "event"));
+    let notes = [Some(events), summary::warm_up(results), margins.map(str::to_owned)];
     let notes = wrapped(&notes.into_iter().flatten().collect::<Vec<_>>().join(" "), width);
     sections.push(notes.iter().map(|line| pen.paint(DIM, line)).collect());
     sections.push(vec![format!("Digest  {:016x}", results.digest)]);
@@ -59,18 +59,18 @@ pub fn summary(results: &Results, width: usize, color: bool) -> String {
 
 /// `text` after `prefix`, wrapped to `width` columns (at least 40) with a hanging indent, and a line break.
 pub fn paragraph(prefix: &str, text: &str, width: usize) -> String {
-    let lines = wrapped(text, width.max(WIDTH_MIN).saturating_sub(wide(prefix)).max(1));
-    format!("{prefix}{}\n", lines.join(&format!("\n{:1$}", "", wide(prefix))))
+    let lines = wrapped(text, width.max(WIDTH_MIN).saturating_sub(display_width(prefix)).max(1));
+    format!("{prefix}{}\n", lines.join(&format!("\n{:1$}", "", display_width(prefix))))
 }
 
 /// `value` with its unit, as summaries show it.
 pub fn quantity(value: f64, unit: &str) -> String {
-    words::quantity(value, unit)
+    format::quantity(value, unit)
 }
 
 /// The observed value of a check, as summaries show it.
 pub fn observed(check: &sim_core::results::Check) -> String {
-    crate::checks::found(check, false)
+    crate::checks::format_value(check, false)
 }
 
 /// The sections that have any lines, separated by blank lines and followed by a line break.
@@ -114,20 +114,20 @@ impl Pen {
         }
         let mut lines = indented(text, indent, width).into_iter();
         let first = lines.next().unwrap_or_default();
-        let first = format!("{}{}", self.paint(code, label), first.get(wide(label)..).unwrap_or_default());
+        let first = format!("{}{}", self.paint(code, label), first.get(display_width(label)..).unwrap_or_default());
         std::iter::once(first).chain(lines).collect()
     }
 }
 
 /// The number of columns that `text` takes, counting every character as one.
-fn wide(text: &str) -> usize {
+fn display_width(text: &str) -> usize {
     text.chars().count()
 }
 
 /// `text` without control characters, truncated to `width` columns.
 fn cut(text: &str, width: usize) -> String {
-    let text = words::printable(text);
-    if wide(&text) <= width {
+    let text = format::printable(text);
+    if display_width(&text) <= width {
         return text;
     }
     text.chars().take(width.saturating_sub(1)).chain(['…']).collect()
@@ -141,8 +141,8 @@ fn indented(text: &str, indent: usize, width: usize) -> Vec<String> {
 /// `text` in lines of at most `width` columns, broken at spaces. A longer word is truncated.
 pub fn wrapped(text: &str, width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
-    for word in words::printable(text).split_whitespace() {
-        match lines.last_mut().filter(|line| wide(line) + 1 + wide(word) <= width) {
+    for word in format::printable(text).split_whitespace() {
+        match lines.last_mut().filter(|line| display_width(line) + 1 + display_width(word) <= width) {
             Some(line) => {
                 line.push(' ');
                 line.push_str(word);
@@ -159,7 +159,7 @@ mod tests {
     use crate::sample;
 
     #[test]
-    fn an_outage_at_full_width() {
+    fn outage_summary_renders_at_full_width() {
         insta::assert_snapshot!(summary(&sample::outage(), 120, false), @"
         Black Friday <rehearsal>: DEGRADED (1 incident; no checks)    30 min simulated, seed 42, 5 replications
 
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_adds_its_replicas_and_healings() {
+    fn cluster_summary_has_replica_and_self_healing_tables() {
         let text = summary(&sample::cluster(), 100, false);
         let (from, to) = (text.find("REPLICAS ").unwrap_or(0), text.find("offered  ").unwrap_or(0));
         insta::assert_snapshot!(text[from..to].trim_end(), @"
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quiet_run_in_a_narrow_terminal() {
+    fn healthy_run_summary_fits_a_narrow_terminal() {
         insta::assert_snapshot!(summary(&sample::quiet(), 60, false), @"
         hello: NO INCIDENTS (no checks)
         30 min simulated, seed 1, 1 replication
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn checks_come_before_the_figures_and_their_verdicts_stay_in_a_narrow_terminal() {
+    fn checks_come_first_and_keep_their_verdicts_in_a_narrow_terminal() {
         let checks = |width| {
             let text = summary(&sample::checked(), width, false);
             let (from, to) = (text.find("\nCHECKS").unwrap_or(0), text.find("\nINCIDENT").unwrap_or(0));
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn charts_show_the_fleet_and_when_faults_were_active() {
+    fn sparklines_show_replicas_and_fault_periods() {
         let text = summary(&sample::cluster(), 80, false);
         let from = text.find("\noffered ").unwrap_or(0);
         insta::assert_snapshot!(text[from..].trim(), @"
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn no_line_is_wider_than_asked() {
+    fn no_line_exceeds_the_terminal_width() {
         for results in [
             sample::outage(),
             sample::quiet(),
@@ -303,19 +303,19 @@ mod tests {
         ] {
             for width in 0..130 {
                 let text = summary(&results, width, false);
-                let widest = text.lines().map(wide).max().unwrap_or(0);
+                let widest = text.lines().map(display_width).max().unwrap_or(0);
                 assert!(widest <= width.max(WIDTH_MIN), "{widest} > {width}:\n{text}");
             }
         }
     }
 
     #[test]
-    fn colour_changes_nothing_but_colour_and_names_cannot_smuggle_any() {
+    fn colour_only_adds_escape_codes_and_names_cannot_inject_them() {
         let mut results = sample::checked();
         results
             .figures
             .iter_mut()
-            .for_each(|figure| figure.metric.subject = figure.metric.subject.replace("crowd", "\u{1b}[31mred"));
+            .for_each(|metric| metric.metric.subject = metric.metric.subject.replace("crowd", "\u{1b}[31mred"));
         let plain = summary(&results, 100, false);
         assert!(!plain.contains('\u{1b}'));
         let mut stripped = summary(&results, 100, true);

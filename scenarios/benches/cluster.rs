@@ -41,15 +41,15 @@ fn main() {
         let began = Instant::now();
         let run = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default());
         seconds.push(began.elapsed().as_secs_f64());
-        let figure =
+        let metric =
             |kind, subject, name| run.results.figure(kind, subject, name).map_or(f64::NAN, |found| found.value);
         println!(
             "{:.3} s, {} events, {} of {} pods replaced, {} ready at the end",
             seconds[seconds.len() - 1],
             run.results.events,
-            figure("cluster", "", "healing.replace.node_lost.succeeded"),
+            metric("cluster", "", "healing.replace.node_lost.succeeded"),
             2_000,
-            figure("service", "s0", "replicas.desired.end")
+            metric("service", "s0", "replicas.desired.end")
         );
     }
     seconds.sort_by(f64::total_cmp);

@@ -27,7 +27,7 @@ fn cpu() -> f64 {
 fn main() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("data");
     let loaded = scenarios::parse(&Source::new("hour", HOUR.to_owned()), &folder);
-    let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+    let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
     let began = cpu();
     let run = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default());
     let seconds = cpu() - began;

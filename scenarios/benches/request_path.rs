@@ -22,7 +22,7 @@ struct Path {
     unit: &'static str,
     /// Returns the units of work done, and a checksum that must be the same in every run.
     run: Box<dyn Fn() -> (u64, u64)>,
-    figures: Vec<f64>,
+    timings: Vec<f64>,
 }
 
 impl Path {
@@ -31,11 +31,11 @@ impl Path {
             let tally = worlds::phold(1_024, SimDuration::from_secs(2_000));
             (tally.units, tally.check)
         };
-        Path { name: "phold", unit: "event", run: Box::new(run), figures: Vec::new() }
+        Path { name: "phold", unit: "event", run: Box::new(run), timings: Vec::new() }
     }
 
     fn requests(name: &'static str, loaded: Loaded) -> Path {
-        Path { name, unit: "request", run: Box::new(move || paths::run(&loaded)), figures: Vec::new() }
+        Path { name, unit: "request", run: Box::new(move || paths::run(&loaded)), timings: Vec::new() }
     }
 }
 
@@ -64,14 +64,14 @@ fn main() {
     let expected: Vec<u64> = all.iter().map(|path| (path.run)().1).collect();
     for _ in 0..RUNS {
         for (path, &expected) in all.iter_mut().zip(&expected) {
-            let figure = time_ns(path, expected);
-            path.figures.push(figure);
+            let timing = time_ns(path, expected);
+            path.timings.push(timing);
         }
     }
     let mut unit = None;
     for path in &mut all {
-        path.figures.sort_by(f64::total_cmp);
-        let [least, median] = [path.figures[0], path.figures[RUNS / 2]];
+        path.timings.sort_by(f64::total_cmp);
+        let [least, median] = [path.timings[0], path.timings[RUNS / 2]];
         let ratio = median / *unit.get_or_insert(median);
         println!("{:<12} {median:6.1} ns a {} (best {least:.1}), {ratio:.2} times the first", path.name, path.unit);
     }

@@ -137,9 +137,9 @@ impl Alerting {
 }
 
 /// Whether two runs have the same incident.
-fn is_same(one: &DegradedPeriod, other: &DegradedPeriod) -> bool {
-    let apart = (one.from_s.unwrap_or(0.0) - other.from_s.unwrap_or(0.0)).abs();
-    one.kind == other.kind && one.subject == other.subject && apart <= COINCIDENCE.as_secs_f64()
+fn is_same(incident: &DegradedPeriod, other: &DegradedPeriod) -> bool {
+    let apart = (incident.from_s.unwrap_or(0.0) - other.from_s.unwrap_or(0.0)).abs();
+    incident.kind == other.kind && incident.subject == other.subject && apart <= COINCIDENCE.as_secs_f64()
 }
 
 /// The scenario of the control run. `None` if `scenario` has no faults or releases, and only alerts trigger its

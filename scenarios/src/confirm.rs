@@ -7,9 +7,9 @@
 //! Not tested: single injections of a recurring fault, which is removed as a whole; increases within recorded or bursty
 //! traffic; and what the system does by itself, such as scaling in.
 
+mod counterfactuals;
 mod events;
 mod search;
-mod trials;
 
 use std::sync::atomic::AtomicBool;
 
@@ -20,8 +20,8 @@ use sim_core::order::Order;
 use sim_core::results::Results;
 use sim_core::trigger::{Attribution, Event};
 
+use self::counterfactuals::Counterfactuals;
 use self::events::Removable;
-use self::trials::Trials;
 use crate::run::replay;
 use crate::study::Progress;
 
@@ -50,7 +50,8 @@ pub fn confirm(
     let mut events = events::occurred(&layout, &original);
     prioritise(&mut events, &inferred, results);
     let incidents = &results.troubles;
-    let mut trials = Trials::new((scenario, inputs), (replication, &original), &events, incidents, progress, stop);
+    let mut trials =
+        Counterfactuals::new((scenario, inputs), (replication, &original), &events, incidents, progress, stop);
     let conclude = |inferred: &Attribution| search::conclude(&mut trials, inferred, &incidents[inferred.incident]);
     let confirmed: Vec<Attribution> = inferred.iter().map(conclude).collect();
     if trials.was_interrupted() {

@@ -38,15 +38,15 @@
 use std::io::Read;
 use std::path::Path;
 
+pub mod access_log;
 mod alerting;
-pub mod asked;
 pub mod assemble;
 pub mod built_in;
 pub mod confirm;
-pub mod count;
-pub mod derived;
-mod figures;
+pub mod counters;
+pub mod derived_metrics;
 pub mod measure;
+mod metrics;
 pub mod monitor;
 pub mod play;
 pub mod run;
@@ -154,7 +154,7 @@ pub fn library(folder: &Path) -> Vec<(String, String)> {
 }
 
 /// The name and description of each built-in public outage.
-pub fn famous_outages() -> Vec<(String, String)> {
+pub fn public_outages() -> Vec<(String, String)> {
     described(outages::OUTAGES)
 }
 
@@ -170,8 +170,8 @@ fn described(scenarios: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 /// Every metric that a run of `scenario` can report, including those that are omitted when zero or not observed.
-pub fn metrics(scenario: &schema::Scenario) -> Vec<sim_core::figure::Metric> {
-    figures::known(&layout::Layout::of(scenario), schema::During::Whole)
+pub fn metrics(scenario: &schema::Scenario) -> Vec<sim_core::metric_value::Metric> {
+    metrics::known(&layout::Layout::of(scenario), schema::During::Whole)
 }
 
 /// The path and description of each study file in `folder`. Empty if the folder cannot be read.
@@ -186,13 +186,25 @@ fn files(folder: &Path, about: impl Fn(&str) -> Result<String, String>) -> Vec<(
     let mut files: Vec<String> = entries.filter_map(|entry| entry.ok()?.path().to_str().map(str::to_owned)).collect();
     files.retain(|file| file.ends_with(".ron"));
     files.order_by(Ord::cmp);
-    let told = |file: String| {
+    let describe = |file: String| {
         let about = about(&file).unwrap_or_else(|mistake| format!("({mistake})"));
         (file, about)
     };
-    files.into_iter().map(told).collect()
+    files.into_iter().map(describe).collect()
 }
 
 fn folder_of(path: &str) -> &Path {
     Path::new(path).parent().unwrap_or(Path::new(""))
 }
+
+#[doc(hidden)]
+pub use self::access_log as asked;
+
+#[doc(hidden)]
+pub use self::counters as count;
+
+#[doc(hidden)]
+pub use self::derived_metrics as derived;
+
+#[doc(hidden)]
+pub use self::public_outages as famous_outages;

@@ -15,23 +15,23 @@ use models::service::ServiceId;
 use models::world::World;
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use sim_core::digest::Digest;
-use sim_core::figure::MetricValue;
 use sim_core::harm::Harm;
+use sim_core::metric_value::MetricValue;
 use sim_core::results::{Check, DegradedPeriod, Results};
 use sim_core::sim::{Observer, Sim};
 use sim_core::{Seed, SimDuration, Time};
 
 use crate::alerting::{self, Alerting, Control};
 use crate::assemble::assemble;
-use crate::figures::{self, Replication};
 use crate::measure::Measure;
+use crate::metrics::{self, Replication};
 use crate::monitor::{Monitor, run_watched};
 use crate::study::Cell;
 
 /// The number of events and facts between checks of the stop flag: at most a millisecond of work.
-const WORK_BETWEEN_LOOKS: usize = 4_096;
+const WORK_PER_POLL: usize = 4_096;
 /// The number of checks of the stop flag between progress reports.
-const LOOKS_BETWEEN_REPORTS: u64 = 32;
+const POLLS_PER_REPORT: u64 = 32;
 
 /// Receives the progress of a run. Its method is called from several threads.
 pub trait Progress: Sync {
@@ -81,13 +81,15 @@ pub fn run_with(
         })
     };
     let mut kept: Vec<(u32, Finished)> = (0..scenario.replications).into_par_iter().filter_map(replicate).collect();
-    let whole = kept.iter().filter(|(_, finished)| finished.whole).count();
-    let interrupted = whole < scenario.replications as usize;
+    let completed = kept.iter().filter(|(_, finished)| finished.is_complete).count();
+    let interrupted = completed < scenario.replications as usize;
     let overload = kept.iter().find_map(|(_, finished)| finished.overload.clone());
     // A partial replication is kept only if none is complete.
-    kept.retain(|(index, finished)| if whole > 0 { finished.whole } else { *index == 0 });
+    kept.retain(|(index, finished)| if completed > 0 { finished.is_complete } else { *index == 0 });
     let layout = Layout::of(scenario);
-    let cell = |(index, one): &(u32, Finished)| Cell::of(figures::figures(&layout, &one.replication), one, *index);
+    let cell = |(index, finished): &(u32, Finished)| {
+        Cell::new(metrics::metrics(&layout, &finished.replication), finished, *index)
+    };
     let cells = if interrupted { Vec::new() } else { kept.iter().map(cell).collect() };
     Run { results: results(scenario, kept), cells, interrupted, overload }
 }
@@ -103,13 +105,13 @@ pub(crate) fn single(
 ) -> Option<(Vec<MetricValue>, Finished)> {
     let seed = Seed::new(scenario.seed).replication(index);
     let setup = Setup { scenario, inputs, seed, prepare: &|_| {}, stop };
-    let one = setup.controlled(setup.replicate((), advanced));
-    let figures = match one.overload {
-        None => figures::figures(&Layout::of(scenario), &one.replication),
+    let finished = setup.controlled(setup.replicate((), advanced));
+    let metrics = match finished.overload {
+        None => metrics::metrics(&Layout::of(scenario), &finished.replication),
         Some(_) => Vec::new(),
     };
-    let is_over = one.whole || one.overload.is_some();
-    is_over.then_some((figures, one))
+    let is_over = finished.is_complete || finished.overload.is_some();
+    is_over.then_some((metrics, finished))
 }
 
 /// Runs the replication `index` as one of the runs that `progress` has planned. `None` if it did not complete.
@@ -126,8 +128,8 @@ pub(crate) fn replay(
         progress.advanced(share - before.0, events - before.1);
     };
     let seed = Seed::new(scenario.seed).replication(index);
-    let one = Setup { scenario, inputs, seed, prepare: &|_| {}, stop }.replicate((), &advanced);
-    one.whole.then_some(one.replication)
+    let finished = Setup { scenario, inputs, seed, prepare: &|_| {}, stop }.replicate((), &advanced);
+    finished.is_complete.then_some(finished.replication)
 }
 
 /// Runs replication `index` with an additional `observer`, and returns its check results and event count. Returns
@@ -164,12 +166,12 @@ pub fn assess(
 ) -> Option<Assessment> {
     let seed = Seed::new(scenario.seed).replication(index);
     let setup = Setup { scenario, inputs, seed, prepare, stop };
-    let one = setup.controlled(setup.replicate(observer, &|_, _| {}));
+    let finished = setup.controlled(setup.replicate(observer, &|_, _| {}));
     let layout = Layout::of(scenario);
-    one.whole.then(|| Assessment {
-        incidents: figures::troubles(&layout, &one.replication).to_vec(),
-        checks: figures::checks(&layout, &[one.replication]),
-        events: one.events,
+    finished.is_complete.then(|| Assessment {
+        incidents: metrics::detect_incidents(&layout, &finished.replication).to_vec(),
+        checks: metrics::checks(&layout, &[finished.replication]),
+        events: finished.events,
     })
 }
 
@@ -178,8 +180,8 @@ pub fn assess(
 pub(crate) fn requests_in_system(scenario: &Scenario, inputs: &Inputs, stop: &AtomicBool) -> Vec<f64> {
     let cold = Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() };
     let setup = Setup { scenario: &cold, inputs, seed: Seed::new(scenario.seed), prepare: &|_| {}, stop };
-    let one = setup.replicate((), &|_, _| {});
-    figures::requests_in_system(&Layout::of(&cold), &one.replication)
+    let finished = setup.replicate((), &|_, _| {});
+    metrics::requests_in_system(&Layout::of(&cold), &finished.replication)
 }
 
 /// Runs the first replication again with a custom `observer`, which [`run()`] does not accept. Returns the observer, or
@@ -210,13 +212,13 @@ pub(crate) fn run_until<O: Observer<World>>(
     stop: &AtomicBool,
     report: &dyn Fn(&Sim<World, O>),
 ) -> bool {
-    let mut looks = 0;
+    let mut polls = 0;
     while !stop.load(Ordering::Relaxed) {
-        if !sim.run_some(end, WORK_BETWEEN_LOOKS) {
+        if !sim.run_some(end, WORK_PER_POLL) {
             return !sim.is_halted();
         }
-        looks += 1;
-        if looks % LOOKS_BETWEEN_REPORTS == 0 {
+        polls += 1;
+        if polls % POLLS_PER_REPORT == 0 {
             report(sim);
         }
     }
@@ -224,7 +226,7 @@ pub(crate) fn run_until<O: Observer<World>>(
 }
 
 /// A running replication with its observers: the measurements, the optional monitoring, and a custom observer.
-pub(crate) type Watched<O> = Sim<World, (Measure, Option<Box<Monitor>>, O)>;
+pub(crate) type MonitoredSim<O> = Sim<World, (Measure, Option<Box<Monitor>>, O)>;
 
 /// The time from which all metrics are measured: the first sample at or after the end of the warm-up.
 pub(crate) fn measured_from(scenario: &Scenario) -> Time {
@@ -241,7 +243,7 @@ pub(crate) fn monitor(layout: &Layout<'_>, inputs: &Inputs, seed: Seed) -> Optio
 fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Option<&Control>) -> Option<Box<Monitor>> {
     let (settings, mut watch) = layout.scenario.monitoring.as_ref().zip(inputs.watch.clone())?;
     let (prompts, false_alarms) =
-        (alerting::prompts(layout.scenario), control.iter().flat_map(|one| &one.false_alarms));
+        (alerting::prompts(layout.scenario), control.iter().flat_map(|control| &control.false_alarms));
     watch.disregard(false_alarms.filter(|alert| prompts.contains(&&*alert.labels["alertname"])).cloned().collect());
     Some(Box::new(Monitor::new(layout, watch, settings, seed, measured_from(layout.scenario))))
 }
@@ -249,7 +251,7 @@ fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Optio
 /// A replication that has ended, possibly early.
 pub(crate) struct Finished {
     pub(crate) replication: Replication,
-    whole: bool,
+    is_complete: bool,
     overload: Option<String>,
     pub(crate) digest: u64,
     pub(crate) events: u64,
@@ -278,15 +280,16 @@ impl Setup<'_> {
     }
 
     /// Adds the control to a replication in which an alert fired.
-    fn controlled(self, mut one: Finished) -> Finished {
-        if let Some(alerts) = one.replication.alerts.as_mut().filter(|alerts| one.whole && alerts.control.is_none())
+    fn controlled(self, mut finished: Finished) -> Finished {
+        if let Some(alerts) =
+            finished.replication.alerts.as_mut().filter(|alerts| finished.is_complete && alerts.control.is_none())
             && let Some(end) = alerts.control_end()
         {
             alerts.control = self.control(end);
             // An interrupted control would leave later alerts unverified.
-            one.whole = alerts.control.is_none() || !self.stop.load(Ordering::Relaxed);
+            finished.is_complete = alerts.control.is_none() || !self.stop.load(Ordering::Relaxed);
         }
-        one
+        finished
     }
 
     /// Runs the replication without its faults until `end`. `None` if it has none.
@@ -294,7 +297,7 @@ impl Setup<'_> {
         let scenario = &alerting::undisturbed(self.scenario)?;
         let end = end.max(measured_from(scenario) + scenario.step()).min(Time::ZERO + scenario.duration);
         let replication = simulate(Setup { scenario, ..self }, end, None, (), &|_, _| {}).replication;
-        let incidents = figures::troubles(&Layout::of(scenario), &replication).to_vec();
+        let incidents = metrics::detect_incidents(&Layout::of(scenario), &replication).to_vec();
         Some(replication.alerts?.into_control(incidents))
     }
 }
@@ -312,11 +315,11 @@ fn simulate<O: Observer<World>>(
     let mut sim =
         Sim::new(world, (Measure::new(&layout), monitor_with(&layout, inputs, seed, control.as_ref()), observer));
     sim.prime(|world, cx| world.start_unless(cx, &|| stop.load(Ordering::Relaxed)));
-    let report = |sim: &Watched<O>| advanced(sim.now().as_secs_f64() / end.as_secs_f64(), sim.events());
+    let report = |sim: &MonitoredSim<O>| advanced(sim.now().as_secs_f64() / end.as_secs_f64(), sim.events());
     let is_warm = measured_from <= end && run_watched(&mut sim, measured_from, stop, &report);
     let hours_before = sim.world().on_demand_hours(sim.now());
     let warm = is_warm.then(|| work_done(sim.world(), scenario, measured_from));
-    let whole = run_watched(&mut sim, end, stop, &report);
+    let is_complete = run_watched(&mut sim, end, stop, &report);
     report(&sim);
     let overload = sim.is_halted().then(|| overload(scenario, &sim));
     let (end, digest, events) = (sim.now(), sim.digest(), sim.events());
@@ -328,7 +331,7 @@ fn simulate<O: Observer<World>>(
     };
     let (node_hours, on_demand_hours) = (world.node_hours(end), world.on_demand_hours(end));
     let (unplaced, requests) = (world.unplaced(), world.requests());
-    let (seen, left) = monitor.map(|monitor| monitor.finish(end)).unzip();
+    let (seen, telemetry) = monitor.map(|monitor| monitor.finish(end)).unzip();
     // Without alerting rules, no incident counts as missed.
     let seen = seen.filter(|seen| !seen.names.is_empty()).zip(scenario.monitoring.as_ref());
     let alerts = seen.map(|(seen, settings)| Alerting::new(seen, control, scenario, settings, end));
@@ -341,19 +344,19 @@ fn simulate<O: Observer<World>>(
         warm: (measured_from, hours_before),
         unplaced,
         alerts,
-        left: left.unwrap_or_default(),
+        telemetry: telemetry.unwrap_or_default(),
         incidents: Default::default(),
     };
-    Finished { replication, whole, overload, digest, events, requests }
+    Finished { replication, is_complete, overload, digest, events, requests }
 }
 
 /// The error message for a world that halted because it exceeded the simulator's size limit.
-pub(crate) fn overload<O>(scenario: &Scenario, sim: &Watched<O>) -> String {
+pub(crate) fn overload<O>(scenario: &Scenario, sim: &MonitoredSim<O>) -> String {
     let world = sim.world();
-    let crowd = world.most_crowded().and_then(|(service, crowd)| {
+    let backlog = world.most_crowded().and_then(|(service, backlog)| {
         let (name, _) = scenario.services.get_index(usize::from(service.0))?;
         Some(format!(
-            "; the largest backlog is at {name:?} ({crowd}), so check its callers, its queue limit and retries without \
+            "; the largest backlog is at {name:?} ({backlog}), so check its callers, its queue limit and retries without \
              backoff"
         ))
     });
@@ -363,7 +366,7 @@ pub(crate) fn overload<O>(scenario: &Scenario, sim: &Watched<O>) -> String {
         scenario.duration,
         world.calls_in_flight(),
         sim.pending(),
-        crowd.unwrap_or_default()
+        backlog.unwrap_or_default()
     )
 }
 
@@ -387,22 +390,26 @@ fn work_since(before: &[Vec<(u64, u64)>], now: Vec<Vec<(u64, u64)>>, elapsed: Si
 fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
     let (indices, finished): (Vec<u32>, Vec<Finished>) = finished.into_iter().unzip();
     let layout = Layout::of(scenario);
-    let digest = Digest::combine(finished.iter().map(|one| one.digest));
-    let (events, requests) = finished.iter().fold((0, 0), |(e, r), one| (e + one.events, r + one.requests));
-    let replications: Vec<Replication> = finished.into_iter().map(|one| one.replication).collect();
+    let digest = Digest::combine(finished.iter().map(|run| run.digest));
+    let (events, requests) = finished.iter().fold((0, 0), |(e, r), run| (e + run.events, r + run.requests));
+    let replications: Vec<Replication> = finished.into_iter().map(|run| run.replication).collect();
     let first = replications.first();
-    let detected = indices.into_iter().zip(&replications).map(|one| (one, figures::troubles(&layout, one.1)));
+    let detected =
+        indices.into_iter().zip(&replications).map(|indexed| (indexed, metrics::detect_incidents(&layout, indexed.1)));
     let affected: Vec<_> = detected.filter(|(_, found)| !found.is_empty()).collect();
-    let troubled = affected.len() as u32;
+    let incident_replications = affected.len() as u32;
     // Harm that cannot be undone must not be hidden behind an earlier replication that has none.
     let permanent = |found: &[DegradedPeriod]| {
-        Harm::ALL.iter().filter(|harm| harm.is_permanent() && found.iter().any(|one| one.harm() == **harm)).count()
+        Harm::ALL
+            .iter()
+            .filter(|harm| harm.is_permanent() && found.iter().any(|incident| incident.harm() == **harm))
+            .count()
     };
-    let described = affected.into_iter().min_by_key(|(_, found)| Reverse(permanent(found))).map(|(one, found)| {
-        let incidents = figures::explain(&layout, one.1, found.to_vec());
-        (figures::triggers::attributions(&layout, one, &incidents), incidents)
+    let described = affected.into_iter().min_by_key(|(_, found)| Reverse(permanent(found))).map(|(indexed, found)| {
+        let incidents = metrics::explain(&layout, indexed.1, found.to_vec());
+        (metrics::triggers::attributions(&layout, indexed, &incidents), incidents)
     });
-    let (attributions, troubles) = described.unwrap_or_default();
+    let (attributions, incidents) = described.unwrap_or_default();
     let mut results = Results {
         scenario: scenario.name.clone(),
         description: scenario.description.clone(),
@@ -413,19 +420,19 @@ fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
         requests,
         simulated_seconds: first.map_or(0.0, |first| first.end.as_secs_f64()),
         warm_up_seconds: scenario.warm_up.as_secs_f64(),
-        figures: figures::over_all(&layout, &replications),
+        figures: metrics::over_all(&layout, &replications),
         series: first
-            .map_or_else(Vec::new, |first| figures::series(&layout, first))
+            .map_or_else(Vec::new, |first| metrics::series(&layout, first))
             .into_iter()
-            .chain(figures::spread(&replications))
-            .chain(figures::timeline::replications(&replications))
+            .chain(metrics::spread(&replications))
+            .chain(metrics::timeline::replications(&replications))
             .collect(),
-        distributions: figures::distributions(scenario, &replications),
-        tables: first.map_or_else(Vec::new, |first| figures::tables(&layout, first)),
-        checks: figures::checks(&layout, &replications),
+        distributions: metrics::distributions(scenario, &replications),
+        tables: first.map_or_else(Vec::new, |first| metrics::tables(&layout, first)),
+        checks: metrics::checks(&layout, &replications),
         limit_s: scenario.limit_of_all().map_or(f64::NAN, SimDuration::as_secs_f64),
-        troubled,
-        troubles,
+        troubled: incident_replications,
+        troubles: incidents,
         scorecard: Vec::new(),
     };
     results.set_triggers(&attributions);

@@ -37,7 +37,7 @@ pub struct Spans<'a> {
 /// A call and its child calls.
 struct Node {
     call: TracedCall,
-    made: Vec<Node>,
+    children: Vec<Node>,
 }
 
 impl Spans<'_> {
@@ -58,12 +58,12 @@ impl Spans<'_> {
     }
 
     /// The original call if `call` is a concurrent copy, and otherwise `call` itself.
-    fn whole(&self, call: CallId) -> CallId {
+    fn original(&self, call: CallId) -> CallId {
         self.forks.get(&call).copied().unwrap_or(call)
     }
 
     /// Stores the trace of a client request that has just ended, if it is sampled.
-    fn answered(&mut self, workload: usize) {
+    fn finish_request(&mut self, workload: usize) {
         let Some(root) = self.last.take() else { return };
         let number = root.call.number;
         if !mix(number).is_multiple_of(self.every) || self.traces.len() == TRACES_MAX {
@@ -79,7 +79,7 @@ impl Spans<'_> {
 fn flatten(node: Node, parent: Option<usize>, calls: &mut Vec<TracedCall>) {
     let at = calls.len();
     calls.push(TracedCall { parent, ..node.call });
-    node.made.into_iter().for_each(|made| flatten(made, Some(at), calls));
+    node.children.into_iter().for_each(|child| flatten(child, Some(at), calls));
 }
 
 impl Observer<World> for Spans<'_> {
@@ -87,11 +87,11 @@ impl Observer<World> for Spans<'_> {
         match *fact {
             Fact::Sent { call, .. } => {
                 let attempt = Attempt { sent_ns: now.as_nanos(), started_ns: None, waited_ns: 0, replica: None };
-                self.open.entry(self.whole(call)).or_default().push((call, attempt));
+                self.open.entry(self.original(call)).or_default().push((call, attempt));
             }
-            Fact::Forked { call, fork } => _ = self.forks.insert(fork, self.whole(call)),
+            Fact::Forked { call, fork } => _ = self.forks.insert(fork, self.original(call)),
             Fact::Started { call, replica, waited, .. } => {
-                let attempts = self.open.get_mut(&self.whole(call)).into_iter().flatten();
+                let attempts = self.open.get_mut(&self.original(call)).into_iter().flatten();
                 if let Some((_, attempt)) = attempts.rev().find(|(by, _)| *by == call) {
                     attempt.started_ns = Some(now.as_nanos());
                     (attempt.waited_ns, attempt.replica) = (waited.as_nanos(), Some(replica.number()));
@@ -110,7 +110,7 @@ impl Observer<World> for Spans<'_> {
                         outcome: outcome.label().to_owned(),
                         attempts: attempts.into_iter().map(|(_, attempt)| attempt).collect(),
                     },
-                    made: self.ended.remove(&call).unwrap_or_default(),
+                    children: self.ended.remove(&call).unwrap_or_default(),
                 };
                 match parent {
                     // The parent has already ended and abandoned this call.
@@ -119,7 +119,7 @@ impl Observer<World> for Spans<'_> {
                     None => self.last = Some(node),
                 }
                 if let Some((workload, _)) = customer {
-                    self.answered(usize::from(workload.0));
+                    self.finish_request(usize::from(workload.0));
                 }
             }
             _ => {}

@@ -41,8 +41,13 @@ pub struct Score {
 
 impl Score {
     /// Whether both targets were met.
-    pub fn is_mended(&self) -> bool {
+    pub fn is_fixed(&self) -> bool {
         self.served && self.within_budget
+    }
+
+    #[doc(hidden)]
+    pub fn is_mended(&self) -> bool {
+        self.is_fixed()
     }
 }
 
@@ -77,7 +82,7 @@ impl Attempt {
 
     /// Scores the results of a complete run on one seed.
     pub fn score(&self, results: &Results) -> Score {
-        let value = |kind, subject: &str, name| results.figure(kind, subject, name).map(|figure| figure.value);
+        let value = |kind, subject: &str, name| results.figure(kind, subject, name).map(|measured| measured.value);
         let servers_of = |(name, service): (&String, &Service)| {
             value("service", name, metric::REPLICAS_MEAN).unwrap_or(f64::from(service.replica_count()))
         };

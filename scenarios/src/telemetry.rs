@@ -31,34 +31,34 @@ pub(crate) struct Telemetry {
     from: Time,
     calls: Calls,
     traces: Option<Traces>,
-    logs: Option<Journal>,
+    logs: Option<LogPipeline>,
 }
 
 /// How much of a replication's traces and logs was retained.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Left {
+pub(crate) struct TelemetryStats {
     /// The fractions of all requests, of failed requests and of slow requests that have a retained trace.
-    pub(crate) traced: [Part; 3],
+    pub(crate) traced: [Fraction; 3],
     /// The fraction of traced requests whose trace contains all their calls.
-    pub(crate) whole: Part,
+    pub(crate) complete: Fraction,
     /// The fraction of the exported spans, one per call, that were retained.
-    pub(crate) spans: Part,
+    pub(crate) spans: Fraction,
     /// The number of traces that the collector evicted before its sampling decision.
     pub(crate) forgotten: u64,
     /// For each service, the number of times it broke a trace by not propagating the context or not being traced.
     pub(crate) broken_by: Vec<u64>,
     /// The fractions of log lines that were delivered, for successful calls and for failed calls.
-    pub(crate) lines: [Part; 2],
+    pub(crate) lines: [Fraction; 2],
 }
 
 /// A count and the total that it is part of.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Part {
+pub(crate) struct Fraction {
     pub(crate) some: u64,
     pub(crate) all: u64,
 }
 
-impl Part {
+impl Fraction {
     fn add(&mut self, some: u64, all: u64) {
         (self.some, self.all) = (self.some + some, self.all + all);
     }
@@ -75,18 +75,18 @@ impl Telemetry {
             services: scenario.services.values().map(|service| service.tracing).collect(),
             limits: scenario.workloads.keys().map(|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT)).collect(),
             requests: Vec::new(),
-            left: Left { broken_by: vec![0; scenario.services.len()], ..Left::default() },
+            stats: TelemetryStats { broken_by: vec![0; scenario.services.len()], ..TelemetryStats::default() },
         });
-        let journal =
-            |logs: &Logs| Journal { settings: logs.clone(), ships: BTreeMap::new(), lines: Default::default() };
-        let logs = settings.logs.as_ref().map(journal);
+        let pipeline =
+            |logs: &Logs| LogPipeline { settings: logs.clone(), shippers: BTreeMap::new(), lines: Default::default() };
+        let logs = settings.logs.as_ref().map(pipeline);
         (traces.is_some() || logs.is_some()).then_some(Telemetry { from, calls: Calls::default(), traces, logs })
     }
 
     /// Ends the run and returns the retention statistics.
-    pub(crate) fn finish(self) -> Left {
-        let left = self.traces.map(Traces::finish).unwrap_or_default();
-        Left { lines: self.logs.map(|logs| logs.lines).unwrap_or_default(), ..left }
+    pub(crate) fn finish(self) -> TelemetryStats {
+        let stats = self.traces.map(Traces::finish).unwrap_or_default();
+        TelemetryStats { lines: self.logs.map(|logs| logs.lines).unwrap_or_default(), ..stats }
     }
 }
 
@@ -104,11 +104,11 @@ impl Observer<World> for Telemetry {
                         Some(traces.begin(now, service, number, caller.flatten().as_ref(), is_counted))
                     }
                 };
-                calls.put(Call { id: call, whole: call, taken_by: None, link });
+                calls.put(Call { id: call, original: call, taken_by: None, link });
             }
             Fact::Forked { call, fork } => {
-                let whole = calls.find(call).map_or(call, |call| call.id);
-                calls.put(Call { id: fork, whole, taken_by: None, link: None });
+                let original = calls.find(call).map_or(call, |call| call.id);
+                calls.put(Call { id: fork, original, taken_by: None, link: None });
             }
             Fact::Started { call, replica, .. } => {
                 if let Some(call) = calls.find(call) {
@@ -145,7 +145,7 @@ struct Calls(Vec<Option<Call>>);
 struct Call {
     id: CallId,
     /// The original call if this one is a fork, and otherwise `id`.
-    whole: CallId,
+    original: CallId,
     taken_by: Option<ReplicaId>,
     link: Option<Link>,
 }
@@ -153,8 +153,8 @@ struct Call {
 impl Calls {
     /// The call `id`, or its original if it is a fork. `None` if the slot has been reused.
     fn find(&mut self, id: CallId) -> Option<&mut Call> {
-        let whole = self.0.get(id.index())?.as_ref().filter(|call| call.id == id)?.whole;
-        self.0.get_mut(whole.index())?.as_mut().filter(|call| call.id == whole)
+        let original = self.0.get(id.index())?.as_ref().filter(|call| call.id == id)?.original;
+        self.0.get_mut(original.index())?.as_mut().filter(|call| call.id == original)
     }
 
     fn put(&mut self, call: Call) {
@@ -187,7 +187,7 @@ struct Traces {
     /// The latency threshold of each workload.
     limits: Vec<SimDuration>,
     requests: Vec<Request>,
-    left: Left,
+    stats: TelemetryStats,
 }
 
 /// The tracing state of a request.
@@ -216,12 +216,12 @@ impl Traces {
             self.break_by(request, service);
             return link;
         }
-        let told = caller.and_then(|caller| {
-            let hands_on = self.services[usize::from(caller.service.0)] == Propagation::HandsOn;
-            caller.context.as_ref().filter(|_| hands_on).map(|context| context.send(caller.span))
+        let sent = caller.and_then(|caller| {
+            let propagates = self.services[usize::from(caller.service.0)] == Propagation::HandsOn;
+            caller.context.as_ref().filter(|_| propagates).map(|context| context.send(caller.span))
         });
-        let told = told.unwrap_or_default();
-        let headers: Vec<(&str, &str)> = told.iter().map(|(name, value)| (*name, value.as_str())).collect();
+        let sent = sent.unwrap_or_default();
+        let headers: Vec<(&str, &str)> = sent.iter().map(|(name, value)| (*name, value.as_str())).collect();
         let context = TraceContext::receive(&headers).unwrap_or_else(|| {
             if let Some(caller) = caller.filter(|caller| caller.context.is_some()) {
                 self.break_by(request, caller.service);
@@ -237,7 +237,7 @@ impl Traces {
     fn break_by(&mut self, request: u32, service: ServiceId) {
         let request = &mut self.requests[request as usize];
         request.is_broken = true;
-        self.left.broken_by[usize::from(service.0)] += u64::from(request.is_counted);
+        self.stats.broken_by[usize::from(service.0)] += u64::from(request.is_counted);
     }
 
     /// Ends a span, and exports it if its trace is sampled.
@@ -245,7 +245,7 @@ impl Traces {
         let Some(context) = link.context.as_ref().filter(|context| context.sampled) else { return };
         let Link { request, began, .. } = *link;
         let part = Trace { id: context.trace_id, request, from: began, to: now, calls: 1, has_error };
-        self.left.spans.all += u64::from(began >= self.from);
+        self.stats.spans.all += u64::from(began >= self.from);
         self.decide(now);
         if self.collector.as_mut().is_none_or(|collector| collector.receive(now, &part)) {
             self.keep(&part);
@@ -260,39 +260,39 @@ impl Traces {
 
     fn keep(&mut self, trace: &Trace) {
         self.requests[trace.request as usize].is_kept = true;
-        self.left.spans.some += if trace.from >= self.from { u64::from(trace.calls) } else { 0 };
+        self.stats.spans.some += if trace.from >= self.from { u64::from(trace.calls) } else { 0 };
     }
 
-    fn finish(mut self) -> Left {
+    fn finish(mut self) -> TelemetryStats {
         // Let the collector decide on all the traces that it still buffers.
         self.decide(Time::MAX);
-        let mut left = self.left;
-        left.forgotten = self.collector.map_or(0, |collector| collector.forgotten());
+        let mut stats = self.stats;
+        stats.forgotten = self.collector.map_or(0, |collector| collector.forgotten());
         for Request { has_failed, is_late, is_broken, is_kept, .. } in
             self.requests.into_iter().filter(|request| request.is_counted)
         {
-            for (traced, is_one) in left.traced.iter_mut().zip([true, has_failed, is_late]) {
-                traced.add(u64::from(is_one && is_kept), u64::from(is_one));
+            for (traced, applies) in stats.traced.iter_mut().zip([true, has_failed, is_late]) {
+                traced.add(u64::from(applies && is_kept), u64::from(applies));
             }
-            left.whole.add(u64::from(is_kept && !is_broken), u64::from(is_kept));
+            stats.complete.add(u64::from(is_kept && !is_broken), u64::from(is_kept));
         }
-        left
+        stats
     }
 }
 
 #[derive(Clone)]
-struct Journal {
+struct LogPipeline {
     settings: Logs,
-    ships: BTreeMap<ReplicaId, Box<dyn Ship>>,
-    lines: [Part; 2],
+    shippers: BTreeMap<ReplicaId, Box<dyn Ship>>,
+    lines: [Fraction; 2],
 }
 
-impl Journal {
+impl LogPipeline {
     /// Writes a server's log lines for a finished call.
     fn write(&mut self, now: Time, server: ReplicaId, has_failed: bool, is_counted: bool) {
         let Logs { ok, failed, line, by } = &self.settings;
         let lines = if has_failed { *failed } else { *ok };
-        let taken = self.ships.entry(server).or_insert_with(|| by.build(*line)).take(now, lines);
+        let taken = self.shippers.entry(server).or_insert_with(|| by.build(*line)).take(now, lines);
         if is_counted {
             self.lines[usize::from(has_failed)].add(u64::from(taken), u64::from(lines));
         }

@@ -7,7 +7,7 @@ use language::schema::Scenario;
 use language::text::{Diagnostics, Source};
 
 use crate::study::Fingerprint;
-use crate::{built_in, figures};
+use crate::{built_in, metrics};
 
 /// A parsed scenario. A variant gives the same result as [`load`](crate::load) with its overrides, but only the parts
 /// that they change are parsed again.
@@ -57,7 +57,7 @@ impl Template {
     ///
     /// The first error in an override, or else every validation error, each with its location.
     pub fn load(&self, overrides: &[String]) -> Result<Loaded, Diagnostics> {
-        self.0.load(overrides, |loaded| figures::expectations(&loaded.scenario, &loaded.inputs))
+        self.0.load(overrides, |loaded| metrics::expectations(&loaded.scenario, &loaded.inputs))
     }
 
     /// Builds a variant again that [`load`](Template::load) has accepted.

@@ -21,7 +21,7 @@ pub(crate) struct Topology {
 }
 
 impl Topology {
-    pub(crate) fn of(layout: &Layout<'_>) -> Topology {
+    pub(crate) fn new(layout: &Layout<'_>) -> Topology {
         let services = &layout.scenario.services;
         let mut topology = Topology {
             used: vec![BTreeSet::new(); services.len()],

@@ -48,18 +48,18 @@ fn time_ns(run: fn() -> Tally) -> (f64, Tally) {
 }
 
 fn main() {
-    let mut figures = [const { Vec::new() }; WORKLOADS.len()];
+    let mut timings = [const { Vec::new() }; WORKLOADS.len()];
     let expected = WORKLOADS.map(|workload| (workload.run)().check);
     for _ in 0..RUNS {
-        for ((figures, workload), expected) in figures.iter_mut().zip(&WORKLOADS).zip(expected) {
+        for ((timings, workload), expected) in timings.iter_mut().zip(&WORKLOADS).zip(expected) {
             let (ns, tally) = time_ns(workload.run);
             assert_eq!(tally.check, expected, "two runs of {} differ", workload.name);
-            figures.push(ns);
+            timings.push(ns);
         }
     }
-    for (mut figures, workload) in figures.into_iter().zip(&WORKLOADS) {
-        figures.sort_by(f64::total_cmp);
-        let [least, median] = [figures[0], figures[RUNS / 2]];
+    for (mut timings, workload) in timings.into_iter().zip(&WORKLOADS) {
+        timings.sort_by(f64::total_cmp);
+        let [least, median] = [timings[0], timings[RUNS / 2]];
         println!("{:<16} {median:6.1} ns a {} (best {least:.1})", workload.name, workload.unit);
     }
 }

@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn order_number_and_place_of_words_all_count() {
+    fn the_digest_depends_on_the_order_and_number_of_words() {
         let sequences: [&[u64]; 7] = [&[], &[0], &[0, 0], &[1, 2], &[2, 1], &[3], &[1, 0, 2]];
         let digests = sequences.map(|words| Digest::combine(words.iter().copied()));
         for (index, digest) in digests.iter().enumerate() {
@@ -104,13 +104,13 @@ mod tests {
     }
 
     #[test]
-    fn a_platforms_word_size_does_not_show() {
+    fn the_digest_is_independent_of_pointer_width() {
         assert_eq!(digest_of(7usize), digest_of(7u64));
         assert_eq!(digest_of(-7isize), digest_of(-7i64));
     }
 
     #[test]
-    fn every_bit_of_a_word_reaches_about_half_of_the_digest() {
+    fn flipping_an_input_bit_changes_about_half_of_the_digest() {
         for bit in 0..64 {
             let changed = (digest_of(1u64 << bit) ^ digest_of(0u64)).count_ones();
             assert!((12..=52).contains(&changed), "bit {bit} changes {changed} bits");
@@ -119,7 +119,7 @@ mod tests {
 
     /// A digest is quoted in results and snapshots, so it may not change by accident.
     #[test]
-    fn stays_as_published() {
+    fn the_digest_of_known_events_is_stable() {
         #[derive(Clone, Hash)]
         enum Event {
             Arrival { shop: u32 },

@@ -137,19 +137,19 @@ enum Kind {
 impl KeySampler {
     /// Draws a key, numbered from 1. `new` counts the keys that all workloads have created so far.
     #[inline]
-    pub fn draw(&self, draws: &mut impl Draw, new: &mut u64) -> u64 {
+    pub fn draw(&self, rng: &mut impl Draw, new: &mut u64) -> u64 {
         match &self.0 {
-            Kind::Uniform { keys } => 1 + draws.below(*keys) as u64,
-            Kind::Zipf(zipf) => zipf.draw(draws),
+            Kind::Uniform { keys } => 1 + rng.below(*keys) as u64,
+            Kind::Zipf(zipf) => zipf.draw(rng),
             Kind::Hot { hot, cold, share } => {
-                let index = if draws.chance(*share) { draws.below(*hot) } else { hot + draws.below(*cold) };
+                let index = if rng.chance(*share) { rng.below(*hot) } else { hot + rng.below(*cold) };
                 1 + index as u64
             }
             Kind::New { keys } => {
                 *new += 1;
                 keys + *new
             }
-            Kind::Latest { keys, ages } => keys + *new + 1 - ages.draw(draws),
+            Kind::Latest { keys, ages } => keys + *new + 1 - ages.draw(rng),
         }
     }
 }
@@ -160,7 +160,7 @@ mod tests {
     use crate::rng::RequestRng;
 
     #[test]
-    fn files_are_read_and_checked() {
+    fn key_distributions_are_parsed_and_validated() {
         for (text, expected) in [
             ("Uniform(keys:10)", Ok(())),
             ("Zipf(keys:10,exponent:0.99)", Ok(())),
@@ -184,8 +184,8 @@ mod tests {
     }
 
     #[test]
-    fn every_key_gets_its_share() {
-        const DRAWS: usize = 50_000;
+    fn keys_are_sampled_with_their_expected_frequencies() {
+        const SAMPLES: usize = 50_000;
         let hot = Keys::Hot { keys: 10, hot: Ratio::new(0.2), share: Ratio::new(0.6) };
         for (keys, shares) in [
             (Keys::Uniform { keys: 4 }, vec![0.25; 4]),
@@ -194,24 +194,27 @@ mod tests {
             // Less than one key rounds up to one.
             (Keys::Hot { keys: 2, hot: Ratio::ZERO, share: Ratio::new(0.9) }, vec![0.9, 0.1]),
         ] {
-            let (sampler, mut draws) = (keys.sampler(), RequestRng::new(5));
+            let (sampler, mut rng) = (keys.sampler(), RequestRng::new(5));
             let mut counts = vec![0_u32; shares.len()];
-            (0..DRAWS).for_each(|_| counts[sampler.draw(&mut draws, &mut 0) as usize - 1] += 1);
+            (0..SAMPLES).for_each(|_| counts[sampler.draw(&mut rng, &mut 0) as usize - 1] += 1);
             for (count, share) in counts.into_iter().zip(shares) {
-                let error = (DRAWS as f64 * share * (1.0 - share)).sqrt();
-                assert!((f64::from(count) - DRAWS as f64 * share).abs() < 4.5 * error, "{keys:?}: {count} for {share}");
+                let error = (SAMPLES as f64 * share * (1.0 - share)).sqrt();
+                assert!(
+                    (f64::from(count) - SAMPLES as f64 * share).abs() < 4.5 * error,
+                    "{keys:?}: {count} for {share}"
+                );
             }
         }
     }
 
     #[test]
-    fn readers_follow_the_newest_keys() {
-        const DRAWS: u32 = 20_000;
-        let (mut draws, mut new) = (RequestRng::new(3), 0);
+    fn the_latest_distribution_prefers_the_newest_keys() {
+        const SAMPLES: u32 = 20_000;
+        let (mut rng, mut new) = (RequestRng::new(3), 0);
         let (signs_up, reads) = (Keys::New { keys: 10 }.sampler(), Keys::Latest { keys: 10, exponent: 1.0 }.sampler());
-        assert_eq!([(); 3].map(|()| signs_up.draw(&mut draws, &mut new)), [11, 12, 13]);
+        assert_eq!([(); 3].map(|()| signs_up.draw(&mut rng, &mut new)), [11, 12, 13]);
         let mut counts = [0_u32; 14];
-        (0..DRAWS).for_each(|_| counts[reads.draw(&mut draws, &mut new) as usize] += 1);
+        (0..SAMPLES).for_each(|_| counts[reads.draw(&mut rng, &mut new) as usize] += 1);
         assert_eq!(new, 3, "who reads adds nothing");
         assert_eq!(counts[..4], [0; 4], "the ten newest are asked for");
         assert!(counts[4..].is_sorted(), "the newer the more popular: {counts:?}");

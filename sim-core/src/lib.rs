@@ -67,11 +67,11 @@ pub mod alert;
 pub mod digest;
 pub mod digits;
 pub mod dist;
-pub mod figure;
 pub mod format;
 pub mod harm;
 pub mod keys;
 pub mod metric;
+pub mod metric_value;
 pub mod miss;
 #[doc(hidden)]
 pub mod order;
@@ -79,6 +79,7 @@ mod prefetch;
 pub mod queue;
 pub mod results;
 pub mod rng;
+pub mod root_cause;
 pub mod search;
 mod settings_error;
 pub mod sim;
@@ -89,7 +90,6 @@ pub mod text;
 pub mod time;
 pub mod trigger;
 pub mod units;
-pub mod why;
 pub mod ziggurat;
 pub mod zipf;
 
@@ -118,3 +118,9 @@ pub use self::RequestRng as Draws;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `EventHandle`")]
 pub use self::EventHandle as Ticket;
+
+#[doc(hidden)]
+pub use self::metric_value as figure;
+
+#[doc(hidden)]
+pub use self::root_cause as why;

@@ -84,9 +84,9 @@ impl Missed {
 impl Results {
     /// The faults and actions that hit nothing in any replication.
     pub fn missed(&self) -> Vec<Missed> {
-        Missed::among(&mut self.figures.iter().map(|figure| {
-            let metric = &figure.metric;
-            ([metric.kind.as_str(), &metric.subject, &metric.name], figure.value)
+        Missed::among(&mut self.figures.iter().map(|measured| {
+            let metric = &measured.metric;
+            ([metric.kind.as_str(), &metric.subject, &metric.name], measured.value)
         }))
     }
 }

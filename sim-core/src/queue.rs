@@ -155,8 +155,8 @@ impl<E: Copy> Queue<E> {
 
     /// Removes a pending event. Returns false if it has already run or been cancelled.
     #[inline]
-    pub fn cancel(&mut self, ticket: EventHandle) -> bool {
-        let Some(Slot { time, previous, next, .. }) = self.vacate(ticket.0.get()) else { return false };
+    pub fn cancel(&mut self, handle: EventHandle) -> bool {
+        let Some(Slot { time, previous, next, .. }) = self.vacate(handle.0.get()) else { return false };
         if time >= self.calendar.horizon {
             self.calendar.unlink(&mut self.slots, time, previous, next);
         }

@@ -5,9 +5,9 @@
 
 use serde::Serialize;
 
-use crate::figure::MetricValue;
+use crate::metric_value::MetricValue;
+use crate::root_cause::Why;
 use crate::stats::Histogram;
-use crate::why::Why;
 
 /// The histogram bucket boundaries for deployment durations, in seconds.
 pub const DEPLOYMENT_BOUNDS_S: [f64; 8] = [30.0, 60.0, 120.0, 300.0, 600.0, 1_200.0, 1_800.0, 3_600.0];
@@ -422,7 +422,7 @@ impl Table {
 impl Results {
     /// Returns the metric `name` of the subject with this `kind` and name, if it was measured.
     pub fn figure(&self, kind: &str, subject: &str, name: &str) -> Option<&MetricValue> {
-        self.of_kind(kind).find(|figure| figure.metric.subject == subject && figure.metric.name == name)
+        self.of_kind(kind).find(|value| value.metric.subject == subject && value.metric.name == name)
     }
 
     /// An alias of [`Results::figure`].
@@ -432,7 +432,7 @@ impl Results {
 
     /// Returns the metrics of all subjects of `kind`.
     pub fn of_kind(&self, kind: &str) -> impl Iterator<Item = &MetricValue> {
-        self.figures.iter().filter(move |figure| figure.metric.kind == kind)
+        self.figures.iter().filter(move |value| value.metric.kind == kind)
     }
 
     /// Returns the given columns of each row of the table `name`. The result is empty if the table or a column is

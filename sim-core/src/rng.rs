@@ -165,8 +165,8 @@ mod tests {
     #[test]
     fn splitmix_yields_its_published_sequence() {
         // The reference vector of seed 1234567.
-        let mut draws = RequestRng::new(1_234_567);
-        let got: Vec<u64> = (0..5).map(|_| draws.next_u64()).collect();
+        let mut rng = RequestRng::new(1_234_567);
+        let got: Vec<u64> = (0..5).map(|_| rng.next_u64()).collect();
         let published = [
             6_457_827_717_110_365_317,
             3_203_168_211_198_807_973,

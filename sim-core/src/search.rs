@@ -26,12 +26,12 @@ pub trait Space {
     type Case: Clone;
 
     /// Generates a random case.
-    fn draw(&self, draws: &mut RequestRng) -> Self::Case;
+    fn draw(&self, rng: &mut RequestRng) -> Self::Case;
 
     /// Mutates `case`, whose run reached a rare state at time `moment`.
     ///
     /// The result should behave like `case` until `moment`, so that it reaches the same state, and differ afterwards.
-    fn vary(&self, case: &Self::Case, moment: Time, draws: &mut RequestRng) -> Self::Case;
+    fn vary(&self, case: &Self::Case, moment: Time, rng: &mut RequestRng) -> Self::Case;
 }
 
 /// The hashes of the abstract states that a run reached, each with the time at which it was first reached.
@@ -55,7 +55,7 @@ struct State {
 
 /// A coverage-guided generator of cases.
 pub struct Explorer<C> {
-    draws: RequestRng,
+    rng: RequestRng,
     learnt: u64,
     corpus: Vec<C>,
     states: BTreeMap<u64, State>,
@@ -64,8 +64,8 @@ pub struct Explorer<C> {
 impl<C: Clone> Explorer<C> {
     /// Creates an explorer with an empty corpus. It searches at random until [`learn`](Self::learn) is called.
     pub fn new(seed: Seed) -> Explorer<C> {
-        let draws = RequestRng::new(seed.stream("search").next_u64());
-        Explorer { draws, learnt: 0, corpus: Vec::new(), states: BTreeMap::new() }
+        let rng = RequestRng::new(seed.stream("search").next_u64());
+        Explorer { rng, learnt: 0, corpus: Vec::new(), states: BTreeMap::new() }
     }
 
     /// The number of distinct abstract states that all runs have reached.
@@ -75,18 +75,18 @@ impl<C: Clone> Explorer<C> {
 
     /// Returns the next case to run.
     pub fn propose(&mut self, space: &impl Space<Case = C>) -> C {
-        let mut draws = RequestRng::new(self.draws.next_u64());
-        let is_guided = self.learnt >= SWARM && !draws.chance(FRESH);
-        match is_guided.then(|| self.rare(&mut draws)).flatten() {
-            Some((case, moment)) => space.vary(&self.corpus[case], moment, &mut draws),
-            None => space.draw(&mut draws),
+        let mut rng = RequestRng::new(self.rng.next_u64());
+        let is_guided = self.learnt >= SWARM && !rng.chance(FRESH);
+        match is_guided.then(|| self.rare(&mut rng)).flatten() {
+            Some((case, moment)) => space.vary(&self.corpus[case], moment, &mut rng),
+            None => space.draw(&mut rng),
         }
     }
 
     /// Picks a state, preferring those that few runs have reached, and returns its earliest case and time.
-    fn rare(&self, draws: &mut RequestRng) -> Option<(usize, Time)> {
+    fn rare(&self, rng: &mut RequestRng) -> Option<(usize, Time)> {
         let weight = |state: &State| 1.0 / (f64::from(state.runs) * f64::from(state.runs));
-        let mut left = draws.unit() * self.states.values().map(weight).sum::<f64>();
+        let mut left = rng.unit() * self.states.values().map(weight).sum::<f64>();
         let drawn = self.states.values().find(|state| {
             left -= weight(state);
             left < 0.0
@@ -118,15 +118,15 @@ impl<C: Clone> Explorer<C> {
 pub fn shrink<C>(mut case: C, simpler: impl Fn(&C) -> Vec<C>, mut breaks: impl FnMut(&C) -> Option<bool>) -> C {
     let mut candidates = simpler(&case);
     // A candidate that has just failed is unlikely to succeed now, so it is retried last.
-    let (mut next, mut in_vain) = (0, 0);
-    while in_vain < candidates.len() {
+    let (mut next, mut misses) = (0, 0);
+    while misses < candidates.len() {
         next %= candidates.len();
         match breaks(&candidates[next]) {
             None => break,
-            Some(false) => (next, in_vain) = (next + 1, in_vain + 1),
+            Some(false) => (next, misses) = (next + 1, misses + 1),
             Some(true) => {
                 case = candidates.swap_remove(next);
-                (candidates, in_vain) = (simpler(&case), 0);
+                (candidates, misses) = (simpler(&case), 0);
             }
         }
     }
@@ -152,18 +152,18 @@ mod tests {
     impl Space for Lock {
         type Case = Vec<usize>;
 
-        fn draw(&self, draws: &mut RequestRng) -> Vec<usize> {
-            (0..6).map(|_| draws.below(10)).collect()
+        fn draw(&self, rng: &mut RequestRng) -> Vec<usize> {
+            (0..6).map(|_| rng.below(10)).collect()
         }
 
-        fn vary(&self, case: &Vec<usize>, moment: Time, draws: &mut RequestRng) -> Vec<usize> {
+        fn vary(&self, case: &Vec<usize>, moment: Time, rng: &mut RequestRng) -> Vec<usize> {
             let kept = moment.as_nanos() as usize;
-            [&case[..kept], &self.draw(draws)[kept..]].concat()
+            [&case[..kept], &self.draw(rng)[kept..]].concat()
         }
     }
 
     #[test]
-    fn one_case_in_a_million_is_found_step_by_step() {
+    fn coverage_guidance_finds_one_case_in_a_million() {
         let mut explorer = Explorer::new(Seed::new(1));
         let opens = (0..1_000).any(|_| {
             let (case, mut coverage) = (explorer.propose(&Lock), Coverage::default());
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_needed_is_shrunk_away() {
+    fn shrinking_removes_irrelevant_items() {
         let breaks = |case: &Vec<u32>| Some([3, 41, 97].iter().all(|needed| case.contains(needed)));
         assert_eq!(shrink((0..100).collect::<Vec<u32>>(), |case| fewer(case), breaks), [3, 41, 97]);
     }

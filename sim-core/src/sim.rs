@@ -97,8 +97,8 @@ impl<W: World> Cx<'_, W> {
 
     /// Cancels a pending event, even one that is due now. Returns false if it has already run or been cancelled.
     #[inline]
-    pub fn cancel(&mut self, ticket: EventHandle) -> bool {
-        self.queue.cancel(ticket)
+    pub fn cancel(&mut self, handle: EventHandle) -> bool {
+        self.queue.cancel(handle)
     }
 
     /// Ends the run after the current event. Pending events never run.
@@ -170,9 +170,9 @@ impl<W: World, O: Observer<W>> Sim<W, O> {
     /// not part of the digest, but the scheduled events are.
     pub fn prime<R>(&mut self, act: impl FnOnce(&mut W, &mut Cx<'_, W>) -> R) -> R {
         let mut cx = Cx { now: self.now, queue: &mut self.queue, facts: &mut self.facts };
-        let answer = act(&mut self.world, &mut cx);
+        let result = act(&mut self.world, &mut cx);
         self.deliver_facts();
-        answer
+        result
     }
 
     /// Runs all events that are due at or before `end`, including newly scheduled ones, then advances the time to
@@ -236,12 +236,12 @@ impl<W: World, O: Observer<W>> Sim<W, O> {
 
     #[inline(always)]
     fn deliver_facts(&mut self) -> usize {
-        let told = self.facts.len();
+        let count = self.facts.len();
         for fact in &self.facts {
             self.observer.fact(self.now, fact);
         }
         self.facts.clear();
-        told
+        count
     }
 }
 
@@ -379,8 +379,8 @@ mod tests {
                 }
                 Event::NoteNow(id) => _ = cx.after(SimDuration::ZERO, Event::Note(id)),
                 Event::NoteNowAndCancel(id) => {
-                    let ticket = cx.after(SimDuration::ZERO, Event::Note(id));
-                    assert!(cx.cancel(ticket) && !cx.cancel(ticket));
+                    let handle = cx.after(SimDuration::ZERO, Event::Note(id));
+                    assert!(cx.cancel(handle) && !cx.cancel(handle));
                 }
                 Event::Halt => cx.halt(),
             }
@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_run_one_event_each_and_never_what_is_never_due() {
+    fn step_runs_one_event_and_skips_events_at_time_max() {
         let mut sim = sim(&[(1, Event::Note(1)), (4, Event::Note(2)), (u64::MAX, Event::Note(3))]);
         assert_eq!([sim.step(), sim.step(), sim.step()], [Some(at(1)), Some(at(4)), None]);
         assert_eq!(sim.now(), at(4));
@@ -442,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_in_parts_is_the_same_run() {
+    fn running_in_slices_gives_the_same_digest() {
         let events = [(1, Event::Note(1)), (1, Event::Note(2)), (2, Event::Note(3))];
         let (mut parts, mut whole) = (sim(&events), sim(&events));
         whole.run_until(at(9));
@@ -469,7 +469,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "an event cannot be scheduled in the past")]
-    fn the_past_is_closed() {
+    fn scheduling_in_the_past_panics() {
         let mut sim = sim(&[]);
         sim.run_until(at(2));
         sim.prime(|_, cx| _ = cx.at(at(1), Event::Note(1)));
@@ -497,19 +497,19 @@ mod tests {
     }
 
     #[test]
-    fn the_digest_tells_events_times_and_order_but_not_observers() {
+    fn the_digest_depends_on_events_times_and_order_but_not_on_observers() {
         let digest = |events: &[(u64, Event)]| {
             let mut sim = sim(events);
             sim.run_until(at(99));
             sim.digest()
         };
-        let [one, two] = [(5, Event::Note(1)), (5, Event::Note(2))];
+        let [first, second] = [(5, Event::Note(1)), (5, Event::Note(2))];
         let log = std::cell::RefCell::default();
-        let mut observed = sim_observed(&[one, two], Log(&log, "a"));
+        let mut observed = sim_observed(&[first, second], Log(&log, "a"));
         observed.run_until(at(99));
-        assert_eq!(observed.digest(), digest(&[one, two]));
-        assert_ne!(digest(&[two, one]), digest(&[one, two]));
-        assert_ne!(digest(&[one, (6, Event::Note(2))]), digest(&[one, two]));
-        assert_ne!(digest(&[one]), digest(&[one, two]));
+        assert_eq!(observed.digest(), digest(&[first, second]));
+        assert_ne!(digest(&[second, first]), digest(&[first, second]));
+        assert_ne!(digest(&[first, (6, Event::Note(2))]), digest(&[first, second]));
+        assert_ne!(digest(&[first]), digest(&[first, second]));
     }
 }

@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::figure::Metric;
+use crate::metric_value::Metric;
 
 /// The results of a study.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -137,7 +137,7 @@ pub enum Verdict {
 
 impl Verdict {
     /// The verdict as it appears in reports and CSV files, such as "no difference".
-    pub fn words(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Verdict::Better => "better",
             Verdict::Worse => "worse",
@@ -145,6 +145,11 @@ impl Verdict {
             Verdict::NoDifference => "no difference",
             Verdict::Inconclusive => "inconclusive",
         }
+    }
+
+    #[doc(hidden)]
+    pub fn words(self) -> &'static str {
+        self.as_str()
     }
 }
 

@@ -8,7 +8,7 @@ use std::iter::Sum;
 use std::ops::{Add, AddAssign, Div, Mul, Sub};
 use std::str::FromStr;
 
-use crate::units::{self, unfit};
+use crate::units::{self, parse_error};
 
 /// An instant of virtual time: nanoseconds since the run began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -188,23 +188,24 @@ impl FromStr for SimDuration {
         let mut rest = text.trim();
         let mut scale_before = u64::MAX;
         if rest.is_empty() {
-            return Err(unfit(text, EXPECTED));
+            return Err(parse_error(text, EXPECTED));
         }
         while !rest.is_empty() {
-            let (number, unit, after) = units::split_quantity(rest).ok_or_else(|| unfit(text, EXPECTED))?;
-            let &(_, scale) = UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(|| unfit(text, EXPECTED))?;
+            let (number, unit, after) = units::split_quantity(rest).ok_or_else(|| parse_error(text, EXPECTED))?;
+            let &(_, scale) =
+                UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(|| parse_error(text, EXPECTED))?;
             if scale >= scale_before {
-                return Err(unfit(text, EXPECTED));
+                return Err(parse_error(text, EXPECTED));
             }
             scale_before = scale;
             match number.parse::<u64>() {
                 Ok(whole) => exact = exact.saturating_add(whole.saturating_mul(scale)),
-                Err(_) => total += number.parse::<f64>().map_err(|_| unfit(text, EXPECTED))? * scale as f64,
+                Err(_) => total += number.parse::<f64>().map_err(|_| parse_error(text, EXPECTED))? * scale as f64,
             }
             rest = after.trim_start();
         }
         match SimDuration(exact) + SimDuration::from_nanos_f64(total) {
-            SimDuration::MAX => Err(unfit(text, "a duration of at most 584 years, 213503d")),
+            SimDuration::MAX => Err(parse_error(text, "a duration of at most 584 years, 213503d")),
             span => Ok(span),
         }
     }
@@ -247,7 +248,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_read_and_write_with_units() {
+    fn durations_are_parsed_and_formatted_with_units() {
         for (text, nanos) in [
             ("250ms", 250_000_000),
             ("1.5s", 1_500_000_000),
@@ -267,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_span_without_its_unit_is_refused() {
+    fn a_duration_without_a_valid_unit_is_rejected() {
         for text in ["", "250", "ms", "250 m", "-1s", "1ms1s", "1e3s", "NaNs", "1.2.3s"] {
             let error = text.parse::<SimDuration>().unwrap_err().to_string();
             assert!(error.contains("a duration with a unit"), "{text}: {error}");
@@ -275,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn time_saturates_at_never() {
+    fn time_arithmetic_saturates() {
         assert_eq!(Time::MAX + SimDuration(1), Time::MAX);
         assert_eq!(Time(5).since(Time(9)), SimDuration::ZERO);
         assert_eq!(SimDuration::from_secs_f64(-1.0), SimDuration::ZERO);

@@ -8,7 +8,7 @@ use std::fmt;
 use std::str::FromStr;
 
 /// The error message for a quantity that cannot be parsed.
-pub(crate) fn unfit(found: &str, expected: &str) -> String {
+pub(crate) fn parse_error(found: &str, expected: &str) -> String {
     format!("found {found:?}, expected {expected}")
 }
 
@@ -90,7 +90,7 @@ impl Rate {
 impl FromStr for Rate {
     type Err = String;
     fn from_str(text: &str) -> Result<Rate, String> {
-        let error = || unfit(text, "a rate with a unit (/s, /min, /h, /d), such as \"40/s\"");
+        let error = || parse_error(text, "a rate with a unit (/s, /min, /h, /d), such as \"40/s\"");
         let (number, unit) = text.trim().split_once('/').ok_or_else(error)?;
         let seconds = match unit.trim() {
             "s" => 1.0,
@@ -136,7 +136,7 @@ impl Ratio {
 impl FromStr for Ratio {
     type Err = String;
     fn from_str(text: &str) -> Result<Ratio, String> {
-        let error = || unfit(text, "a percentage, such as \"70%\"");
+        let error = || parse_error(text, "a percentage, such as \"70%\"");
         let number = text.trim().strip_suffix('%').ok_or_else(error)?;
         plain_number(number).ok_or_else(error)?;
         // Shifting the decimal point keeps 0.7% the nearest number to 0.007; a division would not.
@@ -187,7 +187,8 @@ impl Bytes {
 impl FromStr for Bytes {
     type Err = String;
     fn from_str(text: &str) -> Result<Bytes, String> {
-        let error = || unfit(text, "a size with a unit (B, kB, MB, GB, TB, KiB, MiB, GiB, TiB), such as \"512MiB\"");
+        let error =
+            || parse_error(text, "a size with a unit (B, kB, MB, GB, TB, KiB, MiB, GiB, TiB), such as \"512MiB\"");
         let (number, unit, rest) = split_quantity(text.trim()).ok_or_else(error)?;
         let mut units = BYTE_UNITS.iter().chain(SHORT_BYTE_UNITS);
         let &(_, scale) = units.find(|(name, _)| *name == unit).ok_or_else(error)?;
@@ -230,7 +231,7 @@ impl Cores {
 impl FromStr for Cores {
     type Err = String;
     fn from_str(text: &str) -> Result<Cores, String> {
-        let error = || unfit(text, "cores, such as \"500m\" or \"2\"");
+        let error = || parse_error(text, "cores, such as \"500m\" or \"2\"");
         match text.trim().strip_suffix('m') {
             Some(milli) => milli.parse().map(Cores).map_err(|_| error()),
             None => Ok(Cores((plain_number(text).ok_or_else(error)? * 1e3).round() as u64)),
@@ -262,7 +263,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantities_read_what_they_write() {
+    fn quantities_round_trip_through_text() {
         assert_eq!("2400/min".parse(), Ok(Rate(40.0)));
         assert_eq!("70%".parse(), Ok(Ratio(0.7)));
         assert_eq!("512MiB".parse(), Ok(Bytes(512 << 20)));
@@ -279,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_or_wrong_unit_is_named() {
+    fn a_missing_or_wrong_unit_is_rejected() {
         assert!("40".parse::<Rate>().unwrap_err().to_string().contains("such as \"40/s\""));
         assert!("-1/s".parse::<Rate>().is_err());
         assert!(format!("{}/s", "9".repeat(400)).parse::<Rate>().is_err());

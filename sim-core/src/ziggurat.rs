@@ -93,48 +93,48 @@ fn fraction(word: u64) -> f64 {
 
 /// A number from the exponential distribution of mean 1; may be zero.
 #[inline(always)]
-pub fn exponential(draws: &mut impl Draw) -> f64 {
-    let word = draws.next_u64();
+pub fn exponential(rng: &mut impl Draw) -> f64 {
+    let word = rng.next_u64();
     let layer = (word & 0xff) as usize;
     let x = fraction(word) * EXPONENTIAL.x[layer];
-    if x < EXPONENTIAL.x[layer + 1] { x } else { exponential_edge(draws, layer, x) }
+    if x < EXPONENTIAL.x[layer + 1] { x } else { exponential_edge(rng, layer, x) }
 }
 
 /// Decides a point that fell on the edge of its layer, or draws from the tail.
 #[cold]
 #[inline(never)]
-fn exponential_edge(draws: &mut impl Draw, layer: usize, x: f64) -> f64 {
+fn exponential_edge(rng: &mut impl Draw, layer: usize, x: f64) -> f64 {
     if layer == 0 {
         // The exponential distribution is memoryless, so its tail is the same distribution, shifted.
-        return EXPONENTIAL_TAIL + exponential(draws);
+        return EXPONENTIAL_TAIL + exponential(rng);
     }
-    if height(&EXPONENTIAL, layer, draws.unit()) < libm::exp(-x) { x } else { exponential(draws) }
+    if height(&EXPONENTIAL, layer, rng.unit()) < libm::exp(-x) { x } else { exponential(rng) }
 }
 
 /// A number from the normal distribution of mean 0 and standard deviation 1.
 #[inline(always)]
-pub fn normal(draws: &mut impl Draw) -> f64 {
-    let word = draws.next_u64();
+pub fn normal(rng: &mut impl Draw) -> f64 {
+    let word = rng.next_u64();
     let layer = (word & 0xff) as usize;
     let x = fraction(word) * NORMAL.x[layer];
-    if x < NORMAL.x[layer + 1] { with_sign(x, word) } else { normal_edge(draws, layer, x, word) }
+    if x < NORMAL.x[layer + 1] { with_sign(x, word) } else { normal_edge(rng, layer, x, word) }
 }
 
 /// Decides a point that fell on the edge of its layer, or draws from the tail.
 #[cold]
 #[inline(never)]
-fn normal_edge(draws: &mut impl Draw, layer: usize, x: f64, word: u64) -> f64 {
+fn normal_edge(rng: &mut impl Draw, layer: usize, x: f64, word: u64) -> f64 {
     if layer == 0 {
-        return with_sign(normal_tail(draws), word);
+        return with_sign(normal_tail(rng), word);
     }
-    if height(&NORMAL, layer, draws.unit()) < libm::exp(-0.5 * x * x) { with_sign(x, word) } else { normal(draws) }
+    if height(&NORMAL, layer, rng.unit()) < libm::exp(-0.5 * x * x) { with_sign(x, word) } else { normal(rng) }
 }
 
 /// A number from the normal distribution beyond [`NORMAL_TAIL`] (Marsaglia 1964).
-fn normal_tail(draws: &mut impl Draw) -> f64 {
+fn normal_tail(rng: &mut impl Draw) -> f64 {
     loop {
-        let beyond = exponential(draws) / NORMAL_TAIL;
-        if 2.0 * exponential(draws) > beyond * beyond {
+        let beyond = exponential(rng) / NORMAL_TAIL;
+        if 2.0 * exponential(rng) > beyond * beyond {
             return NORMAL_TAIL + beyond;
         }
     }
@@ -185,11 +185,11 @@ mod tests {
     const MANY: usize = 1_000_000;
 
     #[test]
-    fn draws_follow_their_distribution_functions() {
-        let mut draws = RequestRng::new(1);
-        let sample = (0..MANY).map(|_| exponential(&mut draws)).collect();
+    fn samples_follow_their_distribution_functions() {
+        let mut rng = RequestRng::new(1);
+        let sample = (0..MANY).map(|_| exponential(&mut rng)).collect();
         assert!(kolmogorov_smirnov(sample, |x| -libm::expm1(-x)) < KS_LIMIT);
-        let sample = (0..MANY).map(|_| normal(&mut draws)).collect();
+        let sample = (0..MANY).map(|_| normal(&mut rng)).collect();
         assert!(kolmogorov_smirnov(sample, |x| 0.5 * libm::erfc(-x * std::f64::consts::FRAC_1_SQRT_2)) < KS_LIMIT);
         let mut rng = Seed::new(1).stream("ziggurat");
         let sample = (0..MANY / 4).map(|_| normal(&mut rng)).collect();
@@ -197,25 +197,25 @@ mod tests {
     }
 
     #[test]
-    fn tails_beyond_the_base_have_their_share_and_shape() {
-        let mut draws = RequestRng::new(2);
+    fn tails_have_the_expected_probability_and_shape() {
+        let mut rng = RequestRng::new(2);
         let beyond: Vec<f64> =
-            (0..2 * MANY).map(|_| exponential(&mut draws) - EXPONENTIAL_TAIL).filter(|x| *x > 0.0).collect();
+            (0..2 * MANY).map(|_| exponential(&mut rng) - EXPONENTIAL_TAIL).filter(|x| *x > 0.0).collect();
         let expected = 2.0 * MANY as f64 * libm::exp(-EXPONENTIAL_TAIL);
         assert!((beyond.len() as f64 - expected).abs() < 4.0 * expected.sqrt(), "{} {expected}", beyond.len());
         assert!(kolmogorov_smirnov(beyond, |x| -libm::expm1(-x)) < KS_LIMIT);
         // Only 1 in 3,900 normal samples is in the tail, so sample the tail directly.
         let survivors = |x: f64| libm::erfc(x * std::f64::consts::FRAC_1_SQRT_2);
-        let sample = (0..20_000).map(|_| normal_tail(&mut draws)).collect();
+        let sample = (0..20_000).map(|_| normal_tail(&mut rng)).collect();
         assert!(kolmogorov_smirnov(sample, |x| 1.0 - survivors(x) / survivors(NORMAL_TAIL)) < KS_LIMIT);
     }
 
     #[test]
-    fn a_seed_gives_these_bits_on_every_machine() {
-        let mut draws = RequestRng::new(3);
+    fn samples_are_bit_identical_on_every_machine() {
+        let mut rng = RequestRng::new(3);
         let mut hash = 0;
         for _ in 0..10_000 {
-            hash = crate::rng::hash_words(&[hash, exponential(&mut draws).to_bits(), normal(&mut draws).to_bits()]);
+            hash = crate::rng::hash_words(&[hash, exponential(&mut rng).to_bits(), normal(&mut rng).to_bits()]);
         }
         assert_eq!(hash, 11_858_686_054_731_375_015);
     }

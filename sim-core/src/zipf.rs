@@ -40,9 +40,9 @@ impl Zipf {
     }
 
     /// The next rank: 1 is the most popular.
-    pub fn draw(&self, draws: &mut impl Draw) -> u64 {
+    pub fn draw(&self, rng: &mut impl Draw) -> u64 {
         loop {
-            let area = self.integral_high + draws.unit() * (self.integral_low - self.integral_high);
+            let area = self.integral_high + rng.unit() * (self.integral_low - self.integral_high);
             let point = self.inverse(area);
             let rank = point.round().clamp(1.0, self.keys);
             if rank - point <= self.margin || area >= self.integral(rank + 0.5) - self.weight(rank) {
@@ -80,12 +80,12 @@ mod tests {
     ///
     /// `edges` end the bands of ranks that are counted together.
     fn deviation(keys: u64, exponent: f64, edges: &[u64], seed: u64) -> f64 {
-        const DRAWS: usize = 100_000;
+        const SAMPLES: usize = 100_000;
         let zipf = Zipf::new(keys, exponent);
-        let mut draws = RequestRng::new(seed);
+        let mut rng = RequestRng::new(seed);
         let mut counts = vec![0.0; edges.len()];
-        for _ in 0..DRAWS {
-            let rank = zipf.draw(&mut draws);
+        for _ in 0..SAMPLES {
+            let rank = zipf.draw(&mut rng);
             assert!((1..=keys).contains(&rank));
             counts[edges.partition_point(|edge| *edge < rank)] += 1.0;
         }
@@ -93,7 +93,7 @@ mod tests {
         (1..=keys).for_each(|k| weights[edges.partition_point(|edge| *edge < k)] += libm::pow(k as f64, -exponent));
         let total: f64 = weights.iter().sum();
         let terms = counts.iter().zip(&weights).map(|(count, weight)| {
-            let expected = DRAWS as f64 * weight / total;
+            let expected = SAMPLES as f64 * weight / total;
             assert!(expected > 5.0, "the band is too rare to test: {expected}");
             (count - expected) * (count - expected) / expected
         });
@@ -117,13 +117,13 @@ mod tests {
 
     #[test]
     fn extremes_stay_in_range() {
-        let mut draws = RequestRng::new(1);
+        let mut rng = RequestRng::new(1);
         for (keys, exponent) in
             [(1, 0.0), (1, 1.0), (1, 2.0), (2, 300.0), (1 << 53, 0.0), (1 << 53, 1.0), (1 << 53, 9.0)]
         {
             let zipf = Zipf::new(keys, exponent);
             for _ in 0..2_000 {
-                let rank = zipf.draw(&mut draws);
+                let rank = zipf.draw(&mut rng);
                 assert!((1..=keys).contains(&rank), "{rank} of {keys}, exponent {exponent}");
                 assert!(exponent < 300.0 || rank == 1);
             }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use scenarios::Loaded;
-use sim_core::figure::MetricValue;
+use sim_core::metric_value::MetricValue;
 use sim_core::results::{Results, Verdict};
 
 use super::Error;
@@ -20,7 +20,7 @@ pub struct Run {
 
 impl Run {
     pub(super) fn new(loaded: Loaded, mut results: Results) -> Run {
-        results.tables.extend(crate::verbs::run::qualifications(&loaded, false));
+        results.tables.extend(crate::commands::run::qualifications(&loaded, false));
         Run { loaded, results }
     }
 
@@ -31,7 +31,7 @@ impl Run {
     ///
     /// If the name matches no metric, or several.
     pub fn metric(&self, name: &str) -> Result<MetricValue, Error> {
-        scenarios::derived::named(&self.loaded, &self.results, name).map_err(Error::Name)
+        scenarios::derived_metrics::named(&self.loaded, &self.results, name).map_err(Error::Name)
     }
 
     /// Whether the scenario has checks, and all of them have passed. An inconclusive check has not.

@@ -7,7 +7,7 @@ use clap::{Args, ValueEnum};
 use planning::Target;
 use sim_core::{Ratio, SimDuration};
 
-use super::study::{Repetitions, SURE, budget};
+use super::study::{Repetitions, STATISTICS, budget};
 use super::{Format, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};
 
 const QUESTION: &str = "Question";
@@ -32,13 +32,13 @@ pub(crate) struct CapacityArgs {
     #[command(flatten)]
     pub(crate) overrides: Overrides,
     /// Replications per load; `auto` adds them until the interval is narrow enough
-    #[arg(help_heading = SURE, long, value_name = "N|auto", default_value = "auto")]
+    #[arg(help_heading = STATISTICS, long, value_name = "N|auto", default_value = "auto")]
     pub(crate) reps: Repetitions,
     /// Target half-width of the limit's interval, relative to the limit
-    #[arg(help_heading = SURE, long, value_name = "PERCENT", default_value = "3%", value_parser = width)]
+    #[arg(help_heading = STATISTICS, long, value_name = "PERCENT", default_value = "3%", value_parser = width)]
     pub(crate) ci_width: Ratio,
     /// With --reps auto: maximum replications per load
-    #[arg(help_heading = SURE, long, value_name = "N", default_value = "200", value_parser = clap::value_parser!(u32).range(2..))]
+    #[arg(help_heading = STATISTICS, long, value_name = "N", default_value = "200", value_parser = clap::value_parser!(u32).range(2..))]
     pub(crate) cap: u32,
     /// Folder for completed runs and results; an interrupted command resumes from it [default: results/NAME-capacity]
     #[arg(help_heading = RESULTS, long, value_name = "DIR")]

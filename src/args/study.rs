@@ -11,19 +11,19 @@ use sim_core::{Ratio, SimDuration};
 use super::{CHECKS, Format, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};
 
 const GOALS: &str = "Metrics and goals";
-pub(super) const SURE: &str = "Statistics";
+pub(super) const STATISTICS: &str = "Statistics";
 
 /// Options that `sweep`, `compare` and `tune` share.
 #[derive(Debug, Args)]
 pub(crate) struct StudyArgs {
     /// Replications per configuration; `auto` adds replications until the confidence intervals meet --ci-width
-    #[arg(help_heading = SURE, long, value_name = "N|auto")]
+    #[arg(help_heading = STATISTICS, long, value_name = "N|auto")]
     pub(crate) reps: Option<Repetitions>,
     /// With --reps auto: target half-width of the confidence interval, relative to the mean [default: 2%]
-    #[arg(help_heading = SURE, long, value_name = "PERCENT")]
+    #[arg(help_heading = STATISTICS, long, value_name = "PERCENT")]
     pub(crate) ci_width: Option<Ratio>,
     /// With --reps auto: maximum replications per configuration [default: 200]
-    #[arg(help_heading = SURE, long, value_name = "N", value_parser = clap::value_parser!(u32).range(2..))]
+    #[arg(help_heading = STATISTICS, long, value_name = "N", value_parser = clap::value_parser!(u32).range(2..))]
     pub(crate) cap: Option<u32>,
     /// Metric to report, such as error_rate, availability, throughput, cost, replicas, latency.p99 or web.utilisation;
     /// repeatable
@@ -38,7 +38,7 @@ pub(crate) struct StudyArgs {
     #[arg(help_heading = GOALS, long, value_name = "LIMIT")]
     pub(crate) subject_to: Vec<String>,
     /// Time at the start of each run to exclude from metrics; `auto` detects it
-    #[arg(help_heading = SURE, long, value_name = "DURATION|auto", value_parser = warm_up)]
+    #[arg(help_heading = STATISTICS, long, value_name = "DURATION|auto", value_parser = warm_up)]
     pub(crate) warm_up: Option<WarmUp>,
     /// Folder for completed runs and results; an interrupted study resumes from it [default for sweep:
     /// results/NAME-sweep]
@@ -229,10 +229,10 @@ pub(crate) struct TuneArgs {
     #[arg(help_heading = RUNS, long, conflicts_with = "candidates")]
     pub(crate) all: bool,
     /// Required probability of selecting the best finalist
-    #[arg(help_heading = SURE, long, value_name = "PERCENT", default_value = "95%", value_parser = probability)]
+    #[arg(help_heading = STATISTICS, long, value_name = "PERCENT", default_value = "95%", value_parser = probability)]
     pub(crate) probability: Ratio,
     /// Indifference zone: a relative difference in the goal metric that is too small to matter
-    #[arg(help_heading = SURE, long, value_name = "PERCENT", default_value = "1%", value_parser = positive)]
+    #[arg(help_heading = STATISTICS, long, value_name = "PERCENT", default_value = "1%", value_parser = positive)]
     pub(crate) indifference: Ratio,
     #[command(flatten)]
     pub(crate) overrides: Overrides,

@@ -21,7 +21,7 @@ use sim_core::{Seed, Sim, Time, metric};
 
 const SYSTEM: &str = include_str!("system.ron");
 /// The number of times that the invariants are checked during a run.
-const LOOKS: u64 = 600;
+const CHECKPOINTS: u64 = 600;
 /// The service that has the strategy.
 const API: ServiceId = ServiceId(1);
 
@@ -51,8 +51,9 @@ pub fn policy(strategy: &str) {
 /// Tests an autoscaler. It must stay within the limits that its settings declare. Give it a maximum of at most 100.
 pub fn autoscaler(strategy: &str) {
     let set = format!("services.api.autoscaler={strategy}");
-    let unchecked =
-        Source::new("contract.ron", SYSTEM).set(&set).and_then(|one| scenarios::schema::Scenario::from_source(&one));
+    let unchecked = Source::new("contract.ron", SYSTEM)
+        .set(&set)
+        .and_then(|source| scenarios::schema::Scenario::from_source(&source));
     let limits = unchecked.ok().map(|scenario| scenario.services["api"].autoscaler.limits());
     let limits = limits.map(|limits| limits.unwrap_or_else(|| panic!("{strategy} must declare its limits")));
     let replicas = limits.map_or(4, |limits| 4.min(limits.max).max(limits.min));
@@ -70,8 +71,8 @@ pub fn rollout(strategy: &str) {
     let release = |at: &str| format!(r#"releases=[(service: "api", when: At("{at}"), version: (name: "v2"))]"#);
     let set = format!("services.api.rollout={strategy}");
     simulate(&load(&[set.clone(), release("20s")]), &|_| {});
-    let calm = load(&[set, release("10s"), "faults=[]".to_owned()]);
-    let results = scenarios::run::run(&calm.scenario, &calm.inputs, &(), &Default::default()).results;
+    let healthy = load(&[set, release("10s"), "faults=[]".to_owned()]);
+    let results = scenarios::run::run(&healthy.scenario, &healthy.inputs, &(), &Default::default()).results;
     let has_ended = |name| results.metric("release", "api v2", name).is_some_and(|share| share.value == 1.0);
     assert!(
         [metric::PROMOTED, metric::ROLLED_BACK].into_iter().any(has_ended),
@@ -103,10 +104,10 @@ fn simulate(Loaded { scenario, inputs, .. }: &Loaded, prepare: &dyn Fn(&mut Worl
         sim.prime(World::start);
         sim
     };
-    let at = |look: u64| Time::ZERO + scenario.duration / LOOKS * look;
+    let at = |checkpoint: u64| Time::ZERO + scenario.duration / CHECKPOINTS * checkpoint;
     let mut first = start();
-    for look in 1..=LOOKS {
-        first.run_until(at(look));
+    for checkpoint in 1..=CHECKPOINTS {
+        first.run_until(at(checkpoint));
         first.observer().check(first.world());
         first.world().check();
     }
@@ -114,9 +115,9 @@ fn simulate(Loaded { scenario, inputs, .. }: &Loaded, prepare: &dyn Fn(&mut Worl
     assert_eq!(first.world().calls_in_flight(), 0, "every call must end");
     let mut second = start();
     second.prime(|world, _| world.disable_fast_path());
-    second.run_until(at(LOOKS / 16));
+    second.run_until(at(CHECKPOINTS / 16));
     for mut sim in [second.clone(), second] {
-        sim.run_until(at(LOOKS));
+        sim.run_until(at(CHECKPOINTS));
         assert_eq!(sim.digest(), first.digest(), "every run with the same seed must have the same events");
     }
 }
@@ -134,7 +135,9 @@ impl Balance for Checked {
         let picked = self.0.pick(now, choice, backends);
         let mut candidates = backends.candidates(choice.tried);
         match picked {
-            Some(id) => assert!(candidates.any(|one| one == id), "the balancer must pick a candidate, not {id:?}"),
+            Some(id) => {
+                assert!(candidates.any(|candidate| candidate == id), "the balancer must pick a candidate, not {id:?}")
+            }
             None => assert_eq!(candidates.next(), None, "the balancer must pick a replica if there is a candidate"),
         }
         picked

@@ -104,7 +104,7 @@ fn heading(variant: &Variant, definition: &Definition) -> String {
 }
 
 fn type_name(parts: &[TypePart], all: &[Definition]) -> String {
-    let part = |part: &TypePart| match all.iter().find(|one| Some(&one.key) == part.definition.as_ref()) {
+    let part = |part: &TypePart| match all.iter().find(|definition| Some(&definition.key) == part.definition.as_ref()) {
         Some(target) => format!("[{}]({}.md#{})", part.text, target.topic, anchor(&target.title)),
         None if part.unit.is_some() => format!("[{}]({UNITS})", part.text),
         None => part.text.clone(),

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use scenarios::inputs::Inputs;
 use scenarios::schema::Scenario;
-use scenarios::study::{Cell, CellName, Fingerprint, Piece, Summary};
+use scenarios::study::{Cell, CellName, Fingerprint, Record, Summary};
 use scenarios::text::{Diagnostics, Source};
-use scenarios::{Loaded, derived};
-use sim_core::figure::{Attention, Metric};
+use scenarios::{Loaded, derived_metrics};
 use sim_core::harm::Harm;
 use sim_core::metric::{INCIDENTS, INCIDENTS_UNRECOVERED, RESILIENCE_SCORE};
+use sim_core::metric_value::{Attention, Metric};
 use sim_core::results::{Check, Verdict};
 
 use super::Simulator;
@@ -85,7 +85,9 @@ impl RecordedRun {
         if is_harm || [INCIDENTS, INCIDENTS_UNRECOVERED].contains(&metric.name.as_str()) {
             return self.cells.iter().any(|cell| !cell.value(metric).is_nan());
         }
-        !self.is_format1 || derived::is_derived(metric) || reports::format1::has_metric(&metric.kind, &metric.name)
+        !self.is_format1
+            || derived_metrics::is_derived(metric)
+            || reports::format1::has_metric(&metric.kind, &metric.name)
     }
 
     /// The resilience score in `summary.csv`, if the run had a scorecard.
@@ -124,7 +126,7 @@ impl RecordedRun {
         let rows = summary_rows(&path).with_context(|| format!("cannot read {}", path.display()))?;
         let estimate = |metric: &Metric| {
             let omitted = if metric.attention == Attention::Rare { (0.0, Some(0.0)) } else { (f64::NAN, None) };
-            derived::estimate(metric, scenario, &rows).unwrap_or(omitted)
+            derived_metrics::estimate(metric, scenario, &rows).unwrap_or(omitted)
         };
         Ok(Summary::new(self.replications, self.digest, metrics.iter().map(estimate).collect()))
     }

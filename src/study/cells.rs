@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use scenarios::Loaded;
 use scenarios::run::Run;
-use scenarios::study::{CellName, Claim, ClaimResult, Fingerprint, Piece, Store, gather};
+use scenarios::study::{CellName, Claim, ClaimResult, Fingerprint, Record, Store, gather};
 
 use crate::folder::Folder;
 use crate::stored::Simulator;
@@ -45,7 +45,7 @@ impl Cells {
     }
 
     /// Waits for the exclusive right to write the folder's results, and holds it until the returned value is dropped.
-    pub(crate) fn take_turn(&self) -> io::Result<impl Sized + use<>> {
+    pub(crate) fn lock_results(&self) -> io::Result<impl Sized + use<>> {
         let results = CellName { point: Fingerprint(0), replication: 0 };
         gather(&[results], |name| Ok(self.claim(*name)?.map_or(ClaimResult::Claimed, ClaimResult::Done)))
     }
@@ -62,7 +62,7 @@ impl Cells {
 }
 
 /// Removes from the study's folder `place` the claims of processes that were killed.
-pub(super) fn tidy(place: &Path) -> anyhow::Result<()> {
+pub(super) fn remove_stale_claims(place: &Path) -> anyhow::Result<()> {
     for (_, path) in files(place)?.into_iter().filter(|(_, path)| !is_cell(path)) {
         // A lock that can be taken is abandoned. Dropping it deletes its file.
         claim(&path).with_context(|| format!("cannot remove {}", path.display()))?;
@@ -91,8 +91,8 @@ impl Store for Cells {
         Ok(claim(&folder.join(format!("{name}.{LOCK}")))?.map(|lock| Box::new(lock) as Claim))
     }
 
-    fn save(&self, name: CellName, piece: &dyn Piece) -> io::Result<()> {
-        self.write(name, &piece.text())
+    fn save(&self, name: CellName, record: &dyn Record) -> io::Result<()> {
+        self.write(name, &record.text())
     }
 }
 

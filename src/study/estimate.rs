@@ -11,7 +11,7 @@ use scenarios::study::{Plan, Repeat, Study};
 /// The maximum number of points that are timed.
 const TRIED: usize = 5;
 /// Each timed run simulates the scenario's duration divided by this number.
-const PIECE: u64 = 20;
+const DURATION_DIVISOR: u64 = 20;
 /// The maximum number of points that are listed.
 const LISTED: usize = 40;
 
@@ -53,12 +53,14 @@ pub(crate) fn describe(prepared: &Study, threads: usize, stop: &AtomicBool) -> S
     if points > LISTED {
         let _ = writeln!(text, "  … and {} more", points - LISTED);
     }
-    let seconds = seconds_a_run(prepared, stop) / threads as f64;
+    let seconds = seconds_per_run(prepared, stop) / threads as f64;
     let all = |replications: u32| seconds * points as f64 * f64::from(replications);
     let _ = match &plan.repeat {
-        Repeat::Times(times) => writeln!(text, "estimated duration: {} on {threads} threads", words(all(*times))),
+        Repeat::Times(times) => {
+            writeln!(text, "estimated duration: {} on {threads} threads", format_estimate(all(*times)))
+        }
         Repeat::Until(precision, _) => {
-            let (from, to) = (words(all(precision.least)), words(all(most)));
+            let (from, to) = (format_estimate(all(precision.least)), format_estimate(all(most)));
             writeln!(text, "estimated duration: {from} to {to} on {threads} threads")
         }
     };
@@ -66,23 +68,24 @@ pub(crate) fn describe(prepared: &Study, threads: usize, stop: &AtomicBool) -> S
 }
 
 /// The mean wall-clock seconds per run, extrapolated from the start of a few runs.
-fn seconds_a_run(prepared: &Study, stop: &AtomicBool) -> f64 {
+fn seconds_per_run(prepared: &Study, stop: &AtomicBool) -> f64 {
     let Plan { points, .. } = &prepared.plan;
     let tried = points.len().min(TRIED);
     let mut seconds = 0.0;
     for index in 0..tried {
         let loaded = prepared.configurations.get(index * points.len() / tried);
-        let mut piece = loaded.scenario.clone();
-        (piece.duration, piece.warm_up, piece.replications) = (piece.duration / PIECE, sim_core::SimDuration::ZERO, 1);
+        let mut shortened = loaded.scenario.clone();
+        (shortened.duration, shortened.warm_up, shortened.replications) =
+            (shortened.duration / DURATION_DIVISOR, sim_core::SimDuration::ZERO, 1);
         let begun = Instant::now();
-        run::run(&piece, &loaded.inputs, &(), stop);
-        seconds += begun.elapsed().as_secs_f64() * PIECE as f64;
+        run::run(&shortened, &loaded.inputs, &(), stop);
+        seconds += begun.elapsed().as_secs_f64() * DURATION_DIVISOR as f64;
     }
     seconds / tried as f64
 }
 
 /// Formats an estimated duration with suitably low precision.
-pub(crate) fn words(seconds: f64) -> String {
+pub(crate) fn format_estimate(seconds: f64) -> String {
     match seconds {
         s if s < 1.0 => "1 s".to_owned(),
         s if s < 90.0 => format!("{s:.0} s"),

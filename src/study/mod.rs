@@ -2,7 +2,7 @@
 
 mod cells;
 mod estimate;
-mod place;
+mod study_folder;
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -17,16 +17,16 @@ use serde_json::json;
 use sim_core::study::{Point, StudyResults};
 
 use crate::args::{Format, StudyArgs};
-use crate::command;
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::progress::StudyReporter;
+use crate::shell_command;
 use crate::stored::marked;
 
 pub(crate) use cells::{Cells, cell_files, of_run};
 pub(crate) use estimate::describe;
-pub(crate) use place::{Addition, Place};
+pub(crate) use study_folder::{Addition, StudyFolder};
 
 /// The options and resources of a running study.
 pub(crate) struct Session<'a> {
@@ -69,7 +69,7 @@ impl<'a> Session<'a> {
 
     /// The request, which is about `files`, with the command-line options applied.
     pub(crate) fn with_options(&self, mut request: Request, files: &[String]) -> Request {
-        request.command = command::command(files);
+        request.command = shell_command::command(files);
         if !self.args.metric.is_empty() {
             request.metrics.clone_from(&self.args.metric);
         }
@@ -141,7 +141,7 @@ impl<'a> Session<'a> {
     }
 
     /// Reports that the study was interrupted, and returns the exit code.
-    pub(crate) fn stopped(&self, place: Option<&Place>) -> Exit {
+    pub(crate) fn stopped(&self, place: Option<&StudyFolder>) -> Exit {
         stopped(place, self.console)
     }
 }
@@ -153,7 +153,7 @@ pub(crate) fn threads(wanted: Option<NonZeroUsize>) -> anyhow::Result<ThreadPool
 }
 
 /// Reports where an interrupted study has stored its completed runs, and returns the exit code.
-pub(crate) fn stopped(place: Option<&Place>, console: &Console) -> Exit {
+pub(crate) fn stopped(place: Option<&StudyFolder>, console: &Console) -> Exit {
     match place {
         Some(place) => {
             let path = place.path().display();
@@ -168,10 +168,10 @@ pub(crate) fn stopped(place: Option<&Place>, console: &Console) -> Exit {
 /// Saves a study's results in its folder, if it has one, and prints them even if saving fails.
 ///
 /// After Ctrl-C the results are printed, but the report is not written.
-pub(crate) fn hand_over(
+pub(crate) fn save_and_print(
     results: &StudyResults,
     plan: &Plan,
-    place: Option<Place>,
+    place: Option<StudyFolder>,
     console: &Console,
     print: impl FnOnce() -> anyhow::Result<()>,
 ) -> anyhow::Result<Exit> {
@@ -205,7 +205,7 @@ pub(crate) fn summary(results: &StudyResults, limits: &[Limit], width: usize, co
 }
 
 /// The default results folder, `results/NAME-sweep`. The suffix separates it from a run of the same scenario.
-pub(crate) fn default_place(file: &str) -> PathBuf {
+pub(crate) fn default_folder(file: &str) -> PathBuf {
     let mut name = Path::new(file).file_stem().unwrap_or_default().to_owned();
     name.push("-sweep");
     Path::new("results").join(name)

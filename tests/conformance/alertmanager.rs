@@ -95,11 +95,11 @@ fn notify(scenario: &Scenario, expected: &Value) -> Result<(), String> {
     let expected = expected.get("notificationsVersion034").unwrap_or(&expected["notifications"]);
     let expected: Vec<Expected> = read(expected)?;
     let mut alertmanager = Alertmanager::new(scenario.config()?);
-    let mut said = Vec::new();
+    let mut sent = Vec::new();
     let time = |seconds: f64| START + SimDuration::from_secs_f64(seconds);
     for Event { at, what } in &scenario.events {
         let now = time(*at);
-        said.extend(alertmanager.advance(now));
+        sent.extend(alertmanager.advance(now));
         match what {
             What::Fire { alert, started_before, ends_after } => {
                 let ends_at = match ends_after {
@@ -123,8 +123,8 @@ fn notify(scenario: &Scenario, expected: &Value) -> Result<(), String> {
             }
         }
     }
-    said.extend(alertmanager.advance(time(scenario.until)));
-    same(&said, &expected)
+    sent.extend(alertmanager.advance(time(scenario.until)));
+    same(&sent, &expected)
 }
 
 impl Scenario {
@@ -157,9 +157,9 @@ fn exactly(labels: &Labels) -> Vec<String> {
 }
 
 /// Checks that the same notifications were sent at the same times. Simultaneous ones may be in any order.
-fn same(said: &[Notification], expected: &[Expected]) -> Result<(), String> {
+fn same(sent: &[Notification], expected: &[Expected]) -> Result<(), String> {
     let mut open: Vec<&Expected> = expected.iter().collect();
-    for Notification { at, firing, resolved, .. } in said {
+    for Notification { at, firing, resolved, .. } in sent {
         let fits = |expected: &&Expected| {
             (expected.at - at.since(START).as_secs_f64()).abs() <= TOLERANCE
                 && expected.firing.iter().eq(firing)

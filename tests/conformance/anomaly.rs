@@ -66,10 +66,10 @@ pub(crate) fn anomaly(file: &str, folder: &Path) -> Vec<Case> {
     let mut weakest = f64::INFINITY;
     let summed = series[0].published.keys().map(|name| {
         let scores: Vec<Score> = series.iter().map(|series| series.score(&series.published[name].detections)).collect();
-        let worth = Score::percentage(&scores);
-        weakest = weakest.min(worth);
+        let percentage = Score::percentage(&scores);
+        weakest = weakest.min(percentage);
         // The published scores are rounded to one decimal place.
-        Case::new(name, || near("all series", worth, scores_on_these_files[name], 0.051))
+        Case::new(name, || near("all series", percentage, scores_on_these_files[name], 0.051))
     });
     let mut all: Vec<Case> = scored.chain(summed).collect();
     let detectors = [
@@ -83,9 +83,9 @@ pub(crate) fn anomaly(file: &str, folder: &Path) -> Vec<Case> {
         let scores: Option<Vec<Score>> = series.iter().map(|series| series.judge(detector)).collect();
         match scores.map(|scores| Score::percentage(&scores)) {
             None => inputs::missing(detector.name(), "a series"),
-            Some(worth) if worth > weakest => Case::new(detector.name(), || Ok(())),
-            Some(worth) => {
-                Case::new(detector.name(), || Err(format!("worth {worth:.1}, the weakest known {weakest:.1}")))
+            Some(percentage) if percentage > weakest => Case::new(detector.name(), || Ok(())),
+            Some(percentage) => {
+                Case::new(detector.name(), || Err(format!("worth {percentage:.1}, the weakest known {weakest:.1}")))
             }
         }
     }));

@@ -15,24 +15,24 @@ use crate::case::Case;
 use crate::json::flat;
 
 /// A pool of servers named A, B, C and so on, with its clock.
-struct Bench {
+struct Fixture {
     pool: Pool,
     now: Time,
-    draws: RequestRng,
+    rng: RequestRng,
 }
 
-impl Bench {
-    fn new(balancer: &Balancer, health: Option<PassiveHealth>, weights: &[u32]) -> Bench {
-        let surroundings = BuildContext { health: health.clone(), ..BuildContext::default() };
-        let mut pool = Pool::new(balancer.build(&surroundings), health);
+impl Fixture {
+    fn new(balancer: &Balancer, health: Option<PassiveHealth>, weights: &[u32]) -> Fixture {
+        let context = BuildContext { health: health.clone(), ..BuildContext::default() };
+        let mut pool = Pool::new(balancer.build(&context), health);
         for (index, &weight) in weights.iter().enumerate() {
             pool.add(weight, Place::default(), index as u64);
         }
-        Bench { pool, now: Time::ZERO, draws: RequestRng::new(0) }
+        Fixture { pool, now: Time::ZERO, rng: RequestRng::new(0) }
     }
 
     fn pick(&mut self, tried: &[BackendId]) -> Option<Picked> {
-        self.pool.pick(self.now, &mut Choice::new(0, RegionId(0), tried, &mut self.draws))
+        self.pool.pick(self.now, &mut Choice::new(0, RegionId(0), tried, &mut self.rng))
     }
 
     /// Sends requests one at a time, and checks that the chosen servers match `sequence`.
@@ -92,17 +92,17 @@ pub(crate) fn each<C: for<'de> Deserialize<'de>>(
     name: impl Fn(&C) -> String,
     run: impl Fn(&C) -> Result<(), String>,
 ) -> Vec<Case> {
-    each_sayable(file, name, |_| None, run)
+    each_supported(file, name, |_| None, run)
 }
 
 /// As [`each`], but skips a case that the models do not support, with the reason that `unsupported` returns.
-pub(crate) fn each_sayable<C: for<'de> Deserialize<'de>>(
+pub(crate) fn each_supported<C: for<'de> Deserialize<'de>>(
     file: &str,
     name: impl Fn(&C) -> String,
-    unsayable: impl Fn(&C) -> Option<&'static str>,
+    unsupported: impl Fn(&C) -> Option<&'static str>,
     run: impl Fn(&C) -> Result<(), String>,
 ) -> Vec<Case> {
-    let case = |case: &C| match unsayable(case) {
+    let case = |case: &C| match unsupported(case) {
         Some(why) => Case::left_out(name(case), why),
         None => Case::new(name(case), || run(case)),
     };
@@ -130,16 +130,16 @@ pub(crate) fn nginx_swrr(file: &str) -> Vec<Case> {
         &["matches_textbook_swrr"],
         |case: &Turns| format!("{:?}", case.weights),
         |case| {
-            let mut bench = smooth(&case.weights, PassiveHealth::default());
+            let mut fixture = smooth(&case.weights, PassiveHealth::default());
             same(case.sequence.chars().count(), case.requests)?;
-            bench.turns(&case.sequence)
+            fixture.turns(&case.sequence)
         },
     )
 }
 
-fn smooth(weights: &[u32], health: PassiveHealth) -> Bench {
+fn smooth(weights: &[u32], health: PassiveHealth) -> Fixture {
     let balancer = Balancer::SmoothWeightedRoundRobin(SmoothWeightedRoundRobin::default());
-    Bench::new(&balancer, Some(health), weights)
+    Fixture::new(&balancer, Some(health), weights)
 }
 
 /// Checks which servers each request tries in smooth weighted round robin when one refuses connections.
@@ -159,22 +159,22 @@ pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
         |case| {
             let fail_timeout = SimDuration::from_secs(case.fail_timeout_s);
             let health = PassiveHealth { max_fails: case.max_fails, fail_timeout, ..PassiveHealth::default() };
-            let mut bench = smooth(&case.weights, health);
+            let mut fixture = smooth(&case.weights, health);
             // The recorded requests were sent one at a time, all within 2 s.
             let gap = SimDuration::from_secs(2) / (case.tries_per_request.len() as u64 + 1);
             let mut got = Vec::new();
             for _ in &case.tries_per_request {
-                bench.now = bench.now + gap;
+                fixture.now = fixture.now + gap;
                 let (mut tried, mut letters) = (Vec::new(), String::new());
-                while let Some(picked) = bench.pick(&tried) {
+                while let Some(picked) = fixture.pick(&tried) {
                     let letter = letter(picked.backend);
                     letters.push(letter);
                     tried.push(picked.backend);
                     if !case.closed.contains(letter) {
-                        bench.settle(picked, Outcome::Ok);
+                        fixture.settle(picked, Outcome::Ok);
                         break;
                     }
-                    bench.settle(picked, Outcome::Refused);
+                    fixture.settle(picked, Outcome::Refused);
                 }
                 got.push(letters);
             }
@@ -200,10 +200,10 @@ pub(crate) fn leastconn(file: &str) -> Vec<Case> {
         |case: &Recorded| format!("{} {:?}", case.proxy, case.weights),
         |case| {
             let balancer = balancer(&case.proxy).ok_or_else(|| format!("unknown balancer {:?}", case.proxy))?;
-            let mut bench = Bench::new(&balancer, None, &case.weights);
+            let mut fixture = Fixture::new(&balancer, None, &case.weights);
             match (&case.events, &case.sequence) {
-                (Some(events), None) => bench.replay(events),
-                (None, Some(sequence)) => bench.turns(sequence),
+                (Some(events), None) => fixture.replay(events),
+                (None, Some(sequence)) => fixture.turns(sequence),
                 _ => Err("a case needs either `events` or `sequence`".to_owned()),
             }
         },

@@ -118,7 +118,7 @@ fn miss_ratio(row: &Row, requests: &[(u64, u64)]) -> Result<(), String> {
     };
     let settings = cache(json!({ "entries": capacity }));
     let (settings, mut store) = if eviction.is_empty() {
-        let policy = Foresight::new(requests);
+        let policy = BeladyMin::new(requests);
         (settings.clone(), Store::with_policy(&settings, Box::new(policy)))
     } else {
         let settings = cache(json!({ "entries": capacity, "eviction": { eviction: {} } }));
@@ -141,7 +141,7 @@ fn miss_ratio(row: &Row, requests: &[(u64, u64)]) -> Result<(), String> {
 /// Belady's MIN: evicts the entry whose next use is furthest away. It is optimal but needs to know the future. Matching
 /// it shows that only the policy determines the misses.
 #[derive(Clone)]
-struct Foresight {
+struct BeladyMin {
     /// For each request, the index of the next use of its key. A key that is never used again sorts last.
     next: Vec<u32>,
     now: usize,
@@ -149,26 +149,26 @@ struct Foresight {
     by_next: BTreeMap<u32, EntryId>,
 }
 
-impl Foresight {
-    fn new(requests: &[(u64, u64)]) -> Foresight {
+impl BeladyMin {
+    fn new(requests: &[(u64, u64)]) -> BeladyMin {
         let (mut next, mut uses) = (Vec::new(), BTreeMap::new());
         for (at, (key, _)) in requests.iter().enumerate().rev() {
             next.push(uses.insert(*key, at as u32).unwrap_or(u32::MAX - at as u32));
         }
         next.reverse();
-        Foresight { next, now: 0, by_next: BTreeMap::new() }
+        BeladyMin { next, now: 0, by_next: BTreeMap::new() }
     }
 
-    fn asked(&mut self, id: EntryId) {
+    fn record_use(&mut self, id: EntryId) {
         self.by_next.insert(self.next[self.now], id);
         self.now += 1;
     }
 }
 
-impl Evict for Foresight {
+impl Evict for BeladyMin {
     fn found(&mut self, _: &mut Entries, id: EntryId) {
         self.by_next.remove(&(self.now as u32));
-        self.asked(id);
+        self.record_use(id);
     }
 
     fn evict(&mut self, entries: &mut Entries, _: &IncomingEntry) {
@@ -176,9 +176,9 @@ impl Evict for Foresight {
         entries.drop(last);
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
-        let id = entries.add(comes, List::ONLY);
-        self.asked(id);
+    fn admit(&mut self, entries: &mut Entries, incoming: &IncomingEntry) -> EntryId {
+        let id = entries.add(incoming, List::ONLY);
+        self.record_use(id);
         id
     }
 }
@@ -234,15 +234,15 @@ const ERRORS_MAX: f64 = 3.0;
 
 /// Checks the mean of independent runs against `expected`, with a tolerance of at least `tolerance_min`. A deviation
 /// fails only if it recurs in a fresh sample three times as large.
-fn as_expected(what: &str, expected: f64, also: f64, sample: impl Fn(Seed) -> f64) -> Result<(), String> {
+fn as_expected(what: &str, expected: f64, tolerance_min: f64, sample: impl Fn(Seed) -> f64) -> Result<(), String> {
     let deviation = |from: u32, to: u32| {
         let samples: Vec<f64> = (from..to).map(|run| sample(Seed::new(15).replication(run))).collect();
-        let estimate = Estimate::of(&samples, &[]);
-        let is_off = (estimate.value - expected).abs() > also.max(ERRORS_MAX * estimate.error);
+        let estimate = Estimate::new(&samples, &[]);
+        let is_off = (estimate.value - expected).abs() > tolerance_min.max(ERRORS_MAX * estimate.error);
         is_off.then(|| format!("{what}: expected {expected:.5}, got {:.5} ± {:.5}", estimate.value, estimate.error))
     };
     match deviation(0, SAMPLES).and_then(|_| deviation(SAMPLES, 4 * SAMPLES)) {
-        Some(wrong) => Err(wrong),
+        Some(message) => Err(message),
         None => Ok(()),
     }
 }
@@ -371,16 +371,17 @@ pub(crate) fn cold_cache(file: &str) -> Vec<Case> {
         Ok(file) => file,
         Err(error) => return Case::unreadable(error),
     };
-    let case = |case: &ColdCache| Case::new(format!("{} a second", case.backend_per_s), || recovers_as_theirs(case));
+    let case =
+        |case: &ColdCache| Case::new(format!("{} a second", case.backend_per_s), || matches_published_recovery(case));
     file.cases.iter().map(case).collect()
 }
 
-fn recovers_as_theirs(case: &ColdCache) -> Result<(), String> {
+fn matches_published_recovery(case: &ColdCache) -> Result<(), String> {
     let seconds = case.hit_rate_by_second.keys().max().copied().unwrap_or(0);
     let runs: Vec<Vec<f64>> = (0..RUNS).map(|run| cold_run(case, seconds, Seed::new(15).replication(run))).collect();
     for (second, expected) in &case.hit_rate_by_second {
         let rates: Vec<f64> = runs.iter().map(|run| run[*second as usize - 1]).collect();
-        let ours = Estimate::of(&rates, &[]);
+        let ours = Estimate::new(&rates, &[]);
         // Assume that the published runs have the same variance as these.
         let error = ours.error * (1.0 + f64::from(RUNS) / THEIR_RUNS).sqrt();
         if (ours.value - expected).abs() > (0.05 * expected).max(3.5 * error) {

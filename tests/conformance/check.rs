@@ -6,7 +6,7 @@
 //! sample three times as large, in which a real error is more evident.
 
 use crate::estimate::{Control, Estimate};
-use crate::experiment::{Experiment, Figure, Run};
+use crate::experiment::{Experiment, Metric, Replication};
 
 /// The tolerance, in standard errors.
 const ERRORS_MAX: f64 = 3.5;
@@ -21,14 +21,14 @@ pub(crate) struct Check {
     /// The name of the column in the case file.
     pub(crate) name: String,
     /// The metric to measure.
-    pub(crate) figure: Figure,
+    pub(crate) metric: Metric,
     /// The expected value.
     pub(crate) expected: Expected,
     /// How wide the confidence interval may be.
     pub(crate) width: Width,
     /// A correlated metric of the same requests, with its known mean. The difference between the two is estimated,
     /// because regression would overfit the one or two congestion episodes in a sample.
-    pub(crate) paired: Option<(Figure, f64)>,
+    pub(crate) paired: Option<(Metric, f64)>,
 }
 
 /// The expected value of a metric.
@@ -59,70 +59,70 @@ pub(crate) enum Width {
     /// For the fraction of requests above a quantile. Holds the fractions above 95% and 105% of the quantile, and the
     /// target half-width relative to the quantile. Far in the tail of a busy queue, the slowest 0.1% can come from one
     /// episode in millions of requests, so the target is pursued only up to [`CALLS_MAX`] calls.
-    Quantile(Figure, Figure, f64),
+    Quantile(Metric, Metric, f64),
 }
 
 impl Check {
     /// A check against an exact value, with a confidence interval of half-width at most `half`.
-    pub(crate) fn new(name: &str, figure: Figure, expected: f64, half: f64) -> Check {
+    pub(crate) fn new(name: &str, metric: Metric, expected: f64, half: f64) -> Check {
         let (expected, width) = (Expected::Exactly(expected), Width::Half(half));
-        Check { name: name.to_owned(), figure, expected, width, paired: None }
+        Check { name: name.to_owned(), metric, expected, width, paired: None }
     }
 
     /// A check that the queueing or response time exceeds `quantile` with probability `share`. Unlike a sample
     /// quantile, that fraction is unbiased. `half` is the quantile's target half-width, in seconds.
-    pub(crate) fn quantile(name: &str, above: fn(f64) -> Figure, share: f64, quantile: f64, half: f64) -> Check {
+    pub(crate) fn quantile(name: &str, above: fn(f64) -> Metric, share: f64, quantile: f64, half: f64) -> Check {
         let (expected, width) = if quantile > 0.0 {
             let width = Width::Quantile(above(0.95 * quantile), above(1.05 * quantile), half / quantile);
             (Expected::Exactly(share), width)
         } else {
             (Expected::AtMost(share), Width::Any)
         };
-        Check { name: name.to_owned(), figure: above(quantile), expected, width, paired: None }
+        Check { name: name.to_owned(), metric: above(quantile), expected, width, paired: None }
     }
 
     /// Reduces the variance by pairing with another metric whose mean is known.
-    pub(crate) fn paired(self, with: (Figure, f64)) -> Check {
+    pub(crate) fn paired(self, with: (Metric, f64)) -> Check {
         Check { paired: Some(with), ..self }
     }
 
-    fn estimate(&self, runs: &[Run], experiment: &Experiment) -> Estimate {
-        let samples = |figure: Figure| runs.iter().map(|run| figure.of(run)).collect::<Vec<_>>();
-        let known = experiment.controls.iter().filter(|(control, _)| *control != self.figure);
-        let controls: Vec<Control> = known.map(|&(figure, mean)| Control { samples: samples(figure), mean }).collect();
-        let mut own = samples(self.figure);
-        if let Some((figure, mean)) = self.paired {
-            own.iter_mut().zip(samples(figure)).for_each(|(own, paired)| *own += mean - paired);
+    fn estimate(&self, runs: &[Replication], experiment: &Experiment) -> Estimate {
+        let samples = |metric: Metric| runs.iter().map(|run| metric.value(run)).collect::<Vec<_>>();
+        let known = experiment.controls.iter().filter(|(control, _)| *control != self.metric);
+        let controls: Vec<Control> = known.map(|&(metric, mean)| Control { samples: samples(metric), mean }).collect();
+        let mut own = samples(self.metric);
+        if let Some((metric, mean)) = self.paired {
+            own.iter_mut().zip(samples(metric)).for_each(|(own, paired)| *own += mean - paired);
         }
-        Estimate::of(&own, &controls)
+        Estimate::new(&own, &controls)
     }
 
     /// The half width as a multiple of its limit.
-    fn width(&self, runs: &[Run], experiment: &Experiment) -> f64 {
+    fn width(&self, runs: &[Replication], experiment: &Experiment) -> f64 {
         let half = || self.estimate(runs, experiment).half_width();
         match self.width {
             Width::Any => 0.0,
             Width::Half(limit) | Width::HalfOfFew(limit) => half() / limit,
             Width::Quantile(shorter, longer, limit) => {
-                let share = |figure: Figure| runs.iter().map(|run| figure.of(run)).sum::<f64>() / runs.len() as f64;
+                let share = |metric: Metric| runs.iter().map(|run| metric.value(run)).sum::<f64>() / runs.len() as f64;
                 half() / (share(shorter) - share(longer)) * 0.1 / limit
             }
         }
     }
 
     /// Whether the runs agree with what is expected.
-    fn verdict(&self, runs: &[Run], experiment: &Experiment) -> Result<(), String> {
+    fn verdict(&self, runs: &[Replication], experiment: &Experiment) -> Result<(), String> {
         let Estimate { value, error, .. } = self.estimate(runs, experiment);
-        let customers = runs.iter().map(|run| run.arrived).sum::<u64>() as f64;
+        let requests = runs.iter().map(|run| run.arrived).sum::<u64>() as f64;
         let (expected, tolerance) = match self.expected {
             Expected::Exactly(expected) => (expected, ERRORS_MAX * error),
             Expected::AtMost(expected) => (expected.min(value), ERRORS_MAX * error),
             Expected::Roughly(expected, deviation) => (expected, deviation.max(ERRORS_MAX * error)),
             Expected::Measured(expected, of) => (expected, ERRORS_MAX * (error * error + of * of).sqrt()),
             Expected::Rare(expected, dispersion) => {
-                let scatter = (dispersion * expected / customers).sqrt();
+                let scatter = (dispersion * expected / requests).sqrt();
                 // A difference of up to four events is not significant.
-                (expected, (ERRORS_MAX * error.max(scatter)).max(4.0 / customers))
+                (expected, (ERRORS_MAX * error.max(scatter)).max(4.0 / requests))
             }
         };
         // Allow for rounding errors in metrics without variance.
@@ -139,30 +139,35 @@ impl Check {
 
 /// Runs an experiment until every metric is precise enough, and evaluates each check.
 pub(crate) fn examine(experiment: &Experiment, checks: &[Check]) -> Result<Vec<Result<(), String>>, String> {
-    let paired = checks.iter().filter_map(|check| check.paired).map(|(figure, _)| figure);
-    let figures: Vec<Figure> = checks.iter().map(|check| check.figure).chain(paired).collect();
-    let (runs, widest) = run_long_enough(experiment, checks, &figures)?;
+    let paired = checks.iter().filter_map(|check| check.paired).map(|(metric, _)| metric);
+    let metrics: Vec<Metric> = checks.iter().map(|check| check.metric).chain(paired).collect();
+    let (runs, widest) = run_long_enough(experiment, checks, &metrics)?;
     let count = runs.len() as u32;
     if widest > 1.0 {
         return Err(format!("after {count} replications the half width is still {widest:.2} times its limit"));
     }
-    let verdicts = |runs: &[Run]| checks.iter().map(|check| check.verdict(runs, experiment)).collect::<Vec<_>>();
+    let verdicts =
+        |runs: &[Replication]| checks.iter().map(|check| check.verdict(runs, experiment)).collect::<Vec<_>>();
     let first_look = verdicts(&runs);
     if first_look.iter().all(Result::is_ok) {
         return Ok(first_look);
     }
-    let second_look = verdicts(&experiment.runs(count..4 * count, &figures)?);
+    let second_look = verdicts(&experiment.runs(count..4 * count, &metrics)?);
     Ok(first_look.into_iter().zip(second_look).map(|(first, second)| first.or(second)).collect())
 }
 
 /// Adds replications until the half-widths are within their limits. Returns the runs, and the largest mandatory
 /// half-width as a multiple of its limit.
-fn run_long_enough(experiment: &Experiment, checks: &[Check], figures: &[Figure]) -> Result<(Vec<Run>, f64), String> {
+fn run_long_enough(
+    experiment: &Experiment,
+    checks: &[Check],
+    metrics: &[Metric],
+) -> Result<(Vec<Replication>, f64), String> {
     let first = experiment.replications;
     let most = first * GROWTH_MAX;
     let calls = experiment.rate * experiment.length * f64::from(experiment.fan_out);
     let enough = most.min((CALLS_MAX / calls) as u32);
-    let mut runs = experiment.runs(0..first, figures)?;
+    let mut runs = experiment.runs(0..first, metrics)?;
     loop {
         let count = runs.len() as u32;
         let (mut must, mut should) = (0.0f64, 0.0f64);
@@ -175,6 +180,6 @@ fn run_long_enough(experiment: &Experiment, checks: &[Check], figures: &[Figure]
         if goal <= count || must <= 1.0 && should <= 1.0 {
             return Ok((runs, must));
         }
-        runs.extend(experiment.runs(count..goal, figures)?);
+        runs.extend(experiment.runs(count..goal, metrics)?);
     }
 }

@@ -116,7 +116,7 @@ fn named<'a>(table: &'a [Constant], name: &str) -> Option<&'a Constant> {
     };
     let found = with(&|known| folded(known) == exact);
     let found = if found.is_empty() { with(&|known| words(known) == wanted) } else { found };
-    if let [one] = found[..] { Some(one) } else { None }
+    if let [constant] = found[..] { Some(constant) } else { None }
 }
 
 fn folded(name: &str) -> String {

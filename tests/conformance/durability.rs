@@ -85,14 +85,14 @@ fn mttf_mttr(input: &Value, expected: &Value) -> Result<(), String> {
     }
     let Input { mean_hours_to_failure, mean_hours_to_repair } = parameters(input)?;
     let failures_a_year = YEAR.as_secs_f64() / 3600.0 / mean_hours_to_failure;
-    let one = Redundancy {
+    let single = Redundancy {
         pieces: 1,
         may_miss: 0,
         failures_a_year,
         repair: hours(mean_hours_to_repair),
         one_at_a_time: false,
     };
-    let down = one.down();
+    let down = single.down();
     agree(expected, "available", 1.0 - down)?;
     agree(expected, "failures_a_year", failures_a_year * (1.0 - down))?;
     agree(expected, "down_minutes_a_year", down * YEAR.as_secs_f64() / 60.0)

@@ -43,7 +43,7 @@ pub(crate) fn raft_elections(file: &str) -> Vec<Case> {
 /// Milliseconds from the crash of a leader until all others know the next one.
 fn without_leader(timeout_ms: (f64, f64), trial: u32) -> f64 {
     let seed = Seed::new(1).replication(trial + 1);
-    let mut draws = seed.stream("crash");
+    let mut rng = seed.stream("crash");
     let settings = settings(timeout_ms);
     let mut group = Group::new(&settings, seed, ());
     let dead = MemberId(0);
@@ -52,7 +52,7 @@ fn without_leader(timeout_ms: (f64, f64), trial: u32) -> f64 {
     // The last message from the leader. Two followers have its whole log, and the others lack one and two entries,
     // because log lengths differed in the paper's trials.
     let delay = settings.delay.sampler(&Recordings::default());
-    let mut heard: Vec<(SimDuration, MemberId)> = others.iter().map(|id| (delay.draw(&mut draws), id)).collect();
+    let mut heard: Vec<(SimDuration, MemberId)> = others.iter().map(|id| (delay.draw(&mut rng), id)).collect();
     heard.sort_unstable();
     for (after, id) in heard {
         group.run_until(Time::ZERO + after);
@@ -60,7 +60,7 @@ fn without_leader(timeout_ms: (f64, f64), trial: u32) -> f64 {
         let body = Body::Append { previous: Position::default(), entries, commit: 0 };
         group.step(id, Input::Message(dead, Message { term: 1, body }));
     }
-    let crash = Time::ZERO + settings.raft.heartbeat.scale(draws.unit());
+    let crash = Time::ZERO + settings.raft.heartbeat.scale(rng.unit());
     group.run_while(|group| {
         let leader = group.leader();
         leader.is_none() || others.iter().any(|id| group.member(id).leader() != leader)
@@ -91,10 +91,10 @@ fn settings((shortest, longest): (f64, f64)) -> GroupSettings {
 }
 
 /// The largest difference between two empirical distribution functions.
-fn kolmogorov_smirnov(one: &mut [f64], other: &mut [f64]) -> f64 {
-    one.sort_unstable_by(f64::total_cmp);
-    other.sort_unstable_by(f64::total_cmp);
+fn kolmogorov_smirnov(left: &mut [f64], right: &mut [f64]) -> f64 {
+    left.sort_unstable_by(f64::total_cmp);
+    right.sort_unstable_by(f64::total_cmp);
     let share = |sorted: &[f64], value: f64| sorted.partition_point(|x| *x <= value) as f64 / sorted.len() as f64;
-    let values = one.iter().chain(other.iter());
-    values.map(|value| (share(one, *value) - share(other, *value)).abs()).fold(0.0, f64::max)
+    let values = left.iter().chain(right.iter());
+    values.map(|value| (share(left, *value) - share(right, *value)).abs()).fold(0.0, f64::max)
 }

@@ -26,28 +26,28 @@ fn same(what: &str, got: f64, recorded: f64, off: f64) -> Result<(), String> {
 struct Bench {
     pool: Pool,
     now: Time,
-    draws: RequestRng,
+    rng: RequestRng,
 }
 
 impl Bench {
     fn new(balancer: &Balancer, outliers: Outliers, regions: &[&str], servers: u32) -> Bench {
-        let surroundings =
+        let context =
             BuildContext { regions: regions.iter().map(|name| (*name).to_owned()).collect(), ..Default::default() };
-        let mut pool = Pool::new(balancer.build(&surroundings), None).with_outliers(Some(outliers));
+        let mut pool = Pool::new(balancer.build(&context), None).with_outliers(Some(outliers));
         for region in 0..regions.len() as u16 {
             for server in 0..servers {
                 let place = Place { region: RegionId(region), ..Place::default() };
                 pool.add(1, place, u64::from(region) << 32 | u64::from(server));
             }
         }
-        Bench { pool, now: Time::ZERO, draws: RequestRng::new(1) }
+        Bench { pool, now: Time::ZERO, rng: RequestRng::new(1) }
     }
 
     /// Sends a request to a backend that is not in `tried`. `respond` gives the outcome.
-    fn ask(&mut self, tried: &[BackendId], answer: impl Fn(BackendId) -> Outcome) -> Result<BackendId, String> {
-        let mut choice = Choice::new(0, RegionId(0), tried, &mut self.draws);
+    fn send(&mut self, tried: &[BackendId], respond: impl Fn(BackendId) -> Outcome) -> Result<BackendId, String> {
+        let mut choice = Choice::new(0, RegionId(0), tried, &mut self.rng);
         let picked: Picked = self.pool.pick(self.now, &mut choice).ok_or("nobody is there")?;
-        let settled = Settled { outcome: answer(picked.backend), latency: SimDuration::ZERO, from: RegionId(0) };
+        let settled = Settled { outcome: respond(picked.backend), latency: SimDuration::ZERO, from: RegionId(0) };
         self.pool.settle(self.now, picked, settled);
         Ok(picked.backend)
     }
@@ -94,28 +94,28 @@ pub(crate) fn priorities(file: &str) -> Vec<Case> {
         let outliers = Outliers { in_a_row: 1, share_max: Ratio::ONE, ..Default::default() };
         let mut bench = Bench::new(&Balancer::Priorities(settings), outliers, &["x", "y"][..healthy.len()], SERVERS);
         let all: Vec<BackendId> = (0..SERVERS * healthy.len() as u32).map(BackendId).collect();
-        let is_ill = |id: BackendId| id.0 % SERVERS >= healthy[(id.0 / SERVERS) as usize];
-        for ill in all.iter().copied().filter(|id| is_ill(*id)) {
-            let others: Vec<BackendId> = all.iter().copied().filter(|id| *id != ill).collect();
-            bench.ask(&others, |_| Outcome::Error)?;
+        let is_unhealthy = |id: BackendId| id.0 % SERVERS >= healthy[(id.0 / SERVERS) as usize];
+        for unhealthy in all.iter().copied().filter(|id| is_unhealthy(*id)) {
+            let others: Vec<BackendId> = all.iter().copied().filter(|id| *id != unhealthy).collect();
+            bench.send(&others, |_| Outcome::Error)?;
         }
-        let (mut to_first, mut to_ill) = (0, [0; 2]);
+        let (mut to_first, mut to_unhealthy) = (0, [0; 2]);
         for _ in 0..REQUESTS {
-            let asked = bench.ask(&[], |_| Outcome::Ok)?;
-            let region = (asked.0 / SERVERS) as usize;
+            let backend = bench.send(&[], |_| Outcome::Ok)?;
+            let region = (backend.0 / SERVERS) as usize;
             to_first += u32::from(region == 0);
-            to_ill[region] += u32::from(is_ill(asked));
+            to_unhealthy[region] += u32::from(is_unhealthy(backend));
         }
         let share = |of: u32| f64::from(of) / f64::from(REQUESTS);
         for expected in case.p0_share.into_iter().chain(case.x_share) {
             same("the share of the first", share(to_first), expected, 0.015)?;
         }
         if let Some(expected) = case.share_to_unhealthy {
-            same("the share of ill servers", share(to_ill[0]), expected, 0.015)?;
+            same("the share of ill servers", share(to_unhealthy[0]), expected, 0.015)?;
         }
         for (level, panics) in [case.p0_panic, case.p1_panic].into_iter().enumerate() {
-            if panics.is_some_and(|panics| panics != (to_ill[level] > 0)) {
-                return Err(format!("level {level}: {} requests reached ill servers", to_ill[level]));
+            if panics.is_some_and(|panics| panics != (to_unhealthy[level] > 0)) {
+                return Err(format!("level {level}: {} requests reached ill servers", to_unhealthy[level]));
             }
         }
         Ok(())
@@ -140,7 +140,7 @@ struct LimitCase {
 
 /// Attempt and outcome counts. Index 0 is before the server's first response, and index 1 is from then on.
 #[derive(Default)]
-struct Seen {
+struct Counts {
     sent: [u32; 2],
     refused: [u32; 2],
     answered: u32,
@@ -149,7 +149,7 @@ struct Seen {
 /// The server's response time. Requests arrive 10 ms apart.
 const HELD: SimDuration = SimDuration::from_secs(10);
 
-impl Observer<World> for Seen {
+impl Observer<World> for Counts {
     fn fact(&mut self, now: Time, fact: &Fact) {
         let at_once = usize::from(now >= Time::ZERO + HELD);
         match fact {
@@ -203,11 +203,11 @@ pub(crate) fn limits(file: &str) -> Vec<Case> {
             10 * count + 5,
         );
         let loaded =
-            scenarios::parse(&Source::new("limits", text), Path::new(".")).map_err(|wrong| wrong.render(false))?;
-        let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), Seen::default());
+            scenarios::parse(&Source::new("limits", text), Path::new(".")).map_err(|errors| errors.render(false))?;
+        let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), Counts::default());
         sim.prime(World::start);
         sim.run_until(Time::ZERO + SimDuration::from_secs(60));
-        let Seen { sent, refused, answered } = *sim.observer();
+        let Counts { sent, refused, answered } = *sim.observer();
         // The recorded upstream accepts every retry, whereas the simulated one fails all attempts.
         let (succeeded, failed) = if fails { (sent[1], count - sent[1]) } else { (answered, refused[0] + refused[1]) };
         let checks = [

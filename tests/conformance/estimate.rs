@@ -49,7 +49,7 @@ impl Regressor {
 
 impl Estimate {
     /// Estimates the mean from independent `samples`. Panics if there are too few.
-    pub(crate) fn of(samples: &[f64], controls: &[Control]) -> Estimate {
+    pub(crate) fn new(samples: &[f64], controls: &[Control]) -> Estimate {
         let regressors = orthogonal(controls);
         let count = samples.len() as f64;
         let df = count - 1.0 - regressors.len() as f64;

@@ -50,7 +50,7 @@ pub(crate) struct Experiment {
     /// The minimum number of replications.
     pub(crate) replications: u32,
     /// Control variates: metrics with known means, which reduce the variance of the others.
-    pub(crate) controls: Vec<(Figure, f64)>,
+    pub(crate) controls: Vec<(Metric, f64)>,
     /// A reference system that receives identical traffic.
     pub(crate) twin: Option<Twin>,
 }
@@ -66,14 +66,14 @@ pub(crate) struct Twin {
 
 impl Twin {
     /// A control variate: the fraction of the twin's response times above the time that `share` exceed in theory.
-    pub(crate) fn above(&self, share: f64) -> (Figure, f64) {
-        (Figure::TwinAbove(-libm::log(share) * self.response), share)
+    pub(crate) fn above(&self, share: f64) -> (Metric, f64) {
+        (Metric::TwinAbove(-libm::log(share) * self.response), share)
     }
 }
 
 /// A metric of one replication.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Figure {
+pub(crate) enum Metric {
     /// Mean response time, s.
     Response,
     /// The fraction of response times above the given number of seconds.
@@ -114,7 +114,7 @@ pub(crate) enum Figure {
 
 /// The measurements of one replication.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Run {
+pub(crate) struct Replication {
     seconds: f64,
     pub(crate) arrived: u64,
     sent: u64,
@@ -165,57 +165,57 @@ impl Tally {
     }
 }
 
-impl Run {
+impl Replication {
     /// Empty measurements, with the histograms that `metrics` need.
-    fn for_figures(figures: &[Figure]) -> Run {
-        let any = |wanted: fn(&Figure) -> bool| figures.iter().any(wanted);
-        let of_responses = |figure: &Figure| matches!(figure, Figure::ResponseAbove(_) | Figure::TwinAbove(_));
-        Run {
+    fn for_metrics(metrics: &[Metric]) -> Replication {
+        let any = |wanted: fn(&Metric) -> bool| metrics.iter().any(wanted);
+        let of_responses = |metric: &Metric| matches!(metric, Metric::ResponseAbove(_) | Metric::TwinAbove(_));
+        Replication {
             responses: Tally::new(any(of_responses)),
-            waits: Tally::new(any(|figure| matches!(figure, Figure::WaitAbove(_)))),
-            ..Run::default()
+            waits: Tally::new(any(|metric| matches!(metric, Metric::WaitAbove(_)))),
+            ..Replication::default()
         }
     }
 }
 
-impl Figure {
+impl Metric {
     /// The value of this metric in one replication.
-    pub(crate) fn of(self, run: &Run) -> f64 {
+    pub(crate) fn value(self, run: &Replication) -> f64 {
         let share = |count: u64| count as f64 / run.arrived as f64;
         let waits = &run.waits;
         match self {
-            Figure::Response => run.responses.mean(),
-            Figure::ResponseAbove(seconds) => run.responses.above(seconds),
-            Figure::Wait => waits.mean(),
-            Figure::Waited => waits.positive as f64 / waits.count as f64,
-            Figure::WaitAbove(seconds) => waits.above(seconds),
-            Figure::WaitSpread(from) => waits.square / waits.count as f64 - 2.0 * from * waits.mean() + from * from,
-            Figure::Waiting => run.waiting,
-            Figure::Present => run.busy + run.waiting,
-            Figure::Working => run.working,
-            Figure::Idle(servers) => f64::from(servers) - run.working,
-            Figure::Blocked => share(run.ended[Outcome::QueueFull as usize]),
-            Figure::Failed => share(run.ended.iter().sum::<u64>() - run.ended[Outcome::Ok as usize]),
-            Figure::Throughput => run.ended[Outcome::Ok as usize] as f64 / run.seconds,
-            Figure::Attempts => share(run.sent),
-            Figure::BottomAttempts => share(run.sent_to_last),
-            Figure::WorkSquare => run.work_square / run.responses.count as f64,
-            Figure::Twin => run.twin_responses.mean(),
-            Figure::TwinAbove(seconds) => run.twin_responses.above(seconds),
+            Metric::Response => run.responses.mean(),
+            Metric::ResponseAbove(seconds) => run.responses.above(seconds),
+            Metric::Wait => waits.mean(),
+            Metric::Waited => waits.positive as f64 / waits.count as f64,
+            Metric::WaitAbove(seconds) => waits.above(seconds),
+            Metric::WaitSpread(from) => waits.square / waits.count as f64 - 2.0 * from * waits.mean() + from * from,
+            Metric::Waiting => run.waiting,
+            Metric::Present => run.busy + run.waiting,
+            Metric::Working => run.working,
+            Metric::Idle(servers) => f64::from(servers) - run.working,
+            Metric::Blocked => share(run.ended[Outcome::QueueFull as usize]),
+            Metric::Failed => share(run.ended.iter().sum::<u64>() - run.ended[Outcome::Ok as usize]),
+            Metric::Throughput => run.ended[Outcome::Ok as usize] as f64 / run.seconds,
+            Metric::Attempts => share(run.sent),
+            Metric::BottomAttempts => share(run.sent_to_last),
+            Metric::WorkSquare => run.work_square / run.responses.count as f64,
+            Metric::Twin => run.twin_responses.mean(),
+            Metric::TwinAbove(seconds) => run.twin_responses.above(seconds),
         }
     }
 }
 
 /// Records the measurements after the warm-up.
-struct Watch {
+struct Recorder {
     last_service: ServiceId,
     begin: Time,
-    run: Run,
+    run: Replication,
     /// The queueing times of the requests in service, oldest first. Kept only if service times are needed.
     in_service: Option<VecDeque<SimDuration>>,
 }
 
-impl Observer<World> for Watch {
+impl Observer<World> for Recorder {
     fn fact(&mut self, now: Time, fact: &Fact) {
         let mut waited_before = None;
         if let Some(in_service) = &mut self.in_service {
@@ -291,7 +291,7 @@ impl Experiment {
     }
 
     /// Runs the replications with the given `numbers`, recording what `metrics` need.
-    pub(crate) fn runs(&self, numbers: Range<u32>, figures: &[Figure]) -> Result<Vec<Run>, String> {
+    pub(crate) fn runs(&self, numbers: Range<u32>, metrics: &[Metric]) -> Result<Vec<Replication>, String> {
         let text = self.text(&self.services);
         let system = load(&text)?;
         let twin = self.twin.as_ref().map(|twin| load(&self.text(&twin.services))).transpose()?;
@@ -299,25 +299,25 @@ impl Experiment {
         let seed = Seed::new(rng::hash_words(&text.bytes().map(u64::from).collect::<Vec<_>>()));
         let run = |number: u32| {
             let seed = seed.replication(number);
-            let mut run = self.run(&system, seed, figures);
+            let mut run = self.run(&system, seed, metrics);
             if let Some(twin) = &twin {
-                run.twin_responses = self.run(twin, seed, figures).responses;
+                run.twin_responses = self.run(twin, seed, metrics).responses;
             }
             run
         };
         Ok(numbers.into_par_iter().map(run).collect())
     }
 
-    fn run(&self, system: &Loaded, seed: Seed, figures: &[Figure]) -> Run {
+    fn run(&self, system: &Loaded, seed: Seed, metrics: &[Metric]) -> Replication {
         let begin =
             Time::ZERO + SimDuration::from_secs_f64(self.fill.map_or(0.0, |(_, seconds)| seconds) + self.settle);
-        let watch = Watch {
+        let recorder = Recorder {
             last_service: ServiceId(system.scenario.services.len() as u16 - 1),
             begin,
-            run: Run::for_figures(figures),
-            in_service: self.controls.iter().any(|(figure, _)| *figure == Figure::WorkSquare).then(VecDeque::new),
+            run: Replication::for_metrics(metrics),
+            in_service: self.controls.iter().any(|(metric, _)| *metric == Metric::WorkSquare).then(VecDeque::new),
         };
-        let mut sim = Sim::new(assemble(&system.scenario, &system.inputs, seed), watch);
+        let mut sim = Sim::new(assemble(&system.scenario, &system.inputs, seed), recorder);
         sim.prime(World::start);
         let mut integrals_at = |time: Time| {
             sim.run_until(time);
@@ -326,7 +326,7 @@ impl Experiment {
         let ends = [integrals_at(begin), integrals_at(begin + SimDuration::from_secs_f64(self.length))];
         let mean = |integral: fn(&Integrals) -> f64| (integral(&ends[1]) - integral(&ends[0])) / self.length;
         let (busy, working, waiting) = (mean(|all| all.busy), mean(|all| all.working), mean(|all| all.waiting));
-        Run { seconds: self.length, busy, working, waiting, ..sim.into_parts().1.run }
+        Replication { seconds: self.length, busy, working, waiting, ..sim.into_parts().1.run }
     }
 }
 

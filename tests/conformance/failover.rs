@@ -56,13 +56,13 @@ fn fail_over(timeout_ms: u64, number: u64) -> (f64, f64) {
     let node_timeout = SimDuration::from_millis(timeout_ms);
     let settings = RedisCluster { node_timeout, replica_validity_factor: 10, require_full_coverage: true };
     let mut election = settings.build();
-    let mut draws = RequestRng::new(hash_words(&[number]));
+    let mut rng = RequestRng::new(hash_words(&[number]));
     let (mut now, mut failed) = (Time::ZERO, None);
     loop {
         let copies = [Candidate { id: CopyId(0), missing_writes: 0, reaches: 1 }];
         let view =
             View { lost_since: Time::ZERO, copies: &copies, all: copies.len() + 1, masters_reached: 2, masters: 3 };
-        let verdict = election.look(now, &view, &mut draws);
+        let verdict = election.look(now, &view, &mut rng);
         if election.stops_all(now) {
             failed.get_or_insert(now);
         }
@@ -80,8 +80,8 @@ fn fail_over(timeout_ms: u64, number: u64) -> (f64, f64) {
 fn agree(recorded: &[f64], mut ours: Vec<f64>) -> Result<(), String> {
     ours.sort_unstable_by(f64::total_cmp);
     let (least, most) = (ours[0], ours[ours.len() - 1]);
-    if let Some(stranger) = recorded.iter().find(|time| !(least..=most).contains(time)) {
-        return Err(format!("{stranger} s was recorded, and ours are from {least} s to {most} s"));
+    if let Some(outlier) = recorded.iter().find(|time| !(least..=most).contains(time)) {
+        return Err(format!("{outlier} s was recorded, and ours are from {least} s to {most} s"));
     }
     let low = recorded.iter().copied().fold(f64::INFINITY, f64::min) * (1.0 - WIDENED);
     let high = recorded.iter().copied().fold(0.0, f64::max) * (1.0 + WIDENED);

@@ -99,16 +99,17 @@ impl Figures {
         let share = |count: usize| count as f64 / keys as f64;
         let moved = |after: &[BackendId]| share(before.iter().zip(after).filter(|(a, b)| a != b).count());
         let (max_over_avg, min_over_avg) = max_and_min(&before, count);
-        let of = |owners: &[BackendId], server| share(owners.iter().filter(|&&owner| owner == server).count());
+        let fraction_owned =
+            |owners: &[BackendId], server| share(owners.iter().filter(|&&owner| owner == server).count());
         let extra = before.iter().zip(&without).filter(|&(a, b)| a != b && *a != removed).count();
         Figures {
             max_over_avg,
             min_over_avg,
             moved_on_remove_one: moved(&without),
-            keys_of_removed: of(&before, removed),
+            keys_of_removed: fraction_owned(&before, removed),
             extra_moved_from_survivors: share(extra),
             moved_on_add_one: moved(&with),
-            keys_to_new: of(&with, BackendId(count)),
+            keys_to_new: fraction_owned(&with, BackendId(count)),
         }
     }
 }
@@ -149,15 +150,15 @@ pub(crate) fn consistent_hash(file: &str) -> Vec<Case> {
         |case: &Recorded| format!("{}, {} servers", case.policy, case.servers),
         |case| {
             let (table, weight) = table(&case.policy).ok_or_else(|| format!("unknown policy {:?}", case.policy))?;
-            let figures: Figures = parameters(&case.figures)?;
+            let metrics: Figures = parameters(&case.figures)?;
             let measure = |seed| Figures::measure(case.keys, case.servers, weight, table, seed);
             let ensemble: Vec<Figures> = (0..SEEDS).map(measure).collect();
             let keeps_survivors = matches!(table, Table::Ring { .. });
-            if keeps_survivors && ensemble.iter().any(|figures| figures.extra_moved_from_survivors > 0.0) {
+            if keeps_survivors && ensemble.iter().any(|metrics| metrics.extra_moved_from_survivors > 0.0) {
                 return Err("keys of servers that stayed have moved".to_owned());
             }
-            for (index, (name, recorded)) in figures.named().into_iter().enumerate() {
-                credible(recorded, ensemble.iter().map(|figures| figures.named()[index].1))
+            for (index, (name, recorded)) in metrics.named().into_iter().enumerate() {
+                credible(recorded, ensemble.iter().map(|metrics| metrics.named()[index].1))
                     .map_err(|error| format!("{name}: {error}"))?;
             }
             Ok(())
@@ -171,11 +172,11 @@ fn credible(recorded: f64, ensemble: impl ExactSizeIterator<Item = f64> + Clone)
     let count = ensemble.len() as f64;
     let mean = ensemble.clone().sum::<f64>() / count;
     let variance = ensemble.map(|value| (value - mean) * (value - mean)).sum::<f64>() / (count - 1.0);
-    let room = 4.0 * variance.sqrt() + 0.005;
-    if (recorded - mean).abs() <= room {
+    let tolerance = 4.0 * variance.sqrt() + 0.005;
+    if (recorded - mean).abs() <= tolerance {
         Ok(())
     } else {
-        Err(format!("recorded {recorded}, here {mean:.4} +- {room:.4}"))
+        Err(format!("recorded {recorded}, here {mean:.4} +- {tolerance:.4}"))
     }
 }
 

@@ -86,18 +86,18 @@ struct Rules {
 }
 
 impl Rules {
-    fn new(program: &str, origin: &Origin) -> Result<Rules, String> {
+    fn new(proxy: &str, origin: &Origin) -> Result<Rules, String> {
         let headers = &origin.headers;
         if let Some(name) = headers.keys().find(|name| !["Cache-Control", "Age"].contains(&name.as_str())) {
             return Err(format!("the runner does not read the header {name}"));
         }
         let control = headers.get("Cache-Control").map_or("", String::as_str);
-        let says = |name: &str| control.split(',').any(|one| one.trim() == name);
+        let has_directive = |name: &str| control.split(',').any(|directive| directive.trim() == name);
         let seconds = |name: &str| {
-            let mut directives = control.split(',').filter_map(|one| one.trim().split_once('='));
+            let mut directives = control.split(',').filter_map(|directive| directive.trim().split_once('='));
             directives.find(|(directive, _)| *directive == name).and_then(|(_, seconds)| seconds.parse::<u64>().ok())
         };
-        let may_keep = !["no-store", "no-cache", "private"].into_iter().any(says);
+        let may_keep = !["no-store", "no-cache", "private"].into_iter().any(has_directive);
         let lifetime = seconds("s-maxage").or(seconds("max-age")).filter(|_| may_keep);
         let text = |seconds: Option<u64>| format!("{}s", seconds.unwrap_or(0));
         let [stale, failing] = ["stale-while-revalidate", "stale-if-error"].map(seconds);
@@ -105,7 +105,7 @@ impl Rules {
         let mut set = |changes: serde_json::Value| {
             settings.as_object_mut().expect("a map").extend(changes.as_object().expect("a map").clone());
         };
-        if program == "varnish" {
+        if proxy == "varnish" {
             let age: u64 = headers.get("Age").and_then(|age| age.parse().ok()).unwrap_or(0);
             let lifetime = if may_keep { Some(lifetime.unwrap_or(VARNISH_TTL)) } else { None };
             set(json!({ "coalesce": "Collapse", "stale_while_revalidate": text(stale.or(Some(VARNISH_GRACE))) }));
@@ -117,7 +117,7 @@ impl Rules {
         let failing = failing.filter(|_| origin.with_status.is_none());
         set(json!({ "stale_while_revalidate": text(stale), "stale_if_error": text(failing) }));
         set(json!({ "background_update": stale.is_none_or(|stale| stale == 0) }));
-        match program {
+        match proxy {
             "nginx plain" => {}
             "nginx lock" => set(json!({ "coalesce": { "Lock": { "timeout": "1s" } } })),
             "nginx stale updating, no background" => {
@@ -128,7 +128,7 @@ impl Rules {
             })),
             other => return Err(format!("unknown cache {other:?}")),
         }
-        let tolerance = if program.contains("lock") { 600 } else { 120 };
+        let tolerance = if proxy.contains("lock") { 600 } else { 120 };
         let lifetime = lifetime.filter(|lifetime| *lifetime > 0);
         Ok(Rules { settings: cache(settings), lifetime, whole_seconds: true, tolerance })
     }
@@ -148,16 +148,16 @@ impl Rules {
 enum Event {
     /// The origin has responded to a request. `response` is `None` on failure.
     Fetched {
-        who: u64,
-        answer: Option<u64>,
+        request: u64,
+        response: Option<u64>,
     },
     /// A waiting request checks the cache again.
-    Looks(u64),
-    Asks(u64),
+    Rechecks(u64),
+    Arrives(u64),
 }
 
 /// The first request ID used for background refreshes.
-const ASIDE: u64 = 1_000;
+const FIRST_BACKGROUND_ID: u64 = 1_000;
 
 struct Timeline<'a> {
     input: &'a Input,
@@ -165,8 +165,8 @@ struct Timeline<'a> {
     store: Store,
     agenda: BTreeSet<(Time, Event)>,
     /// The number of the origin response that is cached.
-    kept: Option<u64>,
-    asked: u64,
+    cached: Option<u64>,
+    fetches: u64,
     failed: u64,
     /// The response to each request, and when it was sent.
     answers: BTreeMap<u64, (Option<u64>, Time)>,
@@ -176,92 +176,93 @@ struct Timeline<'a> {
 const BEGIN: Time = Time::from_nanos(50_000_000);
 
 impl Timeline<'_> {
-    fn arrival(&self, who: u64) -> Time {
-        BEGIN + SimDuration::from_millis(self.input.requests_at_ms[who as usize])
+    fn arrival(&self, request: u64) -> Time {
+        BEGIN + SimDuration::from_millis(self.input.requests_at_ms[request as usize])
     }
 
-    fn fetch(&mut self, now: Time, who: u64) {
+    fn fetch(&mut self, now: Time, request: u64) {
         let Origin { answer_takes_ms, fails_ms, .. } = &self.input.origin;
         let at = now.since(BEGIN).as_nanos() / 1_000_000;
-        self.asked += 1;
+        self.fetches += 1;
         let fails = fails_ms.iter().any(|(from, to)| (*from..*to).contains(&at));
         self.failed += u64::from(fails);
-        let answer = (!fails).then_some(self.asked);
-        self.agenda.insert((now + SimDuration::from_millis(*answer_takes_ms), Event::Fetched { who, answer }));
+        let response = (!fails).then_some(self.fetches);
+        self.agenda.insert((now + SimDuration::from_millis(*answer_takes_ms), Event::Fetched { request, response }));
     }
 
-    fn go_on(&mut self, now: Time, who: u64, found: Found) {
+    fn handle_lookup(&mut self, now: Time, request: u64, found: Found) {
         match found {
             Found::Fresh(EntryState::Answer) | Found::Stale { fetch: false } => {
-                _ = self.answers.insert(who, (self.kept, now))
+                _ = self.answers.insert(request, (self.cached, now))
             }
             Found::Stale { fetch: true } => {
-                self.answers.insert(who, (self.kept, now));
-                self.store.hand_over(1, Some(ASIDE + who));
-                self.fetch(now, ASIDE + who);
+                self.answers.insert(request, (self.cached, now));
+                self.store.hand_over(1, Some(FIRST_BACKGROUND_ID + request));
+                self.fetch(now, FIRST_BACKGROUND_ID + request);
             }
-            Found::Missing => self.fetch(now, who),
-            Found::Later(after) => _ = self.agenda.insert((now + after, Event::Looks(who))),
+            Found::Missing => self.fetch(now, request),
+            Found::Later(after) => _ = self.agenda.insert((now + after, Event::Rechecks(request))),
             Found::Coming => {}
             Found::Fresh(_) => unreachable!("failures are not remembered here"),
         }
     }
 
-    fn fetched(&mut self, now: Time, who: u64, answer: Option<u64>) {
-        let told = match (answer, self.rules.lifetime) {
+    fn fetched(&mut self, now: Time, request: u64, response: Option<u64>) {
+        let woken = match (response, self.rules.lifetime) {
             (Some(_), Some(lifetime)) => {
-                self.kept = answer;
-                self.store.fetched(now, 1, who, 1, self.rules.good_until(now, lifetime))
+                self.cached = response;
+                self.store.fetched(now, 1, request, 1, self.rules.good_until(now, lifetime))
             }
-            (Some(_), None) => self.store.release(1, who),
-            (None, _) => self.store.failed(now, 1, who, EntryState::Failure),
+            (Some(_), None) => self.store.release(1, request),
+            (None, _) => self.store.failed(now, 1, request, EntryState::Failure),
         };
-        if who < ASIDE {
-            let answer = if answer.is_none() && self.store.has_old(now, 1) { self.kept } else { answer };
-            self.answers.insert(who, (answer, now));
+        if request < FIRST_BACKGROUND_ID {
+            let response = if response.is_none() && self.store.has_old(now, 1) { self.cached } else { response };
+            self.answers.insert(request, (response, now));
         }
-        for who in told.who {
-            self.go_on(now, who, told.found);
+        for request in woken.who {
+            self.handle_lookup(now, request, woken.found);
         }
     }
 
     fn run(&mut self) {
         while let Some((now, event)) = self.agenda.pop_first() {
             match event {
-                Event::Asks(who) => {
-                    let found = self.store.ask(now, 1, who);
-                    self.go_on(now, who, found);
+                Event::Arrives(request) => {
+                    let found = self.store.ask(now, 1, request);
+                    self.handle_lookup(now, request, found);
                 }
-                Event::Looks(who) => {
-                    let found = self.store.ask_again(now, 1, who, now.since(self.arrival(who)));
-                    self.go_on(now, who, found);
+                Event::Rechecks(request) => {
+                    let found = self.store.ask_again(now, 1, request, now.since(self.arrival(request)));
+                    self.handle_lookup(now, request, found);
                 }
-                Event::Fetched { who, answer } => self.fetched(now, who, answer),
+                Event::Fetched { request, response } => self.fetched(now, request, response),
             }
         }
     }
 }
 
 /// Requests at most this many milliseconds apart count as simultaneous, so their order is ignored.
-const AT_ONCE: u64 = 10;
+const BURST_GAP_MS: u64 = 10;
 
 fn compare(input: &Input, expected: &Expected) -> Result<(), String> {
     let rules = Rules::new(&input.cache, &input.origin)?;
     let (store, tolerance) = (Store::new(&rules.settings), rules.tolerance);
     let (agenda, answers) = (BTreeSet::new(), BTreeMap::new());
-    let mut timeline = Timeline { input, rules, store, agenda, kept: None, asked: 0, failed: 0, answers };
-    timeline.agenda =
-        (0..input.requests_at_ms.len() as u64).map(|who| (timeline.arrival(who), Event::Asks(who))).collect();
+    let mut timeline = Timeline { input, rules, store, agenda, cached: None, fetches: 0, failed: 0, answers };
+    timeline.agenda = (0..input.requests_at_ms.len() as u64)
+        .map(|request| (timeline.arrival(request), Event::Arrives(request)))
+        .collect();
     timeline.run();
-    let failed = expected.origin_asked.iter().filter(|asked| asked.get(2).is_some()).count() as u64;
-    let (asked, theirs) = ((timeline.asked, timeline.failed), (expected.origin_asked.len() as u64, failed));
-    if asked != theirs {
-        return Err(format!("the origin is asked and fails {theirs:?} times, here {asked:?}"));
+    let failed = expected.origin_asked.iter().filter(|fetches| fetches.get(2).is_some()).count() as u64;
+    let (fetches, theirs) = ((timeline.fetches, timeline.failed), (expected.origin_asked.len() as u64, failed));
+    if fetches != theirs {
+        return Err(format!("the origin is asked and fails {theirs:?} times, here {fetches:?}"));
     }
     let times = &input.requests_at_ms;
     let mut from = 0;
     while from < times.len() {
-        let gap = (from + 1..times.len()).find(|at| times[*at] - times[*at - 1] > AT_ONCE);
+        let gap = (from + 1..times.len()).find(|at| times[*at] - times[*at - 1] > BURST_GAP_MS);
         let burst = from..gap.unwrap_or(times.len());
         let sorted = |mut answers: Vec<(Option<u64>, u64)>| {
             answers.sort_unstable();
@@ -269,12 +270,12 @@ fn compare(input: &Input, expected: &Expected) -> Result<(), String> {
         };
         let theirs = sorted(burst.clone().map(|at| (expected.answers[at].1, expected.answers[at].2)).collect());
         let ours = burst.clone().map(|at| {
-            let (answer, when) = timeline.answers[&(at as u64)];
-            (answer, when.since(timeline.arrival(at as u64)).as_nanos() / 1_000_000)
+            let (response, when) = timeline.answers[&(at as u64)];
+            (response, when.since(timeline.arrival(at as u64)).as_nanos() / 1_000_000)
         });
         let ours = sorted(ours.collect());
-        for ((answer, took), (their_answer, they_took)) in ours.iter().zip(&theirs) {
-            if answer != their_answer || took.abs_diff(*they_took) > tolerance {
+        for ((response, took), (their_answer, they_took)) in ours.iter().zip(&theirs) {
+            if response != their_answer || took.abs_diff(*they_took) > tolerance {
                 return Err(format!("from {} ms on, answers and latencies are {theirs:?}, here {ours:?}", times[from]));
             }
         }

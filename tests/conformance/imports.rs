@@ -77,8 +77,8 @@ fn run(place: &Path, input: &Input, kind: &str, expected: &Value) -> Result<(), 
 
 /// Checks that the imported scenario is valid and generates requests.
 fn runs(text: &str, place: &Path) -> Result<(), String> {
-    let source = Source::new("imported.ron", text).set("duration=30s").map_err(|wrong| wrong.message)?;
-    let loaded = scenarios::parse(&source, place).map_err(|wrong| wrong.render(false))?;
+    let source = Source::new("imported.ron", text).set("duration=30s").map_err(|error| error.message)?;
+    let loaded = scenarios::parse(&source, place).map_err(|error| error.render(false))?;
     let results = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
     if results.requests == 0 { Err("nobody asks for anything".to_owned()) } else { Ok(()) }
 }
@@ -95,9 +95,9 @@ fn kubernetes(system: &System) -> Value {
         }
     }
     let by = |name: &'static str| system.routes.iter().filter(move |route| route.by == name);
-    let way_in =
+    let ingress =
         |route: &Route| json!({ "host": route.hosts.first(), "path": route.path, "service": route.split[0].host });
-    found["ingress"] = by("Ingress").map(way_in).collect();
+    found["ingress"] = by("Ingress").map(ingress).collect();
     found["routes"] = by("VirtualService").map(|route| json!(route)).collect();
     found["subsets"] =
         system.services.iter().flat_map(|service| &service.subsets).map(|subset| json!(subset)).collect();
@@ -205,11 +205,11 @@ fn warnings(wanted: &Value, system: &System, text: &str) -> Result<(), String> {
     for warning in wanted.as_array().into_iter().flatten() {
         let (code, object) = (warning["code"].as_str().unwrap_or_default(), warning["object"].as_str().unwrap_or("*"));
         let meaning = MEANINGS.iter().find(|(known, _)| *known == code).map_or("", |(_, meaning)| meaning);
-        let says = |note: &&import::Note| {
+        let matches_warning = |note: &&import::Note| {
             let is_about = object == "*" || note.about == object || note.text.contains(object);
             is_about && note.text.contains(meaning)
         };
-        match system.notes.iter().find(says) {
+        match system.notes.iter().find(matches_warning) {
             None => return Err(format!("nothing is said of {code} at {object}")),
             Some(note) if !comments.contains(&words(&note.text)) => {
                 return Err(format!("no comment says: {}", note.text));
@@ -222,7 +222,7 @@ fn warnings(wanted: &Value, system: &System, text: &str) -> Result<(), String> {
 
 /// Checks that everything in `wanted` was found. Additional fields in `found` are ignored.
 fn same(path: &str, wanted: &Value, found: &Value) -> Result<(), String> {
-    let wrong = || Err(format!("{path}: expected {wanted}, found {found}"));
+    let error = || Err(format!("{path}: expected {wanted}, found {found}"));
     match (wanted, found) {
         (Value::Null, _) if is_empty(found) => Ok(()),
         (Value::Object(fields), _) if fields.is_empty() || found.is_object() => {
@@ -245,7 +245,7 @@ fn same(path: &str, wanted: &Value, found: &Value) -> Result<(), String> {
             })
         }
         _ if text(wanted).is_some() && text(wanted) == text(found) => Ok(()),
-        _ => wrong(),
+        _ => error(),
     }
 }
 

@@ -123,12 +123,12 @@ pub(crate) fn expect(expected: &Value, key: &str, found: impl Into<Value>) -> Re
 }
 
 /// Compares JSON values, treating 1 and 1.0 as equal.
-fn same(one: &Value, other: &Value) -> bool {
-    match (one, other) {
-        (Value::Array(one), Value::Array(other)) => {
-            one.len() == other.len() && one.iter().zip(other).all(|(one, other)| same(one, other))
+fn same(left: &Value, right: &Value) -> bool {
+    match (left, right) {
+        (Value::Array(left), Value::Array(right)) => {
+            left.len() == right.len() && left.iter().zip(right).all(|(left, right)| same(left, right))
         }
-        _ => one == other || one.as_f64().zip(other.as_f64()).is_some_and(|(one, other)| one == other),
+        _ => left == right || left.as_f64().zip(right.as_f64()).is_some_and(|(left, right)| left == right),
     }
 }
 

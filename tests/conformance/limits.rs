@@ -9,7 +9,7 @@ use sim_core::{Rate, Ratio, RequestRng, SimDuration, Time};
 
 use crate::case::Case;
 use crate::check::{Check, Expected};
-use crate::experiment::{Experiment, Figure};
+use crate::experiment::{Experiment, Metric};
 use crate::json::numbered;
 use crate::plan::Part;
 use crate::settings::Settings;
@@ -171,11 +171,11 @@ fn estimate(text: &str) -> Result<Box<dyn Estimate>, String> {
 pub(crate) fn concurrency(file: &str) -> Vec<Case> {
     numbered(file, "timeline", |case: &ConcurrencyCase| {
         let mut estimate = estimate(&case.limit)?;
-        let mut draws = RequestRng::new(1);
+        let mut rng = RequestRng::new(1);
         for (index, &[micros, in_flight, dropped, expected]) in case.samples.iter().enumerate() {
             let sample = Sample { latency: SimDuration::from_micros(micros.into()), in_flight, dropped: dropped == 1 };
-            estimate.ended(Time::ZERO, sample, &mut draws);
-            let limit = estimate.limit(Time::ZERO, &mut draws);
+            estimate.ended(Time::ZERO, sample, &mut rng);
+            let limit = estimate.limit(Time::ZERO, &mut rng);
             if limit != expected {
                 return Err(format!("after sample {index} the limit is {limit}, not {expected}"));
             }
@@ -194,7 +194,7 @@ struct LeakyCase {
 }
 
 /// The tolerance for a recorded delay, in milliseconds.
-const HELD_OFF: f64 = 2.5;
+const DELAY_TOLERANCE_MS: f64 = 2.5;
 
 /// Parses the arguments of nginx's `limit_req`, such as `rate=10r/s burst=5 nodelay`.
 fn limit_req(text: &str) -> Result<LeakyBucket, String> {
@@ -228,7 +228,7 @@ pub(crate) fn leaky(file: &str) -> Vec<Case> {
             let agrees = |mut bucket: Box<dyn Limit>, off: f64| {
                 let wait = bucket.ask(at((now + off).max(0.0))).map(|wait| wait.as_secs_f64() * 1e3);
                 let is_same = match (wait, expected) {
-                    (Some(wait), Some(held)) => (wait - held).abs() <= HELD_OFF,
+                    (Some(wait), Some(held)) => (wait - held).abs() <= DELAY_TOLERANCE_MS,
                     (wait, expected) => wait.is_some() == expected.is_some(),
                 };
                 is_same.then_some(bucket)
@@ -260,7 +260,7 @@ fn limited(by: &str, rate: f64, length: f64) -> Experiment {
 fn refused(row: &Row) -> Result<Vec<Check>, String> {
     row.skip(&["admitted_per_token_interval", "admitted_per_window"]);
     let refused = row.number("P_reject")?;
-    let check = Check::new("P_reject", Figure::Failed, refused, 0.02 * refused.max(0.01));
+    let check = Check::new("P_reject", Metric::Failed, refused, 0.02 * refused.max(0.01));
     // Rejections come in bursts while a window is full.
     let is_rare = refused < 1e-4;
     Ok(vec![if is_rare { Check { expected: Expected::Rare(refused, 10.0), ..check } } else { check }])

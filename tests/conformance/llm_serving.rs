@@ -5,7 +5,7 @@ mod random_router;
 
 use models::balance::{BackendId, BuildContext, CacheAware, Choice, Part, Pool, RoundRobin, Router, Settings};
 use models::component::model_server::{
-    Engine, Gpu, Hardware, Limits, ModelConfig, News, Policy, Request, Scheduler, Sequence, Speed, StepTime,
+    Engine, EngineEvent, Gpu, Hardware, Limits, ModelConfig, Policy, Request, Scheduler, Sequence, Speed, StepTime,
 };
 use models::place::{Place, RegionId};
 use serde::Deserialize;
@@ -136,8 +136,8 @@ fn steps(input: &Serving, expected: &Value) -> Result<(), String> {
     let mut scheduler = Scheduler::new(input.config.limits()?);
     let steps = expected["steps"].as_array().ok_or("no steps")?;
     for (number, step) in steps.iter().enumerate() {
-        for (index, asked) in input.requests.iter().enumerate().filter(|(_, asked)| asked.at_step == number) {
-            scheduler.add(asked.request(index, &input.config));
+        for (index, request) in input.requests.iter().enumerate().filter(|(_, request)| request.at_step == number) {
+            scheduler.add(request.request(index, &input.config));
         }
         let ids = |scheduler: &Scheduler| -> Vec<u64> {
             scheduler.running().iter().map(|sequence| sequence.request.id).collect()
@@ -180,7 +180,7 @@ fn sorted(mut ids: Vec<u64>) -> Vec<u64> {
 }
 
 /// Runs an engine on requests with the given arrival times, and passes each event and its time to `emit`.
-fn serve(engine: &mut Engine, requests: &[(Time, Request)], mut tell: impl FnMut(Time, News)) {
+fn serve(engine: &mut Engine, requests: &[(Time, Request)], mut emit: impl FnMut(Time, EngineEvent)) {
     let mut coming = requests.iter().peekable();
     loop {
         let next = engine.next();
@@ -189,7 +189,7 @@ fn serve(engine: &mut Engine, requests: &[(Time, Request)], mut tell: impl FnMut
             continue;
         }
         let Some(now) = next else { return };
-        engine.pass(now, Speed::USUAL, |news| tell(now, news));
+        engine.pass(now, Speed::USUAL, |event| emit(now, event));
     }
 }
 
@@ -203,21 +203,22 @@ fn latency(input: &Serving, expected: &Value) -> Result<(), String> {
     };
     let model = ModelConfig::of("meta-llama/Llama-2-7b-hf").ok_or("no such model")?;
     let mut engine = Engine::new(input.config.limits()?, Hardware::new(Gpu::H100, 1, model, Some(time)));
-    let at = |asked: &Asked| Time::ZERO + SimDuration::from_micros(asked.at_us);
+    let at = |request: &Asked| Time::ZERO + SimDuration::from_micros(request.at_us);
     let requests = input.requests.iter().enumerate();
-    let requests: Vec<_> = requests.map(|(index, asked)| (at(asked), asked.request(index, &input.config))).collect();
+    let requests: Vec<_> =
+        requests.map(|(index, request)| (at(request), request.request(index, &input.config))).collect();
     let (mut first, mut last) = (vec![0; requests.len()], vec![0; requests.len()]);
     let (mut found, mut preempted, mut end) = (0, 0, 0);
     let micros = |span: SimDuration| span.as_nanos() / 1_000;
-    serve(&mut engine, &requests, |now, news| match news {
-        News::First(id, after) => first[id as usize] = micros(after),
-        News::Last(id, _) => {
+    serve(&mut engine, &requests, |now, event| match event {
+        EngineEvent::First(id, after) => first[id as usize] = micros(after),
+        EngineEvent::Last(id, _) => {
             last[id as usize] = micros(now.since(requests[id as usize].0));
             end = micros(now.since(Time::ZERO));
         }
-        News::Found(tokens) => found += tokens,
-        News::Preempted(requests) => preempted += requests,
-        News::Computed(_) => {}
+        EngineEvent::Found(tokens) => found += tokens,
+        EngineEvent::Preempted(requests) => preempted += requests,
+        EngineEvent::Computed(_) => {}
     });
     expect(expected, "first_token_us", first)?;
     expect(expected, "last_token_us", last)?;
@@ -305,9 +306,9 @@ fn golden(input: &Golden, expected: &Value) -> Result<(), String> {
         begin = end;
     }
     let (mut first, mut whole, mut each, mut ended) = (0.0, 0.0, 0.0, 0);
-    serve(&mut engine, &requests, |now, news| match news {
-        News::First(_, after) => first += after.as_millis_f64(),
-        News::Last(id, time) => {
+    serve(&mut engine, &requests, |now, event| match event {
+        EngineEvent::First(_, after) => first += after.as_millis_f64(),
+        EngineEvent::Last(id, time) => {
             whole += now.since(requests[id as usize].0).as_millis_f64();
             each += time.map_or(0.0, SimDuration::as_millis_f64);
             ended += 1;
@@ -320,9 +321,9 @@ fn golden(input: &Golden, expected: &Value) -> Result<(), String> {
     for (name, sum) in [("ttft_mean_ms", first), ("e2e_mean_ms", whole), ("itl_mean_ms", each)] {
         let found = sum / requests.len() as f64;
         let backends = expected.as_object().ok_or("no backends")?.values();
-        let said: Vec<f64> = backends.filter_map(|backend| backend[name].as_f64()).collect();
-        if !said.iter().any(|said| (0.1..=10.0).contains(&(found / said))) {
-            return Err(format!("{name}: {found:.1} is far from {said:?}"));
+        let reference: Vec<f64> = backends.filter_map(|backend| backend[name].as_f64()).collect();
+        if !reference.iter().any(|reference| (0.1..=10.0).contains(&(found / reference))) {
+            return Err(format!("{name}: {found:.1} is far from {reference:?}"));
         }
     }
     Ok(())
@@ -358,15 +359,15 @@ struct Workers {
 
 /// Checks that each recorded choice is among the router's best, and continues from the recorded choice.
 fn router(input: &Routing, expected: &Workers) -> Result<(), String> {
-    let usual = CacheAware::default();
+    let defaults = CacheAware::default();
     let mut router = Router::new(CacheAware {
-        cache_threshold: input.options.cache_threshold.map_or(usual.cache_threshold, Ratio::new),
-        balance_abs_threshold: input.options.balance_abs_threshold.unwrap_or(usual.balance_abs_threshold),
-        balance_rel_threshold: input.options.balance_rel_threshold.unwrap_or(usual.balance_rel_threshold),
-        ..usual
+        cache_threshold: input.options.cache_threshold.map_or(defaults.cache_threshold, Ratio::new),
+        balance_abs_threshold: input.options.balance_abs_threshold.unwrap_or(defaults.balance_abs_threshold),
+        balance_rel_threshold: input.options.balance_rel_threshold.unwrap_or(defaults.balance_rel_threshold),
+        ..defaults
     });
-    let mut in_turn = Pool::new(RoundRobin::default().build(&BuildContext::default()), None);
-    (0..input.workers).for_each(|worker| _ = in_turn.add(1, Place::default(), u64::from(worker)));
+    let mut round_robin = Pool::new(RoundRobin::default().build(&BuildContext::default()), None);
+    (0..input.workers).for_each(|worker| _ = round_robin.add(1, Place::default(), u64::from(worker)));
     let mut busy: Vec<(u64, u32)> = Vec::new();
     for (index, (request, &worker)) in input.requests.iter().zip(&expected.worker_of_each).enumerate() {
         busy.retain(|(until, _)| *until > request.at_ms);
@@ -377,7 +378,8 @@ fn router(input: &Routing, expected: &Workers) -> Result<(), String> {
         let best = match input.policy.as_str() {
             "cache_aware" => router.best(&text, length, &servers),
             "round_robin" => {
-                let picked = in_turn.pick(Time::ZERO, &mut Choice::new(0, RegionId(0), &[], &mut RequestRng::new(0)));
+                let picked =
+                    round_robin.pick(Time::ZERO, &mut Choice::new(0, RegionId(0), &[], &mut RequestRng::new(0)));
                 picked.map(|picked| picked.backend).into_iter().collect()
             }
             other => return Err(format!("no such policy: {other}")),

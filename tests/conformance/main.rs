@@ -10,6 +10,7 @@
 //!
 //! With the argument `reality-table`, it prints the results table of docs/validation.md instead.
 
+mod ab_testing;
 mod alertmanager;
 mod anomaly;
 mod balance;
@@ -17,18 +18,16 @@ mod burn_rate;
 mod caches;
 mod case;
 mod check;
-mod collapse;
 mod constants;
-mod copies;
+mod database_replication;
 mod durability;
 mod elections;
 mod envoy;
 mod estimate;
 mod experiment;
-mod experiments;
 mod exposition;
 mod failover;
-mod forks;
+mod fork_join;
 mod hashing;
 mod hpa;
 mod http_cache;
@@ -38,8 +37,9 @@ mod json;
 mod limits;
 mod llm_serving;
 mod messages;
+mod metastable_failure;
 mod node_scaling;
-mod occ;
+mod optimistic_concurrency;
 mod pipelines;
 mod plan;
 mod pods;
@@ -100,8 +100,8 @@ fn family(name: &str) -> Option<Family> {
         "routing-exact" => Plans(|file| plan::rows(file, &["servers", "rho"], routing::exact)),
         "jsq-p2c-exact-small" => Plans(|file| plan::rows(file, &["servers", "rho", "policy"], routing::small)),
         "lb-policies" => Plans(|file| plan::rows(file, &["servers", "rho", "policy"], routing::policies)),
-        "scatter-gather" => Plans(|file| plan::rows(file, &["n"], forks::scatter)),
-        "fork-join-queues" => Plans(|file| plan::rows(file, &["n", "rho"], forks::join)),
+        "scatter-gather" => Plans(|file| plan::rows(file, &["n"], fork_join::scatter)),
+        "fork-join-queues" => Plans(|file| plan::rows(file, &["n", "rho"], fork_join::join)),
         "retry-amplification" => {
             Plans(|file| plan::rows(file, &["p_fail_per_attempt", "max_attempts"], retries::amplification))
         }
@@ -120,8 +120,8 @@ fn family(name: &str) -> Option<Family> {
             Plans(|file| plan::rows(file, &["limiter", "limit", "offered/limit"], limits::window))
         }
         "retry-strategies-brooker" => Cases(retries::strategies),
-        "backoff-occ-aws" => Cases(occ::backoff),
-        "collapse-brooker" => Cases(collapse::collapse),
+        "backoff-occ-aws" => Cases(optimistic_concurrency::backoff),
+        "collapse-brooker" => Cases(metastable_failure::collapse),
         "hpa-replica-calc" => Cases(hpa::replica_calc),
         "hpa-controller" => Cases(hpa::controller),
         "hpa-behavior" => Cases(hpa::behavior),
@@ -159,7 +159,7 @@ fn family(name: &str) -> Option<Family> {
         "redis-keyslots" => Cases(sharding::redis_keyslots),
         "sharding" => Cases(sharding::sharding),
         "durability" => Cases(durability::durability),
-        "experiments" => Cases(experiments::experiments),
+        "experiments" => Cases(ab_testing::experiments),
         "replication" => Cases(replication::replication),
         "redis-failover" => Cases(failover::redis_failover),
         "alertmanager" => Cases(alertmanager::alertmanager),
@@ -244,7 +244,7 @@ fn main() -> ExitCode {
             cases.extend(Case::unreadable("it has no cases"));
         }
     }
-    for (name, case) in planned_by.into_iter().zip(plan::carry_out(&plans)) {
+    for (name, case) in planned_by.into_iter().zip(plan::execute(&plans)) {
         cases.entry(name).or_default().push(case);
     }
     let (mut passed, mut failed, mut skipped) = (0, 0, 0);

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use models::component::Queue;
-use models::component::queue::{Act, Broker, Overflow, QueueType, Why};
+use models::component::queue::{Act, Broker, DeadLetterReason, Overflow, QueueType};
 use models::component::stream::assign::{Assignor, Member, Partition, assign};
 use models::component::stream::group::{Group, Rules};
 use models::component::stream::log::{Commit, Log};
@@ -30,7 +30,7 @@ pub(crate) fn queues(file: &str) -> Vec<Case> {
         "assignor/roundrobin" => assignor(Assignor::RoundRobin, input, expected),
         "assignor/sticky" => assignor(Assignor::Sticky, input, expected),
         "assignor/cooperative-sticky" => assignor(Assignor::CooperativeSticky, input, expected),
-        "rabbitmq" => Play::new(parameters(input)?)?.run(&read(expected)?),
+        "rabbitmq" => Replay::new(parameters(input)?)?.run(&read(expected)?),
         "visibility-timeout" => visibility(&parameters(input)?, expected),
         "lag" => lag(&parameters(input)?, &read(expected)?),
         "at-least-once" => at_least_once(&parameters_except(input, &["model"])?, expected),
@@ -84,11 +84,17 @@ fn assignor(assignor: Assignor, input: &Value, expected: &Value) -> Result<(), S
         owned.retain(|member, _| subscriptions.contains_key(member));
         loop {
             let assignment = rebalance(assignor, topics, subscriptions, &owned);
-            let lost = owned.iter().flat_map(|(member, partitions)| partitions.iter().map(move |one| (member, one)));
-            let revoked: BTreeSet<String> =
-                lost.filter(|(member, one)| !has(&assignment, member, one)).map(|(_, one)| one.clone()).collect();
-            let moved_from_a_live_owner =
-                revoked.iter().filter(|one| assignment.keys().any(|member| has(&assignment, member, one))).count();
+            let lost = owned
+                .iter()
+                .flat_map(|(member, partitions)| partitions.iter().map(move |partition| (member, partition)));
+            let revoked: BTreeSet<String> = lost
+                .filter(|(member, partition)| !has(&assignment, member, partition))
+                .map(|(_, partition)| partition.clone())
+                .collect();
+            let moved_from_a_live_owner = revoked
+                .iter()
+                .filter(|partition| assignment.keys().any(|member| has(&assignment, member, partition)))
+                .count();
             let again = assignor == Assignor::CooperativeSticky && !revoked.is_empty();
             owned.clone_from(&assignment);
             found.push(Rebalance { round, assignment, moved_from_a_live_owner, revoked });
@@ -102,8 +108,8 @@ fn assignor(assignor: Assignor, input: &Value, expected: &Value) -> Result<(), S
     for (found, expected) in found.iter().zip(&expected) {
         let about = |what: &str| format!("round {}, {what}", expected.round);
         same("round", &found.round, &expected.round)?;
-        let counts = |one: &Rebalance| -> Vec<_> {
-            one.assignment.iter().map(|(member, partitions)| (member.clone(), partitions.len())).collect()
+        let counts = |rebalance: &Rebalance| -> Vec<_> {
+            rebalance.assignment.iter().map(|(member, partitions)| (member.clone(), partitions.len())).collect()
         };
         same(&about("partitions each"), &counts(found), &counts(expected))?;
         same(&about("moved"), &found.moved_from_a_live_owner, &expected.moved_from_a_live_owner)?;
@@ -132,7 +138,11 @@ fn rebalance(
     let slots = (subscriptions.len() as u32 * 4 / 3 + 1).next_power_of_two().max(16);
     let member = |(id, reads): (&String, &BTreeSet<String>)| Member {
         topics: (0..).zip(&names).filter(|(_, name)| reads.contains(**name)).map(|(topic, _)| topic).collect(),
-        owns: all.iter().filter(|one| owned.get(id).is_some_and(|owned| owned.contains(&name(one)))).copied().collect(),
+        owns: all
+            .iter()
+            .filter(|partition| owned.get(id).is_some_and(|owned| owned.contains(&name(partition))))
+            .copied()
+            .collect(),
         turn: bucket(id, slots),
     };
     let members: Vec<Member> = subscriptions.iter().map(member).collect();
@@ -223,13 +233,13 @@ fn queue(settings: &BTreeMap<String, Value>) -> Result<Queue, String> {
     Ok(queue)
 }
 
-struct Play {
+struct Replay {
     setting: Setting,
     broker: Broker,
     /// The messages that each consumer has prefetched but not started.
-    hands: Vec<VecDeque<(u32, u32, u32)>>,
+    prefetched: Vec<VecDeque<(u32, u32, u32)>>,
     /// The message that each consumer is processing, and when it finishes.
-    works: Vec<Option<(u32, i64)>>,
+    in_progress: Vec<Option<(u32, i64)>>,
     begun: Vec<usize>,
     deliveries: Vec<(u32, usize, i64, u8, String)>,
     dead_letters: Vec<(u32, String, i64)>,
@@ -237,14 +247,14 @@ struct Play {
     published: Vec<u32>,
 }
 
-impl Play {
-    fn new(setting: Setting) -> Result<Play, String> {
+impl Replay {
+    fn new(setting: Setting) -> Result<Replay, String> {
         let count = setting.consumers.len();
-        Ok(Play {
+        Ok(Replay {
             broker: Broker::new(&queue(&setting.queue)?),
             setting,
-            hands: vec![VecDeque::new(); count],
-            works: vec![None; count],
+            prefetched: vec![VecDeque::new(); count],
+            in_progress: vec![None; count],
             begun: vec![0; count],
             deliveries: Vec::new(),
             dead_letters: Vec::new(),
@@ -255,7 +265,7 @@ impl Play {
 
     /// The next completion time, and the consumer that finishes then.
     fn next_end(&self) -> Option<(i64, usize)> {
-        self.works.iter().enumerate().filter_map(|(id, work)| work.map(|(_, until)| (until, id))).min()
+        self.in_progress.iter().enumerate().filter_map(|(id, work)| work.map(|(_, until)| (until, id))).min()
     }
 
     fn run(mut self, recorded: &Recorded) -> Result<(), String> {
@@ -309,13 +319,13 @@ impl Play {
 
     /// A consumer has come to the end of its work on a message.
     fn end(&mut self, now: i64, id: usize) {
-        let (tag, _) = self.works[id].take().expect("it was at work");
+        let (tag, _) = self.in_progress[id].take().expect("it was at work");
         match self.deliveries.iter().rfind(|delivery| delivery.1 == id).expect("it has begun something").4.as_str() {
             "requeue" => self.broker.fail(at(now), tag, false),
             "reject" => self.broker.reject(at(now), tag),
             "die" => {
                 self.broker.leave(id as u32);
-                let held = std::mem::take(&mut self.hands[id]);
+                let held = std::mem::take(&mut self.prefetched[id]);
                 for tag in std::iter::once(tag).chain(held.into_iter().map(|(tag, ..)| tag)) {
                     self.broker.fail(at(now), tag, true);
                 }
@@ -331,25 +341,25 @@ impl Play {
         while let Some(act) = self.broker.next_act() {
             match act {
                 Act::Deliver { tag, message, consumer, deliveries } => {
-                    self.hands[consumer as usize].push_back((tag, message, deliveries));
+                    self.prefetched[consumer as usize].push_back((tag, message, deliveries));
                 }
                 Act::GiveUp { message, why } => {
                     let why = match why {
-                        Why::Rejected => "rejected",
-                        Why::Expired => "expired",
-                        Why::Overflow => "maxlen",
-                        Why::Deliveries => "delivery_limit",
+                        DeadLetterReason::Rejected => "rejected",
+                        DeadLetterReason::Expired => "expired",
+                        DeadLetterReason::Overflow => "maxlen",
+                        DeadLetterReason::Deliveries => "delivery_limit",
                     };
                     self.dead_letters.push((self.published[message as usize], why.to_owned(), now));
                 }
             }
         }
         for (id, consumer) in self.setting.consumers.iter().enumerate() {
-            if self.works[id].is_some() {
+            if self.in_progress[id].is_some() {
                 continue;
             }
-            let Some((tag, message, deliveries)) = self.hands[id].pop_front() else { continue };
-            self.works[id] = Some((tag, now + consumer.work_ms + OVERHEAD));
+            let Some((tag, message, deliveries)) = self.prefetched[id].pop_front() else { continue };
+            self.in_progress[id] = Some((tag, now + consumer.work_ms + OVERHEAD));
             self.begun[id] += 1;
             let does = consumer.does.get(&self.begun[id].to_string()).or(consumer.always.as_ref());
             let does = does.map_or("ack", String::as_str).to_owned();
@@ -358,7 +368,7 @@ impl Play {
     }
 
     fn compare(self, recorded: &Recorded) -> Result<(), String> {
-        let Play { mut deliveries, mut dead_letters, .. } = self;
+        let Replay { mut deliveries, mut dead_letters, .. } = self;
         let near = |what: &str, found: i64, expected: i64| {
             let is_near = (found - expected).abs() <= TOLERANCE;
             if is_near { Ok(()) } else { Err(format!("{what} at {found} ms instead of {expected} ms")) }
@@ -377,10 +387,10 @@ impl Play {
         let mut expected = recorded.deliveries.clone();
         deliveries.sort_by_key(|delivery| delivery.1);
         expected.sort_by_key(|delivery| delivery.1);
-        let who = |deliveries: &[(u32, usize, i64, u8, String)]| -> Vec<_> {
+        let without_times = |deliveries: &[(u32, usize, i64, u8, String)]| -> Vec<_> {
             deliveries.iter().map(|(message, id, _, again, does)| (*id, *message, *again, does.clone())).collect()
         };
-        same("deliveries", &who(&deliveries), &who(&expected))?;
+        same("deliveries", &without_times(&deliveries), &without_times(&expected))?;
         for (found, expected) in deliveries.iter().zip(&expected) {
             near(&format!("message {}", found.0), found.2, expected.2)?;
         }

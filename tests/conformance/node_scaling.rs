@@ -205,9 +205,9 @@ fn unneeded_since(input: &Value, expected: &Value) -> Result<(), String> {
     names.dedup();
     let id = |name: &String| NodeId(names.iter().position(|known| *known == name).expect("all names are known") as u32);
     let mut unneeded = Unneeded::default();
-    for look in [&case.first, &case.second] {
-        let now = Time::ZERO + SimDuration::from_secs_f64(look.t);
-        unneeded.update(now, look.nodes.iter().map(|name| (id(name), false)));
+    for scan in [&case.first, &case.second] {
+        let now = Time::ZERO + SimDuration::from_secs_f64(scan.t);
+        unneeded.update(now, scan.nodes.iter().map(|name| (id(name), false)));
     }
     let since = |name: &&String| {
         let since = unneeded.since(id(name))?;

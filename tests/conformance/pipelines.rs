@@ -113,18 +113,18 @@ fn concurrency(input: &Value, expected: &Value) -> Result<(), String> {
     while let Some((before, over)) = over(&runs, busy) {
         busy = end(&mut runs, &mut group, before, over, "completed");
     }
-    let told = runs.iter().map(|(start, end)| match end {
+    let actual = runs.iter().map(|(start, end)| match end {
         Some((end, result)) => json!({ "start": start, "end": end, "result": result }),
         None => json!({ "start": start }),
     });
-    let told: Vec<Value> = told.collect();
+    let actual: Vec<Value> = actual.collect();
     let wanted = expected["runs"].as_array().ok_or("no runs are expected")?;
-    if wanted.len() != told.len() {
-        return Err(format!("{} runs instead of {}", told.len(), wanted.len()));
+    if wanted.len() != actual.len() {
+        return Err(format!("{} runs instead of {}", actual.len(), wanted.len()));
     }
-    for (number, (wanted, told)) in wanted.iter().zip(&told).enumerate() {
+    for (number, (wanted, actual)) in wanted.iter().zip(&actual).enumerate() {
         for key in ["start", "end", "result"] {
-            expect(wanted, key, told[key].clone()).map_err(|error| format!("run {number}: {error}"))?;
+            expect(wanted, key, actual[key].clone()).map_err(|error| format!("run {number}: {error}"))?;
         }
     }
     Ok(())

@@ -51,45 +51,45 @@ pub(crate) fn rows(file: &str, name: &[&str], plan: fn(&Row) -> Result<Vec<Part>
 }
 
 /// An experiment with all its checks, and the index of the plan that each check belongs to.
-struct Asked<'a> {
+struct SharedExperiment<'a> {
     experiment: &'a Experiment,
     checks: Vec<Check>,
     plans: Vec<usize>,
 }
 
 /// Runs everything that is planned.
-pub(crate) fn carry_out(plans: &[Plan]) -> Vec<Case> {
-    let mut experiments: BTreeMap<String, Asked<'_>> = BTreeMap::new();
+pub(crate) fn execute(plans: &[Plan]) -> Vec<Case> {
+    let mut experiments: BTreeMap<String, SharedExperiment<'_>> = BTreeMap::new();
     for (index, plan) in plans.iter().enumerate().filter(|(_, plan)| is_in_sample(&plan.name)) {
         for (experiment, checks) in plan.parts.iter().flatten() {
             let key = format!("{experiment:?}");
-            let asked = || Asked { experiment, checks: Vec::new(), plans: Vec::new() };
-            let asked = experiments.entry(key).or_insert_with(asked);
-            asked.checks.extend(checks.iter().cloned());
-            asked.plans.extend(checks.iter().map(|_| index));
+            let shared = || SharedExperiment { experiment, checks: Vec::new(), plans: Vec::new() };
+            let shared = experiments.entry(key).or_insert_with(shared);
+            shared.checks.extend(checks.iter().cloned());
+            shared.plans.extend(checks.iter().map(|_| index));
         }
     }
-    let experiments: Vec<Asked<'_>> = experiments.into_values().collect();
-    let answers: Vec<_> = experiments.par_iter().map(|asked| examine(asked.experiment, &asked.checks)).collect();
-    let mut complaints: Vec<Vec<String>> =
+    let experiments: Vec<SharedExperiment<'_>> = experiments.into_values().collect();
+    let results: Vec<_> = experiments.par_iter().map(|shared| examine(shared.experiment, &shared.checks)).collect();
+    let mut errors: Vec<Vec<String>> =
         plans.iter().map(|plan| plan.parts.clone().err().into_iter().collect()).collect();
-    for (asked, answer) in experiments.iter().zip(answers) {
-        match answer {
-            Err(error) => asked.plans.iter().for_each(|&plan| complaints[plan].push(error.clone())),
+    for (shared, result) in experiments.iter().zip(results) {
+        match result {
+            Err(error) => shared.plans.iter().for_each(|&plan| errors[plan].push(error.clone())),
             Ok(verdicts) => {
-                for (&plan, verdict) in asked.plans.iter().zip(verdicts) {
-                    complaints[plan].extend(verdict.err());
+                for (&plan, verdict) in shared.plans.iter().zip(verdicts) {
+                    errors[plan].extend(verdict.err());
                 }
             }
         }
     }
-    let case = |(plan, mut complaints): (&Plan, Vec<String>)| {
-        complaints.dedup();
+    let case = |(plan, mut errors): (&Plan, Vec<String>)| {
+        errors.dedup();
         // A case that cannot be set up fails even if it is not in the sample.
-        match complaints.is_empty() {
+        match errors.is_empty() {
             true => Case::sampled(&plan.name, || Ok(())),
-            false => Case::new(&plan.name, || Err(complaints.join("; "))),
+            false => Case::new(&plan.name, || Err(errors.join("; "))),
         }
     };
-    plans.iter().zip(complaints).map(case).collect()
+    plans.iter().zip(errors).map(case).collect()
 }

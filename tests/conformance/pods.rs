@@ -228,13 +228,13 @@ pub(crate) fn pod_delete_rank(file: &str) -> Vec<Case> {
         if kind != "pods.delete_order" {
             return Err(format!("nobody knows the kind {kind}"));
         }
-        let usual = DeleteRank::default();
+        let defaults = DeleteRank::default();
         let rank = DeleteRank {
-            deletion_cost: gate(input, "podDeletionCost").unwrap_or(usual.deletion_cost),
-            logarithmic: gate(input, "logarithmicScaleDown").unwrap_or(usual.logarithmic),
+            deletion_cost: gate(input, "podDeletionCost").unwrap_or(defaults.deletion_cost),
+            logarithmic: gate(input, "logarithmicScaleDown").unwrap_or(defaults.logarithmic),
         };
-        let [one, other] = [deletable(&input["a"])?, deletable(&input["b"])?];
-        let first = match rank.compare(NOW, &one, &other) {
+        let [left, right] = [deletable(&input["a"])?, deletable(&input["b"])?];
+        let first = match rank.compare(NOW, &left, &right) {
             Ordering::Less => "a",
             Ordering::Greater => "b",
             Ordering::Equal => "equal",

@@ -66,7 +66,7 @@ struct Expected {
 /// The simulated time of a recording's time zero, in ms. Some events have negative times.
 const START: i64 = 100_000;
 /// The delay before a client's next operation, in ms. It stands for network latency and late thread wake-ups.
-const LATE: i64 = 2;
+const CLIENT_DELAY_MS: i64 = 2;
 
 /// The tolerances for recorded times, in ms.
 struct Tolerance {
@@ -93,7 +93,7 @@ pub(crate) fn pools(file: &str) -> Vec<Case> {
 }
 
 /// Tries every phase of the periodic maintenance, in steps of `step` ms. Succeeds if any reproduces the recording.
-fn any_round(period: i64, step: i64, run: impl Fn(i64) -> Result<(), String>) -> Result<(), String> {
+fn any_phase(period: i64, step: i64, run: impl Fn(i64) -> Result<(), String>) -> Result<(), String> {
     let first = run(0);
     if first.is_ok() || (1..period / step).any(|index| run(index * step).is_ok()) { Ok(()) } else { first }
 }
@@ -126,20 +126,20 @@ fn pgbouncer(entry: &Entry) -> Result<(), String> {
         (size > 0).then_some(models::component::pool::Reserve { size, after: SimDuration::from_secs(after) });
     let tolerance = Tolerance { times: 80, closings: 450 };
     let wanted = entry.expected.clients.iter().map(records).collect::<Result<Vec<_>, _>>()?;
-    any_round(333, 9, |begin| {
-        let mut run = Run::new(Bouncer::new(&settings), wanted.clone(), 10, begin - 2_000);
+    any_phase(333, 9, |begin| {
+        let mut run = Replay::new(Bouncer::new(&settings), wanted.clone(), 10, begin - 2_000);
         for (index, client) in entry.input.clients.iter().enumerate() {
             run.clients.push(client.ops.iter().map(op).collect::<Result<_, _>>()?);
             if entry.input.connect_on_arrival {
-                run.add(client.at, What::Comes(index));
+                run.add(client.at, ReplayEvent::Connects(index));
             } else {
                 // PgBouncer opens a connection when the first client logs in.
-                run.add(-200, What::Comes(index));
+                run.add(-200, ReplayEvent::Connects(index));
             }
-            run.add(client.at, What::GoesOn(index));
+            run.add(client.at, ReplayEvent::Continues(index));
         }
         if !entry.input.connect_on_arrival {
-            run.add(-200, What::Opened);
+            run.add(-200, ReplayEvent::Opened);
         }
         let seen = run.finish(&entry.expected.server_connections);
         compare(&wanted, &in_order_of_use(seen.clients), &tolerance, true)?;
@@ -166,25 +166,26 @@ fn hikaricp(entry: &Entry) -> Result<(), String> {
     }
     let recorded = &entry.expected.connections;
     let time_of = |what: &str, connection: u32| {
-        recorded.iter().find(|(one, number, _)| one == what && *number == connection).map(|(.., time)| *time)
+        recorded.iter().find(|(event, number, _)| event == what && *number == connection).map(|(.., time)| *time)
     };
     let first = recorded.iter().map(|(.., time)| *time).min().unwrap_or(0).min(-900);
     let tolerance = Tolerance { times: 40, closings: 40 };
-    let wanted = entry.expected.clients.iter().map(|one| Ok(vec![record(one)?])).collect::<Result<Vec<_>, String>>()?;
-    any_round(housekeeping, 4, |earlier| {
+    let wanted =
+        entry.expected.clients.iter().map(|client| Ok(vec![record(client)?])).collect::<Result<Vec<_>, String>>()?;
+    any_phase(housekeeping, 4, |earlier| {
         let rules = HikariCp::new(&settings, SimDuration::from_millis(housekeeping as u64));
-        let mut run = Run::new(rules, wanted.clone(), opening, first - opening - earlier);
-        for (connection, luck) in (1..).zip(&mut run.luck) {
+        let mut run = Replay::new(rules, wanted.clone(), opening, first - opening - earlier);
+        for (connection, jitter) in (1..).zip(&mut run.jitter) {
             run.filled.extend(time_of("open", connection).filter(|time| *time < 0));
             // Derive the random reduction of the lifetime from the recorded closing time.
             if let (Some(open), Some(close)) = (time_of("open", connection), time_of("close", connection)) {
                 let lived = (close - open) as f64 / settings.lifetime.as_millis_f64();
-                *luck = ((1.0 - lived) * 40.0).clamp(0.0, 1.0);
+                *jitter = ((1.0 - lived) * 40.0).clamp(0.0, 1.0);
             }
         }
         for (index, client) in entry.input.clients.iter().enumerate() {
             run.clients.push(vec![Op::Holds { millis: client.hold, for_transaction: true }]);
-            run.add(client.at, What::GoesOn(index));
+            run.add(client.at, ReplayEvent::Continues(index));
         }
         let seen = run.finish(&entry.expected.pool);
         // HikariCP may pick any idle connection, so connection numbers are not compared.
@@ -193,8 +194,8 @@ fn hikaricp(entry: &Entry) -> Result<(), String> {
         if recorded.is_empty() {
             return Ok(());
         }
-        let is_near = |(one, other): (&(String, u32, i64), &(String, u32, i64))| {
-            one.0 == other.0 && (one.2 - other.2).abs() <= tolerance.times
+        let is_near = |(left, right): (&(String, u32, i64), &(String, u32, i64))| {
+            left.0 == right.0 && (left.2 - right.2).abs() <= tolerance.times
         };
         let fits = recorded.len() == seen.connections.len() && recorded.iter().zip(&seen.connections).all(is_near);
         if fits { Ok(()) } else { Err(format!("connections {:?} instead of {recorded:?}", seen.connections)) }
@@ -221,7 +222,7 @@ fn op(value: &Value) -> Result<Op, String> {
 /// The outcome of a client's request for a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Record {
-    Had { from: i64, to: i64, connection: u32 },
+    Acquired { from: i64, to: i64, connection: u32 },
     CutOff(i64),
 }
 
@@ -232,7 +233,7 @@ fn records(value: &Value) -> Result<Vec<Record>, String> {
 fn record(value: &Value) -> Result<Record, String> {
     let number = |index: usize| value[index].as_i64().ok_or_else(|| format!("{value}: no number"));
     match value[0].as_str() {
-        Some("ok") => Ok(Record::Had { from: number(1)?, to: number(2)?, connection: number(3)? as u32 }),
+        Some("ok") => Ok(Record::Acquired { from: number(1)?, to: number(2)?, connection: number(3)? as u32 }),
         Some("closed" | "refused" | "timeout") => Ok(Record::CutOff(number(1)?)),
         _ => Err(format!("unknown record {value}")),
     }
@@ -244,14 +245,14 @@ fn compare(
     tolerance: &Tolerance,
     by_connection: bool,
 ) -> Result<(), String> {
-    let near = |one: i64, other: i64, by: i64| (one - other).abs() <= by;
+    let near = |left: i64, right: i64, by: i64| (left - right).abs() <= by;
     let fits = |(wanted, seen): (&Record, &Record)| match (*wanted, *seen) {
-        (Record::Had { from, to, connection }, Record::Had { from: began, to: ended, connection: other }) => {
+        (Record::Acquired { from, to, connection }, Record::Acquired { from: began, to: ended, connection: other }) => {
             near(from, began, tolerance.times)
                 && near(to, ended, tolerance.times)
                 && (connection == other || !by_connection)
         }
-        (Record::CutOff(one), Record::CutOff(other)) => near(one, other, tolerance.closings),
+        (Record::CutOff(left), Record::CutOff(right)) => near(left, right, tolerance.closings),
         _ => false,
     };
     for (index, (wanted, seen)) in wanted.iter().zip(seen).enumerate() {
@@ -270,7 +271,7 @@ fn same(what: &str, wanted: &[Vec<i64>], seen: &[Vec<i64>]) -> Result<(), String
 fn in_order_of_use(mut clients: Vec<Vec<Record>>) -> Vec<Vec<Record>> {
     let mut used = Vec::new();
     for record in clients.iter().flatten() {
-        if let Record::Had { from, connection, .. } = record {
+        if let Record::Acquired { from, connection, .. } = record {
             used.push((*from, *connection));
         }
     }
@@ -281,7 +282,7 @@ fn in_order_of_use(mut clients: Vec<Vec<Record>>) -> Vec<Vec<Record>> {
         names.entry(connection).or_insert(next);
     }
     for record in clients.iter_mut().flatten() {
-        if let Record::Had { connection, .. } = record {
+        if let Record::Acquired { connection, .. } = record {
             *connection = names[connection];
         }
     }
@@ -289,86 +290,86 @@ fn in_order_of_use(mut clients: Vec<Vec<Record>>) -> Vec<Vec<Record>> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum What {
+enum ReplayEvent {
     Begins,
-    Comes(usize),
+    Connects(usize),
     Opened,
     /// A client starts its next operation.
-    GoesOn(usize),
-    GivesBack(usize),
+    Continues(usize),
+    Releases(usize),
 }
 
 /// Replays clients against a pool.
-struct Run<R> {
+struct Replay<R> {
     rules: R,
     /// The scheduled events, ordered by time and then by insertion.
-    plan: BTreeMap<(Time, u64), What>,
+    plan: BTreeMap<(Time, u64), ReplayEvent>,
     planned: u64,
     /// How long it takes to open a connection.
     opening: i64,
     /// The recorded opening times of the connections that were opened before time zero.
     filled: Vec<i64>,
     /// The random number that determines each connection's lifetime.
-    luck: [f64; 64],
+    jitter: [f64; 64],
     /// The remaining operations of each client.
     clients: Vec<Vec<Op>>,
     /// The recorded outcomes of each client.
     recorded: Vec<Vec<Record>>,
-    seen: Seen,
+    seen: Observed,
 }
 
 #[derive(Default)]
-struct Seen {
+struct Observed {
     clients: Vec<Vec<Record>>,
     levels: Vec<Vec<i64>>,
     connections: Vec<(String, u32, i64)>,
     opened: u32,
 }
 
-impl<R: Rules> Run<R> {
-    fn new(rules: R, recorded: Vec<Vec<Record>>, opening: i64, begins: i64) -> Run<R> {
-        let mut run = Run {
+impl<R: Rules> Replay<R> {
+    fn new(rules: R, recorded: Vec<Vec<Record>>, opening: i64, begins: i64) -> Replay<R> {
+        let mut run = Replay {
             rules,
             plan: BTreeMap::new(),
             planned: 0,
             opening,
             filled: Vec::new(),
-            luck: [0.0; 64],
+            jitter: [0.0; 64],
             clients: Vec::new(),
             recorded,
-            seen: Seen::default(),
+            seen: Observed::default(),
         };
-        run.add(begins, What::Begins);
+        run.add(begins, ReplayEvent::Begins);
         run
     }
 
-    fn add(&mut self, time: i64, what: What) {
+    fn add(&mut self, time: i64, what: ReplayEvent) {
         self.planned += 1;
         self.plan.insert((at(time), self.planned), what);
     }
 
     /// Runs all events, and samples the pool at the time in the first column of each sample.
-    fn finish(mut self, samples: &[Vec<i64>]) -> Seen {
+    fn finish(mut self, samples: &[Vec<i64>]) -> Observed {
         self.seen.clients = vec![Vec::new(); self.clients.len()];
         let last = samples.last().map_or(0, |sample| sample[0]);
         let mut samples = samples.iter().peekable();
         // Pool maintenance never ends, so stop after the last event and sample.
         while let Some(now) = self.next().filter(|now| !self.plan.is_empty() || millis(*now) <= last) {
             while let Some(sample) = samples.next_if(|sample| at(sample[0]) < now) {
-                self.look(sample);
+                self.take_sample(sample);
             }
             if let Some(entry) = self.plan.first_entry().filter(|entry| entry.key().0 == now) {
                 let what = entry.remove();
-                self.happen(now, what);
+                self.handle(now, what);
             } else {
-                self.tell(now, Event::Passes);
+                self.send_to_pool(now, Event::Passes);
             }
         }
-        samples.for_each(|sample| self.look(sample));
+        samples.for_each(|sample| self.take_sample(sample));
         self.seen
     }
 
-    fn look(&mut self, sample: &[i64]) {
+    fn take_sample(&mut self, sample: &[i64]) {
         let [active, idle, waiting] = self.rules.shelf().levels().map(|level| level as i64);
         let all = [sample[0], active, idle, active + idle, waiting];
         self.seen.levels.push(all[..sample.len()].to_vec());
@@ -378,41 +379,43 @@ impl<R: Rules> Run<R> {
         self.plan.keys().map(|(time, _)| *time).chain(self.rules.next()).min()
     }
 
-    fn happen(&mut self, now: Time, what: What) {
+    fn handle(&mut self, now: Time, what: ReplayEvent) {
         match what {
-            What::Begins => self.tell(now, Event::Begins),
-            What::Comes(index) => self.tell(now, Event::Comes(index as u64)),
-            What::Opened => {
+            ReplayEvent::Begins => self.send_to_pool(now, Event::Begins),
+            ReplayEvent::Connects(index) => self.send_to_pool(now, Event::Comes(index as u64)),
+            ReplayEvent::Opened => {
                 self.seen.opened += 1;
                 self.seen.connections.push(("open".to_owned(), self.seen.opened, millis(now)));
-                let luck = self.luck[self.seen.opened as usize - 1];
-                self.tell(now, Event::Opened { luck });
+                let jitter = self.jitter[self.seen.opened as usize - 1];
+                self.send_to_pool(now, Event::Opened { luck: jitter });
             }
-            What::GivesBack(index) => {
-                self.tell(now, Event::GivesBack { client: index as u64, is_sound: true });
-                self.add(millis(now) + LATE, What::GoesOn(index));
+            ReplayEvent::Releases(index) => {
+                self.send_to_pool(now, Event::GivesBack { client: index as u64, is_sound: true });
+                self.add(millis(now) + CLIENT_DELAY_MS, ReplayEvent::Continues(index));
             }
-            What::GoesOn(index) => {
+            ReplayEvent::Continues(index) => {
                 let client = index as u64;
                 match self.clients[index].first().copied() {
-                    None => self.tell(now, Event::Leaves { client, is_sound: true }),
+                    None => self.send_to_pool(now, Event::Leaves { client, is_sound: true }),
                     Some(Op::Thinks(span)) => {
                         self.clients[index].remove(0);
-                        self.add(millis(now) + span, What::GoesOn(index));
+                        self.add(millis(now) + span, ReplayEvent::Continues(index));
                     }
-                    Some(Op::Holds { for_transaction, .. }) => self.tell(now, Event::Asks { client, for_transaction }),
+                    Some(Op::Holds { for_transaction, .. }) => {
+                        self.send_to_pool(now, Event::Asks { client, for_transaction })
+                    }
                 }
             }
         }
     }
 
-    fn tell(&mut self, now: Time, event: Event) {
+    fn send_to_pool(&mut self, now: Time, event: Event) {
         self.rules.happen(now, event);
         while let Some(act) = self.rules.shelf().next_act() {
             match act {
                 Act::Open => {
                     let known = self.filled.get(self.seen.opened as usize).copied();
-                    self.add(known.unwrap_or(millis(now) + self.opening), What::Opened);
+                    self.add(known.unwrap_or(millis(now) + self.opening), ReplayEvent::Opened);
                 }
                 Act::Close(connection) => {
                     self.seen.connections.push(("close".to_owned(), connection, millis(now)));
@@ -423,16 +426,16 @@ impl<R: Rules> Run<R> {
                     };
                     let (index, from) = (client as usize, millis(now));
                     let to = match self.recorded[index].get(self.seen.clients[index].len()) {
-                        Some(Record::Had { to, .. }) if *to > from => *to,
+                        Some(Record::Acquired { to, .. }) if *to > from => *to,
                         _ => from + span,
                     };
-                    self.seen.clients[index].push(Record::Had { from, to, connection });
-                    self.add(to, What::GivesBack(index));
+                    self.seen.clients[index].push(Record::Acquired { from, to, connection });
+                    self.add(to, ReplayEvent::Releases(index));
                 }
                 Act::TurnAway(client) => {
                     self.seen.clients[client as usize].push(Record::CutOff(millis(now)));
                     self.clients[client as usize].clear();
-                    self.plan.retain(|_, what| *what != What::GoesOn(client as usize));
+                    self.plan.retain(|_, what| *what != ReplayEvent::Continues(client as usize));
                     self.rules.happen(now, Event::Leaves { client, is_sound: true });
                 }
             }

@@ -16,7 +16,7 @@ const NOW: Time = Time::from_nanos(1_000_000_000_000_000);
 
 /// What the worker shows after each tick.
 #[derive(Default)]
-struct Shown {
+struct Observed {
     results: Vec<Value>,
     continues: Vec<Value>,
     set: Vec<Value>,
@@ -27,24 +27,24 @@ struct Shown {
 pub(crate) fn probes(file: &str) -> Vec<Case> {
     json::cases(file, |_, input, expected| {
         let mut prober = Prober::new(kind(input)?, settings(input));
-        let mut shown = Shown::default();
+        let mut observed = Observed::default();
         for step in steps(input) {
             let continues = tick(&mut prober, input, &step)?;
-            shown.push(&prober, continues);
+            observed.push(&prober, continues);
         }
-        if shown.results.is_empty() {
-            shown.push(&prober, true);
+        if observed.results.is_empty() {
+            observed.push(&prober, true);
         }
-        expect(expected, "result", &shown.results)?;
-        expect(expected, "results", &shown.results)?;
-        expect(expected, "continues", &shown.continues)?;
-        expect(expected, "resultSet", &shown.set)?;
-        expect(expected, "onHold", &shown.on_hold)?;
-        expect(expected, "runCount", &shown.streaks)
+        expect(expected, "result", &observed.results)?;
+        expect(expected, "results", &observed.results)?;
+        expect(expected, "continues", &observed.continues)?;
+        expect(expected, "resultSet", &observed.set)?;
+        expect(expected, "onHold", &observed.on_hold)?;
+        expect(expected, "runCount", &observed.streaks)
     })
 }
 
-impl Shown {
+impl Observed {
     fn push(&mut self, prober: &Prober, continues: bool) {
         let verdict = match prober.verdict() {
             Verdict::Unknown => "Unknown",
@@ -60,11 +60,11 @@ impl Shown {
 }
 
 /// Compares a list with every step, and any other value with the last step. "unset" matches any initial result.
-fn expect(expected: &Value, key: &str, shown: &[Value]) -> Result<(), String> {
+fn expect(expected: &Value, key: &str, observed: &[Value]) -> Result<(), String> {
     match expected.get(key) {
-        Some(Value::Array(_)) => json::expect(expected, key, shown),
+        Some(Value::Array(_)) => json::expect(expected, key, observed),
         Some(Value::String(unset)) if unset == "unset" => Ok(()),
-        _ => json::expect(expected, key, shown.last().cloned()),
+        _ => json::expect(expected, key, observed.last().cloned()),
     }
 }
 
@@ -121,14 +121,14 @@ fn tick(prober: &mut Prober, input: &Value, step: &Value) -> Result<bool, String
 
 /// The pod's state at a step. The step's fields override the case's.
 fn pod(kind: ProbeKind, input: &Value, step: &Value) -> Result<ProbedPod, String> {
-    let said = |key: &str| step.get(key).or_else(|| input.get(key));
-    let phase = match said("phase") {
+    let field = |key: &str| step.get(key).or_else(|| input.get(key));
+    let phase = match field("phase") {
         None => Some(Phase::Running),
         Some(Value::Null) => None,
         Some(phase) => Some(json::phase(phase)?),
     };
-    let age = SimDuration::from_secs_f64(said("secondsSinceStart").and_then(Value::as_f64).unwrap_or(0.0));
-    let state = match said("container").map(Value::as_str) {
+    let age = SimDuration::from_secs_f64(field("secondsSinceStart").and_then(Value::as_f64).unwrap_or(0.0));
+    let state = match field("container").map(Value::as_str) {
         None | Some(Some("running")) => {
             Some(ContainerState::Running(Time::from_nanos(NOW.as_nanos() - age.as_nanos())))
         }
@@ -137,16 +137,16 @@ fn pod(kind: ProbeKind, input: &Value, step: &Value) -> Result<ProbedPod, String
         Some(None) => None,
         Some(Some(other)) => return Err(format!("no state of a container: {other}")),
     };
-    let restart_policy = match said("restartPolicy").and_then(Value::as_str) {
+    let restart_policy = match field("restartPolicy").and_then(Value::as_str) {
         None | Some("Always") => RestartPolicy::Always,
         Some("OnFailure") => RestartPolicy::OnFailure,
         Some("Never") => RestartPolicy::Never,
         Some(other) => return Err(format!("no restart policy: {other}")),
     };
-    let started = said("started").and_then(Value::as_bool).unwrap_or(kind != ProbeKind::Startup);
-    let id = ContainerId(said("containerID").and_then(Value::as_str).map_or(0, number));
+    let started = field("started").and_then(Value::as_bool).unwrap_or(kind != ProbeKind::Startup);
+    let id = ContainerId(field("containerID").and_then(Value::as_str).map_or(0, number));
     let container = state.map(|state| ContainerView { id, state, started });
-    let terminating = said("deleted").and_then(Value::as_bool).unwrap_or(false);
+    let terminating = field("deleted").and_then(Value::as_bool).unwrap_or(false);
     Ok(ProbedPod { phase, terminating, restart_policy, container })
 }
 

@@ -138,7 +138,7 @@ struct Scraper<'a> {
 impl Scraper<'_> {
     fn scrape(&mut self, store: &mut Store, until: Time) -> Result<(), String> {
         while time(self.next as f64 * self.interval) <= until
-            && self.series.iter().any(|one| self.next < one.values.len())
+            && self.series.iter().any(|series| self.next < series.values.len())
         {
             let now = time(self.next as f64 * self.interval);
             for Series { metric, labels, values } in self.series {
@@ -165,9 +165,10 @@ fn query(input: &Asked, expected: &[Sample], windows: Windows) -> Result<(), Str
     let mut store = Store::default();
     let settings = Settings { windows, ..Settings::default() };
     Scraper { series: &input.series, interval: input.sample_interval, next: 0 }.scrape(&mut store, Time::MAX)?;
-    let query = Query::parse(&input.expr).map_err(|refusal| refusal.to_string())?;
+    let query = Query::parse(&input.expr).map_err(|error| error.to_string())?;
     let found = query.evaluate(&mut store, &settings, time(input.at))?;
-    let found: BTreeMap<Labels, f64> = found.iter().map(|one| (store.words(&one.labels), one.value)).collect();
+    let found: BTreeMap<Labels, f64> =
+        found.iter().map(|sample| (store.label_strings(&sample.labels), sample.value)).collect();
     let is_near = |found: f64, wanted: f64| {
         found == wanted || (found.is_nan() && wanted.is_nan()) || (found - wanted).abs() <= 1e-9 * wanted.abs()
     };
@@ -195,8 +196,8 @@ fn alerts(input: &Ruled, expected: &[Timeline], windows: Windows) -> Result<(), 
         scraper.scrape(&mut store, now)?;
         rules.tick(now, &mut store);
     }
-    if let Some((name, trouble)) = rules.troubles().next() {
-        return Err(format!("{name}: {trouble}"));
+    if let Some((name, error)) = rules.errors().next() {
+        return Err(format!("{name}: {error}"));
     }
     let found = timelines(rules.alerts(), input.evaluation_interval, input.until);
     let agrees = found.len() == expected.len() && expected.iter().all(|wanted| found.contains(wanted));

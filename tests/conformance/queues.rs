@@ -1,7 +1,7 @@
 //! Compares a single service with queueing formulas: M/M/1, M/M/c, M/M/c/K, the Erlang loss system and M/G/1.
 
 use crate::check::{Check, Expected, Width};
-use crate::experiment::{Experiment, Figure, Twin};
+use crate::experiment::{Experiment, Metric, Twin};
 use crate::plan::{Part, limit};
 use crate::table::Row;
 
@@ -22,15 +22,15 @@ pub(crate) struct Load {
     /// The utilisation.
     pub(crate) rho: f64,
     /// The relaxation time (decay to 1/e), in seconds.
-    pub(crate) memory: f64,
+    pub(crate) relaxation_time: f64,
     /// Mean number of servers at work.
     pub(crate) working: f64,
 }
 
 impl Load {
     /// An experiment on `services` that measures for `relaxations` relaxation times and at least 5,000 requests.
-    pub(crate) fn on(self, services: String, memories: f64) -> Experiment {
-        let Load { rate, rho, memory, working } = self;
+    pub(crate) fn on(self, services: String, relaxations: f64) -> Experiment {
+        let Load { rate, rho, relaxation_time, working } = self;
         let heavy = rho >= 0.8;
         Experiment {
             services,
@@ -38,11 +38,11 @@ impl Load {
             policies: String::new(),
             rate,
             fan_out: 1,
-            fill: heavy.then_some((rate / rho, memory / 4.0)),
-            settle: memory * if heavy { 0.75 } else { 4.0 } + 5.0 * working / rate,
-            length: (memory * memories).max(5_000.0 / rate),
+            fill: heavy.then_some((rate / rho, relaxation_time / 4.0)),
+            settle: relaxation_time * if heavy { 0.75 } else { 4.0 } + 5.0 * working / rate,
+            length: (relaxation_time * relaxations).max(5_000.0 / rate),
             replications: 32,
-            controls: vec![(Figure::Working, working)],
+            controls: vec![(Metric::Working, working)],
             twin: None,
         }
     }
@@ -60,7 +60,7 @@ impl Load {
             response: 1.0 / (capacity - self.rate),
         };
         let mut experiment = self.on(services, 4.0);
-        experiment.controls.push((Figure::Twin, twin.response));
+        experiment.controls.push((Metric::Twin, twin.response));
         Experiment { twin: Some(twin), replications: 8, ..experiment }
     }
 }
@@ -78,8 +78,8 @@ pub(crate) fn exponential(mean: f64) -> String {
 /// M/M/c, or M/M/1 with c = 1.
 pub(crate) fn mmc_experiment(servers: u32, rho: f64, mu: f64) -> Experiment {
     let c = f64::from(servers);
-    let memory = relaxation(rho, c, 1.0 / mu) + 3.0 / mu;
-    let load = Load { rate: rho * c * mu, rho, memory, working: rho * c };
+    let relaxation_time = relaxation(rho, c, 1.0 / mu) + 3.0 / mu;
+    let load = Load { rate: rho * c * mu, rho, relaxation_time, working: rho * c };
     let system = server(&format!("workers: {servers}"), &exponential(1.0 / mu));
     if servers > 1 { load.beside_mm1(system) } else { load.on(system, 12.0) }
 }
@@ -91,14 +91,14 @@ pub(crate) fn mm1(row: &Row) -> Result<Vec<Part>, String> {
     let limit = limit(rho);
     let number = |column| row.number(column);
     let mut checks = Vec::new();
-    for (column, figure) in
-        [("W", Figure::Response), ("Wq", Figure::Wait), ("L", Figure::Present), ("Lq", Figure::Waiting)]
+    for (column, metric) in
+        [("W", Metric::Response), ("Wq", Metric::Wait), ("L", Metric::Present), ("Lq", Metric::Waiting)]
     {
-        checks.push(Check::new(column, figure, number(column)?, limit * number(column)?));
+        checks.push(Check::new(column, metric, number(column)?, limit * number(column)?));
     }
     let experiment = mmc_experiment(1, rho, mu);
-    checks.push(Check::new("rho", Figure::Working, rho, limit * rho));
-    checks.extend(quantiles(row, "T_p", Figure::ResponseAbove, &experiment, rho)?);
+    checks.push(Check::new("rho", Metric::Working, rho, limit * rho));
+    checks.extend(quantiles(row, "T_p", Metric::ResponseAbove, &experiment, rho)?);
     Ok(vec![(experiment, checks)])
 }
 
@@ -106,7 +106,7 @@ pub(crate) fn mm1(row: &Row) -> Result<Vec<Part>, String> {
 fn quantiles(
     row: &Row,
     prefix: &str,
-    above: fn(f64) -> Figure,
+    above: fn(f64) -> Metric,
     experiment: &Experiment,
     rho: f64,
 ) -> Result<Vec<Check>, String> {
@@ -122,7 +122,7 @@ fn quantiles(
 
 /// A quantile of times on a loaded system: its name, its kind, the quantile and its half width.
 pub(crate) fn quantile_check(
-    (name, above, quantile, half): (String, fn(f64) -> Figure, f64, f64),
+    (name, above, quantile, half): (String, fn(f64) -> Metric, f64, f64),
     level: f64,
     experiment: &Experiment,
     rho: f64,
@@ -131,14 +131,16 @@ pub(crate) fn quantile_check(
     let check = Check::quantile(&name, above, share, quantile, half);
     match &experiment.twin {
         Some(twin) => check.paired(twin.above(share)),
-        None if quantile > 0.0 && share < 0.011 => Check { expected: Expected::Rare(share, jam(rho)), ..check },
+        None if quantile > 0.0 && share < 0.011 => {
+            Check { expected: Expected::Rare(share, tail_dispersion(rho)), ..check }
+        }
         None => check,
     }
 }
 
 /// The index of dispersion of requests in the far tail. They occur in bursts, which last as long as a random walk with
 /// negative drift stays above the threshold after overshooting it.
-fn jam(rho: f64) -> f64 {
+fn tail_dispersion(rho: f64) -> f64 {
     4.0 * rho / ((1.0 - rho) * (1.0 - rho))
 }
 
@@ -160,18 +162,18 @@ pub(crate) fn mmc(row: &Row) -> Result<Vec<Part>, String> {
         few if few < 0.2 => Width::HalfOfFew(limit * value),
         _ => Width::Half(limit * value),
     };
-    let check = |name, figure, expected| Check { width: half(expected), ..Check::new(name, figure, expected, 0.0) };
+    let check = |name, metric, expected| Check { width: half(expected), ..Check::new(name, metric, expected, 0.0) };
     let offered = number("offered_erlangs")?;
     let mut checks = vec![
-        Check::new("W", Figure::Response, number("W")?, limit * number("W")?),
-        check("Wq", Figure::Wait, number("Wq")?),
-        check("Lq", Figure::Waiting, number("Lq")?),
-        check("erlang_C_P_wait", Figure::Waited, waited),
-        Check::new("offered_erlangs", Figure::Working, offered, limit * offered),
+        Check::new("W", Metric::Response, number("W")?, limit * number("W")?),
+        check("Wq", Metric::Wait, number("Wq")?),
+        check("Lq", Metric::Waiting, number("Lq")?),
+        check("erlang_C_P_wait", Metric::Waited, waited),
+        Check::new("offered_erlangs", Metric::Working, offered, limit * offered),
     ];
     let experiment = mmc_experiment(servers, rho, 1.0);
-    checks.extend(quantiles(row, "T_p", Figure::ResponseAbove, &experiment, rho)?);
-    checks.extend(quantiles(row, "Wq_p", Figure::WaitAbove, &experiment, rho)?);
+    checks.extend(quantiles(row, "T_p", Metric::ResponseAbove, &experiment, rho)?);
+    checks.extend(quantiles(row, "Wq_p", Metric::WaitAbove, &experiment, rho)?);
     Ok(vec![(experiment, checks)])
 }
 
@@ -184,23 +186,23 @@ pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
     let utilisation = row.number("utilisation")?;
     let experiment = lossy(servers, places, rate, utilisation);
     let mut checks = vec![rare_check("P_block", blocked, &experiment)];
-    for (column, figure, scale) in
-        [("throughput", Figure::Throughput, 1.0), ("L", Figure::Present, 1.0), ("W", Figure::Response, 1.0)]
+    for (column, metric, scale) in
+        [("throughput", Metric::Throughput, 1.0), ("L", Metric::Present, 1.0), ("W", Metric::Response, 1.0)]
     {
         let expected = row.number(column)? * scale;
-        checks.push(Check::new(column, figure, expected, 0.02 * expected));
+        checks.push(Check::new(column, metric, expected, 0.02 * expected));
     }
     let (working, idle) = (f64::from(servers) * utilisation, f64::from(servers) * (1.0 - utilisation));
-    let check = Check::new("utilisation", Figure::Working, working, 0.02 * working);
+    let check = Check::new("utilisation", Metric::Working, working, 0.02 * working);
     checks.push(if utilisation < ALWAYS_BUSY {
         check
     } else {
         // A server is rarely idle, and only until the next request arrives.
-        Check { figure: Figure::Idle(servers), expected: Expected::Rare(idle, 2.0), ..check }
+        Check { metric: Metric::Idle(servers), expected: Expected::Rare(idle, 2.0), ..check }
     });
     // Rounding in the formula gives a waiting time of 1e-31 for a system without a queue.
     let wait = row.number("Wq").map(|wait| if places == 0 { 0.0 } else { wait })?;
-    checks.push(Check::new("Wq", Figure::Wait, wait, 0.02 * row.number("W")?));
+    checks.push(Check::new("Wq", Metric::Wait, wait, 0.02 * row.number("W")?));
     Ok(vec![(experiment, checks)])
 }
 
@@ -214,7 +216,7 @@ pub(crate) fn erlang_b(row: &Row) -> Result<Vec<Part>, String> {
 
 /// Servers with a short queue. The relaxation time is a few service times plus the time to fill the queue.
 fn lossy(servers: u32, places: u32, rate: f64, utilisation: f64) -> Experiment {
-    let memory = 5.0 + f64::from(places) * f64::from(places) / f64::from(servers);
+    let relaxation_time = 5.0 + f64::from(places) * f64::from(places) / f64::from(servers);
     Experiment {
         services: format!(
             "\"server\": (workers: {servers}, queue: {places}, endpoints: {{ \"ask\": [Work({})] }})",
@@ -225,12 +227,12 @@ fn lossy(servers: u32, places: u32, rate: f64, utilisation: f64) -> Experiment {
         rate,
         fan_out: 1,
         fill: None,
-        settle: 4.0 * memory,
-        length: (4.0 * memory).max(20_000.0 / rate),
+        settle: 4.0 * relaxation_time,
+        length: (4.0 * relaxation_time).max(20_000.0 / rate),
         replications: 32,
         // A constant is useless as a control variate.
         controls: (utilisation < ALWAYS_BUSY)
-            .then_some((Figure::Working, f64::from(servers) * utilisation))
+            .then_some((Metric::Working, f64::from(servers) * utilisation))
             .into_iter()
             .collect(),
         twin: None,
@@ -241,7 +243,7 @@ fn lossy(servers: u32, places: u32, rate: f64, utilisation: f64) -> Experiment {
 fn rare_check(name: &str, expected: f64, experiment: &Experiment) -> Check {
     let half = if expected > 0.001 { Width::Half(0.02 * expected) } else { Width::Any };
     // Losses come in bursts of about as many as the system holds.
-    let check = Check { width: half, ..Check::new(name, Figure::Blocked, expected, 0.0) };
+    let check = Check { width: half, ..Check::new(name, Metric::Blocked, expected, 0.0) };
     if expected > 0.001 { check } else { Check { expected: Expected::Rare(expected, 4.0 + experiment.rate), ..check } }
 }
 
@@ -258,28 +260,28 @@ pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
     let work = service_law(service, row.text("parameters")?, [mean, square, cube])?;
     // Large jobs cause longer congestion than exponential ones.
     let heaviness = (square / (2.0 * mean * mean)).max(1.0);
-    let memory = relaxation(rho, 1.0, mean) * heaviness + 20.0 * mean;
-    let load = Load { rate, rho, memory, working: rho };
-    let mut in_turn = load.on(server("workers: 1", &work), 12.0);
+    let relaxation_time = relaxation(rho, 1.0, mean) * heaviness + 20.0 * mean;
+    let load = Load { rate, rho, relaxation_time, working: rho };
+    let mut fcfs = load.on(server("workers: 1", &work), 12.0);
     // The second moment of the work is known too, where the runs can show it.
     if service != "pareto" {
-        in_turn.controls.push((Figure::WorkSquare, square));
+        fcfs.controls.push((Metric::WorkSquare, square));
     }
     let mut checks = vec![
-        Check::new("W_FCFS", Figure::Response, response, limit * response),
-        Check::new("Wq_FCFS", Figure::Wait, wait, limit * response),
-        Check::new("Lq", Figure::Waiting, row.number("Lq")?, limit * rate * response),
+        Check::new("W_FCFS", Metric::Response, response, limit * response),
+        Check::new("Wq_FCFS", Metric::Wait, wait, limit * response),
+        Check::new("Lq", Metric::Waiting, row.number("Lq")?, limit * rate * response),
     ];
     if spread.is_finite() {
         // The mean squared deviation from the true mean is unbiased, unlike the sample standard deviation.
         let width = Width::Any;
-        let variance = Check::new("sd_Wq_FCFS", Figure::WaitSpread(wait), spread * spread, 0.0);
+        let variance = Check::new("sd_Wq_FCFS", Metric::WaitSpread(wait), spread * spread, 0.0);
         checks.push(Check { width, ..variance });
     }
     let shared = load.on(server("workers: None, discipline: Sharing(cores: 1)", &work), 12.0);
     let sharing = row.number("W_PS")?;
-    let share_checks = vec![Check::new("W_PS", Figure::Response, sharing, limit * sharing)];
-    Ok(vec![(in_turn, checks), (shared, share_checks)])
+    let share_checks = vec![Check::new("W_PS", Metric::Response, sharing, limit * sharing)];
+    Ok(vec![(fcfs, checks), (shared, share_checks)])
 }
 
 /// The distribution that a row names, by its first three moments, or by its parameters where it has no third.
@@ -299,8 +301,8 @@ fn service_law(service: &str, parameters: &str, moments: [f64; 3]) -> Result<Str
         () if is(&["determ", "constant"]) => format!("\"{mean}s\""),
         () if is(&["hyper", "h2"]) => {
             // The means of the two exponential phases follow a two-point distribution.
-            let [(first, one), (second, other)] = two_points([mean, square / 2.0, cube / 6.0])?;
-            format!("Mixture([({first}, {}), ({second}, {})])", exponential(one), exponential(other))
+            let [(first, low), (second, high)] = two_points([mean, square / 2.0, cube / 6.0])?;
+            format!("Mixture([({first}, {}), ({second}, {})])", exponential(low), exponential(high))
         }
         () if is(&["exponential"]) => exponential(mean),
         () if is(&["erlang", "gamma"]) => format!("Gamma(mean: \"{mean}s\", cv: {cv})"),
@@ -311,8 +313,8 @@ fn service_law(service: &str, parameters: &str, moments: [f64; 3]) -> Result<Str
         }
         () if is(&["weibull"]) => format!("Weibull(mean: \"{mean}s\", shape: {})", weibull_shape(cv)),
         () if is(&["two-point", "two point", "bimodal"]) => {
-            let [(first, one), (second, other)] = two_points(moments)?;
-            format!("Mixture([({first}, Constant(\"{one}s\")), ({second}, Constant(\"{other}s\"))])")
+            let [(first, low), (second, high)] = two_points(moments)?;
+            format!("Mixture([({first}, Constant(\"{low}s\")), ({second}, Constant(\"{high}s\"))])")
         }
         () if is(&["bounded pareto", "truncated pareto"]) => {
             let (alpha, low, high) = (parameter("alpha")?, parameter("low")?, parameter("high")?);
@@ -340,13 +342,13 @@ fn two_points([mean, square, cube]: [f64; 3]) -> Result<[(f64, f64); 2], String>
 
 /// Finds the Weibull shape with this coefficient of variation by bisection. A larger shape has less variation.
 fn weibull_shape(cv: f64) -> f64 {
-    let of = |shape: f64| {
+    let cv_for_shape = |shape: f64| {
         let moment = |order: f64| libm::tgamma(1.0 + order / shape);
         (moment(2.0) / (moment(1.0) * moment(1.0)) - 1.0).sqrt()
     };
     let halve = |(low, high): (f64, f64), _| {
         let middle = (low + high) / 2.0;
-        if of(middle) > cv { (middle, high) } else { (low, middle) }
+        if cv_for_shape(middle) > cv { (middle, high) } else { (low, middle) }
     };
     (0..60).fold((0.1, 50.0), halve).0
 }

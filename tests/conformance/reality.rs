@@ -26,15 +26,15 @@ use crate::case::Case;
 use crate::table::Row as Line;
 
 /// The relative tolerance for latencies without overload.
-const CALM: f64 = 0.05;
+const STEADY_TOLERANCE: f64 = 0.05;
 /// The relative tolerance for latencies during a retry storm, and for the time at which the storm ends.
-const STORM: f64 = 0.1;
+const STORM_TOLERANCE: f64 = 0.1;
 /// The tolerance for the error rate, in percentage points. A higher error rate than this counts as a retry storm.
 const FAILED_MAX: f64 = 2.0;
 /// The number of seeds. Jitter and random balancing make the runs differ.
 const RUNS: u64 = 10;
 /// How long the load generator waited for answers after the last request.
-const PATIENCE: SimDuration = SimDuration::from_secs(60);
+const DRAIN_TIMEOUT: SimDuration = SimDuration::from_secs(60);
 
 /// A system under one plan.
 #[derive(Deserialize)]
@@ -53,7 +53,7 @@ struct Row {
 
 /// The mean, p50, p95 and p99 latency of successful requests in ms, the error rate in percent, and the last second in
 /// which most of the requests sent failed.
-type Figures = [f64; 6];
+type Metrics = [f64; 6];
 
 const NAMES: [&str; 6] = ["mean", "p50", "p95", "p99", "failed", "most fail until second"];
 const FAILED: usize = 4;
@@ -61,8 +61,8 @@ const FAILED: usize = 4;
 /// The recorded metrics of a row, and those of each simulated run.
 struct Compared<'a> {
     row: &'a Row,
-    real: Figures,
-    runs: Result<Vec<Figures>, String>,
+    real: Metrics,
+    runs: Result<Vec<Metrics>, String>,
 }
 
 /// Compares each row with its simulation.
@@ -73,8 +73,8 @@ pub(crate) fn cases(results: &str, folder: &Path) -> Vec<Case> {
         Err(error) => return Case::unreadable(error),
     };
     let compared = compare(&rows, &seconds, folder);
-    let held = compared.iter().map(|one| Case::new(one.row.name(), || one.verdict(&compared)));
-    held.chain(rows.iter().filter_map(|row| Some(Case::left_out(row.name(), row.unsayable()?)))).collect()
+    let held = compared.iter().map(|comparison| Case::new(comparison.row.name(), || comparison.verdict(&compared)));
+    held.chain(rows.iter().filter_map(|row| Some(Case::left_out(row.name(), row.skip_reason()?)))).collect()
 }
 
 /// A line of Markdown for each system: the range of its repetitions, real and simulated.
@@ -83,12 +83,13 @@ pub(crate) fn table(results: &str, folder: &Path) -> Result<String, String> {
     let compared = compare(&rows, &seconds, folder);
     let mut text = "| system | mean, ms | p50 | p95 | p99 | failed, % | most fail until second |\n".to_owned();
     text.push_str("| --- | --- | --- | --- | --- | --- | --- |");
-    for repetitions in compared.chunk_by(|one, next| one.row.system == next.row.system) {
+    for repetitions in compared.chunk_by(|comparison, next| comparison.row.system == next.row.system) {
         write!(text, "\n| {} |", repetitions[0].row.system).expect("text takes text");
         for index in 0..NAMES.len() {
-            let means: Result<Vec<f64>, &String> = repetitions.iter().map(|one| one.mean(index)).collect();
+            let means: Result<Vec<f64>, &String> =
+                repetitions.iter().map(|comparison| comparison.mean(index)).collect();
             let simulated = range(means?.into_iter());
-            let real = range(repetitions.iter().map(|one| one.real[index]));
+            let real = range(repetitions.iter().map(|comparison| comparison.real[index]));
             let cell = if real == simulated { shown(real) } else { format!("{} / {}", shown(real), shown(simulated)) };
             write!(text, " {cell} |").expect("text takes text");
         }
@@ -108,10 +109,10 @@ fn seconds(folder: &Path) -> Result<Vec<Line>, String> {
 }
 
 fn compare<'a>(rows: &'a [Row], seconds: &[Line], folder: &Path) -> Vec<Compared<'a>> {
-    let sayable = rows.iter().filter(|row| row.unsayable().is_none());
-    let compared = sayable.map(|row| match row.real(seconds) {
+    let supported = rows.iter().filter(|row| row.skip_reason().is_none());
+    let compared = supported.map(|row| match row.real(seconds) {
         Ok(real) => Compared { row, real, runs: row.simulate(folder) },
-        Err(error) => Compared { row, real: Figures::default(), runs: Err(error) },
+        Err(error) => Compared { row, real: Metrics::default(), runs: Err(error) },
     });
     compared.collect()
 }
@@ -135,7 +136,7 @@ impl Row {
     }
 
     /// The reason why this system cannot be simulated, if any.
-    fn unsayable(&self) -> Option<&'static str> {
+    fn skip_reason(&self) -> Option<&'static str> {
         if self.scenario.is_none() {
             return Some("the recorded system has no scenario");
         }
@@ -149,7 +150,7 @@ impl Row {
         is_on_ring.then(|| "services.web.balancer.sampling=Ring".to_owned()).into_iter().collect()
     }
 
-    fn real(&self, seconds: &[Line]) -> Result<Figures, String> {
+    fn real(&self, seconds: &[Line]) -> Result<Metrics, String> {
         let mut storm_until = 0.0;
         for line in seconds {
             let is_own = line.text("system")? == self.system && line.count("rep")? == self.rep;
@@ -162,12 +163,12 @@ impl Row {
     }
 
     /// Runs the row's scenario with the row's plan as its traffic.
-    fn simulate(&self, folder: &Path) -> Result<Vec<Figures>, String> {
+    fn simulate(&self, folder: &Path) -> Result<Vec<Metrics>, String> {
         let scenario = folder.join("scenarios").join(self.scenario.as_deref().unwrap_or_default());
         let loaded =
-            scenarios::load(&scenario.display().to_string(), &self.settings()).map_err(|wrong| wrong.render(false))?;
+            scenarios::load(&scenario.display().to_string(), &self.settings()).map_err(|error| error.render(false))?;
         let mut scenario = with_plan(loaded.scenario, &unpacked(folder, &self.plan)?)?;
-        scenario.duration += PATIENCE;
+        scenario.duration += DRAIN_TIMEOUT;
         let inputs = Inputs::read(&scenario, Path::new(""));
         if let Some(problem) = scenarios::validate::validate(&scenario, &inputs).first() {
             return Err(format!("{problem:?}"));
@@ -175,7 +176,7 @@ impl Row {
         let run = |seed| {
             let scenario = Scenario { seed, ..scenario.clone() };
             let seen = scenarios::run::observe(&scenario, &inputs, Requests::default(), &AtomicBool::new(false));
-            seen.expect("nobody stops it").figures(self.requests)
+            seen.expect("nobody stops it").metrics(self.requests)
         };
         (1..=RUNS).map(run).collect()
     }
@@ -191,23 +192,24 @@ impl Compared<'_> {
     /// Checks that the recorded values overlap the simulated range, within the tolerance.
     fn verdict(&self, all: &[Compared<'_>]) -> Result<(), String> {
         let runs = self.runs.as_ref().map_err(String::clone)?;
-        let repetitions = || all.iter().filter(|one| one.row.system == self.row.system);
-        let is_storm = repetitions().any(|one| one.real[FAILED] > FAILED_MAX);
-        let mut wrong = Vec::new();
+        let repetitions = || all.iter().filter(|comparison| comparison.row.system == self.row.system);
+        let is_storm = repetitions().any(|comparison| comparison.real[FAILED] > FAILED_MAX);
+        let mut mismatches = Vec::new();
         for (index, name) in NAMES.into_iter().enumerate() {
             let own = self.real[index];
-            let real = if is_storm { range(repetitions().map(|one| one.real[index])) } else { (own, own) };
+            let real =
+                if is_storm { range(repetitions().map(|comparison| comparison.real[index])) } else { (own, own) };
             let simulated = range(runs.iter().map(|run| run[index]));
             let slack = |value: f64| match (index, is_storm) {
                 (FAILED, _) => FAILED_MAX,
-                (_, true) => STORM * value,
-                (_, false) => CALM * value,
+                (_, true) => STORM_TOLERANCE * value,
+                (_, false) => STEADY_TOLERANCE * value,
             };
             if simulated.1 < real.0 - slack(real.0) || simulated.0 > real.1 + slack(real.1) {
-                wrong.push(format!("{name} {}, real {}", shown(simulated), shown(real)));
+                mismatches.push(format!("{name} {}, real {}", shown(simulated), shown(real)));
             }
         }
-        if wrong.is_empty() { Ok(()) } else { Err(wrong.join("; ")) }
+        if mismatches.is_empty() { Ok(()) } else { Err(mismatches.join("; ")) }
     }
 }
 
@@ -217,13 +219,13 @@ fn unpacked(folder: &Path, plan: &str) -> Result<PathBuf, String> {
     if plain.exists() {
         return Ok(plain);
     }
-    let wrong = |error: std::io::Error| format!("{plan}.gz: {error}");
+    let describe = |error: std::io::Error| format!("{plan}.gz: {error}");
     let mut text = Vec::new();
-    let packed = File::open(folder.join("plans").join(format!("{plan}.gz"))).map_err(wrong)?;
-    GzDecoder::new(packed).read_to_end(&mut text).map_err(wrong)?;
+    let packed = File::open(folder.join("plans").join(format!("{plan}.gz"))).map_err(describe)?;
+    GzDecoder::new(packed).read_to_end(&mut text).map_err(describe)?;
     let to = Path::new(env!("CARGO_TARGET_TMPDIR")).join(folder.file_name().unwrap_or_default());
-    std::fs::create_dir_all(&to).map_err(wrong)?;
-    std::fs::write(to.join(plan), text).map_err(wrong)?;
+    std::fs::create_dir_all(&to).map_err(describe)?;
+    std::fs::write(to.join(plan), text).map_err(describe)?;
     Ok(to.join(plan))
 }
 
@@ -263,7 +265,7 @@ impl Observer<World> for Requests {
 }
 
 impl Requests {
-    fn figures(&self, sent: u64) -> Result<Figures, String> {
+    fn metrics(&self, sent: u64) -> Result<Metrics, String> {
         let answered = self.0.iter().filter(|(.., ok)| *ok);
         let mut latencies: Vec<f64> = answered.map(|(_, latency, _)| latency.as_secs_f64() * 1e3).collect();
         if self.0.len() as u64 != sent || latencies.is_empty() {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use sim_core::SimDuration;
 
 use crate::case::Case;
-use crate::copies;
+use crate::database_replication;
 use crate::json::{Plain, expect, parameters, parameters_except};
 
 #[derive(Deserialize)]
@@ -28,13 +28,13 @@ pub(crate) fn replication(file: &str) -> Vec<Case> {
             "version-vector" => version_vector,
             "last-writer-wins" => last_writer_wins,
             _ if kind.starts_with("replicated-type/") => replicated_type,
-            "postgresql-commit" => copies::postgresql_commit,
-            "postgresql-read-your-writes" => copies::postgresql_read_your_writes,
-            "postgresql-failover" => copies::postgresql_failover,
-            "quorum-overlap" => copies::quorum_overlap,
-            "staleness-after-commit" => copies::staleness_after_commit,
-            "staleness-real-delays" => copies::staleness_real_delays,
-            "sloppy-quorum" => copies::sloppy_quorum,
+            "postgresql-commit" => database_replication::postgresql_commit,
+            "postgresql-read-your-writes" => database_replication::postgresql_read_your_writes,
+            "postgresql-failover" => database_replication::postgresql_failover,
+            "quorum-overlap" => database_replication::quorum_overlap,
+            "staleness-after-commit" => database_replication::staleness_after_commit,
+            "staleness-real-delays" => database_replication::staleness_real_delays,
+            "sloppy-quorum" => database_replication::sloppy_quorum,
             _ => return Case::new(id, || Err(format!("nobody knows the kind {kind}"))),
         };
         Case::new(format!("{id}, {kind}"), || run(&input, &expected))
@@ -56,16 +56,16 @@ fn version_vector(input: &Value, expected: &Value) -> Result<(), String> {
         }
         vector
     };
-    let (mut one, other) = (vector(&a), vector(&b));
-    let relation = match one.partial_cmp(&other) {
+    let (mut first, other) = (vector(&a), vector(&b));
+    let relation = match first.partial_cmp(&other) {
         Some(Ordering::Equal) => "equal",
         Some(Ordering::Less) => "a before b",
         Some(Ordering::Greater) => "b before a",
         None => "concurrent",
     };
     expect(expected, "relation", relation)?;
-    one.merge(&other);
-    let merged: Vec<u64> = (0..a.len() as u16).map(|by| one.of(CopyId(by))).collect();
+    first.merge(&other);
+    let merged: Vec<u64> = (0..a.len() as u16).map(|by| first.of(CopyId(by))).collect();
     expect(expected, "merged", merged)
 }
 
@@ -86,9 +86,9 @@ fn last_writer_wins(input: &Value, expected: &Value) -> Result<(), String> {
         lost.extend(conflicts.write(&mut copies[copy], CopyId(*by), at + clock_error_ms[copy], *value));
     }
     for _ in 0..2 {
-        for (one, other) in pairs(copies.len()) {
-            let heard = copies[other].clone();
-            lost.extend(conflicts.receive(&mut copies[one], &heard));
+        for (first, other) in pairs(copies.len()) {
+            let received = copies[other].clone();
+            lost.extend(conflicts.receive(&mut copies[first], &received));
         }
     }
     let newest = writes.iter().max_by_key(|(at, ..)| at).ok_or("nobody writes")?;
@@ -113,13 +113,13 @@ fn replicated_type(input: &Value, expected: &Value) -> Result<(), String> {
     let is_counter = r#type.ends_with("counter");
     let conflicts = if is_counter { Conflicts::Merge } else { Conflicts::Siblings };
     let mut copies = vec![Versions::default(); replicas];
-    for Op(does, at, value) in ops {
+    for Op(operation, at, value) in ops {
         let (by, value) = (CopyId(at), value.unwrap_or(1));
         let same = |write: &Write| write.value == value;
-        let heard = if does == "merge" { copies[value as usize].clone() } else { Versions::default() };
+        let received = if operation == "merge" { copies[value as usize].clone() } else { Versions::default() };
         let known = &mut copies[usize::from(at)];
-        match does.as_str() {
-            "merge" => known.merge(&heard),
+        match operation.as_str() {
+            "merge" => known.merge(&received),
             "add" => known.write(by, 0, value, same),
             "remove" => known.remove(same),
             "write" | "inc" => _ = conflicts.write(known, by, 0, value),
@@ -142,5 +142,5 @@ fn replicated_type(input: &Value, expected: &Value) -> Result<(), String> {
 
 /// All ordered pairs of distinct indices below `count`.
 fn pairs(count: usize) -> impl Iterator<Item = (usize, usize)> {
-    (0..count).flat_map(move |one| (0..count).filter(move |other| *other != one).map(move |other| (one, other)))
+    (0..count).flat_map(move |first| (0..count).filter(move |other| *other != first).map(move |other| (first, other)))
 }

@@ -11,7 +11,7 @@ use sim_core::{Observer, Seed, Sim, Time};
 
 use crate::case::Case;
 use crate::check::{Check, Expected};
-use crate::experiment::{Experiment, Figure};
+use crate::experiment::{Experiment, Metric};
 use crate::plan::{Part, Plan};
 use crate::table::Row;
 
@@ -42,8 +42,8 @@ pub(crate) fn amplification(row: &Row) -> Result<Vec<Part>, String> {
         format!("\"layer0\": (workers: None, error_rate: \"{}%\", endpoints: {{ \"ask\": [] }})", failure * 100.0);
     let success = row.number("P_success")?;
     let checks = vec![
-        Check::new("mean_attempts", Figure::Attempts, row.number("mean_attempts")?, 0.02),
-        Check { expected: Expected::Rare(1.0 - success, 1.0), ..Check::new("P_success", Figure::Failed, 0.0, 0.02) },
+        Check::new("mean_attempts", Metric::Attempts, row.number("mean_attempts")?, 0.02),
+        Check { expected: Expected::Rare(1.0 - success, 1.0), ..Check::new("P_success", Metric::Failed, 0.0, 0.02) },
     ];
     Ok(vec![(failing(services, attempts), checks)])
 }
@@ -85,7 +85,7 @@ fn layer(case: &Layer) -> Plan {
     (experiment.rate, experiment.length, experiment.replications) = (10.0, 2.0, 4);
     // All attempts of all layers: a + a² + …, of which the last term is the bottom's.
     let expected = case.worst_case_calls_to_bottom;
-    let check = Check::new("calls to the bottom", Figure::BottomAttempts, expected, 1e-9);
+    let check = Check::new("calls to the bottom", Metric::BottomAttempts, expected, 1e-9);
     Plan::new(name, vec![(experiment, vec![check])])
 }
 
@@ -96,19 +96,19 @@ const CLIENTS: u32 = 100;
 
 /// Counts client requests, successful requests and attempts.
 #[derive(Default)]
-struct Asked {
+struct RequestCounts {
     requests: f64,
-    answered: f64,
+    succeeded: f64,
     attempts: f64,
 }
 
-impl Observer<World> for Asked {
+impl Observer<World> for RequestCounts {
     fn fact(&mut self, _: Time, fact: &Fact) {
         match fact {
             Fact::Sent { .. } => self.attempts += 1.0,
             Fact::Returned { customer: Some(_), outcome, .. } => {
                 self.requests += 1.0;
-                self.answered += f64::from(outcome.is_ok());
+                self.succeeded += f64::from(outcome.is_ok());
             }
             _ => {}
         }
@@ -151,12 +151,12 @@ fn strategy(row: &Row) -> Result<(), String> {
          policies: [{policies}]) }})"
     );
     let loaded =
-        scenarios::parse(&Source::new("strategies", text), Path::new(".")).map_err(|wrong| wrong.render(false))?;
-    let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), Asked::default());
+        scenarios::parse(&Source::new("strategies", text), Path::new(".")).map_err(|error| error.render(false))?;
+    let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), RequestCounts::default());
     sim.prime(World::start);
     sim.run_until(Time::from_nanos(seconds * 1_000_000_000));
-    let Asked { requests, answered, attempts } = *sim.observer();
-    for (column, got) in [("success_fraction", answered / requests), ("calls_per_request", attempts / requests)] {
+    let RequestCounts { requests, succeeded, attempts } = *sim.observer();
+    for (column, got) in [("success_fraction", succeeded / requests), ("calls_per_request", attempts / requests)] {
         let expected = row.number(column)?;
         if (got - expected).abs() > 0.05 * expected {
             return Err(format!("{column}: expected {expected}, got {got:.5}"));

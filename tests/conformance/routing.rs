@@ -1,7 +1,7 @@
 //! Compares load-balancing policies with exact results, asymptotic limits and a long independent simulation.
 
 use crate::check::{Check, Expected};
-use crate::experiment::{Experiment, Figure};
+use crate::experiment::{Experiment, Metric};
 use crate::plan::{Part, limit};
 use crate::queues::{Load, exponential, mmc_experiment, quantile_check, relaxation};
 use crate::table::Row;
@@ -20,25 +20,25 @@ fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
         "RoundRobin()" => Some((1.0 + 1.0 / n) / 2.0),
         _ => None,
     };
-    let memory = match blind {
+    let relaxation_time = match blind {
         Some(variability) => relaxation(rho, 1.0, 1.0) * variability + 3.0,
         // Mitzenmacher's equations have a relaxation time below 1.3 / (1 - rho).
         None => relaxation(rho, n, 1.0) + 4.0 / (1.0 - rho),
     };
-    let load = Load { rate: rho * n, rho, memory, working: rho * n };
+    let load = Load { rate: rho * n, rho, relaxation_time, working: rho * n };
     let services = format!(
         "\"server\": (replicas: {servers}, workers: 1, queue: 4000000000, balancer: {balancer}, \
          endpoints: {{ \"ask\": [Work({})] }})",
         exponential(1.0)
     );
     // A large fleet yields many samples in a short run.
-    let (memories, replications) = match memory * n {
-        customers if customers < 1e5 => (8.0, 32),
-        customers if customers < 1e6 => (4.0, 16),
+    let (relaxations, replications) = match relaxation_time * n {
+        requests if requests < 1e5 => (8.0, 32),
+        requests if requests < 1e6 => (4.0, 16),
         _ => (1.0, 10),
     };
     match blind {
-        Some(_) => Experiment { replications, ..load.on(services, memories) },
+        Some(_) => Experiment { replications, ..load.on(services, relaxations) },
         None => load.beside_mm1(services),
     }
 }
@@ -48,11 +48,11 @@ pub(crate) fn exact(row: &Row) -> Result<Vec<Part>, String> {
     let (servers, rho) = (row.count("servers")?, row.number("rho")?);
     let check = |column: &str| {
         let expected = row.number(column)?;
-        Ok::<_, String>(Check::new(column, Figure::Response, expected, limit(rho) * expected))
+        Ok::<_, String>(Check::new(column, Metric::Response, expected, limit(rho) * expected))
     };
     let quantile = |column: &str, experiment: &Experiment| {
         let expected = row.number(column)?;
-        let kind = (column.to_owned(), Figure::ResponseAbove as fn(f64) -> Figure, expected, 0.1 * expected);
+        let kind = (column.to_owned(), Metric::ResponseAbove as fn(f64) -> Metric, expected, 0.1 * expected);
         Ok::<_, String>(quantile_check(kind, 0.99, experiment, rho))
     };
     let mut parts = Vec::new();
@@ -81,14 +81,14 @@ pub(crate) fn exact(row: &Row) -> Result<Vec<Part>, String> {
 }
 
 /// Splits a text such as "2, distinct" into its leading number and the rest.
-fn of_choices(text: &str) -> Option<(u32, &str)> {
+fn parse_choices(text: &str) -> Option<(u32, &str)> {
     let (digits, rest) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
     Some((digits.parse().ok()?, rest))
 }
 
 /// The balancer that a policy's name means.
 fn balancer(policy: &str) -> Result<String, String> {
-    if let Some((choices, sampling)) = policy.strip_prefix("power of ").and_then(of_choices) {
+    if let Some((choices, sampling)) = policy.strip_prefix("power of ").and_then(parse_choices) {
         return match sampling.trim_start_matches(',').trim() {
             "distinct" | "without replacement" => Ok(format!("PowerOfChoices(choices: {choices}, sampling: Distinct)")),
             "with repetition" | "with replacement" => {
@@ -111,7 +111,7 @@ pub(crate) fn small(row: &Row) -> Result<Vec<Part>, String> {
     row.skip(&["truncation_mass"]);
     let (servers, rho, expected) = (row.count("servers")?, row.number("rho")?, row.number("W(mu=1)")?);
     let experiment = fleet(servers, rho, &balancer(row.text("policy")?)?);
-    Ok(vec![(experiment, vec![Check::new("W", Figure::Response, expected, limit(rho) * expected)])])
+    Ok(vec![(experiment, vec![Check::new("W", Metric::Response, expected, limit(rho) * expected)])])
 }
 
 /// Compares fleets of 10 and 100 servers with an independent simulation of 3e8 steps, which has its own confidence
@@ -120,6 +120,6 @@ pub(crate) fn policies(row: &Row) -> Result<Vec<Part>, String> {
     let (servers, rho, expected) = (row.count("servers")?, row.number("rho")?, row.number("W(mu=1)")?);
     let theirs = row.number("ci95_half_width")? / 1.96;
     let experiment = fleet(servers, rho, &balancer(row.text("policy")?)?);
-    let check = Check::new("W", Figure::Response, expected, limit(rho) * expected);
+    let check = Check::new("W", Metric::Response, expected, limit(rho) * expected);
     Ok(vec![(experiment, vec![Check { expected: Expected::Measured(expected, theirs), ..check }])])
 }

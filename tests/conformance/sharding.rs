@@ -12,7 +12,7 @@ use sim_core::{Bytes, Keys, RequestRng, Time};
 
 use crate::balance::each;
 use crate::case::Case;
-use crate::copies;
+use crate::database_replication;
 use crate::json::{parameters, parameters_except, read};
 
 /// Compares key slots with those computed by a real Redis server.
@@ -51,7 +51,7 @@ pub(crate) fn sharding(file: &str) -> Vec<Case> {
         "mongodb-balancer-chunks" => by_count(&parameters(input)?, &read(expected)?),
         "hbase-split" => split(&parameters(input)?, &read(expected)?),
         "range-growth" => growth(&parameters_except(input, &["rule"])?, &read(expected)?),
-        "two-phase-commit" => copies::two_phase_commit(input, expected),
+        "two-phase-commit" => database_replication::two_phase_commit(input, expected),
         "placement" => placement(&parameters(input)?, &read(expected)?),
         _ => Err(format!("no case of kind {kind:?}")),
     };
@@ -69,8 +69,8 @@ fn near(what: &str, found: f64, expected: f64, tolerance: f64) -> Result<(), Str
 const MIB: u64 = 1 << 20;
 
 /// A data set with `per_mib` records per mebibyte.
-fn data(records: u64, in_a_mib: u64) -> Data {
-    Data { records, record_size: Bytes::new(MIB / in_a_mib), regions: 1, draws: RequestRng::new(1) }
+fn data(records: u64, per_mib: u64) -> Data {
+    Data { records, record_size: Bytes::new(MIB / per_mib), regions: 1, draws: RequestRng::new(1) }
 }
 
 fn ranges(shards: u16, split: Split, balance: Balance) -> Ranges {
@@ -85,10 +85,10 @@ fn built(settings: impl Settings, data: &Data) -> Result<Shards, String> {
 
 /// Completes the next migration immediately, and returns it.
 fn migrate(shards: &mut Shards) -> Option<Move> {
-    let Some(Due::Move(one)) = shards.due(Time::ZERO) else { return None };
-    shards.moved(one);
+    let Some(Due::Move(transfer)) = shards.due(Time::ZERO) else { return None };
+    shards.moved(transfer);
     shards.check();
-    Some(one)
+    Some(transfer)
 }
 
 #[derive(Deserialize)]
@@ -114,7 +114,7 @@ fn hot_shard(input: &Popular, expected: &Shares) -> Result<(), String> {
     let hottest = |on: Shards| {
         let mut shares = vec![0.0; shards.into()];
         (1..=keys).zip(&weights).for_each(|(key, weight)| shares[usize::from(on.of(key, 0))] += weight / total);
-        shares.into_iter().enumerate().max_by(|one, other| one.1.total_cmp(&other.1)).expect("there are shards")
+        shares.into_iter().enumerate().max_by(|left, right| left.1.total_cmp(&right.1)).expect("there are shards")
     };
     let data = data(keys, 1);
     let (_, share) = hottest(built(ranges(shards, Split::ConstantSize, Balance::Off), &data)?);
@@ -125,11 +125,11 @@ fn hot_shard(input: &Popular, expected: &Shares) -> Result<(), String> {
     near("slots", share, expected.largest_share_by_redis_slot_ranges, 1e-9)?;
     same("hottest shard", shard, expected.hottest_redis_shard)?;
 
-    const DRAWS: u32 = 1_000_000;
-    let (sampler, mut draws) = (Keys::Zipf { keys, exponent }.sampler(), RequestRng::new(keys));
-    let top = (0..DRAWS).filter(|_| sampler.draw(&mut draws, &mut 0) == 1).count() as f64 / f64::from(DRAWS);
+    const SAMPLES: u32 = 1_000_000;
+    let (sampler, mut rng) = (Keys::Zipf { keys, exponent }.sampler(), RequestRng::new(keys));
+    let top = (0..SAMPLES).filter(|_| sampler.draw(&mut rng, &mut 0) == 1).count() as f64 / f64::from(SAMPLES);
     let share = expected.top_key_share;
-    near("top key", top, share, 3.5 * (share * (1.0 - share) / f64::from(DRAWS)).sqrt())
+    near("top key", top, share, 3.5 * (share * (1.0 - share) / f64::from(SAMPLES)).sqrt())
 }
 
 #[derive(Deserialize)]
@@ -152,7 +152,7 @@ fn resharding(input: &Resharding, expected: &Moved) -> Result<(), String> {
     let (homes, held) = (shards.clone(), shards.held());
     (before..after).for_each(|shard| shards.set_draining(shard, false));
     (after..before).for_each(|shard| shards.set_draining(shard, true));
-    let copied: u64 = std::iter::from_fn(|| migrate(&mut shards)).map(|one| one.records).sum();
+    let copied: u64 = std::iter::from_fn(|| migrate(&mut shards)).map(|transfer| transfer.records).sum();
     let moved = (1..=keys).filter(|key| shards.of(*key, 0) != homes.of(*key, 0)).count() as u64;
     same("copied", copied, moved)?;
     near("keys moved", moved as f64 / keys as f64, expected.keys_moved, 1e-9)?;
@@ -175,7 +175,7 @@ struct Balanced {
 }
 
 /// Builds shards from ranges, each given as a record count and a shard.
-fn laid(settings: Ranges, ranges: impl IntoIterator<Item = (u64, u16)>) -> Result<Shards, String> {
+fn lay_out(settings: Ranges, ranges: impl IntoIterator<Item = (u64, u16)>) -> Result<Shards, String> {
     settings.check()?;
     let mut records = 0;
     let start = |(has, shard)| {
@@ -189,7 +189,7 @@ fn laid(settings: Ranges, ranges: impl IntoIterator<Item = (u64, u16)>) -> Resul
 fn by_size(input: &Sizes, expected: &Balanced) -> Result<(), String> {
     let range_size = Bytes::new(input.range_size_mib * MIB);
     let settings = ranges(input.shard_mib.len() as u16, Split::Never, Balance::BySize { range_size });
-    let mut shards = laid(settings, input.shard_mib.iter().copied().zip(0..))?;
+    let mut shards = lay_out(settings, input.shard_mib.iter().copied().zip(0..))?;
     let migrations: Vec<Move> = std::iter::from_fn(|| migrate(&mut shards)).collect();
     same("first migration", migrations.first().map(|first| (first.from, first.to)), expected.first_migration)?;
     same("migrations", migrations.len(), expected.migrations)?;
@@ -251,7 +251,7 @@ fn split(input: &Region, expected: &Above) -> Result<(), String> {
         }
         for (size, splits) in [(limit, false), (limit + 1, true)] {
             let others = (1..input.regions_of_the_table_on_this_server).map(|_| (1, 0));
-            let due = laid(settings, [(size, 0)].into_iter().chain(others))?.due(Time::ZERO);
+            let due = lay_out(settings, [(size, 0)].into_iter().chain(others))?.due(Time::ZERO);
             same(&format!("{split:?} at {size} MiB"), due.is_some(), splits)?;
         }
     }
@@ -273,7 +273,7 @@ struct Grown {
 }
 
 fn growth(input: &Growing, expected: &Grown) -> Result<(), String> {
-    let (hashed, in_a_mib) = match input.keys.as_str() {
+    let (hashed, per_mib) = match input.keys.as_str() {
         "ascending" => (false, 1),
         // Small records are spread more evenly.
         "random" => (true, 16),
@@ -281,17 +281,17 @@ fn growth(input: &Growing, expected: &Grown) -> Result<(), String> {
     };
     let max_size = Bytes::new(input.split_above_mib * MIB);
     let settings = Ranges { hashed, max_size, ..ranges(1, Split::ConstantSize, Balance::Off) };
-    let mut shards = built(settings, &data(0, in_a_mib))?;
-    let written = input.written_mib * in_a_mib;
+    let mut shards = built(settings, &data(0, per_mib))?;
+    let written = input.written_mib * per_mib;
     for key in 1..=written {
         shards.wrote(key);
-        while key % in_a_mib == 0 && shards.due(Time::ZERO).is_some() {}
+        while key % per_mib == 0 && shards.due(Time::ZERO).is_some() {}
     }
     shards.check();
     let sizes = |shards: &Shards| shards.ranges().map(|range| range.records).collect::<Vec<_>>();
     let before = sizes(&shards);
     same("ranges", before.len(), expected.ranges)?;
-    let mean = before.iter().sum::<u64>() as f64 / in_a_mib as f64 / before.len() as f64;
+    let mean = before.iter().sum::<u64>() as f64 / per_mib as f64 / before.len() as f64;
     near("mean fill", mean / input.split_above_mib as f64, expected.mean_fill, 1e-6)?;
     shards.wrote(written + written / 10);
     let grown = before.iter().zip(sizes(&shards)).filter(|(before, after)| *before < after).count();
@@ -330,7 +330,7 @@ fn placement(input: &Placement, expected: &Placed) -> Result<(), String> {
         near("write", write, wanted.mean_write_ms, 1e-3)?;
         near("read from the leader", read, wanted.mean_leader_read_ms, 1e-3)?;
         near("commit", own - input.within_a_region_ms, wanted.commit_ms, 1e-3)?;
-        best = best.into_iter().chain([(write, leader)]).min_by(|one, other| one.0.total_cmp(&other.0));
+        best = best.into_iter().chain([(write, leader)]).min_by(|left, right| left.0.total_cmp(&right.0));
     }
     same("best leader", best.map(|(_, leader)| leader), Some(&expected.best_leader))?;
     let (_, nearest, _) = latencies(input, &input.replicas_in[0], "Any", "")?;
@@ -357,14 +357,14 @@ fn latencies(input: &Placement, leader: &str, reads: &str, faults: &str) -> Resu
     let regions: String = regions.iter().map(|region| format!("{region:?}: (zones: 1), ")).collect();
     let one_way = |ms: f64| format!("{}us", (ms * 500.0).round());
     let wan = input.round_trip_ms.iter().filter_map(|(pair, ms)| {
-        let (one, other) = pair.split_once('/')?;
-        Some(format!("(between: ({one:?}, {other:?}), latency: {:?}), ", one_way(*ms)))
+        let (left, right) = pair.split_once('/')?;
+        Some(format!("(between: ({left:?}, {right:?}), latency: {:?}), ", one_way(*ms)))
     });
     let workloads = input.client_shares.keys().map(|from| {
-        let asks = |to: &str| {
+        let workload = |to: &str| {
             format!("\"{from} {to}\": (from: {from:?}, to: \"data/{to}\", rate: \"1/s\", arrivals: Deterministic()), ")
         };
-        asks("read") + &asks("write")
+        workload("read") + &workload("write")
     });
     let near = one_way(input.within_a_region_ms);
     let scenario = format!(
@@ -383,9 +383,9 @@ fn latencies(input: &Placement, leader: &str, reads: &str, faults: &str) -> Resu
     );
     let results = crate::experiment::results(&scenario)?;
     let latency = |from: &str, to: &str| {
-        let figure = |name: &str| results.figure("workload", &format!("{from} {to}"), name).map(|figure| figure.value);
-        match figure("ok_share") {
-            Some(share) if share > 99.0 => figure("latency.mean").ok_or_else(|| "no mean".to_owned()),
+        let metric = |name: &str| results.figure("workload", &format!("{from} {to}"), name).map(|metric| metric.value);
+        match metric("ok_share") {
+            Some(share) if share > 99.0 => metric("latency.mean").ok_or_else(|| "no mean".to_owned()),
             _ => Err(format!("{from} cannot {to}")),
         }
     };

@@ -21,7 +21,7 @@ pub(crate) mod key {
 }
 
 /// Width and height of screens, in pixels.
-pub(crate) const DESK: (u32, u32) = (1280, 800);
+pub(crate) const DESKTOP: (u32, u32) = (1280, 800);
 pub(crate) const PHONE: (u32, u32) = (390, 844);
 
 /// A place in the window, in pixels.
@@ -64,7 +64,7 @@ impl Browser {
         let wanted = json!({ "goog:chromeOptions": { "args": arguments }, "goog:loggingPrefs": { "browser": "ALL" } });
         let session = browser.post("", json!({ "capabilities": { "alwaysMatch": wanted } }));
         browser.session = format!("/{}", session["sessionId"].as_str().unwrap());
-        browser.screen(DESK);
+        browser.screen(DESKTOP);
         Some(browser)
     }
 
@@ -96,10 +96,10 @@ impl Browser {
 
     /// Evaluates a JavaScript expression in the page, regardless of its content security policy. Awaits a promise.
     pub(crate) fn eval(&self, expression: &str) -> Value {
-        let asked = json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
-        let mut answer = self.devtools("Runtime.evaluate", asked);
-        assert!(answer["exceptionDetails"].is_null(), "{expression}: {answer}");
-        answer["result"]["value"].take()
+        let request = json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
+        let mut response = self.devtools("Runtime.evaluate", request);
+        assert!(response["exceptionDetails"].is_null(), "{expression}: {response}");
+        response["result"]["value"].take()
     }
 
     /// The texts of the elements that `selector` finds and that are displayed.
@@ -161,8 +161,8 @@ impl Browser {
 
     /// The console messages since the last call, including errors and content security policy violations.
     pub(crate) fn console(&self) -> Vec<String> {
-        let said = self.post("/se/log", json!({ "type": "browser" }));
-        said.as_array().unwrap().iter().map(|entry| entry["message"].to_string()).collect()
+        let entries = self.post("/se/log", json!({ "type": "browser" }));
+        entries.as_array().unwrap().iter().map(|entry| entry["message"].to_string()).collect()
     }
 
     /// The page as a PDF, in Base64.
@@ -193,20 +193,20 @@ impl Browser {
     }
 
     fn post(&self, path: &str, body: Value) -> Value {
-        let answer = self.request("POST", path, &body.to_string()).expect("chromedriver answers");
-        assert!(answer["error"].is_null(), "{path} {body}: {}", answer["message"]);
-        answer
+        let response = self.request("POST", path, &body.to_string()).expect("chromedriver answers");
+        assert!(response["error"].is_null(), "{path} {body}: {}", response["message"]);
+        response
     }
 
     fn request(&self, method: &str, path: &str, body: &str) -> std::io::Result<Value> {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port))?;
         let head = format!("{method} /session{}{path} HTTP/1.1\r\nHost: localhost", self.session);
         stream.write_all(format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes())?;
-        let mut answer = BufReader::new(stream);
-        let headers = answer.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty());
+        let mut response = BufReader::new(stream);
+        let headers = response.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty());
         let length = |line: String| line.to_lowercase().strip_prefix("content-length:")?.trim().parse().ok();
         let length = headers.filter_map(length).last().unwrap_or(0);
-        Ok(serde_json::from_reader::<_, Value>(answer.take(length))?["value"].take())
+        Ok(serde_json::from_reader::<_, Value>(response.take(length))?["value"].take())
     }
 }
 

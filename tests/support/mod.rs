@@ -1,11 +1,11 @@
 //! Helpers to load and run the library's scenarios in tests.
 
 pub(crate) mod browser;
-mod glimpses;
 pub(crate) mod incidents;
 pub(crate) mod large;
 mod sample;
 pub(crate) mod scratch;
+mod short_scenarios;
 mod skip;
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use std::sync::Mutex;
 use scenarios::Loaded;
 use sim_core::results::Results;
 
-pub(crate) use glimpses::GLIMPSES;
+pub(crate) use short_scenarios::SHORT_SCENARIOS;
 
 /// Reports that the current test, or the rest of it, does not run. Panics under `CI` unless the reason is allowed.
 pub(crate) fn skip(reason: &str) {
@@ -44,7 +44,7 @@ pub(crate) fn sampled<T>(suite: &str, cases: impl IntoIterator<Item = T>) -> Vec
 
 /// The short versions of the library's scenarios that are in the sample.
 pub(crate) fn sampled_library() -> Vec<&'static (&'static str, &'static [&'static str])> {
-    sampled("scenarios", GLIMPSES)
+    sampled("scenarios", SHORT_SCENARIOS)
 }
 
 fn test_name() -> String {

@@ -37,9 +37,9 @@ impl Scratch {
     /// Runs space-separated arguments, checks the exit code and returns the output of both streams.
     #[track_caller]
     pub(crate) fn expect(&self, code: i32, arguments: &str) -> String {
-        let (actual, said) = self.say(&arguments.split(' ').collect::<Vec<_>>());
-        assert_eq!(actual, code, "gameday {arguments} in {}:\n{said}", self.0.display());
-        said
+        let (actual, output) = self.code_and_output(&arguments.split(' ').collect::<Vec<_>>());
+        assert_eq!(actual, code, "gameday {arguments} in {}:\n{output}", self.0.display());
+        output
     }
 
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
@@ -57,7 +57,7 @@ impl Scratch {
     }
 
     /// Runs gameday, and returns the exit code and the output of both streams.
-    pub(crate) fn say(&self, arguments: &[&str]) -> (i32, String) {
+    pub(crate) fn code_and_output(&self, arguments: &[&str]) -> (i32, String) {
         let output = self.run(arguments);
         let text = [output.stdout, output.stderr].concat();
         (output.status.code().unwrap(), String::from_utf8(text).unwrap())

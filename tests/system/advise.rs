@@ -17,88 +17,90 @@ const SHOP: &str = r#"Scenario(
 )"#;
 
 #[test]
-fn what_helps_is_found_on_any_number_of_threads() {
+fn effective_changes_are_found_on_any_number_of_threads() {
     if crate::support::skip_long() {
         return;
     }
     let scratch = Scratch::new("advise", "shop.ron", SHOP);
-    let ask = |more: &[&str]| {
+    let advise = |more: &[&str]| {
         let output = scratch.run(&[&["advise", "shop.ron", "--runs", "60", "-q"], more].concat());
         assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap()
     };
-    let told = ask(&["--threads", "1"]);
-    assert_eq!(told, ask(&["--threads", "2"]));
-    assert!(told.contains("\nbaseline ") && told.contains("  none"), "{told}");
-    assert!(told.contains("--set services.stock.queue=20"), "{told}");
-    assert!(told.contains("--set services.stock.discipline=Lifo"), "{told}");
+    let advice = advise(&["--threads", "1"]);
+    assert_eq!(advice, advise(&["--threads", "2"]));
+    assert!(advice.contains("\nbaseline ") && advice.contains("  none"), "{advice}");
+    assert!(advice.contains("--set services.stock.queue=20"), "{advice}");
+    assert!(advice.contains("--set services.stock.discipline=Lifo"), "{advice}");
     assert!(
-        told.contains("A bad request fails or takes longer than 1s.\n") && told.contains("the cheaper change"),
-        "{told}"
+        advice.contains("A bad request fails or takes longer than 1s.\n") && advice.contains("the cheaper change"),
+        "{advice}"
     );
-    assert!(told.contains(" changes and ") && told.contains(" combination"), "{told}");
-    let data: Value = serde_json::from_str(&ask(&["--format", "json"])).unwrap();
-    let cures = data["cures"].as_array().unwrap();
-    assert!(data["runs"].as_u64().unwrap() <= 60 && (2..=5).contains(&cures.len()), "{data:#}");
+    assert!(advice.contains(" changes and ") && advice.contains(" combination"), "{advice}");
+    let data: Value = serde_json::from_str(&advise(&["--format", "json"])).unwrap();
+    let fixes = data["cures"].as_array().unwrap();
+    assert!(data["runs"].as_u64().unwrap() <= 60 && (2..=5).contains(&fixes.len()), "{data:#}");
     // Applying the recommended change has the predicted effect.
-    let set = cures[0]["set"][0].as_str().unwrap();
-    let (code, text) = scratch.say(&["advise", "shop.ron", "--runs", "10", "--set", set, "--format", "json", "-q"]);
-    let cured: Value = serde_json::from_str(&text).unwrap();
-    assert_eq!((code, cured["without_change"].as_f64().unwrap() > 90.0), (0, true), "{text}");
+    let set = fixes[0]["set"][0].as_str().unwrap();
+    let (code, text) =
+        scratch.code_and_output(&["advise", "shop.ron", "--runs", "10", "--set", set, "--format", "json", "-q"]);
+    let fixed: Value = serde_json::from_str(&text).unwrap();
+    assert_eq!((code, fixed["without_change"].as_f64().unwrap() > 90.0), (0, true), "{text}");
 }
 
 /// The advice matches the scenario's comment. With a single server, retrying on another one is not suggested.
 #[test]
 fn a_retry_storm_ends_without_retries() {
     let scratch = Scratch::new("advise-storm", "storm.ron", include_str!("../../scenarios/retry-storm.ron"));
-    let (code, text) = scratch.say(&["advise", "storm.ron", "--runs", "200", "-q"]);
+    let (code, text) = scratch.code_and_output(&["advise", "storm.ron", "--runs", "200", "-q"]);
     assert!(code == 0 && text.contains("--set 'workloads.clients.policies[0].attempts=1'"), "{text}");
     assert!(text.contains("The error rate counts failed requests only") && !text.contains("elsewhere="), "{text}");
 }
 
 #[test]
-fn where_hardly_anybody_is_served_badly_it_goes_by_the_wait() {
+fn changes_are_ranked_by_latency_when_almost_all_requests_are_good() {
     let scratch = Scratch::new("advise-mild", "shop.ron", SHOP);
     let limit = r#"expect=[(slo: "crowd", good: "99%", within: "250ms")]"#;
     let busy = ["--set", "workloads.crowd.rate=1400/s", "--set", limit];
-    let (code, text) = scratch.say(&[&["advise", "shop.ron", "--runs", "60", "-q"], &busy[..]].concat());
+    let (code, text) = scratch.code_and_output(&[&["advise", "shop.ron", "--runs", "60", "-q"], &busy[..]].concat());
     assert!(code == 0 && text.contains("Almost no request failed or took longer than 250ms"), "{text}");
     assert!(text.contains("p99 latency") && text.contains(" ms "), "{text}");
 }
 
 #[test]
-fn own_changes_limits_and_healthy_systems() {
+fn constraints_healthy_systems_and_invalid_options_are_handled() {
     let scratch = Scratch::new("advise-own", "shop.ron", SHOP);
     let own = ["--vary", "services.stock.queue=30", "--subject-to", "latency.p99 < 1ms"];
-    let (code, text) = scratch.say(&[&["advise", "shop.ron", "--runs", "40", "-q"], &own[..]].concat());
+    let (code, text) = scratch.code_and_output(&[&["advise", "shop.ron", "--runs", "40", "-q"], &own[..]].concat());
     assert!(code == 0 && text.contains("None of the tested changes helps"), "{text}");
     let calm = ["advise", "shop.ron", "--set", "workloads.crowd.rate=100/s", "--set", "duration=10s", "-q"];
-    let (code, text) = scratch.say(&calm);
+    let (code, text) = scratch.code_and_output(&calm);
     assert!(code == 0 && text.contains("there is nothing to fix"), "{text}");
     for (arguments, code, expected) in [
         (&["advise", "shop.ron", "--goal", "good_share"][..], 3, "invalid goal"),
         (&["advise", "shop.ron", "--vary", "services.stock.queue"], 3, "invalid parameter"),
         (&["advise", "shop.ron", "--budget", "0s"], 2, "must be greater than 0s"),
     ] {
-        let (got, text) = scratch.say(arguments);
+        let (got, text) = scratch.code_and_output(arguments);
         assert!(got == code && text.contains(expected), "{arguments:?}: {got}\n{text}");
     }
 }
 
 /// Six unused services precede the undersized one, and the budget allows only a few candidate changes.
 #[test]
-fn the_levers_of_the_cause_come_first() {
+fn changes_to_the_root_cause_are_tried_first() {
     let idle: String =
         (0..6).map(|number| format!(r#""idle {number}": (endpoints: {{ "x": [Work("1ms")] }}),"#)).collect();
     let scratch =
         Scratch::new("advise-cause", "shop.ron", &SHOP.replace("services: {", &format!("services: {{ {idle}")));
-    let (code, told) = scratch.say(&["advise", "shop.ron", "--runs", "20", "-q"]);
-    assert!(code == 0 && told.contains("stock is saturated") && told.contains("--set services.s"), "{told}");
+    let (code, advice) = scratch.code_and_output(&["advise", "shop.ron", "--runs", "20", "-q"]);
+    assert!(code == 0 && advice.contains("stock is saturated") && advice.contains("--set services.s"), "{advice}");
 }
 
 #[test]
 fn the_latency_placeholder_is_not_printed() {
     let scratch = Scratch::new("advise-placeholder", "shop.ron", SHOP);
-    let (code, text) = scratch.say(&["advise", "shop.ron", "--runs", "10", "-q", "--goal", "min latency_all.p99"]);
+    let (code, text) =
+        scratch.code_and_output(&["advise", "shop.ron", "--runs", "10", "-q", "--goal", "min latency_all.p99"]);
     assert!(code == 0 && text.contains("n/a (failed requests)") && !text.contains("3600000"), "{text}");
 }

@@ -14,7 +14,7 @@ use std::fs;
 use serde_json::Value;
 
 use crate::support::browser::Pointer::{Finger, Mouse};
-use crate::support::browser::{Browser, DESK, PHONE, Spot, key};
+use crate::support::browser::{Browser, DESKTOP, PHONE, Spot, key};
 use crate::support::scratch::Scratch;
 
 /// The minimum contrast ratio of text (WCAG 2.2, AA).
@@ -39,8 +39,8 @@ const SCENARIO: &str = r#"Scenario(
 fn opened(test: &str, arguments: &[&str]) -> Option<(Browser, Scratch)> {
     let browser = Browser::start()?;
     let scratch = Scratch::new(&format!("browser-{test}"), "shop.ron", SCENARIO);
-    let (code, said) = scratch.say(&[arguments, &["--out", "out", "--threads", "1"]].concat());
-    assert_eq!(code, 0, "{said}");
+    let (code, output) = scratch.code_and_output(&[arguments, &["--out", "out", "--threads", "1"]].concat());
+    assert_eq!(code, 0, "{output}");
     browser.open(&url(&scratch));
     Some((browser, scratch))
 }
@@ -58,8 +58,8 @@ fn list(found: &Value, name: &str) -> Vec<Value> {
 }
 
 /// Checks the requirements that apply to every page.
-fn judge(browser: &Browser, scratch: &Scratch) {
-    for (screen, scripts) in [(PHONE, false), (DESK, false), (PHONE, true), (DESK, true)] {
+fn check_page(browser: &Browser, scratch: &Scratch) {
+    for (screen, scripts) in [(PHONE, false), (DESKTOP, false), (PHONE, true), (DESKTOP, true)] {
         browser.screen(screen);
         browser.allow_scripts(scripts);
         browser.open(&url(scratch));
@@ -91,20 +91,20 @@ fn judge(browser: &Browser, scratch: &Scratch) {
             assert!(levels.windows(2).all(|pair| pair[1] <= pair[0] + 1), "{place} skips a level: {levels:?}");
         }
         if !scripts {
-            assert_pictures_alone(browser);
+            assert_static_charts(browser);
         }
         browser.allow_scripts(true);
     }
     let printed = browser.print();
     assert!(printed.starts_with("JVBERi") && printed.len() > 30_000, "no PDF: {} bytes", printed.len());
     browser.media("print", "light");
-    assert_pictures_alone(browser);
+    assert_static_charts(browser);
     browser.media("", "light");
     assert_eq!(browser.console(), [""; 0]);
 }
 
 /// Asserts that every chart is a static image, and that no interactive controls are shown.
-fn assert_pictures_alone(browser: &Browser) {
+fn assert_static_charts(browser: &Browser) {
     assert_eq!(browser.texts("figure > svg").len(), browser.texts("figure").len());
     assert_eq!(browser.texts("button, .chart"), [""; 0]);
 }
@@ -113,7 +113,7 @@ fn assert_pictures_alone(browser: &Browser) {
 fn shared(browser: &Browser, what: &str) -> f64 {
     let all = browser.eval(&format!("[...document.querySelectorAll('.axis')].map((axis) => Number(axis.{what}))"));
     let all: Vec<f64> = serde_json::from_value(all).unwrap();
-    assert!(all.iter().all(|one| *one == all[0]), "{what}: {all:?}");
+    assert!(all.iter().all(|value| *value == all[0]), "{what}: {all:?}");
     all[0]
 }
 
@@ -146,13 +146,13 @@ fn values(browser: &Browser, chart: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_run_is_shown_to_everybody() {
+fn a_run_report_is_accessible() {
     let Some((browser, scratch)) = opened("run", &RUN) else { return };
-    judge(&browser, &scratch);
+    check_page(&browser, &scratch);
 }
 
 #[test]
-fn a_study_is_shown_to_everybody() {
+fn a_study_report_is_accessible() {
     let factors = [
         "--param",
         "services.stock.balancer=Random,RoundRobin,LeastConnections",
@@ -162,14 +162,14 @@ fn a_study_is_shown_to_everybody() {
     let rest = ["--goal", "min latency.p99", "--reps", "3", "--set", "duration=30s"];
     let arguments = [&["sweep", "shop.ron"][..], &factors, &rest].concat();
     let Some((browser, scratch)) = opened("study", &arguments) else { return };
-    judge(&browser, &scratch);
+    check_page(&browser, &scratch);
 }
 
 /// All input methods share one browser, because starting it takes most of the time.
 #[test]
-fn a_run_is_explored() {
+fn charts_respond_to_mouse_keyboard_and_touch() {
     let Some((browser, scratch)) = opened("explored", &RUN) else { return };
-    for way in [by_mouse, by_switches, by_keys, from_a_sentence, by_finger] {
+    for way in [by_mouse, by_switches, by_keys, by_time_link, by_finger] {
         browser.open(&url(&scratch));
         browser.eval("document.querySelectorAll('details').forEach((one) => { one.open = true; })");
         assert_eq!(range(&browser), WHOLE);
@@ -181,7 +181,7 @@ fn a_run_is_explored() {
     scratch.write("out/report.html", &page.replace("\"module\">", "\"module\">;"));
     browser.open(&url(&scratch));
     assert!(browser.console().concat().contains("Content Security Policy"));
-    assert_pictures_alone(&browser);
+    assert_static_charts(&browser);
 }
 
 fn by_mouse(browser: &Browser, scratch: &Scratch) {
@@ -208,7 +208,7 @@ fn by_mouse(browser: &Browser, scratch: &Scratch) {
 
 fn by_switches(browser: &Browser, _: &Scratch) {
     let curves = |chart: &str| browser.texts(&format!("#chart-{chart} .panel:first-of-type .curve")).len();
-    let named = |name: &str| browser.texts(".legend .name").iter().filter(|one| *one == name).count();
+    let named = |name: &str| browser.texts(".legend .name").iter().filter(|label| *label == name).count();
     for left in [2, 3] {
         browser.click(Mouse, "#chart-overview .legend button");
         assert_eq!(curves("overview"), left);
@@ -243,7 +243,7 @@ fn by_keys(browser: &Browser, _: &Scratch) {
     assert_eq!(range(browser), WHOLE);
 }
 
-fn from_a_sentence(browser: &Browser, scratch: &Scratch) {
+fn by_time_link(browser: &Browser, scratch: &Scratch) {
     assert_eq!(browser.texts(".about a"), ["0:00:24"], "six in the evening is not in the run");
     // On the second click, the URL already points to that time.
     for _ in 0..2 {
@@ -273,7 +273,7 @@ fn by_finger(browser: &Browser, _: &Scratch) {
 }
 
 #[test]
-fn variants_lie_over_each_other_as_each_runs_alone() {
+fn overlaid_variants_match_their_separate_runs() {
     let more = "services.stock.replicas=6";
     let Some((browser, scratch)) = opened("variants", &["compare", "shop.ron", "--set", more, "--reps", "2"]) else {
         return;
@@ -289,12 +289,12 @@ fn variants_lie_over_each_other_as_each_runs_alone() {
 }
 
 #[test]
-fn the_browser_notices_what_is_wrong() {
+fn the_page_checks_detect_a_broken_page() {
     let Some(browser) = Browser::start() else { return };
-    let wrong = r#"<!DOCTYPE html><html><head><meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; img-src *"></head>
+    let broken_page = r#"<!DOCTYPE html><html><head><meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; img-src *"></head>
 <body><h1 style="color:#999;background:#fff">too pale</h1><img src="http://127.0.0.1:9/missing.png"><div style="width:2000px">wide</div>
 <div style="overflow:auto;width:50px"><p style="width:90px">rolls</p></div><script>;</script></body></html>"#;
-    let scratch = Scratch::new("browser-wrong", "out/report.html", wrong);
+    let scratch = Scratch::new("browser-wrong", "out/report.html", broken_page);
     browser.open(&url(&scratch));
     assert!(browser.console().concat().contains("Content Security Policy"));
     let found = &probed(&browser);

@@ -4,14 +4,14 @@ use scenarios::built_in;
 use scenarios::study::Fingerprint;
 
 use crate::support::scratch::Scratch;
-use crate::support::{self, GLIMPSES};
+use crate::support::{self, SHORT_SCENARIOS};
 
 #[test]
 fn every_scenario_is_listed_and_can_be_copied_with_its_data() {
     let scratch = Scratch::new("built-in-copies", "empty", "");
     let list = scratch.expect(0, "list");
     assert_eq!(built_in::DATA.len(), scratch.files(support::folder().join("data").to_str().unwrap()).len());
-    for (name, _) in GLIMPSES {
+    for (name, _) in SHORT_SCENARIOS {
         let original = support::load(name, &[]);
         assert!(list.contains(&format!("  {name} ")) && list.contains(&original.scenario.description), "{name}");
         scratch.expect(0, &format!("new {name}.ron --out {name}.ron"));

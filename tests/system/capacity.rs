@@ -32,8 +32,8 @@ fn capacity(scratch: &Scratch, options: &str) -> (i32, Value) {
     let arguments: Vec<&str> =
         ["capacity", "s.ron", "--format", "json"].into_iter().chain(options.split_whitespace()).collect();
     let output = scratch.run(&arguments);
-    let said = String::from_utf8_lossy(&output.stderr);
-    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{said}")))
+    let message = String::from_utf8_lossy(&output.stderr);
+    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{message}")))
 }
 
 fn number(value: &Value) -> f64 {
@@ -49,8 +49,8 @@ fn passes(scratch: &Scratch, overrides: &[&str]) -> bool {
     let options = overrides.iter().flat_map(|set| ["--set", set]);
     let arguments: Vec<&str> =
         ["run", "s.ron", "--no-report", "--reps", "32", "--seed", "77"].into_iter().chain(options).collect();
-    let (code, said) = scratch.say(&arguments);
-    assert!([0, 99].contains(&code), "{said}");
+    let (code, message) = scratch.code_and_output(&arguments);
+    assert!([0, 99].contains(&code), "{message}");
     code == 0
 }
 
@@ -86,7 +86,7 @@ fn the_limits_of_markovian_queues_are_within_five_percent() {
 }
 
 #[test]
-fn a_backlog_that_no_check_sees_ends_the_capacity() {
+fn a_growing_backlog_limits_capacity_even_if_checks_pass() {
     let scratch = Scratch::new("capacity-backlog", "s.ron", &queue(1, 50, r#"(metric: "error_rate", below: "20%")"#));
     let (_, found) = capacity(&scratch, "");
     assert!((number(&found["max_rate"]) / 100.0 - 1.0).abs() < 0.05, "{found}");
@@ -150,8 +150,8 @@ fn a_lost_pod_node_or_zone_lowers_the_limit() {
     let (code, found) = capacity(&scratch, "--survive pod --set services.db.replicas=1");
     assert_eq!((code, &found["status"]), (99, &"fails_at_any_load".into()));
     assert_eq!(strings(&found["worst_losses"]), ["a replica of db"]);
-    let said = Scratch::new("capacity-one-zone", "s.ron", CHAIN).expect(3, "capacity s.ron --survive zone");
-    assert!(said.contains("only one zone"), "{said}");
+    let message = Scratch::new("capacity-one-zone", "s.ron", CHAIN).expect(3, "capacity s.ron --survive zone");
+    assert!(message.contains("only one zone"), "{message}");
 }
 
 #[test]
@@ -188,9 +188,9 @@ fn requests_hpa_and_nodes_are_sized_together() {
     let (sizing, set) = (&found["sizing"], strings(&found["sizing"]["set"]));
     // Seven pods serve 175 req/s. Each then uses 0.21 cores, and they fit on two nodes.
     let expected = ["services.web.autoscaler.min=7", "services.web.autoscaler.max=7", "nodes.pool.count=2"];
-    assert!(code == 0 && expected.iter().all(|one| set.contains(one)), "{sizing}");
+    assert!(code == 0 && expected.iter().all(|setting| set.contains(setting)), "{sizing}");
     assert!(
-        set.iter().any(|one| one.starts_with("services.web.pod.cpu=3"))
+        set.iter().any(|setting| setting.starts_with("services.web.pod.cpu=3"))
             && set.contains(&"services.web.autoscaler.cpu=80%")
     );
     assert_eq!((number(&sizing["cost"]["today"]), number(&sizing["cost"]["sized"])), (3.0, 1.0));
@@ -198,15 +198,15 @@ fn requests_hpa_and_nodes_are_sized_together() {
 }
 
 #[test]
-fn no_limit_and_no_capacity_are_said_in_words() {
+fn unlimited_and_zero_capacity_are_explained() {
     let scratch = Scratch::new("capacity-ends", "s.ron", &queue(1, 2, ""));
-    let said = scratch.expect(99, "capacity s.ron --set services.web.error_rate=20%");
-    assert!(said.contains("checks fail at any load") && said.contains("default SLO"), "{said}");
-    let said = scratch.expect(
+    let message = scratch.expect(99, "capacity s.ron --set services.web.error_rate=20%");
+    assert!(message.contains("checks fail at any load") && message.contains("default SLO"), "{message}");
+    let message = scratch.expect(
         0,
         "capacity s.ron --set services.web.workers=None --set duration=10s --set workloads.users.rate=0.5/s",
     );
-    assert!(said.contains("checks pass at every load tried"), "{said}");
+    assert!(message.contains("checks pass at every load tried"), "{message}");
     assert!(
         scratch
             .expect(99, "capacity s.ron --set services.web.error_rate=20% --for 2x")
@@ -252,11 +252,12 @@ fn the_answer_is_the_same_on_any_threads_in_shards_and_from_stored_runs() {
     let scratch = Scratch::new("capacity-same", "s.ron", CHAIN);
     let (_, alone) = capacity(&scratch, "--reps 2 --threads 1 --out one");
     let shared = || capacity(&scratch, "--reps 2 --shard auto --out two").1;
-    let shards = std::thread::scope(|scope| [scope.spawn(shared), scope.spawn(shared)].map(|one| one.join().unwrap()));
-    assert!(shards.iter().all(|one| *one == alone) && shared() == alone);
+    let shards =
+        std::thread::scope(|scope| [scope.spawn(shared), scope.spawn(shared)].map(|shard| shard.join().unwrap()));
+    assert!(shards.iter().all(|shard| *shard == alone) && shared() == alone);
     assert_eq!(scratch.read("one/capacity.json"), scratch.read("two/capacity.json"));
-    let said = scratch.expect(1, "capacity s.ron --reps 2 --budget 1ms --out one");
-    assert!(said.contains("No limit was found") && said.contains("the budget ended"), "{said}");
+    let message = scratch.expect(1, "capacity s.ron --reps 2 --budget 1ms --out one");
+    assert!(message.contains("No limit was found") && message.contains("the budget ended"), "{message}");
     assert_eq!(scratch.read("one/capacity.json"), scratch.read("two/capacity.json"));
     assert!(scratch.expect(1, "run s.ron --out one").contains("contains a capacity plan"));
 }
@@ -267,6 +268,6 @@ fn an_idle_bottleneck_names_the_setting_that_holds_it_back() {
         "web": (workers: 50, endpoints: { "get": [Call(to: "api", policies: [RateLimit(by: TokenBucket(rate: "100/s", size: 20))])] }),
         "api": (workers: 8, endpoints: { "get": [Work("5ms")] }),
     })"#;
-    let said = Scratch::new("capacity-idle", "s.ron", text).expect(0, "capacity s.ron --reps 2");
-    assert!(said.contains("web, ") && said.contains("calls from web to api are throttled"), "{said}");
+    let message = Scratch::new("capacity-idle", "s.ron", text).expect(0, "capacity s.ron --reps 2");
+    assert!(message.contains("web, ") && message.contains("calls from web to api are throttled"), "{message}");
 }

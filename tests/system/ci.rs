@@ -20,7 +20,7 @@ const SCENARIO: &str = r#"Scenario(
 )
 "#;
 const FAILS: &str = r#"(slo: "crowd", good: "99%", within: "250ms", during: Between("2min", "4min")),"#;
-const IN_DOUBT: &str = r#"(metric: "crowd.ok_share", below: "65%"),"#;
+const INCONCLUSIVE: &str = r#"(metric: "crowd.ok_share", below: "65%"),"#;
 
 /// A folder of its own for a test, removed at its end.
 struct Scratch(PathBuf);
@@ -82,7 +82,7 @@ fn a_failed_check_has_an_exit_code_of_its_own() {
     assert_eq!(again["checks"], object["checks"]);
 
     // An inconclusive check is reported, but does not fail the run.
-    let doubtful = Scratch::new("doubtful", IN_DOUBT);
+    let doubtful = Scratch::new("doubtful", INCONCLUSIVE);
     let output = doubtful.run(&["run", "shop.ron"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stdout));
     assert!(text(&output.stdout).contains("INCONCLUSIVE (1 of 3 checks)"), "{}", text(&output.stdout));
@@ -99,7 +99,7 @@ fn an_outage_that_misses_the_slo_fails_the_gate() {
 }
 
 #[test]
-fn junit_and_markdown_tell_the_same() {
+fn junit_and_markdown_report_the_same_checks() {
     let scratch = Scratch::new("junit", FAILS);
     let arguments = ["run", "shop.ron", "--junit", "shop.xml", "--github-summary", "summary.md"];
     assert_eq!(scratch.code(&arguments), 99);
@@ -123,7 +123,7 @@ fn junit_and_markdown_tell_the_same() {
 }
 
 #[test]
-fn golden_figures_are_kept_and_compared() {
+fn metric_snapshots_are_stored_and_compared() {
     let scratch = Scratch::new("snapshot", "");
     let missing = scratch.run(&["snapshot", "shop.ron"]);
     assert_eq!(missing.status.code(), Some(4));
@@ -153,7 +153,7 @@ fn golden_figures_are_kept_and_compared() {
 
 /// Snapshots through the library, as a user of insta would write them.
 #[test]
-fn golden_figures_suit_insta() {
+fn metric_snapshots_work_with_insta() {
     let scratch = Scratch::new("insta", "");
     let file = scratch.0.join("shop.ron");
     let loaded = scenarios::load(file.to_str().unwrap(), &["duration=10s".to_owned(), "expect=[]".to_owned()]).unwrap();
@@ -162,7 +162,7 @@ fn golden_figures_suit_insta() {
 }
 
 #[test]
-fn a_scenario_from_standard_input() {
+fn a_scenario_is_read_from_standard_input() {
     let scratch = Scratch::new("stdin", "");
     let piped = |arguments: &[&str], text: &str| {
         let mut child = scratch
@@ -195,11 +195,12 @@ fn the_workflow_names_commands_that_exist() {
     assert_eq!(scratch.code(&["new", "--ci", "--list"]), 2);
     let workflow = scratch.read("ci.yml");
     assert!(!workflow.contains('\t'));
-    for verb in ["check", "run", "snapshot"] {
-        let line = workflow.lines().find(|line| line.contains(&format!("gameday {verb} "))).expect("the verb is used");
-        let help = scratch.run(&[verb, "--help"]);
+    for subcommand in ["check", "run", "snapshot"] {
+        let line =
+            workflow.lines().find(|line| line.contains(&format!("gameday {subcommand} "))).expect("the verb is used");
+        let help = scratch.run(&[subcommand, "--help"]);
         for option in line.split_whitespace().filter(|word| word.starts_with("--")) {
-            assert!(text(&help.stdout).contains(option), "{verb} {option}");
+            assert!(text(&help.stdout).contains(option), "{subcommand} {option}");
         }
     }
 }
@@ -248,7 +249,7 @@ fn traces_are_json_whose_slices_nest() {
 }
 
 #[test]
-fn monitoring_sees_what_the_summary_says() {
+fn the_openmetrics_export_matches_the_summary() {
     let scratch = Scratch::new("openmetrics", "");
     let arguments = ["run", "shop.ron", "--set", "expect=[]", "--export", "openmetrics"];
     assert_eq!(scratch.code(&arguments), 0);

@@ -18,7 +18,7 @@ fn text(bytes: &[u8]) -> &str {
 }
 
 #[test]
-fn exit_codes_tell_what_happened() {
+fn exit_codes_distinguish_kinds_of_failure() {
     let scratch = with_hello("exit_codes");
     assert_eq!(scratch.code(&["run", "hello.ron", "--duration", "2min"]), 0);
     assert_eq!(scratch.code(&["check", "hello.ron"]), 0);
@@ -29,20 +29,20 @@ fn exit_codes_tell_what_happened() {
     assert_eq!(scratch.code(&["run", "hello.ron", "--set", "services.shop.replica=3"]), 3);
     assert_eq!(scratch.code(&["check", "hello.ron", "missing.ron"]), 3);
     assert_eq!(scratch.code(&["new", "helo"]), 1);
-    let (code, told) = scratch.say(&["new", "--out", "hello.ron"]);
-    assert!(code == 1 && told.contains("hello.ron already exists"), "{told}");
+    let (code, message) = scratch.code_and_output(&["new", "--out", "hello.ron"]);
+    assert!(code == 1 && message.contains("hello.ron already exists"), "{message}");
 }
 
 #[test]
-fn results_and_messages_go_separate_ways() {
+fn results_go_to_stdout_and_messages_to_stderr() {
     let scratch = with_hello("separate_ways");
     let output = scratch.run(&["run", "hello.ron", "--format", "json", "--seed", "7", "--duration", "2min"]);
     let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one object and nothing else");
     assert_eq!(object["seed"], 7);
     assert_eq!(object["simulated_seconds"], 120.0);
     assert_eq!(object["digest"].as_str().unwrap().len(), 16);
-    for figure in ["requests", "ok", "p50_ms", "p95_ms", "p99_ms", "p999_ms", "utilisation"] {
-        assert!(object["services"]["shop"][figure].is_number(), "{figure} in {object:#}");
+    for metric in ["requests", "ok", "p50_ms", "p95_ms", "p99_ms", "p999_ms", "utilisation"] {
+        assert!(object["services"]["shop"][metric].is_number(), "{metric} in {object:#}");
     }
     assert!(object["services"]["shop"]["failed"].is_object());
     assert!(text(&output.stderr).ends_with("Report  results/hello/report.html\n"));
@@ -68,9 +68,9 @@ fn the_same_file_and_seed_give_the_same_folder() {
         assert_eq!(scratch.code(&arguments), 0);
         scratch.files(out)
     };
-    let one = run("1", "one");
-    assert_eq!(one, run("2", "two"));
-    assert_eq!(one, run("2", "one"), "earlier results make way");
+    let single_threaded = run("1", "one");
+    assert_eq!(single_threaded, run("2", "two"));
+    assert_eq!(single_threaded, run("2", "one"), "earlier results make way");
     assert!(!scratch.0.join("one.partial").exists());
 
     // The resolved scenario gives the same results. Only the command shown in the report differs.
@@ -80,11 +80,11 @@ fn the_same_file_and_seed_give_the_same_folder() {
         files.retain(|(name, _)| name != Path::new("report.html"));
         files
     };
-    assert_eq!(without_page(one), without_page(scratch.files("again")));
+    assert_eq!(without_page(single_threaded), without_page(scratch.files("again")));
 }
 
 #[test]
-fn a_folder_of_others_is_left_alone() {
+fn a_folder_with_unrelated_files_is_not_overwritten() {
     let scratch = with_hello("left_alone");
     fs::create_dir(scratch.0.join("thesis")).unwrap();
     fs::write(scratch.0.join("thesis/chapter.txt"), "years of work").unwrap();
@@ -96,7 +96,7 @@ fn a_folder_of_others_is_left_alone() {
 }
 
 #[test]
-fn a_reader_that_goes_away_is_no_failure() {
+fn a_broken_pipe_is_not_an_error() {
     let scratch = with_hello("reader_gone");
     for arguments in [["list"].as_slice(), &["new"], &["completions", "bash"], &["explain", "hello.ron"]] {
         // The reading end is closed before the program writes its first byte.
@@ -121,7 +121,7 @@ fn every_template_runs() {
 }
 
 /// The summary of a run of a template.
-fn told(scratch: &Scratch, template: &str) -> serde_json::Value {
+fn run_template(scratch: &Scratch, template: &str) -> serde_json::Value {
     let file = format!("{template}.ron");
     assert_eq!(scratch.code(&["new", template, "--out", &file]), 0);
     let output = scratch.run(&["run", &file, "--format", "json"]);
@@ -130,9 +130,9 @@ fn told(scratch: &Scratch, template: &str) -> serde_json::Value {
 }
 
 #[test]
-fn a_bad_version_goes_back() {
+fn the_release_template_rolls_back_a_bad_version() {
     let scratch = with_hello("release_template");
-    told(&scratch, "release");
+    run_template(&scratch, "release");
     let releases = fs::read_to_string(scratch.0.join("results/release/releases.csv")).unwrap();
     let last = releases.lines().last().unwrap();
     assert!(last.contains(",rolled_back,0,") && last.ends_with(",error_rate"), "{releases}");
@@ -140,14 +140,14 @@ fn a_bad_version_goes_back() {
 }
 
 #[test]
-fn a_lost_zone_is_noticed_and_got_over() {
+fn the_chaos_template_detects_and_recovers_from_a_lost_zone() {
     let scratch = with_hello("chaos_template");
-    let told = told(&scratch, "chaos");
-    let failed = told["services"]["shop"]["failed"].as_object().expect("failures by what they were");
-    assert!(failed.values().all(|count| count == 0), "retries hide it: {told:#}");
+    let summary = run_template(&scratch, "chaos");
+    let failed = summary["services"]["shop"]["failed"].as_object().expect("failures by what they were");
+    assert!(failed.values().all(|count| count == 0), "retries hide it: {summary:#}");
     let faults = fs::read_to_string(scratch.0.join("results/chaos/faults.csv")).unwrap();
-    let strikes: Vec<Vec<&str>> = faults.lines().skip(1).map(|line| line.split(',').collect()).collect();
-    let [zone, stock] = &strikes[..] else { panic!("{faults}") };
+    let injections: Vec<Vec<&str>> = faults.lines().skip(1).map(|line| line.split(',').collect()).collect();
+    let [zone, stock] = &injections[..] else { panic!("{faults}") };
     // The start, end and number of targets: four of twelve nodes, then the three replicas of the other service.
     assert_eq!((&zone[2..5], &stock[2..5]), (&["120", "240", "4"][..], &["360", "420", "3"][..]));
     let seconds = |cell: &str| cell.parse::<f64>().unwrap_or(f64::INFINITY);
@@ -156,7 +156,7 @@ fn a_lost_zone_is_noticed_and_got_over() {
 }
 
 #[test]
-fn what_would_be_run_can_be_checked() {
+fn check_applies_overrides() {
     let scratch = with_hello("check_set");
     assert_eq!(scratch.code(&["check", "hello.ron", "--set", "services.shop.replicas=3"]), 0);
     let output = scratch.run(&["check", "hello.ron", "--set", "services.shop.replicas=0"]);
@@ -169,50 +169,53 @@ fn what_would_be_run_can_be_checked() {
 }
 
 #[test]
-fn who_is_asked_for_too_much_is_warned_of() {
+fn check_warns_of_an_overloaded_service() {
     let scratch = with_hello("overload");
     let arguments = ["check", "hello.ron", "--set", "workloads.customers.rate=50000/s"];
-    let (code, told) = scratch.say(&arguments);
-    assert!(code == 0 && told.contains("hello.ron: ok, 1 warning") && told.contains("load 50000 req/s"), "{told}");
+    let (code, message) = scratch.code_and_output(&arguments);
+    assert!(
+        code == 0 && message.contains("hello.ron: ok, 1 warning") && message.contains("load 50000 req/s"),
+        "{message}"
+    );
     let output = scratch.run(&[&arguments[..], &["--format", "json"]].concat());
     let checked: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((&checked[0]["ok"], &checked[0]["diagnostics"][0]["severity"]), (&true.into(), &"warning".into()));
 }
 
 #[test]
-fn what_a_file_can_say_is_listed() {
+fn list_describes_scenario_settings() {
     let scratch = with_hello("list");
-    let (code, told) = scratch.say(&["list", "PowerOfChoices"]);
+    let (code, message) = scratch.code_and_output(&["list", "PowerOfChoices"]);
     assert!(
-        code == 0 && told.contains("choices: 2 ") && told.contains("balancer: PowerOfChoices(choices: 2"),
-        "{told}"
+        code == 0 && message.contains("choices: 2 ") && message.contains("balancer: PowerOfChoices(choices: 2"),
+        "{message}"
     );
-    let (code, told) = scratch.say(&["list", "Hap"]);
-    assert!(code == 1 && told.contains("did you mean `Hpa`?"), "{told}");
+    let (code, message) = scratch.code_and_output(&["list", "Hap"]);
+    assert!(code == 1 && message.contains("did you mean `Hpa`?"), "{message}");
     let all: serde_json::Value = serde_json::from_slice(&scratch.run(&["list", "--format", "json"]).stdout).unwrap();
     assert!(all["schema"]["properties"]["services"].is_object() && all["strategies"][0]["settings"].is_array());
 }
 
 #[test]
-fn the_page_can_be_opened() {
+fn a_missing_browser_is_reported_without_failing_the_run() {
     let scratch = with_hello("open");
     let run = ["run", "hello.ron", "--duration", "2min", "--open"];
     let output = scratch.command(&run).env("PATH", "").output().unwrap();
     assert_eq!(output.status.code(), Some(0));
-    let told = text(&output.stderr);
-    assert!(told.contains("cannot open results/hello/report.html: cannot start"), "{told}");
+    let message = text(&output.stderr);
+    assert!(message.contains("cannot open results/hello/report.html: cannot start"), "{message}");
 }
 
 #[test]
-fn what_a_build_lacks_is_said_with_how_to_get_it() {
+fn a_missing_build_feature_is_named_in_the_error() {
     let scratch = with_hello("parquet");
-    let (code, told) = scratch.say(&["run", "hello.ron", "--duration", "2min", "--export", "parquet"]);
-    assert_eq!(code == 0, cfg!(feature = "parquet"), "{told}");
-    assert!(code == 0 || told.contains("--features parquet"), "{told}");
+    let (code, message) = scratch.code_and_output(&["run", "hello.ron", "--duration", "2min", "--export", "parquet"]);
+    assert_eq!(code == 0, cfg!(feature = "parquet"), "{message}");
+    assert!(code == 0 || message.contains("--features parquet"), "{message}");
 }
 
 #[test]
-fn what_would_fill_the_machine_ends_with_a_message() {
+fn a_run_over_the_size_limit_ends_with_a_message() {
     let scratch = with_hello("too_much");
     let retry = r#"Retry(attempts: 1000, first: "0s")"#;
     let policies = format!("workloads.customers.policies=[{retry}, {retry}, {retry}]");
@@ -224,7 +227,7 @@ fn what_would_fill_the_machine_ends_with_a_message() {
 }
 
 #[test]
-fn explain_shows_what_was_left_out() {
+fn explain_shows_default_values() {
     let scratch = with_hello("explain");
     let output = scratch.run(&["explain", "hello.ron", "--set", "workloads.customers.rate=5/s"]);
     let explained = text(&output.stdout);
@@ -235,7 +238,7 @@ fn explain_shows_what_was_left_out() {
 }
 
 #[test]
-fn copies_and_backups_promise_what_theory_says() {
+fn durability_of_replicas_and_backups_matches_theory() {
     let scratch = Scratch::new("cli-durability", "notes.txt", "");
     let human = |arguments: &str| {
         let arguments: Vec<&str> = ["durability"].into_iter().chain(arguments.split(' ')).collect();
@@ -271,15 +274,15 @@ fn manifests_become_a_scenario_that_runs() {
         Scratch::new("cli-import", "broken.yaml", "kind: Deployment\napiVersion: apps/v1\nspec:\n  replicas: three\n");
     let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/imports");
     let sample = |name: &str| samples.join(name).to_str().unwrap().to_owned();
-    let (code, told) = scratch.say(&["import", &sample("k8s"), "--out", "shop.ron"]);
+    let (code, message) = scratch.code_and_output(&["import", &sample("k8s"), "--out", "shop.ron"]);
     let text = fs::read_to_string(scratch.0.join("shop.ron")).unwrap();
     let marked = text.lines().filter(|line| line.ends_with("// guess")).count();
-    assert!(code == 0 && marked >= 7 && told.contains(&format!("{marked} lines have placeholders")), "{told}");
+    assert!(code == 0 && marked >= 7 && message.contains(&format!("{marked} lines have placeholders")), "{message}");
     assert!(text.contains("// Not autoscaled: the autoscaler shop has the same name but targets stock."), "{text}");
     assert_eq!(scratch.code(&["import", &sample("k8s"), "--out", "shop.ron"]), 1, "it is there already");
 
-    let (code, told) = scratch.say(&["check", "shop.ron"]);
-    assert!(code == 0 && told.contains(&format!("{marked} inputs are placeholders")), "{told}");
+    let (code, message) = scratch.code_and_output(&["check", "shop.ron"]);
+    assert!(code == 0 && message.contains(&format!("{marked} inputs are placeholders")), "{message}");
     let run = scratch.run(&["run", "shop.ron", "--duration", "1min", "--set", "workloads.customers.rate=50/s"]);
     let summary = self::text(&run.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(summary.contains(&format!("{} inputs are placeholders", marked - 1)), "{summary}");
@@ -293,42 +296,42 @@ fn manifests_become_a_scenario_that_runs() {
     let exported = ["run", "shop.ron", "--duration", "1min", "--export", "access-log,trace", "--out", "seen"];
     assert_eq!(scratch.code(&exported), 0);
     let files = ["import", "seen/access.jsonl", "seen/trace.json", "--into", "shop.ron", "--out", "measured.ron"];
-    let (code, told) = scratch.say(&files);
+    let (code, message) = scratch.code_and_output(&files);
     assert!(
-        code == 0 && told.contains("The simulation matches") && told.contains("Next    gameday run measured.ron"),
-        "{told}"
+        code == 0 && message.contains("The simulation matches") && message.contains("Next    gameday run measured.ron"),
+        "{message}"
     );
     assert_eq!(scratch.code(&["check", "measured.ron"]), 0);
 
-    let (code, told) = scratch.say(&["import", "broken.yaml"]);
-    assert!(code == 1 && told.contains("broken.yaml:4: expected a whole number, found other text"), "{told}");
+    let (code, message) = scratch.code_and_output(&["import", "broken.yaml"]);
+    assert!(code == 1 && message.contains("broken.yaml:4: expected a whole number, found other text"), "{message}");
 }
 
 #[test]
 fn an_outage_is_found_by_its_name_unless_a_file_has_it() {
     let scratch = with_hello("outage_names");
-    assert!(scratch.say(&["list"]).1.contains("\n  slack-2021  "));
-    assert!(scratch.say(&["explain", "slack-2021"]).1.contains("4 January 2021"));
-    assert!(scratch.say(&["run", "slak-2021"]).1.contains("did you mean slack-2021?"));
+    assert!(scratch.code_and_output(&["list"]).1.contains("\n  slack-2021  "));
+    assert!(scratch.code_and_output(&["explain", "slack-2021"]).1.contains("4 January 2021"));
+    assert!(scratch.code_and_output(&["run", "slak-2021"]).1.contains("did you mean slack-2021?"));
     scratch.write(
         "my/study.ron",
         r#"Study(name: "x", scenario: "slack-2021", factors: { "services.web.queue": [1, 2] })"#,
     );
     assert_eq!(scratch.code(&["check", "my/study.ron"]), 0);
     assert_eq!(scratch.code(&["new", "--out", "slack-2021"]), 0);
-    let (code, told) = scratch.say(&["explain", "slack-2021"]);
-    assert!(code == 0 && !told.contains("4 January 2021"), "{told}");
+    let (code, message) = scratch.code_and_output(&["explain", "slack-2021"]);
+    assert!(code == 0 && !message.contains("4 January 2021"), "{message}");
 }
 
 #[test]
-fn a_task_is_mended_by_overrides_or_in_a_copy() {
+fn an_outage_task_is_solved_by_overrides_or_an_edited_copy() {
     let scratch = with_hello("task");
     let judged = |arguments: &[&str]| scratch.code(&[&["run", "--task"], arguments].concat());
     assert_eq!(judged(&["kinesis-2020"]), 99);
     assert_eq!(judged(&["kinesis-2020", "--set", "components.fleet.threads=50"]), 0);
     assert_eq!(judged(&["kinesis-2020", "--seed", "7"]), 2);
     assert_eq!(judged(&["hello.ron"]), 3);
-    let (_, copy) = scratch.say(&["new", "kinesis-2020"]);
+    let (_, copy) = scratch.code_and_output(&["new", "kinesis-2020"]);
     scratch.write("mended.ron", &copy.replace("threads: 42", "threads: 50"));
     scratch.write("easier.ron", &copy.replace("to: 44", "to: 43"));
     assert_eq!((judged(&["mended.ron"]), judged(&["easier.ron"])), (0, 3));
@@ -433,8 +436,11 @@ fn importable_files_point_to_import() {
         ("snapshot base.yaml", "a Kubernetes manifest", "base.yaml --out base.ron"),
         ("check base.yaml --format json", "a Kubernetes manifest", "base.yaml --out base.ron"),
     ] {
-        let said = scratch.expect(3, command);
-        assert!(said.contains(kind) && said.contains(&format!("gameday import {import}")), "{command}: {said}");
+        let message = scratch.expect(3, command);
+        assert!(
+            message.contains(kind) && message.contains(&format!("gameday import {import}")),
+            "{command}: {message}"
+        );
     }
     scratch.expect(0, "import compose.yml --out compose.ron");
 
@@ -442,6 +448,6 @@ fn importable_files_point_to_import() {
     scratch.write("scenario.yaml", HEALTHY);
     scratch.expect(0, "check scenario.yaml");
     scratch.replace("scenario.yaml", "workers", "worker");
-    let said = scratch.expect(3, "check scenario.yaml");
-    assert!(said.contains("`workers`") && !said.contains("gameday import"), "{said}");
+    let message = scratch.expect(3, "check scenario.yaml");
+    assert!(message.contains("`workers`") && !message.contains("gameday import"), "{message}");
 }

@@ -16,7 +16,7 @@ use sim_core::results::Results;
 use sim_core::{Seed, Sim, Time};
 
 use crate::support::scratch::Scratch;
-use crate::support::{self, GLIMPSES};
+use crate::support::{self, SHORT_SCENARIOS};
 
 fn on_threads(threads: usize, name: &str, overrides: &[&str]) -> Results {
     let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().expect("a thread pool");
@@ -31,7 +31,7 @@ fn text(results: &Results) -> String {
 #[test]
 fn neither_threads_nor_repetition_nor_the_build_change_a_result() {
     let mut digests = String::new();
-    for &(name, overrides) in GLIMPSES {
+    for &(name, overrides) in SHORT_SCENARIOS {
         let first = on_threads(1, name, overrides);
         assert!(first.replications >= 2, "{name}: threads need more than one replication to differ");
         assert!(text(&first) == text(&on_threads(2, name, overrides)), "{name} on two threads");
@@ -47,7 +47,7 @@ fn neither_threads_nor_repetition_nor_the_build_change_a_result() {
 fn a_debug_build_gives_the_same_results() {
     let binary = std::env::var("GAMEDAY_DEBUG_BUILD").expect("GAMEDAY_DEBUG_BUILD is the path of a binary");
     let scratch = Scratch::new("debug-build", "notes.txt", "");
-    GLIMPSES.par_iter().with_max_len(1).for_each(|&(name, overrides)| {
+    SHORT_SCENARIOS.par_iter().with_max_len(1).for_each(|&(name, overrides)| {
         let run = |mut command: Command| {
             command.arg("run").arg(support::folder().join(format!("{name}.ron")));
             command.args(overrides.iter().chain(&["replications=1"]).flat_map(|set| ["--set", set]));
@@ -110,7 +110,7 @@ fn a_replication_does_not_depend_on_how_many_there_are() {
 
 #[test]
 fn the_general_request_path_gives_the_results_of_the_fast_path() {
-    for &(name, overrides) in GLIMPSES {
+    for &(name, overrides) in SHORT_SCENARIOS {
         let Loaded { scenario, inputs, .. } = support::load(name, overrides);
         let general = scenarios::run::run_with(&scenario, &inputs, &World::disable_fast_path, &(), &Default::default());
         let fast = support::run(name, overrides);

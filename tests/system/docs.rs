@@ -183,7 +183,10 @@ fn run_page(path: &str) {
         assert_eq!(result.status.code(), Some(exit_code), "{path}: {command}\n{actual}");
         let mut remaining = actual.lines().map(collapse);
         for line in output {
-            assert!(remaining.any(|one| one == line), "{path}: {command}\ndoes not print\n{line}\nin\n{actual}");
+            assert!(
+                remaining.any(|printed| printed == line),
+                "{path}: {command}\ndoes not print\n{line}\nin\n{actual}"
+            );
         }
     }
 }
@@ -257,7 +260,7 @@ fn every_link_and_anchor_resolves() {
             let target = if file.is_empty() { location(page) } else { location(page).parent().unwrap().join(file) };
             let resolves = target.canonicalize().is_ok_and(|target| {
                 let anchors = headings.iter().find(|(path, _)| *path == target).map(|(_, anchors)| anchors);
-                anchor.is_empty() || anchors.is_some_and(|anchors| anchors.iter().any(|one| one == anchor))
+                anchor.is_empty() || anchors.is_some_and(|anchors| anchors.iter().any(|heading| heading == anchor))
             });
             if !resolves {
                 broken.push_str(&format!("{}: {link}\n", page.path));

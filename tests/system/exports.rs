@@ -69,7 +69,9 @@ fn the_dashboard_queries_only_exported_series() {
     let exported = scratch.read("out/openmetrics.txt");
     assert_eq!(list(&dashboard["panels"]).len(), 10);
     for target in list(&dashboard["panels"]).iter().flat_map(|panel| list(&panel["targets"])) {
-        let words = |key: &str| target[key].as_str().unwrap().split(|one: char| !one.is_alphanumeric() && one != '_');
+        let words = |key: &str| {
+            target[key].as_str().unwrap().split(|character: char| !character.is_alphanumeric() && character != '_')
+        };
         let name = words("expr").find(|word| word.starts_with("gameday_")).unwrap();
         let sample = exported.lines().find(|line| line.split(['{', ' ']).next() == Some(name)).expect(name);
         for label in target["legendFormat"].as_str().unwrap().split("{{").skip(1) {

@@ -5,7 +5,7 @@ use std::path::Path;
 use scenarios::text::Source;
 use sim_core::harm::Harm;
 use sim_core::results::{Results, Verdict};
-use sim_core::why::Evidence;
+use sim_core::root_cause::Evidence;
 
 use crate::support::simulate;
 
@@ -53,8 +53,8 @@ fn each_of_many_components_belongs_to_its_own_service() {
         r#"duration: "2s", sample_every: "1s", services: {{ {services} }}, components: {{ {components} }},
         workloads: {{ "users": (to: "s217/get", rate: "50/s", keys: Zipf(keys: 5, exponent: 1.0)) }}"#
     ));
-    let ratios = results.of_kind("component").filter(|figure| figure.metric.name == "hit_ratio");
-    assert_eq!(ratios.map(|figure| figure.metric.subject.as_str()).collect::<Vec<_>>(), ["c217"]);
+    let ratios = results.of_kind("component").filter(|result| result.metric.name == "hit_ratio");
+    assert_eq!(ratios.map(|result| result.metric.subject.as_str()).collect::<Vec<_>>(), ["c217"]);
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn the_capacity_of_a_throttled_service_does_not_fall_as_requests_pile_up() {
         ));
         let mut evidence = results.troubles[0].why.chain.iter().flat_map(|cause| &cause.evidence);
         let capacity =
-            evidence.find_map(|one| if let Evidence::Load { capacity, .. } = one { Some(*capacity) } else { None });
+            evidence.find_map(|item| if let Evidence::Load { capacity, .. } = item { Some(*capacity) } else { None });
         assert!(capacity.is_some_and(|capacity| (95.0..105.0).contains(&capacity)), "{workers}: {capacity:?}");
     }
 }

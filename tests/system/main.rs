@@ -4,6 +4,7 @@
 mod support;
 
 mod advise;
+mod api_compatibility;
 mod browser;
 mod built_in;
 mod calibration;
@@ -21,10 +22,9 @@ mod library;
 mod limits;
 #[cfg(feature = "mcp")]
 mod mcp;
+mod metamorphic;
 mod production;
-mod programs;
 mod reference;
-mod relations;
 mod results_folder;
 mod review;
 mod run_files;

@@ -21,7 +21,7 @@ struct Assistant {
     server: Child,
     to: Option<ChildStdin>,
     from: BufReader<ChildStdout>,
-    asked: u64,
+    last_id: u64,
 }
 
 impl Assistant {
@@ -29,10 +29,10 @@ impl Assistant {
         let mut command = scratch.command(&["mcp", "shop"]);
         let mut server = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let (to, from) = (server.stdin.take(), BufReader::new(server.stdout.take().unwrap()));
-        let mut assistant = Assistant { server, to, from, asked: 0 };
+        let mut assistant = Assistant { server, to, from, last_id: 0 };
         let client = json!({ "name": "test", "version": "1" });
         let hello = json!({ "protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": client });
-        assert_eq!(assistant.ask("initialize", hello)["serverInfo"]["name"], "gameday");
+        assert_eq!(assistant.request("initialize", hello)["serverInfo"]["name"], "gameday");
         assistant.send(&json!({ "jsonrpc": "2.0", "method": "notifications/initialized" }));
         assistant
     }
@@ -41,19 +41,19 @@ impl Assistant {
         writeln!(self.to.as_mut().unwrap(), "{message}").unwrap();
     }
 
-    fn ask(&mut self, method: &str, params: Value) -> Value {
-        self.asked += 1;
-        self.send(&json!({ "jsonrpc": "2.0", "id": self.asked, "method": method, "params": params }));
+    fn request(&mut self, method: &str, params: Value) -> Value {
+        self.last_id += 1;
+        self.send(&json!({ "jsonrpc": "2.0", "id": self.last_id, "method": method, "params": params }));
         let mut line = String::new();
         self.from.read_line(&mut line).unwrap();
-        let answer: Value = serde_json::from_str(&line).unwrap();
-        assert_eq!(answer["id"], self.asked, "{answer:#}");
-        answer["result"].clone()
+        let response: Value = serde_json::from_str(&line).unwrap();
+        assert_eq!(response["id"], self.last_id, "{response:#}");
+        response["result"].clone()
     }
 
     /// Calls a tool, and returns its output and whether it failed.
     fn call(&mut self, tool: &str, arguments: Value) -> (String, bool) {
-        let result = self.ask("tools/call", json!({ "name": tool, "arguments": arguments }));
+        let result = self.request("tools/call", json!({ "name": tool, "arguments": arguments }));
         (result["content"][0]["text"].as_str().unwrap().to_owned(), result["isError"] == true)
     }
 }
@@ -70,7 +70,7 @@ impl Drop for Assistant {
 fn an_assistant_writes_a_scenario_and_runs_it() {
     let scratch = Scratch::new("mcp-way", "shop/notes.txt", "");
     let mut assistant = Assistant::new(&scratch);
-    let tools = assistant.ask("tools/list", json!({}));
+    let tools = assistant.request("tools/list", json!({}));
     let names: Vec<&str> =
         tools["tools"].as_array().unwrap().iter().map(|tool| tool["name"].as_str().unwrap()).collect();
     for name in
@@ -80,24 +80,24 @@ fn an_assistant_writes_a_scenario_and_runs_it() {
     }
     assert!(!names.contains(&"mcp") && !names.contains(&"play") && !names.contains(&"reference"));
 
-    let (told, failed) = assistant.call("write", json!({ "file": "shop.ron", "text": SHOP }));
+    let (output, failed) = assistant.call("write", json!({ "file": "shop.ron", "text": SHOP }));
     assert!(
-        !failed && told.starts_with("shop.ron: ok, 1 warning\n") && told.contains("1 input is a placeholder"),
-        "{told}"
+        !failed && output.starts_with("shop.ron: ok, 1 warning\n") && output.contains("1 input is a placeholder"),
+        "{output}"
     );
-    let (told, failed) =
+    let (output, failed) =
         assistant.call("run", json!({ "file": "shop.ron", "set": ["services.shop.workers=2"], "reps": 2 }));
     assert!(
-        !failed && told.contains("1 input is a placeholder") && told.contains("Report  results/shop/report.html"),
-        "{told}"
+        !failed && output.contains("1 input is a placeholder") && output.contains("Report  results/shop/report.html"),
+        "{output}"
     );
     assert!(scratch.0.join("shop/results/shop/report.html").exists());
-    let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "set": ["services.shop.worker=2"] }));
-    assert!(failed && told.contains("did you mean `workers`?"), "{told}");
-    let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "repetitions": 2 }));
+    let (output, failed) = assistant.call("run", json!({ "file": "shop.ron", "set": ["services.shop.worker=2"] }));
+    assert!(failed && output.contains("did you mean `workers`?"), "{output}");
+    let (output, failed) = assistant.call("run", json!({ "file": "shop.ron", "repetitions": 2 }));
     assert!(
-        failed && told.contains("unknown argument `repetitions` for run; expected one of: file, seed, reps"),
-        "{told}"
+        failed && output.contains("unknown argument `repetitions` for run; expected one of: file, seed, reps"),
+        "{output}"
     );
 }
 
@@ -107,8 +107,8 @@ fn an_assistant_reviews_a_change() {
         |replicas: u32| format!("services: {{web: {{image: shop, ports: ['80'], deploy: {{replicas: {replicas}}}}}}}");
     let scratch = Scratch::new("mcp-review", "shop/old.yaml", &compose(3));
     scratch.write("shop/new.yaml", &compose(1));
-    let (told, _) = Assistant::new(&scratch).call("review", json!({ "files": ["old.yaml", "new.yaml"] }));
-    assert!(told.contains("REGRESSION") && told.contains("new.yaml:1"), "{told}");
+    let (output, _) = Assistant::new(&scratch).call("review", json!({ "files": ["old.yaml", "new.yaml"] }));
+    assert!(output.contains("REGRESSION") && output.contains("new.yaml:1"), "{output}");
 }
 
 #[test]
@@ -118,20 +118,20 @@ fn nothing_outside_of_the_folder_is_touched() {
     let mut assistant = Assistant::new(&scratch);
     let outside = scratch.0.join("mine.ron");
     for file in ["../mine.ron", "new/../../mine.ron", outside.to_str().unwrap()] {
-        let (told, failed) = assistant.call("write", json!({ "file": file, "text": SHOP }));
-        assert!(failed && told.contains("is outside the working folder"), "{file}: {told}");
+        let (output, failed) = assistant.call("write", json!({ "file": file, "text": SHOP }));
+        assert!(failed && output.contains("is outside the working folder"), "{file}: {output}");
     }
-    let (told, failed) = assistant.call("run", json!({ "file": "shop.ron", "out": "../results" }));
-    assert!(failed && told.contains("is outside the working folder"), "{told}");
+    let (output, failed) = assistant.call("run", json!({ "file": "shop.ron", "out": "../results" }));
+    assert!(failed && output.contains("is outside the working folder"), "{output}");
     // A file name that looks like an option is still treated as a file name.
-    let (told, failed) = assistant.call("run", json!({ "file": "--out=../results" }));
-    assert!(failed && told.contains("--out=../results"), "{told}");
+    let (output, failed) = assistant.call("run", json!({ "file": "--out=../results" }));
+    assert!(failed && output.contains("--out=../results"), "{output}");
     #[cfg(target_os = "linux")]
     {
         fs::create_dir(scratch.0.join("theirs")).unwrap();
         std::os::unix::fs::symlink("../theirs", scratch.0.join("shop/results")).unwrap();
-        let (told, failed) = assistant.call("run", json!({ "file": "shop.ron" }));
-        assert!(failed && told.contains("ermission denied"), "{told}");
+        let (output, failed) = assistant.call("run", json!({ "file": "shop.ron" }));
+        assert!(failed && output.contains("ermission denied"), "{output}");
     }
     assert_eq!(fs::read_to_string(&outside).unwrap(), "mine");
     assert_eq!(fs::read_dir(&scratch.0).unwrap().count(), 2 + usize::from(cfg!(target_os = "linux")));
@@ -150,7 +150,7 @@ fn an_import_follows_no_reference_out_of_the_folder() {
     std::os::unix::fs::symlink("../../outside/app.yaml", scratch.0.join("shop/k8s/link.yaml")).unwrap();
     let mut assistant = Assistant::new(&scratch);
     for input in ["overlay", "compose.yaml"].into_iter().chain(cfg!(unix).then_some("k8s")) {
-        let (said, _) = assistant.call("import", json!({ "files": [input] }));
-        assert!(said.contains("outside the working folder") && !said.contains("private"), "{input}: {said}");
+        let (output, _) = assistant.call("import", json!({ "files": [input] }));
+        assert!(output.contains("outside the working folder") && !output.contains("private"), "{input}: {output}");
     }
 }

@@ -98,7 +98,8 @@ fn the_study_schema_has_the_names_that_the_parser_accepts() {
     let fields =
         |schema: &Value| -> Vec<String> { schema["properties"].as_object().unwrap().keys().cloned().collect() };
     let variants = |name: &str| -> Vec<String> {
-        let name_of = |one: &Value| one["const"].as_str().map_or_else(|| fields(one).remove(0), str::to_owned);
+        let name_of =
+            |variant: &Value| variant["const"].as_str().map_or_else(|| fields(variant).remove(0), str::to_owned);
         schema[name]["oneOf"].as_array().unwrap().iter().map(name_of).collect()
     };
     let mut top_level = fields(&schema["Study"]);
@@ -165,7 +166,7 @@ fn is_defined(kind: &str, name: &str, unit: &str) -> bool {
     for line in METRICS.lines() {
         let [first, second, _] = line.split('\t').collect::<Vec<_>>()[..] else { continue };
         if first.starts_with("# ") {
-            has_kind = second.split(", ").any(|one| one == kind);
+            has_kind = second.split(", ").any(|listed| listed == kind);
         } else if has_kind && second == unit && first.split(", ").any(matches) {
             return true;
         }
@@ -195,7 +196,7 @@ fn every_metric_has_a_definition() {
     for metric in results.figures.iter().map(|value| &value.metric) {
         metrics.insert((metric.kind.as_str(), metric.name.as_str(), metric.unit.clone()));
     }
-    assert!(metrics.len() > 200 && ["run", "server"].iter().all(|kind| metrics.iter().any(|one| one.0 == *kind)));
+    assert!(metrics.len() > 200 && ["run", "server"].iter().all(|kind| metrics.iter().any(|entry| entry.0 == *kind)));
     metrics.retain(|(kind, name, unit)| !is_defined(kind, name, unit));
     assert!(metrics.is_empty(), "not in src/reference/metrics.tsv: {metrics:?}");
 }
@@ -236,7 +237,7 @@ fn every_link_leads_to_a_file_and_to_exactly_one_heading() {
             let file = if file.is_empty() { name.as_str() } else { file };
             assert!(repository().join("docs/reference").join(file).exists(), "{name}: {link}");
             if let Some(at) = pages.iter().position(|(other, _)| other == file).filter(|_| !anchor.is_empty()) {
-                assert_eq!(headings[at].iter().filter(|one| *one == anchor).count(), 1, "{name}: {link}");
+                assert_eq!(headings[at].iter().filter(|heading| *heading == anchor).count(), 1, "{name}: {link}");
             }
         }
     }

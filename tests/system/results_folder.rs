@@ -37,7 +37,7 @@ fn partial(scratch: &Scratch) -> Vec<PathBuf> {
 }
 
 #[test]
-fn what_others_have_made_is_refused_before_the_run() {
+fn a_folder_with_unrelated_files_is_refused_before_the_run() {
     let scratch = with_tiny("others");
     let run = ["run", "tiny.ron", "--duration", "1000h", "--out"];
     let sweep = [&SWEEP[..], &["--set", "duration=1000h", "--out"]].concat();
@@ -50,7 +50,7 @@ fn what_others_have_made_is_refused_before_the_run() {
     ] {
         files.iter().for_each(|(name, text)| scratch.write(&format!("{folder}/{name}"), text));
         let before = scratch.files(folder);
-        let (code, text) = scratch.say(&[arguments, &[folder]].concat());
+        let (code, text) = scratch.code_and_output(&[arguments, &[folder]].concat());
         assert!(code == 1 && text.contains(folder) && text.contains("other"), "{folder}: {code} {text}");
         assert_eq!(scratch.files(folder), before, "{folder}");
     }
@@ -58,7 +58,7 @@ fn what_others_have_made_is_refused_before_the_run() {
 }
 
 #[test]
-fn only_partial_folders_of_the_dead_are_cleared_away() {
+fn only_partial_folders_of_dead_processes_are_removed() {
     let scratch = with_tiny("partial");
     let foreign = ["dl.partial/film", "dl.partial-1/film", "dl.partial-2/lock", "dl.partial-2/new/film"];
     foreign.iter().for_each(|file| scratch.write(file, ""));
@@ -78,7 +78,7 @@ fn only_partial_folders_of_the_dead_are_cleared_away() {
 
 /// Without an atomic exchange of folders, a crash can leave the old results inside the partial folder.
 #[test]
-fn results_that_were_taken_away_come_back() {
+fn results_are_restored_after_an_interrupted_replacement() {
     let scratch = with_tiny("back");
     assert_eq!(scratch.code(&["run", "tiny.ron", "--out", "x"]), 0);
     let whole = scratch.files("x");
@@ -90,7 +90,7 @@ fn results_that_were_taken_away_come_back() {
     child.wait().unwrap();
     fs::rename(scratch.0.join("x"), scratch.0.join("x.partial-1/old")).unwrap();
     // The next command restores them, even though it fails.
-    let (code, text) = scratch.say(&["run", "tiny.ron", "--out", "x", "--junit", "no/such/folder.xml"]);
+    let (code, text) = scratch.code_and_output(&["run", "tiny.ron", "--out", "x", "--junit", "no/such/folder.xml"]);
     assert!(code == 1 && text.contains("no/such/folder.xml"), "{text}");
     assert_eq!(scratch.files("x"), whole);
     assert_eq!(partial(&scratch), Vec::<PathBuf>::new());
@@ -99,27 +99,27 @@ fn results_that_were_taken_away_come_back() {
 #[test]
 fn a_run_and_a_sweep_have_folders_of_their_own() {
     let scratch = with_tiny("kinds");
-    assert_eq!(scratch.say(&SWEEP).0, 0);
-    assert_eq!(scratch.say(&["run", "tiny.ron"]).0, 0);
+    assert_eq!(scratch.code_and_output(&SWEEP).0, 0);
+    assert_eq!(scratch.code_and_output(&["run", "tiny.ron"]).0, 0);
     let (run, study) = ("results/tiny", "results/tiny-sweep");
     assert_eq!(
         (manifest(&scratch, run)["study"].is_null(), &manifest(&scratch, study)["study"]),
         (true, &"tiny".into())
     );
     let before = (scratch.files(run), scratch.files(study));
-    let (code, text) = scratch.say(&["run", "tiny.ron", "--out", study]);
+    let (code, text) = scratch.code_and_output(&["run", "tiny.ron", "--out", study]);
     assert!(code == 1 && text.contains("contains a study"), "{text}");
-    let (code, text) = scratch.say(&[&SWEEP[..], &["--out", run]].concat());
+    let (code, text) = scratch.code_and_output(&[&SWEEP[..], &["--out", run]].concat());
     assert!(code == 1 && text.contains("contains a run"), "{text}");
     assert_eq!((scratch.files(run), scratch.files(study)), before);
 }
 
 #[test]
-fn what_somebody_put_beside_the_results_stays() {
+fn user_files_in_a_results_folder_are_kept() {
     let scratch = with_tiny("notes");
     let sweep = [&SWEEP[..], &["--out", "sweep"]].concat();
     for (arguments, folder) in [(&["run", "tiny.ron", "--out", "run"][..], "run"), (&sweep, "sweep")] {
-        assert_eq!(scratch.say(arguments).0, 0);
+        assert_eq!(scratch.code_and_output(arguments).0, 0);
         let files = scratch.files(folder);
         scratch.write(&format!("{folder}/notes.txt"), "why it was slow");
         scratch.write(&format!("{folder}/plots/mine.png"), "a picture");
@@ -132,7 +132,7 @@ fn what_somebody_put_beside_the_results_stays() {
         let list = scratch.0.join(folder).join("manifest.json");
         fs::write(&list, fs::read_to_string(&list).unwrap().replace("\"report.html\",", "")).unwrap();
         scratch.write(&format!("{folder}/report.html"), "mine");
-        assert_eq!(scratch.say(arguments).0, 0);
+        assert_eq!(scratch.code_and_output(arguments).0, 0);
         let read = |file: &str| fs::read_to_string(scratch.0.join(folder).join(file)).unwrap();
         assert_eq!([read("notes.txt"), read("plots/mine.png")], ["why it was slow", "a picture"]);
         assert_eq!(read("report.html.kept"), "mine");
@@ -143,11 +143,11 @@ fn what_somebody_put_beside_the_results_stays() {
 
 /// In the first format, manifests list no files, and a study's plan is in another place.
 #[test]
-fn results_of_the_first_version_make_way() {
+fn results_in_the_first_format_are_replaced() {
     let scratch = with_tiny("first");
     let sweep = [&SWEEP[..], &["--out", "sweep"]].concat();
     for (arguments, folder) in [(&["run", "tiny.ron", "--out", "run"][..], "run"), (&sweep, "sweep")] {
-        assert_eq!(scratch.say(arguments).0, 0);
+        assert_eq!(scratch.code_and_output(arguments).0, 0);
         let files = scratch.files(folder);
         let mut manifest = manifest(&scratch, folder);
         manifest.as_object_mut().unwrap().remove("files");
@@ -160,7 +160,7 @@ fn results_of_the_first_version_make_way() {
             fs::rename(scratch.0.join("sweep/cells/plan.json"), scratch.0.join("sweep/plan.json")).unwrap();
             scratch.write("sweep/build", "");
         }
-        assert_eq!(scratch.say(arguments).0, 0);
+        assert_eq!(scratch.code_and_output(arguments).0, 0);
         assert!(scratch.files(folder) == files, "{folder}");
     }
 }
@@ -186,9 +186,9 @@ fn two_runs_at_once_leave_one_whole_folder() {
 }
 
 #[test]
-fn an_interrupted_run_leaves_whole_results_alone() {
+fn an_interrupted_run_keeps_earlier_complete_results() {
     let scratch = with_tiny("interrupted");
-    assert_eq!(scratch.say(&["run", "tiny.ron", "--out", "x"]).0, 0);
+    assert_eq!(scratch.code_and_output(&["run", "tiny.ron", "--out", "x"]).0, 0);
     let whole = scratch.files("x");
     for _ in 0..2 {
         let arguments = ["run", "tiny.ron", "--duration", "30h", "--out", "x"];
@@ -196,21 +196,21 @@ fn an_interrupted_run_leaves_whole_results_alone() {
         while partial(&scratch).is_empty() {}
         assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
         let output = child.wait_with_output().unwrap();
-        let told = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(output.status.code(), Some(130), "{told}");
-        assert!(!output.stdout.is_empty() && told.contains("Report  x-interrupted/report.html"), "{told}");
+        let message = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(130), "{message}");
+        assert!(!output.stdout.is_empty() && message.contains("Report  x-interrupted/report.html"), "{message}");
         assert_eq!(manifest(&scratch, "x-interrupted")["interrupted"], true);
     }
     assert_eq!(scratch.files("x"), whole);
 }
 
 #[test]
-fn odd_places_work_or_are_refused() {
+fn unusual_output_paths_work_or_are_refused() {
     let scratch = with_tiny("odd");
     scratch.write("here/tiny.ron", SCENARIO);
     fs::create_dir_all(scratch.0.join("disk/results")).unwrap();
     let refused = |out: &str, why: &str| {
-        let (code, text) = scratch.say(&["run", "tiny.ron", "--duration", "1000h", "--out", out]);
+        let (code, text) = scratch.code_and_output(&["run", "tiny.ron", "--duration", "1000h", "--out", out]);
         assert!(code == 1 && text.contains(why), "{out}: {code} {text}");
     };
     refused("tiny.ron", "is a file");
@@ -234,7 +234,7 @@ fn odd_places_work_or_are_refused() {
 }
 
 #[test]
-fn names_of_any_length_have_files() {
+fn very_long_service_names_get_their_own_chart_files() {
     let scratch = with_tiny("long");
     let long = "checkout-service-in-production-eu-central-1-".repeat(6);
     // Each service whose replicas change gets its own chart.
@@ -244,7 +244,7 @@ fn names_of_any_length_have_files() {
     let (a, b) = (service("a", 2), service("b", 3));
     let services = format!(r#"faults: [(what: Crash, when: At("1s"))], services: {{ {a} {b}"#);
     scratch.write("long.ron", &SCENARIO.replace("services: {", &services));
-    let (code, text) = scratch.say(&["run", "long.ron", "--out", "x"]);
+    let (code, text) = scratch.code_and_output(&["run", "long.ron", "--out", "x"]);
     assert_eq!(code, 0, "{text}");
     let charts = scratch.files("x/plots").into_iter().filter(|(name, _)| name.to_string_lossy().contains("checkout"));
     let charts: BTreeSet<Vec<u8>> = charts.map(|(_, picture)| picture).collect();
@@ -261,15 +261,15 @@ fn a_report_is_the_same_from_any_folder_and_its_command_is_safe() {
     assert!(command.current_dir(scratch.0.join("lib")).output().unwrap().status.success());
     assert_eq!(scratch.files("one"), scratch.files("two"));
     let page = fs::read_to_string(scratch.0.join("one/report.html")).unwrap();
-    let told = page.split_once("aria-label=\"Command\"><code>").unwrap().1.split_once("</code>").unwrap().0;
-    let told = told.replace("&quot;", "\"").replace("&#39;", "'").replace("&amp;", "&");
+    let message = page.split_once("aria-label=\"Command\"><code>").unwrap().1.split_once("</code>").unwrap().0;
+    let message = message.replace("&quot;", "\"").replace("&#39;", "'").replace("&amp;", "&");
     // A shell must split the command into the original arguments.
-    let words = Command::new("sh").args(["-c", &told.replacen("gameday", "printf '%s\\n'", 1)]).output().unwrap();
-    assert_eq!(String::from_utf8(words.stdout).unwrap(), "run\na b;touch PWN.ron\n--set\nname=\"it's\"\n", "{told}");
+    let words = Command::new("sh").args(["-c", &message.replacen("gameday", "printf '%s\\n'", 1)]).output().unwrap();
+    assert_eq!(String::from_utf8(words.stdout).unwrap(), "run\na b;touch PWN.ron\n--set\nname=\"it's\"\n", "{message}");
 }
 
 #[test]
-fn a_full_disk_costs_the_files_and_not_the_figures() {
+fn the_summary_is_printed_even_if_the_disk_is_full() {
     let scratch = with_tiny("full");
     let disk = scratch.0.join("disk");
     fs::create_dir(&disk).unwrap();
@@ -288,8 +288,8 @@ fn a_full_disk_costs_the_files_and_not_the_figures() {
         let program = env!("CARGO_BIN_EXE_gameday");
         Command::new("sh").args(["-c", limited, program]).args(run).current_dir(&scratch.0).output().unwrap()
     };
-    let told = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.code() == Some(1) && told.contains("cannot write"), "{:?} {told}", output.status);
+    let message = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.code() == Some(1) && message.contains("cannot write"), "{:?} {message}", output.status);
     assert!(String::from_utf8(output.stdout).unwrap().contains("\nREQUESTS  "), "the summary is printed");
     assert!(!disk.join("x").exists());
 }
@@ -307,7 +307,7 @@ fn kill_at(file: &Path, removed: bool, mut child: Child) -> bool {
 
 /// Kills 200 runs, each between writing the first new file and removing the last old one.
 #[test]
-fn whoever_is_killed_when_leaves_old_or_new_results() {
+fn a_killed_run_leaves_either_the_old_or_the_new_results() {
     if crate::support::skip_long() {
         return;
     }
@@ -315,7 +315,7 @@ fn whoever_is_killed_when_leaves_old_or_new_results() {
     // The run is too short to have charts, which are the slowest part to write.
     let run = ["run", "tiny.ron", "-q", "--duration", "10ms"];
     let sweep = [&SWEEP[..], &["--metric", "ok_share"]].concat();
-    let mut chance = 1;
+    let mut random = 1;
     for (arguments, kills) in [(&run[..], 120), (&sweep, 80)] {
         let command = |seed, out| scratch.command(&[arguments, &["--set", seed, "--out", out]].concat());
         let results = |out: &str| {
@@ -332,13 +332,13 @@ fn whoever_is_killed_when_leaves_old_or_new_results() {
         scratch.write("x/notes.txt", "");
         let mut killed = 0;
         while killed < kills {
-            chance = sim_core::rng::mix(chance);
-            let seed = ["seed=1", "seed=2"][(chance % 2) as usize];
-            let file = &wanted[0][(chance >> 8) as usize % wanted[0].len()].0;
+            random = sim_core::rng::mix(random);
+            let seed = ["seed=1", "seed=2"][(random % 2) as usize];
+            let file = &wanted[0][(random >> 8) as usize % wanted[0].len()].0;
             let child = command(seed, "x").stdout(Stdio::null()).spawn().unwrap();
-            let removed = chance & 2 == 0;
+            let removed = random & 2 == 0;
             killed += u64::from(kill_at(&scratch.0.join("x.partial-1/new").join(file), removed, child));
-            assert!(wanted.contains(&results("x")), "killed {killed} times, {seed}, {chance:x}");
+            assert!(wanted.contains(&results("x")), "killed {killed} times, {seed}, {random:x}");
             assert!(scratch.0.join("x/notes.txt").exists());
         }
         for (seed, wanted) in ["seed=1", "seed=2"].iter().zip(&wanted) {
@@ -359,7 +359,7 @@ fn whoever_is_killed_when_leaves_old_or_new_results() {
 }
 
 #[test]
-fn a_disk_among_the_results_is_left_alone() {
+fn a_mount_point_in_a_results_folder_is_not_touched() {
     let scratch = with_tiny("mounted");
     let run = ["run", "tiny.ron", "--out", "x"];
     assert_eq!(scratch.code(&run), 0);
@@ -370,20 +370,20 @@ fn a_disk_among_the_results_is_left_alone() {
         return crate::support::skip("mounting a file system is not permitted");
     }
     scratch.write("x/backup/file", "the only copy");
-    let (code, told) = scratch.say(&run);
+    let (code, message) = scratch.code_and_output(&run);
     let kept = fs::read_to_string(disk.join("file"));
     assert!(Command::new("umount").arg(&disk).status().unwrap().success());
-    assert!(code == 1 && told.contains("is a mount point"), "{code} {told}");
+    assert!(code == 1 && message.contains("is a mount point"), "{code} {message}");
     assert_eq!(kept.unwrap(), "the only copy");
 }
 
 /// One of the two configurations exceeds the limit on work in flight.
 #[test]
-fn a_study_goes_on_without_a_setting_that_is_too_much() {
+fn a_study_continues_when_one_configuration_exceeds_the_limits() {
     let scratch = with_tiny("too_much");
     let retry = r#"Retry(attempts: 1000, first: "0s")"#;
     let common = format!("workloads.w.policies=[{retry}, {retry}, {retry}]");
     let compare = ["compare", "tiny.ron", "--reps", "2", "--common", &common, "--set", "services.a.down=true"];
-    let (code, told) = scratch.say(&compare);
-    assert!(code == 0 && told.contains("has no metrics"), "{code} {told}");
+    let (code, message) = scratch.code_and_output(&compare);
+    assert!(code == 0 && message.contains("has no metrics"), "{code} {message}");
 }

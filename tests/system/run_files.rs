@@ -39,8 +39,8 @@ fn without_a_report_the_data_the_summary_and_the_exit_code_are_the_same() {
     };
     let (report, data): (Vec<_>, Vec<_>) = files("full").into_iter().partition(|(file, _)| is_report(file));
     assert!(report.len() > 2 && files("bare") == data);
-    let said = scratch.expect(0, "compare full bare");
-    assert!(!said.contains("simulating"), "{said}");
+    let output = scratch.expect(0, "compare full bare");
+    assert!(!output.contains("simulating"), "{output}");
     scratch.expect(2, "run tiny.ron --no-report --open");
 }
 

@@ -17,26 +17,26 @@ const SHOP: &str = r#"Scenario(
     workloads: { "buyers": (to: "shop/pay", rate: "20/s") },
     search: (faults: ["Slow", "Crash"], lasts: "20s"),
 )"#;
-const TWICE: [&str; 2] = ["--expect", "nobody charged twice"];
+const NO_DOUBLE_CHARGE: [&str; 2] = ["--expect", "nobody charged twice"];
 
 fn search(scratch: &Scratch, more: &[&str]) -> (i32, Value) {
     let output = scratch.run(&[&["search", "shop.ron", "--runs", "120", "--format", "json", "-q"], more].concat());
-    let said = String::from_utf8_lossy(&output.stderr);
-    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).expect(&said))
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).expect(&stderr))
 }
 
-fn repeat(scratch: &Scratch, more: &[&str]) -> i32 {
+fn replay_finding(scratch: &Scratch, more: &[&str]) -> i32 {
     scratch.code(&[&["run", "results/shop-search/finding-1.ron", "-q"], more].concat())
 }
 
 #[test]
-fn a_finding_is_the_least_that_breaks_it_and_a_test_of_its_cure() {
+fn a_finding_is_minimal_and_verifies_its_fix() {
     let scratch = Scratch::new("search-finding", "shop.ron", SHOP);
-    let (code, told) = search(&scratch, &TWICE);
-    let finding = &told["finding"];
+    let (code, report) = search(&scratch, &NO_DOUBLE_CHARGE);
+    let finding = &report["finding"];
     // A slowdown of 2 would still be within the timeout.
-    let least = r#"(what: Slow(3.0), target: (service: "bank"), when: At("10s"), lasts: "1s")"#;
-    assert_eq!((code, &finding["faults"]), (99, &json!([least])));
+    let minimal = r#"(what: Slow(3.0), target: (service: "bank"), when: At("10s"), lasts: "1s")"#;
+    assert_eq!((code, &finding["faults"]), (99, &json!([minimal])));
     assert_eq!(finding["reduced"], json!(["duration=30s", "services.shop.replicas=2"]));
     let steps = finding["request"].to_string();
     for step in [
@@ -48,18 +48,18 @@ fn a_finding_is_the_least_that_breaks_it_and_a_test_of_its_cure() {
     ] {
         assert!(steps.contains(step), "{step}: {steps}");
     }
-    let cure = ["--set", "components.money.once=true"];
-    assert_eq!((repeat(&scratch, &[]), repeat(&scratch, &cure)), (99, 0));
+    let fix = ["--set", "components.money.once=true"];
+    assert_eq!((replay_finding(&scratch, &[]), replay_finding(&scratch, &fix)), (99, 0));
 
-    let (code, held) = search(&scratch, &[TWICE, cure].concat());
-    assert_eq!((code, &held["tried_from_before"], &held["runs"]), (0, &json!(2), &json!(120)));
-    assert_eq!(held["tried"].as_object().unwrap().keys().collect::<Vec<_>>(), ["1", "2", "3"]);
-    let (_, again) = search(&scratch, &TWICE);
+    let (code, after_fix) = search(&scratch, &[NO_DOUBLE_CHARGE, fix].concat());
+    assert_eq!((code, &after_fix["tried_from_before"], &after_fix["runs"]), (0, &json!(2), &json!(120)));
+    assert_eq!(after_fix["tried"].as_object().unwrap().keys().collect::<Vec<_>>(), ["1", "2", "3"]);
+    let (_, again) = search(&scratch, &NO_DOUBLE_CHARGE);
     assert_eq!((&again["tried"], &again["finding"]["file"]), (&json!({ "1": 1 }), &json!("finding-1.ron")));
 
     let file = scratch.0.join("results/shop-search/finding-1.ron");
     fs::write(&file, "mine now").unwrap();
-    assert_eq!(search(&scratch, &TWICE).1["finding"]["file"], "finding-2.ron");
+    assert_eq!(search(&scratch, &NO_DOUBLE_CHARGE).1["finding"]["file"], "finding-2.ron");
     assert_eq!(fs::read_to_string(file).unwrap(), "mine now");
 }
 
@@ -67,29 +67,30 @@ fn a_finding_is_the_least_that_breaks_it_and_a_test_of_its_cure() {
 fn a_search_that_had_no_run_left_is_continued() {
     let scratch = Scratch::new("search-continued", "shop.ron", SHOP);
     let only = r#"search=(faults: ["Slow"], targets: ["bank"])"#;
-    let (code, said) = scratch.say(&[&["search", "shop.ron", "--runs", "4", "--set", only][..], &TWICE].concat());
-    assert!(code == 1 && said.contains("No confirmed violation"), "{said}");
-    assert_eq!(search(&scratch, &[TWICE, ["--set", only]].concat()).1["finding"]["is_known"], true);
+    let (code, output) = scratch
+        .code_and_output(&[&["search", "shop.ron", "--runs", "4", "--set", only][..], &NO_DOUBLE_CHARGE].concat());
+    assert!(code == 1 && output.contains("No confirmed violation"), "{output}");
+    assert_eq!(search(&scratch, &[NO_DOUBLE_CHARGE, ["--set", only]].concat()).1["finding"]["is_known"], true);
 }
 
 #[test]
-fn who_gets_no_answer_does_not_keep_a_goal_of_latency() {
+fn failed_requests_violate_a_latency_goal() {
     let scratch = Scratch::new("search-latency", "shop.ron", SHOP);
-    let (code, told) = search(&scratch, &["--expect", "buyers.latency.p99 < 10s"]);
-    assert_eq!((code, &told["finding"]["goal"]), (99, &json!("buyers.ok_share > 99%")));
+    let (code, report) = search(&scratch, &["--expect", "buyers.latency.p99 < 10s"]);
+    assert_eq!((code, &report["finding"]["goal"]), (99, &json!("buyers.ok_share > 99%")));
 }
 
 #[test]
-fn what_both_ways_need_is_a_single_point_of_failure() {
+fn a_dependency_shared_with_the_fallback_is_a_single_point_of_failure() {
     let scratch = Scratch::new("search-single", "shop.ron", SHOP);
     let other = r#"services.other=(endpoints: { "pay": [Call(to: "bank")] })"#;
     let either = r#"services.shop.endpoints.pay=[Fallback(of: [(to: "bank"), (to: "other")])]"#;
-    let (_, told) = search(&scratch, &["--expect", "ok_share > 1%", "--set", other, "--set", either]);
-    assert_eq!(told["single_points_of_failure"], json!(["shop", "bank"]));
+    let (_, report) = search(&scratch, &["--expect", "ok_share > 1%", "--set", other, "--set", either]);
+    assert_eq!(report["single_points_of_failure"], json!(["shop", "bank"]));
 }
 
 #[test]
-fn threads_change_no_byte() {
+fn results_do_not_depend_on_the_thread_count() {
     let scratch = Scratch::new("search-threads", "shop.ron", SHOP);
     for goal in ["ok_share > 80%", "good again within 5s"] {
         let on = |threads| {
@@ -100,11 +101,11 @@ fn threads_change_no_byte() {
 }
 
 #[test]
-fn what_is_missed_without_faults_is_not_put_down_to_them() {
+fn a_goal_that_fails_without_faults_is_relaxed() {
     let scratch = Scratch::new("search-calm", "shop.ron", SHOP);
-    let (code, told) = search(&scratch, &["--expect", "ok_share > 99.9%", "--set", "services.shop.error_rate=2%"]);
-    assert_eq!((code, &told["finding"]["goal"]), (99, &told["missed_without_faults"][0]["eased"]));
-    assert_eq!((repeat(&scratch, &[]), repeat(&scratch, &["--set", "faults=[]"])), (99, 0));
+    let (code, report) = search(&scratch, &["--expect", "ok_share > 99.9%", "--set", "services.shop.error_rate=2%"]);
+    assert_eq!((code, &report["finding"]["goal"]), (99, &report["missed_without_faults"][0]["eased"]));
+    assert_eq!((replay_finding(&scratch, &[]), replay_finding(&scratch, &["--set", "faults=[]"])), (99, 0));
 }
 
 #[test]
@@ -120,15 +121,15 @@ fn a_storm_of_retries_outlasts_its_fault() {
         "shop.ron",
         &SHOP.replace(r#"rate: "20/s""#, r#"arrivals: Times(file: "data/times.csv", column: "t_ms")"#),
     );
-    let (code, told) = search(&scratch, &[goal, ["--set", "services.bank.workers=3"]].concat());
-    assert!(told["finding"]["timeline"].to_string().contains("not recovered at the end"), "{told:#}");
+    let (code, report) = search(&scratch, &[goal, ["--set", "services.bank.workers=3"]].concat());
+    assert!(report["finding"]["timeline"].to_string().contains("not recovered at the end"), "{report:#}");
     scratch.write("data/times.csv", "t_ms\n0\n");
     search(&scratch, &goal);
-    assert_eq!((code, repeat(&scratch, &[])), (99, 99), "a later search leaves it its data");
+    assert_eq!((code, replay_finding(&scratch, &[])), (99, 99), "a later search leaves it its data");
 }
 
 #[test]
-fn a_lost_write_and_a_stale_read_are_followed() {
+fn a_lost_write_and_a_stale_read_are_traced() {
     let database = r#"Scenario(
         name: "rows", duration: "1min",
         components: { "rows": Database(replication: Leader(reads: Any, failover: After("3s"))) },
@@ -147,7 +148,7 @@ fn a_lost_write_and_a_stale_read_are_followed() {
 }
 
 #[test]
-fn what_cannot_be_searched_is_refused() {
+fn invalid_search_settings_are_rejected() {
     let scratch = Scratch::new("search-refused", "shop.ron", SHOP);
     let mistakes = [
         ("--expect", "nobody charged twise", "did you mean"),
@@ -159,9 +160,9 @@ fn what_cannot_be_searched_is_refused() {
         ("--set", r#"search=(faults: ["Crash", "Pause"], targets: ["bank"])"#, "single point of failure"),
     ];
     for (option, value, why) in mistakes {
-        let (code, said) = scratch.say(&["search", "shop.ron", option, value]);
-        assert!(code == 3 && said.contains(why), "{value}: {said}");
+        let (code, output) = scratch.code_and_output(&["search", "shop.ron", option, value]);
+        assert!(code == 3 && output.contains(why), "{value}: {output}");
     }
-    let (code, said) = scratch.say(&["search", "shop.ron", "--runs", "2"]);
-    assert!(code == 1 && !said.contains("Goals met"), "{said}");
+    let (code, output) = scratch.code_and_output(&["search", "shop.ron", "--runs", "2"]);
+    assert!(code == 1 && !output.contains("Goals met"), "{output}");
 }

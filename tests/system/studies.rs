@@ -34,21 +34,21 @@ const SWEEP: [&str; 8] = [
     "8",
 ];
 
-fn with<'a>(more: &[&'a str]) -> Vec<&'a str> {
+fn sweep_with<'a>(more: &[&'a str]) -> Vec<&'a str> {
     [&SWEEP[..], more].concat()
 }
 
 #[test]
-fn a_killed_sweep_goes_on_and_ends_with_the_same_bytes() {
+fn a_killed_sweep_resumes_with_identical_results() {
     let scratch = with_queue("kill");
     let long = ["--goal", "min p99", "--set", "duration=2min", "--out"];
-    let (code, text) = scratch.say(&with(&[&long[..], &["whole", "--threads", "1"]].concat()));
+    let (code, text) = scratch.code_and_output(&sweep_with(&[&long[..], &["whole", "--threads", "1"]].concat()));
     assert_eq!(code, 0, "{text}");
     assert!(text.contains("the best is balancer=LeastConnections with p99 latency"), "{text}");
     let page = fs::read_to_string(scratch.0.join("whole/report.html")).unwrap();
     assert!(page.contains("Best by ") && page.contains("gameday sweep queue.ron --param"), "{page}");
     assert!(!page.contains("--threads") && scratch.0.join("whole/plots/latency-p99-heat.png").exists());
-    let again = with(&[&long[..], &["killed", "--threads", "2"]].concat());
+    let again = sweep_with(&[&long[..], &["killed", "--threads", "2"]].concat());
     let mut child = scratch.command(&again).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     while cells(&scratch, "killed") < 5 && child.try_wait().unwrap().is_none() {
         std::thread::sleep(Duration::from_millis(2));
@@ -65,12 +65,12 @@ fn a_killed_sweep_goes_on_and_ends_with_the_same_bytes() {
     let text = fs::read(cell).unwrap();
     fs::write(cell, &text[..text.len() / 2]).unwrap();
     fs::write(cell.with_extension("cell.1.partial"), "half").unwrap();
-    assert_eq!(scratch.say(&again).0, 0);
+    assert_eq!(scratch.code_and_output(&again).0, 0);
     assert_eq!(scratch.files("killed"), scratch.files("whole"));
 }
 
 #[test]
-fn finished_runs_outlive_the_build() {
+fn finished_runs_are_reused_after_a_rebuild() {
     let scratch = with_queue("build");
     let sweep = ["sweep", "queue.ron", "--reps", "3", "--out", "x"];
     assert_eq!(scratch.code(&sweep), 0);
@@ -96,63 +96,69 @@ fn finished_runs_outlive_the_build() {
     let plan = scratch.0.join("x/cells/plan.json");
     let text = fs::read_to_string(&plan).unwrap().replacen("\"sources\": \"", "\"sources\": \"0", 1);
     fs::write(&plan, text).unwrap();
-    let (code, text) = scratch.say(&["merge", "x"]);
+    let (code, text) = scratch.code_and_output(&["merge", "x"]);
     assert!(code == 1 && text.contains("from another version"), "{text}");
-    let (code, text) = scratch.say(&sweep);
+    let (code, text) = scratch.code_and_output(&sweep);
     assert!(code == 0 && text.contains("from another version"), "{text}");
 }
 
 #[test]
-fn shards_give_the_bytes_of_one_run() {
+fn sharded_results_are_identical_to_unsharded_ones() {
     let scratch = with_queue("shards");
-    assert_eq!(scratch.say(&with(&["--out", "whole"])).0, 0);
+    assert_eq!(scratch.code_and_output(&sweep_with(&["--out", "whole"])).0, 0);
     // Run each shard in its own folder.
     for (shard, out) in [("1/2", "one"), ("2/2", "two")] {
-        let (code, text) = scratch.say(&with(&["--shard", shard, "--out", out]));
+        let (code, text) = scratch.code_and_output(&sweep_with(&["--shard", shard, "--out", out]));
         assert!(code == 0 && text.contains("24 runs of other shards are missing"), "{code} {text}");
     }
-    let (code, text) = scratch.say(&["merge", "one"]);
+    let (code, text) = scratch.code_and_output(&["merge", "one"]);
     assert!(code == 1 && text.contains("24 runs are missing"), "{text}");
-    assert_eq!(scratch.say(&["merge", "one", "two", "--out", "merged"]).0, 0);
+    assert_eq!(scratch.code_and_output(&["merge", "one", "two", "--out", "merged"]).0, 0);
     assert_eq!(scratch.files("merged"), scratch.files("whole"));
     // Run two automatic shards concurrently in one folder.
-    let spawn =
-        || scratch.command(&with(&["--shard", "auto", "--out", "shared", "-q"])).stdout(Stdio::null()).spawn().unwrap();
+    let spawn = || {
+        scratch
+            .command(&sweep_with(&["--shard", "auto", "--out", "shared", "-q"]))
+            .stdout(Stdio::null())
+            .spawn()
+            .unwrap()
+    };
     let children = [spawn(), spawn()];
     assert!(children.into_iter().all(|mut child| child.wait().unwrap().success()));
     assert_eq!(scratch.files("shared"), scratch.files("whole"));
     // A different study is refused in that folder.
-    let (code, text) = scratch.say(&["sweep", "queue.ron", "--shard", "auto", "--out", "shared"]);
+    let (code, text) = scratch.code_and_output(&["sweep", "queue.ron", "--shard", "auto", "--out", "shared"]);
     assert!(code == 1 && text.contains("contains a different study"), "{text}");
 }
 
 #[test]
 fn a_comparison_has_verdicts_and_an_exit_code() {
     let scratch = with_queue("compare");
-    let (code, text) = scratch.say(&["compare", "queue.ron", "--set", "services.web.balancer=LeastConnections"]);
+    let (code, text) =
+        scratch.code_and_output(&["compare", "queue.ron", "--set", "services.web.balancer=LeastConnections"]);
     assert_eq!(code, 0, "{text}");
     assert!(text.contains("Compared with queue") && text.contains("better"), "{text}");
     let worse = ["compare", "queue.ron", "--set", "workloads.crowd.rate=170/s; services.web.queue=500"];
-    assert_eq!(scratch.say(&worse).0, 0);
-    let (code, text) = scratch.say(&[&worse[..], &["--fail-on-regression", "5%"]].concat());
+    assert_eq!(scratch.code_and_output(&worse).0, 0);
+    let (code, text) = scratch.code_and_output(&[&worse[..], &["--fail-on-regression", "5%"]].concat());
     assert!(code == 4 && text.contains("regression: latency_all.p99"), "{code} {text}");
     // A scenario compared with itself shows no difference.
-    let (code, text) = scratch.say(&["compare", "queue.ron", "queue.ron", "--fail-on-regression", "1%"]);
+    let (code, text) = scratch.code_and_output(&["compare", "queue.ron", "queue.ron", "--fail-on-regression", "1%"]);
     assert!(code == 0 && text.contains("no difference") && !text.contains("worse"), "{text}");
     // Compare the stored results of two runs.
     for (out, rate) in [("one", "150/s"), ("two", "170/s")] {
         let rate = format!("workloads.crowd.rate={rate}");
-        assert_eq!(scratch.say(&["run", "queue.ron", "--reps", "3", "--set", &rate, "--out", out]).0, 0);
+        assert_eq!(scratch.code_and_output(&["run", "queue.ron", "--reps", "3", "--set", &rate, "--out", out]).0, 0);
     }
-    let (code, text) = scratch.say(&["compare", "one", "two"]);
+    let (code, text) = scratch.code_and_output(&["compare", "one", "two"]);
     assert!(code == 0 && text.contains("6 replications in total") && text.contains("worse"), "{text}");
     // Compare the stored results of two sweeps, point by point.
     for (out, rate) in [("base", "150/s"), ("slow", "170/s"), ("same", "150/s")] {
         let rate = format!("workloads.crowd.rate={rate}");
-        assert_eq!(scratch.say(&["sweep", "queue.ron", "--set", &rate, "--out", out]).0, 0);
+        assert_eq!(scratch.code_and_output(&["sweep", "queue.ron", "--set", &rate, "--out", out]).0, 0);
     }
-    assert_eq!(scratch.say(&["compare", "base", "slow", "--fail-on-regression", "5%"]).0, 4);
-    assert_eq!(scratch.say(&["compare", "base", "same", "--fail-on-regression", "5%"]).0, 0);
+    assert_eq!(scratch.code_and_output(&["compare", "base", "slow", "--fail-on-regression", "5%"]).0, 4);
+    assert_eq!(scratch.code_and_output(&["compare", "base", "same", "--fail-on-regression", "5%"]).0, 0);
 }
 
 #[test]
@@ -160,14 +166,14 @@ fn a_regression_with_failures_reports_the_error_rate() {
     let scratch = with_queue("placeholder");
     let output =
         scratch.run(&["compare", "queue.ron", "--set", "services.web.error_rate=5%", "--fail-on-regression", "5%"]);
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(4), "{said}");
-    let line = said.lines().find(|line| line.starts_with("regression: latency_all.p99")).expect(&said);
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(4), "{stderr}");
+    let line = stderr.lines().find(|line| line.starts_with("regression: latency_all.p99")).expect(&stderr);
     assert!(line.contains("error rate from 0% to ") && !line.contains("worse by"), "{line}");
 }
 
 #[test]
-fn a_search_says_what_to_set() {
+fn tune_prints_the_best_settings() {
     let scratch = with_queue("tune");
     let arguments = [
         "tune",
@@ -185,24 +191,24 @@ fn a_search_says_what_to_set() {
         "--set",
         "duration=8s",
     ];
-    let (code, text) = scratch.say(&arguments);
+    let (code, text) = scratch.code_and_output(&arguments);
     assert_eq!(code, 0, "{text}");
     assert!(text.contains("--set services.web.replicas=3\n") && text.contains("p99 < 100ms: met"), "{text}");
-    let impossible = text_of(&arguments, "p99 < 1ms");
-    let (code, text) = scratch.say(&impossible);
+    let impossible = with_limit(&arguments, "p99 < 1ms");
+    let (code, text) = scratch.code_and_output(&impossible);
     assert!(code == 1 && text.contains("no candidate meets the constraints"), "{text}");
 }
 
 #[test]
-fn a_search_tries_each_candidate_once() {
-    let said = with_queue("tune-once").say(&[
+fn tune_tries_each_candidate_once() {
+    let output = with_queue("tune-once").code_and_output(&[
         "tune",
         "queue.ron",
         "--vary=services.web.replicas=3,4,5",
         "--goal=min latency.mean",
         "--set=duration=4s",
     ]);
-    assert!(said.0 == 0 && said.1.contains("replications): 3 × 2;"), "{}", said.1);
+    assert!(output.0 == 0 && output.1.contains("replications): 3 × 2;"), "{}", output.1);
 }
 
 #[test]
@@ -210,17 +216,17 @@ fn a_best_value_near_zero_is_not_tied_with_much_worse_ones() {
     let set = "--set=services.web.queue=0 --set=duration=4s --cap=20";
     let mut arguments = vec!["tune", "queue.ron", "--vary=services.web.replicas=1,2,30", "--goal=min error_rate"];
     arguments.extend(set.split(' '));
-    let (code, said) = with_queue("tune-zero").say(&arguments);
-    assert!(code == 0 && said.contains("replicas=30") && !said.contains("tied with"), "{said}");
+    let (code, output) = with_queue("tune-zero").code_and_output(&arguments);
+    assert!(code == 0 && output.contains("replicas=30") && !output.contains("tied with"), "{output}");
 }
 
 /// The same arguments with another limit.
-fn text_of<'a>(arguments: &[&'a str], limit: &'a str) -> Vec<&'a str> {
+fn with_limit<'a>(arguments: &[&'a str], limit: &'a str) -> Vec<&'a str> {
     arguments.iter().map(|argument| if argument.starts_with("p99 <") { limit } else { argument }).collect()
 }
 
 #[test]
-fn mistakes_are_told_apart() {
+fn each_usage_error_has_its_message_and_exit_code() {
     let scratch = with_queue("mistakes");
     for (arguments, code, expected) in [
         (&["sweep", "queue.ron", "--param", "services.web.replica=1,2"][..], 3, "replica"),
@@ -236,16 +242,16 @@ fn mistakes_are_told_apart() {
         (&["tune", "queue.ron"], 2, "--vary"),
         (&["sweep", "queue.ron", "--out", "."], 1, "contains other files"),
     ] {
-        let (got, text) = scratch.say(arguments);
+        let (got, text) = scratch.code_and_output(arguments);
         assert!(got == code && text.contains(expected), "{arguments:?}: {got}\n{text}");
     }
-    let (code, text) = scratch.say(&with(&["--dry-run", "--out", "dry"]));
+    let (code, text) = scratch.code_and_output(&sweep_with(&["--dry-run", "--out", "dry"]));
     assert!(code == 0 && text.contains("6 configurations, 8 replications each, 48 runs"), "{text}");
     assert!(!Path::new(&scratch.0.join("dry")).exists(), "nothing was run");
 }
 
 #[test]
-fn every_study_of_the_library_is_whole() {
+fn every_library_study_is_valid_and_documented() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/studies");
     let mut files: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();

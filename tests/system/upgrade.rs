@@ -33,29 +33,29 @@ fn runs_are_compared_by_their_recorded_values() {
         let scratch = stored("compare", format);
         // Simulating again would now find no difference.
         scratch.write("slow-run/scenario.ron", &scratch.read("run/scenario.ron"));
-        let said =
+        let output =
             scratch.expect(4, "compare run slow-run --metric web.latency.mean --fail-on-regression 10% --out diff");
-        assert!(!said.contains("simulating") && said.contains("unpaired") == (format == 1), "{said}");
+        assert!(!output.contains("simulating") && output.contains("unpaired") == (format == 1), "{output}");
         let compared = json(&scratch, "diff/study.json");
         for (point, folder) in ["run", "slow-run"].into_iter().enumerate() {
             let recorded = json(&scratch, &format!("{folder}/summary.json"));
             assert_eq!(compared["points"][point]["estimates"][0]["mean"], recorded["services"]["web"]["mean_ms"]);
         }
         scratch.expect(4, "compare run slow-run --fail-on-regression 5%");
-        let said = scratch.expect(0, "compare run shop.ron --fail-on-regression 10%");
+        let output = scratch.expect(0, "compare run shop.ron --fail-on-regression 10%");
         assert!(
-            !said.contains("are not used") && said.contains("recorded them: good_share") == (format == 1),
-            "{said}"
+            !output.contains("are not used") && output.contains("recorded them: good_share") == (format == 1),
+            "{output}"
         );
 
         scratch.write("slow-run/traffic.csv", &scratch.read("traffic.csv"));
         for option in ["--reps 4", "--common duration=30s"] {
-            let said = scratch.expect(0, &format!("compare slow-run shop.ron --quiet {option}"));
-            assert!(said.contains("simulating slow-run again"), "{said}");
+            let output = scratch.expect(0, &format!("compare slow-run shop.ron --quiet {option}"));
+            assert!(output.contains("simulating slow-run again"), "{output}");
         }
     }
-    let said = stored("unrecorded", 1).expect(1, "compare run slow-run --metric good_share");
-    assert!(said.contains("did not record good_share"), "{said}");
+    let output = stored("unrecorded", 1).expect(1, "compare run slow-run --metric good_share");
+    assert!(output.contains("did not record good_share"), "{output}");
 }
 
 #[test]
@@ -63,8 +63,8 @@ fn shards_merge_to_the_results_that_their_release_computed() {
     for format in 1..=CURRENT {
         let scratch = stored("merge", format);
         let recorded = json(&scratch, "sweep/study.json");
-        let said = scratch.expect(1, "merge shard-1 --out half");
-        assert!(said.contains("2 runs are missing") && said.contains("gameday sweep study.ron"), "{said}");
+        let output = scratch.expect(1, "merge shard-1 --out half");
+        assert!(output.contains("2 runs are missing") && output.contains("gameday sweep study.ron"), "{output}");
         for (command, folder) in [("merge shard-1 shard-2 --out merged", "merged"), ("merge sweep", "sweep")] {
             scratch.expect(0, command);
             let merged = json(&scratch, &format!("{folder}/study.json"));
@@ -82,9 +82,9 @@ fn a_half_finished_sweep_resumes_and_compares_with_a_finished_one() {
     for format in 1..=CURRENT {
         let scratch = stored("resume", format);
         scratch.expect(0, "sweep study.ron --out fresh");
-        let said = scratch.expect(0, "sweep study.ron --out shard-1");
+        let output = scratch.expect(0, "sweep study.ron --out shard-1");
         assert_eq!(scratch.read("shard-1/study.json"), scratch.read("fresh/study.json"));
-        assert!(said.contains("simulated again"), "the fixtures come from other simulators: {said}");
+        assert!(output.contains("simulated again"), "the fixtures come from other simulators: {output}");
         let compared: Value = serde_json::from_str(&scratch.expect(0, "compare sweep fresh --format json")).unwrap();
         assert_eq!(compared["comparisons"].as_array().unwrap().len(), 6, "three metrics at two points");
         assert_eq!(compared["points"][1]["estimates"], json(&scratch, "sweep/study.json")["points"][1]["estimates"]);
@@ -112,11 +112,11 @@ fn a_search_finds_its_stored_finding_again() {
 fn a_new_metric_is_a_note_and_a_new_failure_is_not() {
     for format in 1..=CURRENT {
         let scratch = stored("snapshot", format);
-        let said = scratch.expect(0, "snapshot shop.ron");
-        assert_eq!(said.contains("note: new metrics"), format == 1, "{said}");
+        let output = scratch.expect(0, "snapshot shop.ron");
+        assert_eq!(output.contains("note: new metrics"), format == 1, "{output}");
         scratch.replace("shop.ron", "Timeout(\"2s\")", "Timeout(\"100ms\")");
-        let said = scratch.expect(4, "snapshot shop.ron --tolerance 50%");
-        assert!(said.contains("! run: failed.timeout"), "{said}");
+        let output = scratch.expect(4, "snapshot shop.ron --tolerance 50%");
+        assert!(output.contains("! run: failed.timeout"), "{output}");
     }
     // As if the snapshot's release had not had this metric.
     let scratch = stored("added", CURRENT);
@@ -166,8 +166,8 @@ fn files_of_a_newer_release_are_refused_and_left_alone() {
         let scratch = stored("newer", CURRENT);
         scratch.replace(file, &format!("{marker}{CURRENT}"), &format!("{marker}99"));
         let before = scratch.files("");
-        let said = scratch.expect(code, command);
-        assert!(said.contains("format 99 is from a newer release"), "{command}: {said}");
+        let output = scratch.expect(code, command);
+        assert!(output.contains("format 99 is from a newer release"), "{command}: {output}");
         assert!(before == scratch.files(""), "{command} changed files");
     }
 }
@@ -183,8 +183,8 @@ fn scenarios_and_studies_may_state_their_format() {
         ] {
             let scratch = stored("marker", CURRENT);
             scratch.replace(file, "    name:", &format!("{fields} name:"));
-            let said = scratch.expect(code, &format!("check {file}"));
-            assert!(said.contains(message), "{said}");
+            let output = scratch.expect(code, &format!("check {file}"));
+            assert!(output.contains(message), "{output}");
         }
     }
 }
@@ -208,14 +208,14 @@ fn a_results_folder_runs_without_the_original_data() {
 #[test]
 fn a_comparison_of_sweeps_applies_or_reports_every_option() {
     let scratch = stored("options", 2);
-    let said = scratch.expect(0, "compare sweep sweep --format json --metric availability");
-    let compared: Value = serde_json::from_str(&said).unwrap();
+    let output = scratch.expect(0, "compare sweep sweep --format json --metric availability");
+    let compared: Value = serde_json::from_str(&output).unwrap();
     assert_eq!(compared["metrics"].as_array().unwrap().len(), 1);
     assert_eq!(compared["metrics"][0]["name"], "ok_share");
     assert!(scratch.expect(1, "compare sweep sweep --metric web.cpu").contains("that all of them recorded"));
     assert!(scratch.expect(0, "compare sweep sweep --reps 9").contains("--reps has no effect"));
-    let said = scratch.expect(0, "sweep shop.ron --param services.web.workers=1,2 --reps 2 --subject-to p99<1us");
-    assert!(said.contains("No configuration meets"), "{said}");
+    let output = scratch.expect(0, "sweep shop.ron --param services.web.workers=1,2 --reps 2 --subject-to p99<1us");
+    assert!(output.contains("No configuration meets"), "{output}");
 }
 
 #[test]

@@ -19,7 +19,7 @@ fn assert_same(template: &Template, overrides: &[String]) -> bool {
     let whole = edited.map_err(Into::into).and_then(|source| scenarios::parse(&source, Path::new("")));
     match (template.load(overrides), whole) {
         (Ok(derived), Ok(whole)) => {
-            let content = |one: &Loaded| (one.scenario.written(), one.text.clone(), one.guesses.clone());
+            let content = |loaded: &Loaded| (loaded.scenario.written(), loaded.text.clone(), loaded.guesses.clone());
             assert_eq!(content(&derived), content(&whole), "{overrides:?}");
             assert_eq!(template.fingerprint(&derived, overrides), Fingerprint::of(&whole), "{overrides:?}");
             true
@@ -37,7 +37,7 @@ fn candidate_changes_of_the_library_give_the_same_scenarios() {
     for (index, (name, _)) in built_in::all().into_iter().enumerate() {
         let template = Template::read(name, &[]).unwrap();
         let scenario = template.load(&[]).unwrap().scenario;
-        let changes = scenario.levers().into_iter().chain(scenario.raised_limits().into_iter().flatten());
+        let changes = scenario.candidate_changes().into_iter().chain(scenario.raised_limits().into_iter().flatten());
         let all: Vec<String> = changes.map(|change| format!("{}={}", change.path, change.value)).collect();
         for overrides in all.chunks(2).skip(index % 7).step_by(7) {
             valid += usize::from(assert_same(&template, overrides));

@@ -84,8 +84,8 @@ pub struct ImportError {
 }
 
 impl ImportError {
-    fn of(file: &str, wrong: yaml::Wrong) -> ImportError {
-        ImportError { file: file.to_owned(), line: wrong.line, message: wrong.message }
+    fn from_parse_error(file: &str, error: yaml::ParseError) -> ImportError {
+        ImportError { file: file.to_owned(), line: error.line, message: error.message }
     }
 }
 

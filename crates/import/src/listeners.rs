@@ -93,10 +93,11 @@ fn store_port(workload: &Workload) -> Option<Sourced<u16>> {
 
 fn loopback(system: &System, workload: &Workload) -> Option<Omission> {
     let addresses = option(only_program(workload)?, option_names(workload)?[1])?;
-    let is_loopback = |one: &&str| one.starts_with("127.") || matches!(*one, "localhost" | "::1" | "-::1");
+    let is_loopback = |address: &&str| address.starts_with("127.") || matches!(*address, "localhost" | "::1" | "-::1");
     let is_called = system.store_uses.iter().any(|usage| usage.store == workload.name);
     // Containers on the network of the host share its loopback address.
-    let is_addressed = system.used_addresses.iter().any(|one| one.service == workload.name && one.by != "depends_on");
+    let is_addressed =
+        system.used_addresses.iter().any(|address| address.service == workload.name && address.by != "depends_on");
     let is_remote = is_called && (workload.kind != "Container" || is_addressed);
     if !is_remote || addresses.value.is_empty() || !addresses.value.iter().all(is_loopback) {
         return None;
@@ -129,7 +130,8 @@ fn known_ports(store: &Workload, wanted: u16) -> Option<Vec<u16>> {
     let name = name_and_tag(&program.image).0.rsplit('-').next()?;
     let (_, ports) = STOCK.iter().find(|(names, _)| names.contains(&name))?;
     let number = wanted.to_string();
-    let variables = program.all_variables().map(|one| one.value.value.as_str()).filter(|text| !text.contains("://"));
+    let variables =
+        program.all_variables().map(|variable| variable.value.value.as_str()).filter(|text| !text.contains("://"));
     let arguments = || program.arguments().map(|argument| argument.value.as_str());
     let mut texts = variables.chain(arguments()).chain(program.files.iter().map(|file| &*file.text));
     let is_configured = arguments().any(|text| [".conf", ".cnf", ".sh", "$"].iter().any(|part| text.contains(part)));

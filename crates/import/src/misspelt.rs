@@ -11,9 +11,9 @@ pub(crate) fn resembles(word: &str, wanted: &str) -> bool {
         text.bytes().filter(u8::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
     };
     let (word, wanted) = (letters(word), letters(wanted));
-    let start = word.iter().zip(&wanted).take_while(|(one, other)| one == other).count();
+    let start = word.iter().zip(&wanted).take_while(|(left, right)| left == right).count();
     let (word, wanted) = (&word[start..], &wanted[start..]);
-    let end = word.iter().rev().zip(wanted.iter().rev()).take_while(|(one, other)| one == other).count();
+    let end = word.iter().rev().zip(wanted.iter().rev()).take_while(|(left, right)| left == right).count();
     match (&word[..word.len() - end], &wanted[..wanted.len() - end]) {
         ([first, second], [third, fourth]) => first == fourth && second == third,
         (word, wanted) => word.len() <= 1 && wanted.len() <= 1,

@@ -31,7 +31,7 @@ pub(crate) struct Mounts<'a> {
 
 impl<'a> Mounts<'a> {
     /// The files that `dockerfile` copies into the image.
-    pub(crate) fn of_image(dockerfile: Option<&MountedFile>, files: &'a dyn FileSystem) -> Mounts<'a> {
+    pub(crate) fn from_image(dockerfile: Option<&MountedFile>, files: &'a dyn FileSystem) -> Mounts<'a> {
         let mut mounts = Mounts { files, all: Vec::new(), folders: 0, notes: Vec::new() };
         dockerfile.into_iter().for_each(|dockerfile| mounts.copied(dockerfile));
         mounts

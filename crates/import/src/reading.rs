@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::files::{FileSystem, file_name};
 use crate::ledger::Omission;
 use crate::system::System;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 use crate::{File, ImportError, Options, builds, calls, compose, haproxy, kubernetes, misspelt, nginx, rules};
 
 /// The state of the readers.
@@ -21,14 +21,14 @@ pub(crate) struct Reading<'a> {
 
 impl Reading<'_> {
     /// The name of an object in the scenario: it includes the namespace if another one has the same name.
-    pub(crate) fn called(&self, name: &str, namespace: &str) -> String {
+    pub(crate) fn qualified_name(&self, name: &str, namespace: &str) -> String {
         let is_shared = self.namespaces.get(name).is_some_and(|all| all.contains(namespace));
         if is_shared { format!("{name}-{namespace}") } else { name.to_owned() }
     }
 
     /// Records an error in one file or object. The rest of the input is still read.
-    pub(crate) fn check(&mut self, file: &str, result: Result<(), Wrong>) {
-        self.system.errors.extend(result.err().map(|wrong| ImportError::of(file, wrong)));
+    pub(crate) fn check(&mut self, file: &str, result: Result<(), ParseError>) {
+        self.system.errors.extend(result.err().map(|error| ImportError::from_parse_error(file, error)));
     }
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn read(
     inputs: &[File],
     files: &dyn FileSystem,
     options: &Options,
-    parse: &dyn Fn(&File) -> Result<Vec<Node>, Wrong>,
+    parse: &dyn Fn(&File) -> Result<Vec<Node>, ParseError>,
 ) -> Result<System, ImportError> {
     let mut reading = Reading {
         system: System::default(),

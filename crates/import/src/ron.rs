@@ -293,7 +293,7 @@ impl Ron {
             Ron::Plain(value) => value.clone(),
             Ron::Group(name, open, entries) => {
                 let parts: Vec<String> =
-                    written(entries).map(|one| format!("{}{}", one.key, one.value.line())).collect();
+                    written(entries).map(|entry| format!("{}{}", entry.key, entry.value.line())).collect();
                 group(name, *open, &parts)
             }
         }
@@ -348,7 +348,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_hold_what_fits_and_one_guess() {
+    fn groups_stay_on_one_line_unless_a_guess_would_be_ambiguous() {
         let work = || element(fields("Work", vec![element(text("2ms"))])).guessed("not in the files");
         let call = element(fields("Call", vec![field("to", text("stock"))]));
         let steps = |steps| field("endpoints", map(vec![entry("request", list(steps))]));

@@ -12,7 +12,7 @@ use monitoring::rules::{self, Problem, Rules};
 
 use crate::system::{EmbeddedRules, Rule, RuleGroup, System};
 use crate::units::seconds;
-use crate::yaml::{Node, Value, Wrong};
+use crate::yaml::{Node, ParseError, Value};
 use crate::{File, Reading};
 
 /// Whether a document is a plain rule file or the specification of an SLO.
@@ -29,7 +29,7 @@ pub(crate) fn read(parsed: &[(&File, Vec<Node>)], documents: &[(&str, &Node)], r
         }
         for document in documents {
             let items = document.key("items").items().unwrap_or_default();
-            for object in items.iter().chain([document]).filter(|one| one.key("kind").peek() == Some("ConfigMap")) {
+            for object in items.iter().chain([document]).filter(|node| node.key("kind").peek() == Some("ConfigMap")) {
                 config_map(object, &mut reading.system);
             }
         }
@@ -52,7 +52,7 @@ pub(crate) fn read(parsed: &[(&File, Vec<Node>)], documents: &[(&str, &Node)], r
 
 /// Whether `file` contains only valid rules, and can be opened again: it is neither piped in nor rendered.
 fn can_be_referred_to(file: &File, documents: &[Node], reading: &Reading<'_>) -> bool {
-    let has_rules = |one: &Node| !one.key("groups").is_null() || one.key("kind").peek() == Some("PrometheusRule");
+    let has_rules = |node: &Node| !node.key("groups").is_null() || node.key("kind").peek() == Some("PrometheusRule");
     !documents.is_empty()
         && documents.iter().all(has_rules)
         && file.name != "-"
@@ -61,7 +61,7 @@ fn can_be_referred_to(file: &File, documents: &[Node], reading: &Reading<'_>) ->
 }
 
 /// Reads the `groups` of a rule file or a PrometheusRule.
-pub(crate) fn groups(groups: &Node, system: &mut System) -> Result<(), Wrong> {
+pub(crate) fn groups(groups: &Node, system: &mut System) -> Result<(), ParseError> {
     describe(groups, system)?;
     groups.accept();
     if !groups.is_null() && !system.rule_files.iter().any(|file| file == groups.location.file()) {
@@ -135,7 +135,7 @@ fn quoted(value: &str) -> String {
 }
 
 /// Adds the rules to the description, with the metrics and functions that they use.
-fn describe(groups: &Node, system: &mut System) -> Result<(), Wrong> {
+fn describe(groups: &Node, system: &mut System) -> Result<(), ParseError> {
     let time = |node: &Node| node.read("a duration, such as 5m", seconds);
     for group in groups.items()? {
         let mut rules = Vec::new();

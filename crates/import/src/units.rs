@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_and_sizes_are_read_as_their_programs_do() {
+    fn durations_quantities_and_docker_sizes_are_parsed() {
         let times = ["90", "1m30s", "500ms", "1.5h", "1d", "10 s", "soon", "5x", "-1"].map(seconds);
         assert_eq!(times, [Some(90.0), Some(90.0), Some(0.5), Some(5_400.0), Some(86_400.0), None, None, None, None]);
         let quantities = ["100m", "2", "0.5", "128Mi", "1G", "1e3", "12Q"].map(quantity);

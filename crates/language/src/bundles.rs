@@ -47,12 +47,17 @@ pub const KNOWN: &[Known] = &[
 
 impl Scenario {
     /// Returns `policies` with each bundle replaced by the policies in it.
-    pub fn opened(&self, policies: &[CallPolicy]) -> Vec<CallPolicy> {
+    pub fn expand_bundles(&self, policies: &[CallPolicy]) -> Vec<CallPolicy> {
         let open = |policy: &CallPolicy| match policy {
             CallPolicy::Bundle(Bundle(name)) => self.bundle(name).unwrap_or_default(),
             policy => vec![policy.clone()],
         };
         policies.iter().flat_map(open).collect()
+    }
+
+    #[doc(hidden)]
+    pub fn opened(&self, policies: &[CallPolicy]) -> Vec<CallPolicy> {
+        self.expand_bundles(policies)
     }
 
     /// The policies of the bundle `name`. The scenario's own bundles take precedence over the built-in ones.
@@ -70,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_that_are_known_can_be_built() {
+    fn all_built_in_bundles_are_valid() {
         let text = "Scenario(name: \"n\", duration: \"1s\", services: {}, workloads: {})";
         let scenario: Scenario = deserialize(&Source::new("empty", text)).expect("a scenario");
         for Known { name, .. } in KNOWN {

@@ -148,13 +148,13 @@ fn metrics() -> Choice {
 /// Every entry of `gameday list`, grouped by family.
 pub fn choices() -> Vec<Choice> {
     let schema = stored_schema();
-    let of_family =
+    let family_choices =
         |Family { name, place, key }: &Family| Types::new(&schema).choices(&schema["$defs"][key], name, place);
-    let others = bundles::KNOWN.iter().map(of_bundle).chain([metrics()]);
-    FAMILIES.iter().flat_map(of_family).chain(others).collect()
+    let others = bundles::KNOWN.iter().map(bundle_choice).chain([metrics()]);
+    FAMILIES.iter().flat_map(family_choices).chain(others).collect()
 }
 
-fn of_bundle(known: &bundles::Known) -> Choice {
+fn bundle_choice(known: &bundles::Known) -> Choice {
     let policies = known.policies.split_whitespace().collect::<Vec<_>>().join(" ");
     Choice {
         family: "bundles".to_owned(),
@@ -215,20 +215,20 @@ mod tests {
         ] {
             assert_eq!(only(name).example, example);
         }
-        let setting = |of: &str, name: &str| {
-            let found = only(of).settings.into_iter().find(|setting| setting.name == name).expect(name);
+        let setting = |owner: &str, name: &str| {
+            let found = only(owner).settings.into_iter().find(|setting| setting.name == name).expect(name);
             (found.default, found.about)
         };
         assert_eq!(setting("Timeout", ""), (None, "Takes a duration with a unit, such as \"250ms\".".to_owned()));
         let schema = file();
-        let comment = |of: &str, name: &str| types::about(&schema["$defs"][of]["properties"][name]);
+        let comment = |owner: &str, name: &str| types::about(&schema["$defs"][owner]["properties"][name]);
         let choices = comment("PowerOfChoices", "choices");
         assert!(choices.contains("16"), "{choices}");
         assert_eq!(setting("PowerOfChoices", "choices"), (Some("2".to_owned()), choices));
         assert_eq!(setting("Service", "groups").1, comment("Service", "groups") + " See Group.");
         assert_eq!(setting("SetWeight", "").1, "Takes a whole number.");
         assert_eq!(find("balancer").unwrap().len(), Balancer::LIST.len());
-        assert!(find("Distribution").unwrap().iter().any(|one| one.name == "LogNormal"));
+        assert!(find("Distribution").unwrap().iter().any(|choice| choice.name == "LogNormal"));
         assert!(find("Hap").unwrap_err().contains(&"Hpa".to_owned()));
     }
 

@@ -23,7 +23,7 @@ use crate::series::{Demand, Exports};
 use crate::trace;
 
 /// The default Alertmanager configuration, for a scenario that has none.
-const EVERYBODY: &str = "
+const DEFAULT_ALERTMANAGER_CONFIG: &str = "
 route: { receiver: on-call, group_by: [alertname] }
 receivers: [{ name: on-call, pagerduty_configs: [{}] }]";
 
@@ -100,7 +100,9 @@ impl Inputs {
                 });
             }
             work.extend(service.pod.pull.iter().chain(&service.pod.startup).chain(&service.routing.endpoint_lag));
-            work.extend(service.pod.containers.iter().flat_map(|one| one.work.iter().chain(&one.startup)));
+            work.extend(
+                service.pod.containers.iter().flat_map(|container| container.work.iter().chain(&container.startup)),
+            );
         }
         work.extend(scenario.cluster.iter().map(|cluster| &cluster.endpoint_lag));
         let versions = scenario.releases.iter().map(|release| &release.version);
@@ -119,8 +121,8 @@ impl Inputs {
         }
         let changed = scenario.changed();
         changed.values().flatten().for_each(|changed| inputs.read_scripts(changed, folder));
-        let then = changed.values().flatten().flat_map(Scenario::autoscalers);
-        for autoscaler in scenario.autoscalers().chain(then) {
+        let changed_autoscalers = changed.values().flatten().flat_map(Scenario::autoscalers);
+        for autoscaler in scenario.autoscalers().chain(changed_autoscalers) {
             for (_, need) in autoscaler.needs() {
                 if let Need::History(history) = need {
                     inputs.read_counts(&history.file, &history.column, folder);
@@ -149,8 +151,13 @@ impl Inputs {
     }
 
     /// The context for building a workload's arrival process, in a run of `duration`.
-    pub fn surroundings(&self, workload: &Workload, duration: SimDuration) -> BuildContext {
+    pub fn traffic_context(&self, workload: &Workload, duration: SimDuration) -> BuildContext {
         BuildContext { profile: workload.rate.clone(), traces: self.traces.clone(), end: Some(Time::ZERO + duration) }
+    }
+
+    #[doc(hidden)]
+    pub fn surroundings(&self, workload: &Workload, duration: SimDuration) -> BuildContext {
+        self.traffic_context(workload, duration)
     }
 
     /// Checks that recorded arrivals were loaded. The error has the name of the offending setting and a message.
@@ -180,31 +187,31 @@ impl Inputs {
             if rules::is_inline(entry) || !self.lists(entry) {
                 let read = rules::read(entry, folder, settings).map(|read| rules.push(read));
                 entries.extend(read.is_ok().then_some(entry));
-                self.keep(entry, "", read);
+                self.record_error(entry, "", read);
             }
         }
-        let mut config: Config = EVERYBODY.parse().expect("the default configuration is valid");
+        let mut config: Config = DEFAULT_ALERTMANAGER_CONFIG.parse().expect("the default configuration is valid");
         if let Some(file) = &monitoring.alertmanager
             && !self.lists(file)
         {
             let read = trace::read_text(folder, file).and_then(|(text, may_quote)| {
-                config = text.parse().map_err(|wrong| match may_quote {
-                    true => format!("{file}: {wrong}"),
+                config = text.parse().map_err(|error| match may_quote {
+                    true => format!("{file}: {error}"),
                     false => hidden(file),
                 })?;
                 Ok(())
             });
-            self.keep(file, "", read);
+            self.record_error(file, "", read);
         }
         for (name, slo) in monitoring.slos.iter().filter(|(_, slo)| SLO_PERIODS.contains(&slo.period)) {
             let generated = Rules::parse(&slo.simulated_rules(name), settings).map(|generated| rules.push(generated));
             let invalid = |_| "its name or that of its service cannot be used in a Prometheus rule".to_owned();
-            self.keep(name, SLO, generated.map_err(invalid));
+            self.record_error(name, SLO, generated.map_err(invalid));
         }
         // Validation reports an invalid query.
-        let anomalies = monitoring.anomalies.iter().filter_map(|(name, one)| {
-            let query = Query::parse(&one.query).ok()?;
-            Some(Anomalies::new(name.clone(), query, one.by.clone(), one.threshold, one.silence))
+        let anomalies = monitoring.anomalies.iter().filter_map(|(name, anomaly)| {
+            let query = Query::parse(&anomaly.query).ok()?;
+            Some(Anomalies::new(name.clone(), query, anomaly.by.clone(), anomaly.threshold, anomaly.silence))
         });
         let mut watch = Watch::new(settings, rules, anomalies.collect(), config);
         for silence in &monitoring.silences {
@@ -215,7 +222,7 @@ impl Inputs {
         let demand = Demand::of(Exports::of(scenario), &watch.selectors().collect::<Vec<_>>(), false);
         let exported = |selector: &Selector| match demand.exports().covers(selector) {
             Ok(()) => demand.conflict(selector),
-            Err(why) => Some(why.explain(selector)),
+            Err(reason) => Some(reason.explain(selector)),
         };
         watch.restrict(&exported, Time::ZERO + monitoring.scrape_interval + monitoring.scrape_delay);
         self.check_work(&watch, &entries, monitoring, scenario.duration);
@@ -231,10 +238,12 @@ impl Inputs {
         for excess in watch.excesses(duration) {
             match (excess, &monitoring.alertmanager) {
                 (Excess::Rules(at, problems), _) if at < entries.len() => {
-                    self.keep(entries[at], "", Err(rules::describe(entries[at], &problems)));
+                    self.record_error(entries[at], "", Err(rules::describe(entries[at], &problems)));
                 }
-                (Excess::Detector(name, message), _) => self.keep(&name, DETECTOR, Err(message)),
-                (Excess::Alertmanager(message), Some(file)) => self.keep(file, "", Err(format!("{file}: {message}"))),
+                (Excess::Detector(name, message), _) => self.record_error(&name, DETECTOR, Err(message)),
+                (Excess::Alertmanager(message), Some(file)) => {
+                    self.record_error(file, "", Err(format!("{file}: {message}")))
+                }
                 _ => {}
             }
         }
@@ -295,11 +304,11 @@ impl Inputs {
             read(&mut traces).map(|()| traces)
         });
         let added = traces.map(|traces| self.traces.extend(traces));
-        self.keep(file, column, added);
+        self.record_error(file, column, added);
     }
 
     /// Records the error, if any, from reading a column.
-    fn keep(&mut self, file: &str, column: &str, read: Result<(), String>) {
+    fn record_error(&mut self, file: &str, column: &str, read: Result<(), String>) {
         self.failures.extend(read.err().map(|error| ((file.to_owned(), column.to_owned()), error)));
     }
 
@@ -315,7 +324,7 @@ impl Inputs {
                 recordings.insert(recording, &seconds).map(|()| recordings)
             });
             let read = read.map(|recordings| self.recordings.extend(recordings));
-            self.keep(recording.file, recording.column.unwrap_or_default(), read);
+            self.record_error(recording.file, recording.column.unwrap_or_default(), read);
         }
     }
 }

@@ -6,7 +6,7 @@
 use models::chaos::BuildContext;
 use models::cluster::{PoolId, ReplicaSetId};
 use models::component::ComponentId;
-use models::council::ConsensusGroupId;
+use models::consensus::ConsensusGroupId;
 use models::place::{RegionId, ZoneId};
 use models::policy::CallPolicy;
 use models::raft::MemberId;
@@ -154,7 +154,7 @@ impl<'a> Layout<'a> {
 
     /// The number of endpoints in all earlier services. Endpoint IDs are consecutive across services.
     fn endpoints_before(&self, service: usize) -> usize {
-        self.scenario.services.values().take(service).map(|one| one.endpoints.len()).sum()
+        self.scenario.services.values().take(service).map(|settings| settings.endpoints.len()).sum()
     }
 
     /// The zones of a region.
@@ -166,7 +166,7 @@ impl<'a> Layout<'a> {
     }
 
     /// The name of a consensus group's owner (the control plane or a component), and the group's Raft settings.
-    pub fn council(&self, id: ConsensusGroupId) -> (&str, &RaftGroup) {
+    pub fn consensus_settings(&self, id: ConsensusGroupId) -> (&str, &RaftGroup) {
         let members = "only members have a leader";
         match id {
             ConsensusGroupId::ControlPlane | ConsensusGroupId::RegionalControlPlane(_) => {
@@ -180,12 +180,17 @@ impl<'a> Layout<'a> {
         }
     }
 
+    #[doc(hidden)]
+    pub fn council(&self, id: ConsensusGroupId) -> (&str, &RaftGroup) {
+        self.consensus_settings(id)
+    }
+
     /// The display name of a consensus group member, such as "member 2" or "config member 2".
-    pub fn member(&self, of: ConsensusGroupId, id: MemberId) -> String {
-        match of {
+    pub fn member(&self, group: ConsensusGroupId, id: MemberId) -> String {
+        match group {
             ConsensusGroupId::ControlPlane => format!("member {id}"),
             ConsensusGroupId::RegionalControlPlane(region) => format!("{} member {id}", self.region_name(region)),
-            ConsensusGroupId::Component(_) => format!("{} member {id}", self.council(of).0),
+            ConsensusGroupId::Component(_) => format!("{} member {id}", self.consensus_settings(group).0),
         }
     }
 
@@ -203,7 +208,7 @@ impl<'a> Layout<'a> {
 
     /// The name of a consensus group, such as "control plane of europe", and its settings with its own regions.
     pub fn consensus_group(&self, id: ConsensusGroupId) -> (String, RaftGroup) {
-        let (name, group) = self.council(id);
+        let (name, group) = self.consensus_settings(id);
         let ConsensusGroupId::RegionalControlPlane(region) = id else { return (name.to_owned(), group.clone()) };
         let region = self.region_name(region);
         (format!("{name} of {region}"), RaftGroup { regions: vec![region.to_owned()], ..group.clone() })
@@ -221,16 +226,21 @@ impl<'a> Layout<'a> {
 
     /// The region and zone of each member of a Raft group. Members are assigned round robin to regions, and then to the
     /// zones within each region. All entries are `None` if the scenario has no regions.
-    pub fn seats(&self, group: &RaftGroup) -> Vec<Option<(RegionId, ZoneId)>> {
+    pub fn member_locations(&self, group: &RaftGroup) -> Vec<Option<(RegionId, ZoneId)>> {
         let regions = match group.regions.as_slice() {
             [] => self.scenario.regions.keys().take(1).map(|name| self.region(name)).collect(),
             named => self.regions(named),
         };
-        let seat = |member: usize| {
+        let location = |member: usize| {
             let zones = self.zones(*regions.get(member.checked_rem(regions.len())?)?);
             zones.get(member / regions.len() % zones.len()).copied()
         };
-        (0..group.members as usize).map(seat).collect()
+        (0..group.members as usize).map(location).collect()
+    }
+
+    #[doc(hidden)]
+    pub fn seats(&self, group: &RaftGroup) -> Vec<Option<(RegionId, ZoneId)>> {
+        self.member_locations(group)
     }
 
     /// The IDs of the `named` regions. If none is named, all regions sorted by name, so that file order has no effect.
@@ -266,7 +276,7 @@ impl<'a> Layout<'a> {
     }
 
     /// The context for building faults and schedules.
-    pub fn chaos_surroundings(&self, inputs: &Inputs) -> BuildContext {
+    pub fn chaos_context(&self, inputs: &Inputs) -> BuildContext {
         BuildContext {
             recordings: inputs.recordings.clone(),
             services: self.scenario.services.keys().cloned().collect(),
@@ -278,6 +288,11 @@ impl<'a> Layout<'a> {
             alerts: inputs.alerts(),
             changes: Default::default(),
         }
+    }
+
+    #[doc(hidden)]
+    pub fn chaos_surroundings(&self, inputs: &Inputs) -> BuildContext {
+        self.chaos_context(inputs)
     }
 
     /// The replica sets that match the labels and the version of `target`.
@@ -314,13 +329,13 @@ pub fn each_call(scenario: &Scenario, visit: &mut dyn FnMut(Caller, &str, &[Call
         for steps in service.endpoints.values() {
             walk("", steps, &mut |_, step| {
                 let calls = step.calls().iter();
-                calls.for_each(|call| visit(caller, &call.to, &scenario.opened(&call.policies)));
+                calls.for_each(|call| visit(caller, &call.to, &scenario.expand_bundles(&call.policies)));
             });
         }
     }
     for (index, workload) in scenario.workloads.values().enumerate() {
         let caller = Caller::Workload(WorkloadId(index as u16));
-        let policies = scenario.opened(&workload.policies);
+        let policies = scenario.expand_bundles(&workload.policies);
         workload.targets().into_iter().for_each(|(_, to)| visit(caller, to, &policies));
     }
     for (name, service) in &scenario.services {

@@ -32,7 +32,7 @@ pub fn text(name: &str) -> Option<&'static str> {
 /// Tests and the documentation's images use it.
 pub fn remedy(text: &str) -> Option<(&str, Vec<String>)> {
     let mut lines = text.split_once("// Prevented by: ")?.1.lines();
-    let words = lines.next()?.trim_end_matches('.');
+    let description = lines.next()?.trim_end_matches('.');
     let set = lines.map_while(|line| line.strip_prefix("//   --set ")).map(|set| set.trim_matches('\'').to_owned());
-    Some((words, set.collect()))
+    Some((description, set.collect()))
 }

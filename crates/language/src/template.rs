@@ -80,7 +80,7 @@ impl Template {
         }
         let mut document = self.document.get_or_init(|| Document::scanned(self.source.clone())).clone();
         overrides.iter().try_for_each(|argument| document.set(argument))?;
-        let sections = Sections::of(overrides);
+        let sections = Sections::from_overrides(overrides);
         let excerpt = Scenario::from_source(&document.excerpt(&|field, key| sections.needs(field, key)))?;
         let mut scenario = self.scenario.clone();
         scenario.replace_sections(excerpt, &sections);
@@ -90,7 +90,7 @@ impl Template {
     /// [`Loaded::identity`] of the `variant` with these `overrides`. It reuses the hashes of unchanged services.
     #[doc(hidden)]
     pub fn identity(&self, variant: &Loaded, overrides: &[String]) -> u64 {
-        let sections = Sections::of(overrides);
+        let sections = Sections::from_overrides(overrides);
         // Equal maps can differ in their order, so an overridden service is always hashed again.
         let is_kept = |name: &str| !sections.contains("services", name);
         let hashed = self.hashed.get_or_init(|| {

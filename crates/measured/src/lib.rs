@@ -50,7 +50,7 @@ use scenarios::text::{Diagnostics, Source};
 use telemetry::{ReadOptions, Telemetry};
 
 pub use self::model::Unknown;
-pub use self::results::{Calibration, Figures, Fitted, ImportSummary, Row, Verdict};
+pub use self::results::{Calibration, EndpointMetrics, Fitted, ImportSummary, Row, Verdict};
 
 /// Telemetry collected from one or more files.
 #[derive(Debug, Default)]
@@ -81,8 +81,13 @@ impl Recordings {
     }
 
     /// Whether a file with this name and these first bytes is telemetry, as opposed to configuration.
-    pub fn is_one(file: &str, begins: &[u8]) -> bool {
+    pub fn is_telemetry(file: &str, begins: &[u8]) -> bool {
         Telemetry::is_telemetry(file, begins)
+    }
+
+    #[doc(hidden)]
+    pub fn is_one(file: &str, begins: &[u8]) -> bool {
+        Self::is_telemetry(file, begins)
     }
 
     /// Reads a telemetry file as a stream. It may be compressed with gzip.
@@ -117,7 +122,7 @@ impl Recordings {
         progress: &dyn Fn(f64),
     ) -> Result<Calibration, Diagnostics> {
         let traces = self.files.iter().filter(|file| file.what == "spans");
-        let names = traces.map(|one| one.file.rsplit(['/', '\\']).next().unwrap_or(&one.file).to_owned());
+        let names = traces.map(|summary| summary.file.rsplit(['/', '\\']).next().unwrap_or(&summary.file).to_owned());
         let trace_files = match &names.collect::<Vec<_>>()[..] {
             [first, others @ ..] if others.len() > 1 => format!("{first} and {} other files", others.len()),
             names => names.join(", "),
@@ -146,3 +151,6 @@ impl Recordings {
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ImportSummary`")]
 pub use self::ImportSummary as Told;
+
+#[doc(hidden)]
+pub use self::EndpointMetrics as Figures;

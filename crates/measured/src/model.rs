@@ -318,7 +318,7 @@ impl Model {
 
     /// The assumed rate of a workload without a recorded rate. Workloads with only total counts keep their proportions.
     pub(crate) fn guessed_rate(&self, workload: &Workload) -> f64 {
-        let totals = self.workloads.iter().filter(|one| one.profile.is_none()).map(|one| one.observed.count);
+        let totals = self.workloads.iter().filter(|other| other.profile.is_none()).map(|other| other.observed.count);
         let share = workload.observed.count / totals.fold(0.0, f64::max);
         GUESSED_RATE * if share > 0.0 { share.max(1e-4) } else { 1.0 }
     }

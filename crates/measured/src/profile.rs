@@ -80,7 +80,8 @@ fn bins(arrivals: &[Interval], period: &Range<f64>) -> Option<Vec<Step>> {
     }
     // A bin that no interval covers was not scraped, which does not mean zero requests. Fill it with the mean.
     if arrivals.iter().all(|interval| interval.length > 0.0) {
-        let mean = bins.iter().map(|bin| bin.count).sum::<f64>() / is_covered.iter().filter(|one| **one).count() as f64;
+        let mean = bins.iter().map(|bin| bin.count).sum::<f64>()
+            / is_covered.iter().filter(|covered| **covered).count() as f64;
         bins.iter_mut().zip(is_covered).filter(|(_, is_covered)| !is_covered).for_each(|(bin, _)| bin.count = mean);
     }
     Some(bins)
@@ -100,10 +101,14 @@ impl LoadProfile {
     pub(crate) fn fit(arrivals: &[Interval], period: &Range<f64>, gaps: &[Range<f64>]) -> Option<LoadProfile> {
         let idle =
             |from: f64, to: f64| gaps.iter().map(|gap| (to.min(gap.end) - from.max(gap.start)).max(0.0)).sum::<f64>();
-        let closed = |one: &Interval| {
-            let length = (one.length - idle(one.start, one.start + one.length)).max(0.0);
-            let start = one.start - idle(period.start, one.start);
-            (one.count > 0.0 || length > 1e-3 * one.length).then_some(Interval { start, length, count: one.count })
+        let closed = |interval: &Interval| {
+            let length = (interval.length - idle(interval.start, interval.start + interval.length)).max(0.0);
+            let start = interval.start - idle(period.start, interval.start);
+            (interval.count > 0.0 || length > 1e-3 * interval.length).then_some(Interval {
+                start,
+                length,
+                count: interval.count,
+            })
         };
         let period = period.start..period.end - idle(period.start, period.end);
         let bins = bins(&arrivals.iter().filter_map(closed).collect::<Vec<_>>(), &period)?;
@@ -188,14 +193,14 @@ mod tests {
     }
 
     #[test]
-    fn a_surge_is_found_where_it_is() {
+    fn surge_gets_its_own_step_at_the_right_time() {
         let rate = |second: i32| if (200..260).contains(&second) { 300 } else { 100 } + second * 8 % 21 - 10;
         let profile = fit(1.0, (0..600).map(|second| f64::from(rate(second))));
         assert_eq!(profile.text(), r#"Steps([("0s", "100/s"), ("3min20s", "300/s"), ("4min20s", "100/s")])"#);
     }
 
     #[test]
-    fn a_day_has_few_steps() {
+    fn daily_cycle_is_limited_to_the_maximum_step_count() {
         let count =
             |minute: i32| 60.0 * (100.0 + 80.0 * libm::sin(f64::from(minute) / 1_440.0 * std::f64::consts::TAU));
         assert_eq!(fit(60.0, (0..1_440).map(count)).steps.len(), STEPS_MAX);

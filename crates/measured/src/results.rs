@@ -72,14 +72,14 @@ pub struct Row {
     /// "service/endpoint", or the name of the workload.
     pub place: String,
     /// The metrics from the telemetry.
-    pub measured: Figures,
+    pub measured: EndpointMetrics,
     /// The metrics from a short run of the calibrated scenario.
-    pub simulated: Figures,
+    pub simulated: EndpointMetrics,
 }
 
 /// The metrics of an endpoint. Unknown values are `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Figures {
+pub struct EndpointMetrics {
     /// The request rate, per second.
     pub rate: Option<f64>,
     /// The success rate, from 0 to 1.
@@ -88,7 +88,7 @@ pub struct Figures {
     pub latency: [Option<f64>; 3],
 }
 
-impl Figures {
+impl EndpointMetrics {
     /// Returns all metrics with their names.
     pub fn all(&self) -> [(&'static str, Option<f64>); 5] {
         let [p50, p95, p99] = self.latency;

@@ -61,26 +61,26 @@ pub(crate) fn latency(values: Vec<f64>, source: &str) -> Option<Latency> {
 
 /// The latency of several groups of requests together, each with its weight.
 pub(crate) fn merged(groups: &[(f64, &Latency)]) -> Option<Latency> {
-    let groups: Vec<_> = groups.iter().filter(|(weight, one)| *weight > 0.0 && !one.samples.is_empty()).collect();
+    let groups: Vec<_> = groups.iter().filter(|(weight, group)| *weight > 0.0 && !group.samples.is_empty()).collect();
     let mut all = groups.first()?.1.clone();
     if groups.len() == 1 {
         return Some(all);
     }
     let total: f64 = groups.iter().map(|(weight, _)| weight).sum();
-    let values = |(weight, one): &&(f64, &Latency)| {
-        let each = weight / one.samples.len() as f64;
-        one.samples.iter().map(|value| (*value, each)).collect::<Vec<_>>()
+    let values = |(weight, group): &&(f64, &Latency)| {
+        let each = weight / group.samples.len() as f64;
+        group.samples.iter().map(|value| (*value, each)).collect::<Vec<_>>()
     };
     let mut weighted: Vec<(f64, f64)> = groups.iter().flat_map(values).collect();
     weighted.sort_unstable_by(|a, b| a.0.total_cmp(&b.0));
     all.samples = parts(&weighted);
-    all.count = groups.iter().map(|(_, one)| one.count).sum();
-    all.mean = groups.iter().map(|(weight, one)| weight * one.mean).sum::<f64>() / total;
+    all.count = groups.iter().map(|(_, group)| group.count).sum();
+    all.mean = groups.iter().map(|(weight, group)| weight * group.mean).sum::<f64>() / total;
     for (index, share) in [0.5, 0.95, 0.99].into_iter().enumerate() {
         // The quantile is as uncertain as that of the largest group.
-        let largest = groups.iter().max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, one)| one);
-        all.quantile_bounds[index] = largest.and_then(|one| {
-            let ((low, high), own) = (one.quantile_bounds[index]?, quantile(&one.samples, share).max(1e-9));
+        let largest = groups.iter().max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, group)| group);
+        all.quantile_bounds[index] = largest.and_then(|group| {
+            let ((low, high), own) = (group.quantile_bounds[index]?, quantile(&group.samples, share).max(1e-9));
             let value = quantile(&all.samples, share);
             Some((value * (low / own).min(1.0), value * (high / own).max(1.0)))
         });
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_count_by_their_weights() {
+    fn merged_latencies_respect_group_weights() {
         let [fast, slow] = [0.01, 1.0].map(|value| latency(vec![value; 10], "").expect("values"));
         let all = merged(&[(9.0, &fast), (1.0, &slow)]).expect("values");
         assert!((all.mean - 0.109).abs() < 1e-9);

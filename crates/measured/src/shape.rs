@@ -163,7 +163,8 @@ fn mixture(values: &[f64], logs: &[f64], components: usize) -> (f64, Vec<Part>) 
     // The components start on equal parts of the range, so that a few outliers can get their own.
     let (low, range) = (logs[0], logs[logs.len() - 1] - logs[0]);
     let start = |log: &f64| (((log - low) / range * components as f64) as usize).min(components - 1);
-    let mut shares: Vec<[f64; 3]> = logs.iter().map(|log| [0, 1, 2].map(|one| f64::from(start(log) == one))).collect();
+    let mut shares: Vec<[f64; 3]> =
+        logs.iter().map(|log| [0, 1, 2].map(|component| f64::from(start(log) == component))).collect();
     let mut likelihood = 0.0;
     for _ in 0..if components == 1 { 1 } else { ITERATIONS } {
         let parts: Vec<Part> = (0..components).map(|index| moments(logs, &shares, index)).collect();
@@ -237,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn moving_keeps_the_variance() {
+    fn shifting_the_mean_keeps_the_variance() {
         let shape = Shape::fit(&log_normal(500, 0.1, 0.3));
         let moved = shape.moved(1.0, 0.08);
         assert!((moved.mean() - 0.08).abs() < 1e-12 && (moved.variance() / shape.variance() - 1.0).abs() < 1e-9);

@@ -11,7 +11,7 @@ const REQUESTS_MIN: f64 = 50.0;
 const UNEXPLAINED: (f64, f64) = (0.005, 0.1);
 
 pub(crate) fn check(model: &mut Model) {
-    let total: f64 = model.workloads.iter().map(|one| one.observed.count).sum();
+    let total: f64 = model.workloads.iter().map(|workload| workload.observed.count).sum();
     for workload in model.workloads.clone() {
         let (name, observed) = (&workload.name, &workload.observed);
         let is_busy = observed.count >= REQUESTS_MIN.max(0.1 * total);

@@ -61,7 +61,10 @@ mod tests {
     #[test]
     fn numbers_have_three_digits() {
         assert_eq!([0.000_251_49, 0.012_345, 0.9996, 1_234.5].map(duration), ["251us", "12.3ms", "1s", "1230s"]);
-        assert_eq!([96.276, 1_234_567.0, 0.001_234_5].map(|one| significant(one, 3)), [96.3, 1_230_000.0, 0.001_23]);
+        assert_eq!(
+            [96.276, 1_234_567.0, 0.001_234_5].map(|number| significant(number, 3)),
+            [96.3, 1_230_000.0, 0.001_23]
+        );
         assert_eq!([7.0, 1_000.0, 1_234_567.4].map(count), ["7", "1,000", "1,234,567"]);
     }
 }

@@ -71,7 +71,7 @@ fn grouped(unknowns: impl Iterator<Item = Unknown>) -> Vec<Unknown> {
 fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize]) {
     let service = model.services[index].clone();
     let is_dependency = service.is_dependency;
-    let is_traced = endpoints.iter().any(|one| matches!(model.endpoints[*one].body, Body::Traced(_)));
+    let is_traced = endpoints.iter().any(|endpoint| matches!(model.endpoints[*endpoint].body, Body::Traced(_)));
     let is_unknown = |field: &str| {
         let path = format!("{}.{field}", service_path(&service.name));
         !service.settings.iter().any(|(name, ..)| *name == field)
@@ -103,7 +103,7 @@ fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize
         model.add_unknown(&service.name, limit, "record the latency at a higher load");
     } else if is_unknown("cores")
         && !is_dependency
-        && !model.unknowns.iter().any(|one| one.about == service.name && base.service(index).is_none())
+        && !model.unknowns.iter().any(|unknown| unknown.about == service.name && base.service(index).is_none())
     {
         let assumed = cores.map_or("no limit is".to_owned(), |cores| format!("{cores} in all are"));
         model.add_unknown(
@@ -171,16 +171,21 @@ fn cpu_time(model: &mut Model, service: &crate::model::Service) {
 
 /// Reports the configured calls of a traced service that appear in no trace.
 fn missing_calls(base: &Base<'_>, model: &mut Model, service: usize, endpoints: &[usize]) {
-    if !endpoints.iter().any(|one| matches!(model.endpoints[*one].body, Body::Traced(_))) {
+    if !endpoints.iter().any(|endpoint| matches!(model.endpoints[*endpoint].body, Body::Traced(_))) {
         return;
     }
-    let sites =
-        base.endpoints_of(service).iter().filter(|one| one.role == Role::Placeholder).flat_map(|one| &one.sites);
+    let sites = base
+        .endpoints_of(service)
+        .iter()
+        .filter(|endpoint| endpoint.role == Role::Placeholder)
+        .flat_map(|endpoint| &endpoint.sites);
     let sites = sites.filter(|site| !base.endpoints[site.service][site.endpoint].is_poll());
     // A call that names its endpoint is hand-written, so report its removal even if the service is still called.
     let is_called = |site: &crate::base::Site<'_>| {
-        let is_own = |one: &&crate::model::Endpoint| one.service == site.service && one.base == Some(site.endpoint);
-        model.endpoints.iter().filter(is_own).any(|one| one.observed.count > 0.0)
+        let is_own = |endpoint: &&crate::model::Endpoint| {
+            endpoint.service == site.service && endpoint.base == Some(site.endpoint)
+        };
+        model.endpoints.iter().filter(is_own).any(|endpoint| endpoint.observed.count > 0.0)
     };
     let is_written = |site: &&crate::base::Site<'_>| {
         site.call.to.contains('/') && !base.is_open(&site.path) && site.path.matches('[').count() == 1
@@ -193,9 +198,10 @@ fn missing_calls(base: &Base<'_>, model: &mut Model, service: usize, endpoints: 
     }
     // A consumer depends on its broker without calling it.
     let delivers = |broker: usize| {
-        let own = model.endpoints.iter().enumerate().filter(|(_, one)| one.service == broker);
-        let mut consumers =
-            own.filter(|(_, one)| matches!(one.body, Body::Dependency(_))).flat_map(|(index, _)| model.callees(index));
+        let own = model.endpoints.iter().enumerate().filter(|(_, endpoint)| endpoint.service == broker);
+        let mut consumers = own
+            .filter(|(_, endpoint)| matches!(endpoint.body, Body::Dependency(_)))
+            .flat_map(|(index, _)| model.callees(index));
         consumers.any(|(consumer, _)| model.endpoints[consumer].service == service)
     };
     let is_missing = |callee: &usize| !model.links.contains_key(&(service, *callee)) && !delivers(*callee);
@@ -215,8 +221,11 @@ fn missing_calls(base: &Base<'_>, model: &mut Model, service: usize, endpoints: 
 
 fn timeouts(base: &Base<'_>, model: &mut Model) {
     let is_configured = |(caller, callee): &(usize, usize)| {
-        let mut sites =
-            base.endpoints_of(*caller).iter().flat_map(|one| &one.sites).filter(|site| site.service == *callee);
+        let mut sites = base
+            .endpoints_of(*caller)
+            .iter()
+            .flat_map(|endpoint| &endpoint.sites)
+            .filter(|site| site.service == *callee);
         sites.any(|site| {
             let mut policies = site.call.policies.iter().enumerate();
             policies.any(|(index, policy)| {
@@ -224,7 +233,7 @@ fn timeouts(base: &Base<'_>, model: &mut Model) {
             })
         })
     };
-    let unknown = model.links.iter().filter(|(link, one)| one.timeout.is_none() && !is_configured(link));
+    let unknown = model.links.iter().filter(|(link, settings)| settings.timeout.is_none() && !is_configured(link));
     let calls: Vec<String> = unknown
         .map(|((caller, callee), _)| format!("{} -> {}", model.services[*caller].name, model.services[*callee].name))
         .collect();
@@ -238,8 +247,11 @@ fn timeouts(base: &Base<'_>, model: &mut Model) {
 fn workloads(base: &Base<'_>, model: &mut Model) {
     for name in base.scenario.workloads.keys() {
         let path = format!("{}.rate", workload_path(name));
-        let profile =
-            model.workloads.iter().find(|workload| workload.name == *name).and_then(|one| one.profile.as_ref());
+        let profile = model
+            .workloads
+            .iter()
+            .find(|workload| workload.name == *name)
+            .and_then(|workload| workload.profile.as_ref());
         match profile {
             _ if model.obsolete_workloads.contains(name) => {}
             Some(profile) if !base.is_open(&path) => {
@@ -253,10 +265,11 @@ fn workloads(base: &Base<'_>, model: &mut Model) {
             _ => {}
         }
     }
-    let is_guess = |one: &&Workload| one.profile.is_none() && !base.scenario.workloads.contains_key(&one.name);
-    let unknown = |one: &Workload| Unknown {
-        about: one.name.clone(),
-        limit: format!("its rate is not in the recording, so {} is assumed", rate_text(model.guessed_rate(one))),
+    let is_guess =
+        |workload: &&Workload| workload.profile.is_none() && !base.scenario.workloads.contains_key(&workload.name);
+    let unknown = |workload: &Workload| Unknown {
+        about: workload.name.clone(),
+        limit: format!("its rate is not in the recording, so {} is assumed", rate_text(model.guessed_rate(workload))),
         measure: "set its `rate`, or record several minutes of traces, logs or metrics".to_owned(),
     };
     let guessed = grouped(model.workloads.iter().filter(is_guess).map(unknown));

@@ -200,14 +200,14 @@ mod tests {
     }
 
     #[test]
-    fn the_journal_counts_from_the_first_line() {
+    fn journald_rate_limit_window_starts_at_the_first_line() {
         let journald = Shipper::Journald(Journald { interval: SimDuration::from_secs(1), burst: 10 });
         let lines = [(500, 4), (600, 4), (700, 4), (1_500, 1), (1_501, 12), (2_000, 1)];
         assert_eq!(taken(&journald, lines), [4, 4, 2, 0, 10, 0]);
     }
 
     #[test]
-    fn a_buffer_has_room_as_it_empties() {
+    fn buffer_accepts_more_lines_as_it_drains() {
         let buffer = Shipper::Buffer(Buffer { room: Bytes::new(1_000), passes: Bytes::new(500) });
         assert_eq!(taken(&buffer, [(0, 8), (100, 8), (300, 8), (10_000, 30)]), [8, 2, 1, 10]);
     }

@@ -132,7 +132,7 @@ impl Objective {
         let burns = alerts.iter().flat_map(|alert| &alert.any_of);
         let windows: BTreeSet<SimDuration> = burns.flat_map(|burn| burn.short.into_iter().chain([burn.long])).collect();
         let ratio = |window: SimDuration| {
-            let window = written(window);
+            let window = format_duration(window);
             let share = |part| format!("sum(rate({part}[{window}])) / sum(rate({total}[{window}]))");
             match indicator {
                 Indicator::Bad(part) => share(part),
@@ -162,8 +162,8 @@ impl Objective {
                 format!("({})", windows.collect::<Vec<_>>().join(" and "))
             });
             let expression = burns.collect::<Vec<_>>().join(" or ");
-            let window = any_of.first().map_or(String::new(), |burn| written(burn.long));
-            let hold = format!("    for: {}\n", written(*hold));
+            let window = any_of.first().map_or(String::new(), |burn| format_duration(burn.long));
+            let hold = format!("    for: {}\n", format_duration(*hold));
             add("alert", "ErrorBudgetBurn", &expression, &[("severity", severity), ("window", &window)], &hold);
         }
         file
@@ -172,11 +172,11 @@ impl Objective {
 
 /// The series of the error ratio over a window.
 fn recorded(window: SimDuration) -> String {
-    format!("slo:errors:ratio_rate{}", written(window))
+    format!("slo:errors:ratio_rate{}", format_duration(window))
 }
 
 /// Formats a duration in Prometheus syntax, with the largest unit that gives a whole number.
-fn written(span: SimDuration) -> String {
+fn format_duration(span: SimDuration) -> String {
     let millis = span.as_nanos() / 1_000_000;
     let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
     let fits = units.iter().find(|(_, scale)| millis > 0 && millis.is_multiple_of(*scale));
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rules_are_a_file_that_is_read() {
+    fn generated_rules_parse() {
         let file = objective().rules(&workbook(thirty_days()));
         let page = "(slo:errors:ratio_rate5m{slo=\"shop\"} > 14.4 * (1 - 0.999) and ";
         assert!(file.contains(page), "{file}");
@@ -214,28 +214,29 @@ mod tests {
     }
 
     #[test]
-    fn answers_that_come_too_late_burn_the_budget() {
+    fn slow_responses_burn_the_error_budget() {
         let good = Indicator::Good("answers_bucket{le=\"0.25\"}".to_owned());
         let late = Objective { indicator: good, total: "answers_count".to_owned(), ..objective() };
         let mut rules = Rules::parse(&late.rules(&workbook(thirty_days())), Settings::default()).unwrap();
         let mut store = crate::series::Store::default();
         let counts = ["answers_bucket", "answers_count"].map(|name| store.series(name, &[("le", "0.25")]));
-        let mut rang = Vec::new();
+        let mut fired = Vec::new();
         for minute in 0..60_u64 {
             let now = sim_core::Time::ZERO + MINUTE * minute;
             // From minute 30, half of the responses are slow.
             let late = 30 * minute.saturating_sub(30);
             counts.iter().zip([60 * minute - late, 60 * minute]).for_each(|(id, n)| store.append(*id, now, n as f64));
             let begun = rules.tick(now, &mut store).into_iter().filter(|alert| alert.ended.is_none());
-            rang.extend(begun.map(|alert| (minute, alert.labels["severity"].clone())));
+            fired.extend(begun.map(|alert| (minute, alert.labels["severity"].clone())));
         }
         // With a budget of 0.1%, the burn rate reaches 14.4 once 1.44% of all responses so far were slow.
-        assert_eq!(rang.first(), Some(&(31, "page".to_owned())), "{rang:?}");
+        assert_eq!(fired.first(), Some(&(31, "page".to_owned())), "{fired:?}");
     }
 
     #[test]
-    fn pyrras_windows_are_those_of_four_weeks() {
-        let windows = pyrra(MINUTE * (28 * 24 * 60)).map(|alert| (written(alert.hold), written(alert.any_of[0].long)));
+    fn pyrra_windows_match_upstream_for_a_four_week_period() {
+        let windows = pyrra(MINUTE * (28 * 24 * 60))
+            .map(|alert| (format_duration(alert.hold), format_duration(alert.any_of[0].long)));
         let expected = [("2m", "1h"), ("15m", "6h"), ("1h", "1d"), ("3h", "4d")];
         assert_eq!(windows, expected.map(|(hold, long)| (hold.to_owned(), long.to_owned())));
     }

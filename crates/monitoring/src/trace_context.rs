@@ -109,7 +109,7 @@ mod tests {
     const PARENT: (&str, &str) = ("traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-ff");
 
     #[test]
-    fn a_span_goes_on_under_its_own_name() {
+    fn outgoing_headers_carry_the_new_span_id() {
         let context =
             TraceContext::receive(&[PARENT, ("tracestate", "rojo=00f067aa, congo=t61"), ("TraceState", "rojo=1")]);
         let sent = context.unwrap().send(0x1f);
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_state_goes_alone() {
+    fn invalid_tracestate_is_dropped_but_traceparent_is_kept() {
         let state = |state: &str| TraceContext::receive(&[PARENT, ("tracestate", state)]).unwrap().state.len();
         let members = |count: usize| (0..count).map(|key| format!("{key}=x")).collect::<Vec<_>>().join(",");
         assert_eq!((state(&members(32)), state(&members(33))), (32, 0));

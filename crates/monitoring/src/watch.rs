@@ -21,7 +21,7 @@ use crate::series::{Retention, Store};
 /// How often an alert is posted again.
 const RESEND: SimDuration = SimDuration::from_secs(60);
 /// How long a post stays valid, in resend intervals or evaluation intervals, whichever are longer.
-const COUNTS_FOR: u64 = 4;
+const VALID_INTERVALS: u64 = 4;
 
 /// A part of a [`Watch`] that would take too much work in a run. See [`Watch::excesses`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,7 +99,8 @@ impl Watch {
         let assess = |detector: &mut Anomalies| {
             let coverage = resolver.restrict(&mut detector.query);
             let timing = timings.query(&detector.query, interval, SimDuration::ZERO);
-            let (History { lookback, complete_from, .. }, training) = (History::of(timing), detector.by.training());
+            let (History { lookback, complete_from, .. }, training) =
+                (History::from_timing(timing), detector.by.training());
             let (lookback, complete_from) = (lookback + training, complete_from + training);
             (assess::with_clock(coverage, timing), History { lookback, complete_from, compares_periods: true })
         };
@@ -112,9 +113,9 @@ impl Watch {
         let files = self.rules.iter().map(|rules| rules.excesses(duration)).enumerate();
         let files =
             files.filter(|(_, problems)| !problems.is_empty()).map(|(at, problems)| Excess::Rules(at, problems));
-        let detectors = self.anomalies.iter().filter_map(|one| {
-            let (steps, interval) = (one.query.steps(&self.settings), self.settings.evaluation_interval);
-            Some(Excess::Detector(one.name.clone(), limits::too_much_work(steps, interval, duration)?))
+        let detectors = self.anomalies.iter().filter_map(|detector| {
+            let (steps, interval) = (detector.query.steps(&self.settings), self.settings.evaluation_interval);
+            Some(Excess::Detector(detector.name.clone(), limits::too_much_work(steps, interval, duration)?))
         });
         let flushes = limits::too_many_flushes(self.alertmanager.shortest_interval(), duration);
         files.chain(detectors).chain(flushes.map(Excess::Alertmanager)).collect()
@@ -124,7 +125,7 @@ impl Watch {
     pub fn limit_retention(&mut self) {
         let mut retention = Retention::default();
         self.rules.iter().for_each(|rules| rules.retain(&mut retention));
-        self.anomalies.iter().for_each(|one| one.query.retain(0, &mut retention));
+        self.anomalies.iter().for_each(|detector| detector.query.retain(0, &mut retention));
         self.store.retention = Some(retention);
     }
 
@@ -146,7 +147,7 @@ impl Watch {
     }
 
     /// Evaluates the rules and detectors that are due, and returns the names of the alerts that start firing.
-    pub fn look(&mut self, now: Time) -> Vec<String> {
+    pub fn evaluate(&mut self, now: Time) -> Vec<String> {
         self.notifications.extend(self.alertmanager.advance(now));
         let mut begun = Vec::new();
         let is_new = |alert: &&Alert| !self.disregarded.has(alert);
@@ -161,7 +162,7 @@ impl Watch {
         if self.next <= now && !self.anomalies.is_empty() {
             for (anomalies, posted) in self.anomalies.iter_mut().zip(&mut self.posted[self.rules.len()..]) {
                 let before = anomalies.alerts().len();
-                anomalies.look(now, &mut self.store, &self.settings);
+                anomalies.evaluate(now, &mut self.store, &self.settings);
                 if anomalies.alerts()[before..].iter().any(|alert| is_new(&alert)) {
                     begun.push(anomalies.name.clone());
                 }
@@ -170,6 +171,11 @@ impl Watch {
             self.next = now + self.settings.evaluation_interval;
         }
         begun
+    }
+
+    #[doc(hidden)]
+    pub fn look(&mut self, now: Time) -> Vec<String> {
+        self.evaluate(now)
     }
 
     /// Ends the run at `now`, and collects the notifications that are due by then.
@@ -191,29 +197,29 @@ impl Watch {
     /// How far each alerting rule and detector can be evaluated, in the order of [`Watch::names`]. After a run, this
     /// includes the evaluations that failed.
     pub fn statuses(&self) -> Vec<Status> {
-        let recordings = Recordings::of(&self.rules);
+        let recordings = Recordings::new(&self.rules);
         let (mut statuses, mut first) = (Vec::new(), 0);
         for rules in &self.rules {
             statuses.extend(rules.statuses(first, &recordings));
             first += rules.alerts().len();
         }
-        let simulated = (Coverage::of(Data::Simulated), History::default());
+        let simulated = (Coverage::new(Data::Simulated), History::default());
         for (index, detector) in self.anomalies.iter().enumerate() {
             let (coverage, history) = self.coverages.as_ref().map_or(&simulated, |coverages| &coverages[index]);
-            let errors = detector.trouble().map(|error| format!("evaluation failed: {error}")).into_iter().collect();
+            let errors = detector.last_error().map(|error| format!("evaluation failed: {error}")).into_iter().collect();
             let end = first + detector.alerts().len();
             let status = Status::new(&detector.name, &detector.query, coverage, errors, (first..end).collect());
             statuses.push(Status { history: *history, ..status });
             first = end;
         }
         if let Some(end) = self.end {
-            self.add_routing_doubts(&mut statuses, end);
+            self.add_routing_caveats(&mut statuses, end);
         }
         statuses
     }
 
     /// Records why the notifications of the alerts that fired could differ in production.
-    fn add_routing_doubts(&self, statuses: &mut [Status], end: Time) {
+    fn add_routing_caveats(&self, statuses: &mut [Status], end: Time) {
         let may_fire =
             |status: &Status| matches!(status.evaluability, Evaluability::Partial | Evaluability::NotEvaluable);
         let rules = self.rules.iter().flat_map(Rules::fixed_labels).zip(statuses.iter());
@@ -247,8 +253,8 @@ impl Watch {
         }
         let left_out = self.left_out().iter().map(|what| ("alertmanager".to_owned(), what.clone()));
         let mut flaws: Vec<(String, String)> = left_out.collect();
-        let of_detectors = self.anomalies.iter().filter_map(|one| Some((&*one.name, one.trouble()?)));
-        let failed = self.rules.iter().flat_map(Rules::troubles).chain(of_detectors);
+        let of_detectors = self.anomalies.iter().filter_map(|detector| Some((&*detector.name, detector.last_error()?)));
+        let failed = self.rules.iter().flat_map(Rules::errors).chain(of_detectors);
         flaws.extend(failed.map(|(name, error)| (name.to_owned(), format!("could not be evaluated: {error}"))));
         for Status { name, evaluability, reasons, .. } in self.statuses() {
             if evaluability == Evaluability::NotEvaluable && !flaws.iter().any(|(known, _)| *known == name) {
@@ -272,10 +278,10 @@ impl Watch {
 
     /// The queried metrics that are neither `known` nor recorded by a rule, as pairs of rule name and metric.
     pub fn unknown(&self, known: &dyn Fn(&str) -> bool) -> Vec<(&str, &str)> {
-        let by_detectors = self.anomalies.iter().map(|one| (one.name.as_str(), &one.query));
-        let asked = self.rules.iter().flat_map(Rules::queries).chain(by_detectors);
-        let asked = asked.flat_map(|(name, query)| query.metrics().into_iter().map(move |metric| (name, metric)));
-        asked.filter(|(_, metric)| !known(metric) && !self.rules.iter().any(|rules| rules.records(metric))).collect()
+        let by_detectors = self.anomalies.iter().map(|detector| (detector.name.as_str(), &detector.query));
+        let queried = self.rules.iter().flat_map(Rules::queries).chain(by_detectors);
+        let queried = queried.flat_map(|(name, query)| query.metrics().into_iter().map(move |metric| (name, metric)));
+        queried.filter(|(_, metric)| !known(metric) && !self.rules.iter().any(|rules| rules.records(metric))).collect()
     }
 
     /// Whether there are rule files, but no alerting rule or detector.
@@ -286,7 +292,7 @@ impl Watch {
     /// The selectors of all rules and anomaly detectors, with duplicates. Some select what other rules record.
     pub fn selectors(&self) -> impl Iterator<Item = &Selector> {
         let of_rules = self.rules.iter().flat_map(Rules::queries).map(|(_, query)| query);
-        of_rules.chain(self.anomalies.iter().map(|one| &one.query)).flat_map(Query::selectors)
+        of_rules.chain(self.anomalies.iter().map(|detector| &detector.query)).flat_map(Query::selectors)
     }
 
     /// Descriptions of the Alertmanager settings that are not modelled.
@@ -296,7 +302,7 @@ impl Watch {
 
     /// The names of all alerting rules in file order, followed by those of the detectors.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.rules.iter().flat_map(Rules::names).chain(self.anomalies.iter().map(|one| one.name.as_str()))
+        self.rules.iter().flat_map(Rules::names).chain(self.anomalies.iter().map(|detector| detector.name.as_str()))
     }
 }
 
@@ -327,7 +333,7 @@ fn post(to: &mut Alertmanager, now: Time, alert: &Alert, posted: &mut Option<Tim
     };
     if is_due {
         *posted = alert.ended.is_none().then_some(now);
-        let ends_at = Some(alert.ended.unwrap_or(now + RESEND.max(alert.interval) * COUNTS_FOR));
+        let ends_at = Some(alert.ended.unwrap_or(now + RESEND.max(alert.interval) * VALID_INTERVALS));
         to.post(now, alertmanager::Alert { labels: alert.labels.clone(), starts_at, ends_at });
     }
 }
@@ -337,7 +343,7 @@ mod tests {
     use super::*;
 
     /// The notifications sent if `up` is 0 from minute 3 to minute 18, with this evaluation interval.
-    fn told(interval: &str) -> Vec<String> {
+    fn notifications(interval: &str) -> Vec<String> {
         let file = format!(
             "groups: [{{ name: shop, interval: {interval}, rules: [{{ alert: Down, expr: up == 0, for: 2m }}] }}]"
         );
@@ -349,14 +355,14 @@ mod tests {
         for second in (0..=2_400).step_by(15) {
             let now = Time::ZERO + SimDuration::from_secs(second);
             watch.store.append(up, now, if (180..1_080).contains(&second) { 0.0 } else { 1.0 });
-            watch.look(now);
+            watch.evaluate(now);
         }
-        let line = |told: &Notification| format!("{} {} | {}", told.at, told.firing.len(), told.resolved.len());
+        let line = |sent: &Notification| format!("{} {} | {}", sent.at, sent.firing.len(), sent.resolved.len());
         watch.notifications().iter().map(line).collect()
     }
 
     #[test]
-    fn what_does_not_work_is_told() {
+    fn failed_rules_and_unmodelled_settings_are_reported() {
         let file = r#"groups: [{ name: shop, rules: [
             { record: "down:ratio", expr: 'count(up == 0) / count(up)' },
             { alert: Fine, expr: '{__name__="down:ratio"} > 0.5' },
@@ -375,7 +381,7 @@ mod tests {
                 watch.store.append(series, Time::ZERO, 1.0);
             }
         }
-        watch.look(Time::ZERO);
+        watch.evaluate(Time::ZERO);
         let flaws: Vec<String> = watch.flaws().into_iter().map(|(of, flaw)| format!("{of}: {flaw}")).collect();
         let expected = [
             "alertmanager: time intervals are not modelled: the route to \"it\" is always active",
@@ -387,8 +393,8 @@ mod tests {
     }
 
     #[test]
-    fn an_alert_lasts_from_one_look_to_the_next() {
-        assert_eq!(told("30s"), ["5min30s 1 | 0", "20min30s 0 | 1"]);
-        assert_eq!(told("6m"), ["12min30s 1 | 0", "22min30s 0 | 1"]);
+    fn alert_does_not_expire_between_slow_evaluations() {
+        assert_eq!(notifications("30s"), ["5min30s 1 | 0", "20min30s 0 | 1"]);
+        assert_eq!(notifications("6m"), ["12min30s 1 | 0", "22min30s 0 | 1"]);
     }
 }

@@ -7,11 +7,11 @@ use models::policy::CallPolicy;
 use scenarios::layout::{Caller, each_call};
 use scenarios::schema::{Scenario, split_reference};
 
-use crate::lab::Halt;
 use crate::limit::Limit;
 use crate::results::Bottleneck;
+use crate::runner::Halt;
 use crate::sizing::knobs::Knobs;
-use crate::system::{FEW, Point, System};
+use crate::system::{INITIAL_REPLICATIONS, Point, System};
 
 /// The multiple of the limit at which the incident is analysed.
 const OVERLOAD: f64 = 1.25;
@@ -32,7 +32,7 @@ pub(crate) fn find(
     rate: f64,
 ) -> Result<Option<Bottleneck>, Halt> {
     let (factor, scenario) = (limit.factor(), system.scenario());
-    let beyond = system.test(&Point::new(OVERLOAD * factor, &knobs.relieve(relieved)), FEW)?.trial;
+    let beyond = system.test(&Point::new(OVERLOAD * factor, &knobs.relieve(relieved)), INITIAL_REPLICATIONS)?.trial;
     let causes = || beyond.causes.iter().chain(&limit.above.trial.causes);
     let mut suspects: Vec<&str> = Vec::new();
     let limiting = causes().next().map(|(root, _)| limiting_callers(scenario, root)).unwrap_or_default();
@@ -47,24 +47,24 @@ pub(crate) fn find(
             suspects.push(name);
         }
     }
-    let mut rivals: Vec<&str> = suspects.iter().copied().filter(|name| knobs.has(name)).collect();
+    let mut candidates: Vec<&str> = suspects.iter().copied().filter(|name| knobs.has(name)).collect();
     let mut is_confirmed = false;
     for round in ROUNDS {
         let point =
             |name: &&str| Point::new(round * factor, &knobs.relieve(&[relieved, &[(*name).to_owned()]].concat()));
-        let outcomes = system.test_all(&rivals.iter().map(point).collect::<Vec<_>>(), 2 * FEW)?;
-        let passing = rivals.iter().zip(&outcomes).filter(|(_, outcome)| outcome.trial.passes());
+        let outcomes = system.test_all(&candidates.iter().map(point).collect::<Vec<_>>(), 2 * INITIAL_REPLICATIONS)?;
+        let passing = candidates.iter().zip(&outcomes).filter(|(_, outcome)| outcome.trial.passes());
         let passing: Vec<&str> = passing.map(|(name, _)| *name).collect();
         if passing.is_empty() {
             break;
         }
-        (rivals, is_confirmed) = (passing, true);
+        (candidates, is_confirmed) = (passing, true);
         // Scaling a pool's client also adds connections, but the pool is the more precise bottleneck.
-        if rivals.len() == 1 || scenario.components.contains_key(rivals[0]) {
+        if candidates.len() == 1 || scenario.components.contains_key(candidates[0]) {
             break;
         }
     }
-    let name = if is_confirmed { rivals.first() } else { suspects.first() };
+    let name = if is_confirmed { candidates.first() } else { suspects.first() };
     // A bottleneck that is not busy limits the load through a setting, such as a rate limit on its calls.
     let is_idle = |name: &str| limit.below.trial.utilisation(name).is_some_and(|percent| percent < IDLE);
     let cause = |name: &str| if is_idle(name) { causes().next() } else { causes().find(|(at, _)| at == name) };

@@ -3,14 +3,14 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use crate::lab::{Error, Halt, Lab, Runner};
 use crate::limit::{Found, Grid, Limit, Search};
 use crate::load::{Load, rounded};
 use crate::loss::{Loss, MEASURED_MAX, SETTLING};
 use crate::question::{Question, Target};
 use crate::results::{Capacity, CurvePoint, Guesses, Status};
+use crate::runner::{Error, Halt, Runner, TrialRunner};
 use crate::sizing::knobs::Knobs;
-use crate::system::{FEW, Outcome, Point, System};
+use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::trial::Trial;
 use crate::{bottleneck, guesses, recovery, sizing};
 
@@ -29,12 +29,12 @@ impl Question {
     /// If the question does not fit the scenario, or if the store cannot be written.
     pub fn answer(&self, runner: &Runner<'_>) -> Result<Capacity, Error> {
         let scenario = &self.loaded.scenario;
-        let (lab, load) = (Lab::new(*runner), Load::of(scenario, self.workload.as_deref())?);
+        let (trial_runner, load) = (TrialRunner::new(*runner), Load::new(scenario, self.workload.as_deref())?);
         let losses = Loss::all(scenario, self.survive)?;
         let mut system = System {
             question: self,
             template: &self.template,
-            lab: &lab,
+            lab: &trial_runner,
             load: &load,
             losses,
             active: RefCell::default(),
@@ -46,16 +46,17 @@ impl Question {
         };
         drop_invalid_losses(&mut system, &mut capacity.notes)?;
         capacity.notes.extend(assumptions(&system));
-        let today = lab.run(&self.template, &[Vec::new()], FEW).map(|mut trials| trials.remove(0));
+        let today =
+            trial_runner.run(&self.template, &[Vec::new()], INITIAL_REPLICATIONS).map(|mut trials| trials.remove(0));
         if let Some(error) = today.as_ref().ok().and_then(|today| unsuitable(&load, today)) {
             return Err(Error::Unsuitable(error));
         }
-        match today.and_then(|today| Inquiry::new(&system, today).fill(&mut capacity)) {
+        match today.and_then(|today| CapacityAnalysis::new(&system, today).fill(&mut capacity)) {
             Err(Halt::Store(error)) => return Err(Error::Store(error)),
             Err(Halt::Stopped) => capacity.stopped_early = true,
             Ok(()) => {}
         }
-        Ok(Capacity { runs: lab.runs(), ..capacity })
+        Ok(Capacity { runs: trial_runner.runs(), ..capacity })
     }
 }
 
@@ -112,7 +113,7 @@ fn assumptions(system: &System<'_>) -> Vec<String> {
     notes
 }
 
-struct Inquiry<'a> {
+struct CapacityAnalysis<'a> {
     system: &'a System<'a>,
     /// The trial of the unchanged scenario.
     today: Rc<Trial>,
@@ -120,18 +121,18 @@ struct Inquiry<'a> {
     knobs: Knobs,
 }
 
-impl<'a> Inquiry<'a> {
-    fn new(system: &'a System<'a>, today: Rc<Trial>) -> Inquiry<'a> {
+impl<'a> CapacityAnalysis<'a> {
+    fn new(system: &'a System<'a>, today: Rc<Trial>) -> CapacityAnalysis<'a> {
         let requests = today.metric("run", "", "requests").unwrap_or(0.0).max(1.0);
         let grid = Grid::new(system.question.precision.fraction(), requests);
-        Inquiry { system, grid, knobs: Knobs::of(system.scenario(), &today), today }
+        CapacityAnalysis { system, grid, knobs: Knobs::new(system.scenario(), &today), today }
     }
 
     fn fill(&self, capacity: &mut Capacity) -> Result<(), Halt> {
         let (system, mut found) = (self.system, None);
         let today = system.load.rate(1.0, &self.today);
         capacity.rate = rounded(today);
-        system.add_worst_loss(&Point::new(1.0, &[]), FEW)?;
+        system.add_worst_loss(&Point::new(1.0, &[]), INITIAL_REPLICATIONS)?;
         let searched = Search { system, grid: &self.grid, set: &[] }.precisely(&mut found);
         capacity.limit_runs = system.lab.runs();
         found.iter().for_each(|found| self.describe(found, capacity));
@@ -166,7 +167,7 @@ impl<'a> Inquiry<'a> {
     }
 
     /// The request rate per unit of load factor in `outcome`. It differs from today's rate only for closed-loop users.
-    fn unit_rate(&self, outcome: &Outcome) -> f64 {
+    fn unit_rate(&self, outcome: &PointOutcome) -> f64 {
         self.system.load.rate(outcome.factor, &outcome.trial) / outcome.factor
     }
 
@@ -199,11 +200,14 @@ impl<'a> Inquiry<'a> {
     }
 
     /// Lists each loss that fails at the `lowest` load, unless the checks fail there without any loss too.
-    fn fatal_losses(&self, lowest: &Outcome, capacity: &mut Capacity) -> Result<(), Halt> {
+    fn fatal_losses(&self, lowest: &PointOutcome, capacity: &mut Capacity) -> Result<(), Halt> {
         let point = [Point::new(lowest.factor, &[])];
-        let intact = self.system.test_each(&point, &[Loss::Nothing], FEW)?.remove(0);
-        let outcomes =
-            if intact.trial.passes() { self.system.test_each(&point, &self.system.losses, FEW)? } else { Vec::new() };
+        let intact = self.system.test_each(&point, &[Loss::Nothing], INITIAL_REPLICATIONS)?.remove(0);
+        let outcomes = if intact.trial.passes() {
+            self.system.test_each(&point, &self.system.losses, INITIAL_REPLICATIONS)?
+        } else {
+            Vec::new()
+        };
         let fatal = outcomes.iter().filter(|outcome| !outcome.trial.passes());
         capacity.worst_losses = fatal.filter_map(|outcome| outcome.loss.describe()).collect();
         capacity.notes.extend(
@@ -235,7 +239,8 @@ impl<'a> Inquiry<'a> {
         let system = self.system.clone();
         let search = Search { system: &system, grid: &self.grid, set: &self.knobs.relieve(&relieved) };
         if self.knobs.has(&relieved[0])
-            && let Found::Limit(next) = search.roughly(limit.factor(), self.grid.index(1.3), 2 * FEW)?
+            && let Found::Limit(next) =
+                search.roughly(limit.factor(), self.grid.index(1.3), 2 * INITIAL_REPLICATIONS)?
         {
             let next = bottleneck::find((&system, &self.knobs), &next, &relieved, self.unit_rate(&next.below))?;
             capacity.bottlenecks.extend(next);
@@ -257,9 +262,10 @@ impl<'a> Inquiry<'a> {
 
     fn curve(&self, limit: &Limit, capacity: &mut Capacity) -> Result<(), Halt> {
         let points = CURVE.map(|share| Point::new(share * limit.factor(), &[]));
-        let outcomes = self.system.test_each(&points, std::slice::from_ref(&limit.below.loss), 2 * FEW)?;
+        let outcomes =
+            self.system.test_each(&points, std::slice::from_ref(&limit.below.loss), 2 * INITIAL_REPLICATIONS)?;
         let (kind, subject) = self.system.load.subject();
-        let point = |Outcome { factor, trial, .. }: &Outcome| {
+        let point = |PointOutcome { factor, trial, .. }: &PointOutcome| {
             let [good_share, p50_ms, p99_ms] =
                 ["good_share", "latency.p50", "latency.p99"].map(|name| trial.metric(kind, subject, name));
             CurvePoint { rate: rounded(self.system.load.rate(*factor, trial)), good_share, p50_ms, p99_ms }

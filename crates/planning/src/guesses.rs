@@ -4,8 +4,8 @@ use scenarios::text::Source;
 use scenarios::{Loaded, Template};
 use sim_core::SimDuration;
 
-use crate::lab::Halt;
 use crate::results::{GuessEffect, Guesses};
+use crate::runner::Halt;
 use crate::system::{Point, System};
 use crate::tree::Item;
 
@@ -40,7 +40,7 @@ pub(crate) fn vary(
             };
             let varied = System { template: &template, ..system.clone() };
             let passes = |system: &System<'_>, point: &Point| {
-                system.decide(point, REPLICATIONS_MAX).map(|one| one.trial.passes())
+                system.decide(point, REPLICATIONS_MAX).map(|outcome| outcome.trial.passes())
             };
             let turns = |point: &Point, to: bool| Ok(passes(&varied, point)? == to && passes(system, point)? != to);
             is_varied = true;
@@ -60,7 +60,7 @@ pub(crate) fn vary(
 
 /// Whether a line of a scenario has a field or a variant that starts with the whole word `start`, such as `rate:`.
 pub(crate) fn has_word(line: &str, start: &str) -> bool {
-    line.match_indices(start).any(|(at, _)| !line[..at].ends_with(|one: char| one.is_alphanumeric() || one == '_'))
+    line.match_indices(start).any(|(at, _)| !line[..at].ends_with(|c: char| c.is_alphanumeric() || c == '_'))
 }
 
 /// Whether the rate of a workload is a guess.

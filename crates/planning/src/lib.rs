@@ -27,7 +27,6 @@ mod assumptions;
 mod bottleneck;
 mod capacity;
 mod guesses;
-mod lab;
 mod limit;
 mod load;
 mod loss;
@@ -35,14 +34,15 @@ mod question;
 mod recovery;
 mod results;
 pub mod review;
+mod runner;
 mod sizing;
 mod system;
 mod tree;
 mod trial;
 
 pub use assumptions::{Assumed, Assumptions};
-pub use lab::{Error, Runner};
 pub use question::{Question, Survive, Target};
 pub use results::{
     Bottleneck, Capacity, Change, CheckValue, Cost, CurvePoint, GuessEffect, Guesses, Recovery, Sizing, Status,
 };
+pub use runner::{Error, Runner};

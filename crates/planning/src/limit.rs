@@ -6,9 +6,9 @@
 
 use std::ops::RangeInclusive;
 
-use crate::lab::Halt;
 use crate::load::rounded;
-use crate::system::{FEW, Outcome, Point, System};
+use crate::runner::Halt;
+use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 
 /// The lowest and the highest multiple of today's load that are tried.
 const FACTORS: RangeInclusive<f64> = 1.0 / 1_024.0..=65_536.0;
@@ -84,16 +84,16 @@ pub(crate) enum Located {
 pub(crate) enum Found {
     Limit(Limit),
     /// The outcome at the lowest load.
-    Fails(Outcome),
+    Fails(PointOutcome),
     /// The outcome at the highest load, and why a higher one could not be simulated.
-    Passes(Outcome, Option<String>),
+    Passes(PointOutcome, Option<String>),
 }
 
 #[derive(Clone)]
 pub(crate) struct Limit {
     /// The highest load that passes, and the next on the grid.
-    pub(crate) below: Outcome,
-    pub(crate) above: Outcome,
+    pub(crate) below: PointOutcome,
+    pub(crate) above: PointOutcome,
     /// The multiples of today's load that certainly pass and certainly fail.
     pub(crate) low: Option<f64>,
     pub(crate) high: Option<f64>,
@@ -147,7 +147,8 @@ impl Search<'_> {
     /// Finds the limit and its interval. `best` always has the latest result, in case the work is stopped.
     pub(crate) fn precisely(&self, best: &mut Option<Found>) -> Result<(), Halt> {
         let fixed = self.system.question.replications;
-        let (mut from, mut stride, mut replications) = (1.0, self.grid.index(2.0), fixed.unwrap_or(FEW));
+        let (mut from, mut stride, mut replications) =
+            (1.0, self.grid.index(2.0), fixed.unwrap_or(INITIAL_REPLICATIONS));
         loop {
             let found = best.insert(self.roughly(from, stride, replications)?);
             let (Found::Limit(Limit { below: last, .. }) | Found::Fails(last) | Found::Passes(last, _)) = found;
@@ -157,7 +158,7 @@ impl Search<'_> {
                 // Two replications can agree by chance.
                 let steps = if replications >= most {
                     INTERVAL_STEPS_MAX
-                } else if replications > FEW {
+                } else if replications > INITIAL_REPLICATIONS {
                     1
                 } else {
                     -1
@@ -183,7 +184,7 @@ impl Search<'_> {
     /// `direction` is downwards, or a failure if it is upwards.
     fn certain(&self, start: i32, direction: i32, steps: i32, replications: u32) -> Result<Option<f64>, Halt> {
         for offset in [0, 1, 2, 4, 8, 16, 32].into_iter().filter(|offset| *offset <= steps) {
-            let Outcome { factor, trial, .. } =
+            let PointOutcome { factor, trial, .. } =
                 self.system.test(&self.point(start + direction * offset), replications)?;
             if trial.is_certain() && trial.passes() == (direction < 0) {
                 return Ok(Some(factor));

@@ -5,7 +5,7 @@ use scenarios::schema::{Scenario, Workload};
 use scenarios::text::{self, did_you_mean, key};
 use sim_core::{Rate, Ratio, SimDuration, Time};
 
-use crate::lab::Error;
+use crate::runner::Error;
 use crate::trial::Trial;
 
 /// The workloads whose load changes.
@@ -16,7 +16,7 @@ pub(crate) struct Load<'a> {
 
 impl<'a> Load<'a> {
     /// Selects the workload with this `name`, or all workloads if it is `None`.
-    pub(crate) fn of(scenario: &'a Scenario, name: Option<&str>) -> Result<Load<'a>, Error> {
+    pub(crate) fn new(scenario: &'a Scenario, name: Option<&str>) -> Result<Load<'a>, Error> {
         let workloads: Vec<_> =
             scenario.workloads.iter().filter(|(own, _)| name.is_none_or(|name| name == *own)).collect();
         match name {

@@ -4,8 +4,8 @@ use scenarios::schema::{During, Scenario};
 use scenarios::text::key;
 use sim_core::SimDuration;
 
-use crate::lab::Error;
 use crate::question::Survive;
+use crate::runner::Error;
 
 /// The time in which a lost node is detected and its pods leave the load balancers. It is not measured.
 pub(crate) const SETTLING: SimDuration = SimDuration::from_secs(90);

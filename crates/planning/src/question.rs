@@ -118,7 +118,7 @@ fn with_requests(loaded: &Loaded) -> BTreeSet<String> {
 fn default_checks(scenario: &Scenario) -> String {
     let slo = |name: &String| format!("(slo: {name:?}, good: \"99%\", within: \"1s\")");
     let mut checks: Vec<String> = scenario.workloads.keys().map(slo).collect();
-    if scenario.components.values().any(|one| matches!(one, Component::Queue(_) | Component::Stream(_))) {
+    if scenario.components.values().any(|component| matches!(component, Component::Queue(_) | Component::Stream(_))) {
         checks.extend(["backlog", "dead_letters"].map(|harm| format!("(metric: \"run.harm.{harm}\", below: 1)")));
     }
     format!("expect=[{}]", checks.join(", "))

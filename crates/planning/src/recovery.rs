@@ -8,11 +8,11 @@ use std::rc::Rc;
 
 use sim_core::SimDuration;
 
-use crate::lab::Halt;
 use crate::limit::{Grid, Limit, Located};
 use crate::load::rounded;
 use crate::loss::SETTLING;
 use crate::results::Recovery;
+use crate::runner::Halt;
 use crate::system::System;
 use crate::trial::Trial;
 

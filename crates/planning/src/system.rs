@@ -8,14 +8,14 @@ use std::rc::Rc;
 use scenarios::Template;
 use scenarios::schema::Scenario;
 
-use crate::lab::{Halt, Lab};
 use crate::load::Load;
 use crate::loss::{self, Loss};
 use crate::question::Question;
+use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 
 /// The number of replications in the first trial of a point.
-pub(crate) const FEW: u32 = 2;
+pub(crate) const INITIAL_REPLICATIONS: u32 = 2;
 /// The limit on replications × (services + workloads), because all replications of a trial are in memory together.
 const SIZE_MAX: usize = 2_000;
 /// The number of requests beyond which a trial gets no more replications.
@@ -36,7 +36,7 @@ impl Point {
 
 /// The trial of a point under its worst loss.
 #[derive(Clone)]
-pub(crate) struct Outcome {
+pub(crate) struct PointOutcome {
     pub(crate) factor: f64,
     pub(crate) trial: Rc<Trial>,
     pub(crate) loss: Loss,
@@ -46,7 +46,7 @@ pub(crate) struct Outcome {
 pub(crate) struct System<'a> {
     pub(crate) question: &'a Question,
     pub(crate) template: &'a Template,
-    pub(crate) lab: &'a Lab<'a>,
+    pub(crate) lab: &'a TrialRunner<'a>,
     pub(crate) load: &'a Load<'a>,
     pub(crate) losses: Vec<Loss>,
     /// The losses that searches use.
@@ -72,7 +72,7 @@ impl<'a> System<'a> {
         let by_requests = (REQUESTS_MAX / trial.metric("run", "", "requests").unwrap_or(1.0)) as u32;
         self.question
             .replications
-            .unwrap_or(by_size.min(by_requests).max(*replications).min(self.question.cap).max(FEW))
+            .unwrap_or(by_size.min(by_requests).max(*replications).min(self.question.cap).max(INITIAL_REPLICATIONS))
     }
 
     /// The overrides of a point under a loss.
@@ -89,28 +89,36 @@ impl<'a> System<'a> {
     }
 
     /// The outcome of each point under each of `losses`, point by point.
-    pub(crate) fn test_each(&self, points: &[Point], losses: &[Loss], replications: u32) -> Result<Vec<Outcome>, Halt> {
+    pub(crate) fn test_each(
+        &self,
+        points: &[Point],
+        losses: &[Loss],
+        replications: u32,
+    ) -> Result<Vec<PointOutcome>, Halt> {
         let cases = || points.iter().flat_map(|point| losses.iter().map(move |loss| (point, loss)));
         let variants: Vec<Vec<String>> = cases().map(|(point, loss)| self.overrides(point, loss)).collect();
         let trials = self.lab.run(self.template, &variants, self.question.replications.unwrap_or(replications))?;
-        let outcome =
-            |((point, loss), trial): ((&Point, &Loss), _)| Outcome { factor: point.factor, trial, loss: loss.clone() };
+        let outcome = |((point, loss), trial): ((&Point, &Loss), _)| PointOutcome {
+            factor: point.factor,
+            trial,
+            loss: loss.clone(),
+        };
         Ok(cases().zip(trials).map(outcome).collect())
     }
 
     /// The outcome of each point under the worst of the active losses.
-    pub(crate) fn test_all(&self, points: &[Point], replications: u32) -> Result<Vec<Outcome>, Halt> {
+    pub(crate) fn test_all(&self, points: &[Point], replications: u32) -> Result<Vec<PointOutcome>, Halt> {
         let active = self.active.borrow();
         Ok(self.test_each(points, &active, replications)?.chunks(active.len()).map(worst).collect())
     }
 
-    pub(crate) fn test(&self, point: &Point, replications: u32) -> Result<Outcome, Halt> {
+    pub(crate) fn test(&self, point: &Point, replications: u32) -> Result<PointOutcome, Halt> {
         Ok(self.test_all(std::slice::from_ref(point), replications)?.remove(0))
     }
 
     /// Tests a point with more and more replications, up to `most`, until its verdict is certain.
-    pub(crate) fn decide(&self, point: &Point, most: u32) -> Result<Outcome, Halt> {
-        let mut replications = FEW;
+    pub(crate) fn decide(&self, point: &Point, most: u32) -> Result<PointOutcome, Halt> {
+        let mut replications = INITIAL_REPLICATIONS;
         loop {
             let outcome = self.test(point, replications)?;
             let most = most.min(self.replications_max(&outcome.trial));
@@ -137,8 +145,10 @@ impl<'a> System<'a> {
 }
 
 /// A certain failure is worst, then any failure, then an uncertain pass. The margin decides between equals.
-fn worst(outcomes: &[Outcome]) -> Outcome {
-    let rank = |Outcome { trial, .. }: &Outcome| (trial.passes(), trial.passes() == trial.is_certain());
-    let order = |a: &&Outcome, b: &&Outcome| rank(a).cmp(&rank(b)).then(a.trial.margin().total_cmp(&b.trial.margin()));
+fn worst(outcomes: &[PointOutcome]) -> PointOutcome {
+    let rank = |PointOutcome { trial, .. }: &PointOutcome| (trial.passes(), trial.passes() == trial.is_certain());
+    let order = |a: &&PointOutcome, b: &&PointOutcome| {
+        rank(a).cmp(&rank(b)).then(a.trial.margin().total_cmp(&b.trial.margin()))
+    };
     outcomes.iter().min_by(order).expect("there is at least one loss").clone()
 }

@@ -31,7 +31,7 @@ pub(crate) struct Item {
 struct Lines<'a>(&'a str, Vec<(usize, &'a str)>);
 
 impl<'a> Lines<'a> {
-    fn of(text: &'a str) -> Lines<'a> {
+    fn new(text: &'a str) -> Lines<'a> {
         let mut end = 0;
         let line = |line: &'a str| {
             end += line.len();
@@ -56,7 +56,7 @@ impl<'a> Lines<'a> {
         let Some((open, members)) = group else { return item };
         text[..=open].clone_into(&mut item.opening);
         // A comment after the closing bracket marks the whole value, unless the last member ends on that line too.
-        let ends_alone = members.last().is_none_or(|one| self.at(span.start + one.value.end - 1) < last);
+        let ends_alone = members.last().is_none_or(|member| self.at(span.start + member.value.end - 1) < last);
         item.is_guess = is_in_guess || is_guess && (ends_alone || first == last);
         let mut gap = open;
         for member in members {
@@ -92,12 +92,12 @@ impl Item {
     pub(crate) fn parse(source: &Source) -> Result<Item, Diagnostics> {
         let whole = Outline::parse(source.text()).map_err(|problem| Diagnostics::locate(&[problem], source))?.whole();
         let comments = source.text()[..whole.start].lines().map(str::to_owned).collect();
-        Ok(Item { comments, ..Lines::of(source.text()).item(whole, false) })
+        Ok(Item { comments, ..Lines::new(source.text()).item(whole, false) })
     }
 
     /// The value that is written as `text`, which must be RON.
     pub(crate) fn new(text: &str) -> Item {
-        Lines::of(text).item(0..text.len(), false)
+        Lines::new(text).item(0..text.len(), false)
     }
 
     pub(crate) fn string(text: &str) -> Item {
@@ -219,9 +219,10 @@ impl Item {
     /// Replaces each string and each key of a map for which `renamed` has another text. The names of endpoints and
     /// workloads stay, and so does the metadata.
     pub(crate) fn replace_names(&mut self, renamed: &dyn Fn(&str) -> Option<String>) {
-        let is_renamed = |one: &Item| one.as_str().into_iter().chain([&*one.name]).any(|name| renamed(name).is_some());
+        let is_renamed =
+            |item: &Item| item.as_str().into_iter().chain([&*item.name]).any(|name| renamed(name).is_some());
         let mut is_affected = false;
-        self.walk(&mut |one| is_affected |= is_renamed(one));
+        self.walk(&mut |item| is_affected |= is_renamed(item));
         if !is_affected || ["metadata", "endpoint", "slo", "workload"].contains(&self.name.as_str()) {
             return;
         }
@@ -246,7 +247,7 @@ impl Item {
         if self.opening.is_empty() {
             return self.text.clone().unwrap_or_default();
         }
-        let members: Vec<String> = self.members.iter().map(|one| one.label() + &one.compact()).collect();
+        let members: Vec<String> = self.members.iter().map(|member| member.label() + &member.compact()).collect();
         format!("{}{}{}", self.opening, members.join(", "), self.closing())
     }
 

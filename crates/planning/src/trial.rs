@@ -2,9 +2,9 @@
 
 use scenarios::run::Run;
 use scenarios::schema::{Bound, During, Expect, Scenario};
-use scenarios::study::Piece;
+use scenarios::study::Record;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::{Metric, MetricValue};
+use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::results::{Check, Results, Verdict};
 
 use crate::load;
@@ -40,7 +40,7 @@ impl Trial {
         Trial { error: Some(error), ..Trial::default() }
     }
 
-    pub(crate) fn of(scenario: &Scenario, Run { results, overload, .. }: Run) -> Trial {
+    pub(crate) fn from_run(scenario: &Scenario, Run { results, overload, .. }: Run) -> Trial {
         if let Some(error) = overload {
             return Trial::failed(error);
         }
@@ -59,7 +59,10 @@ impl Trial {
     }
 
     pub(crate) fn metric(&self, kind: &str, subject: &str, name: &str) -> Option<f64> {
-        self.metrics.iter().find(|one| (&*one.2, &*one.1, &*one.0) == (name, subject, kind)).map(|one| one.3)
+        self.metrics
+            .iter()
+            .find(|entry| (&*entry.2, &*entry.1, &*entry.0) == (name, subject, kind))
+            .map(|entry| entry.3)
     }
 
     /// The percentage of a service's workers or CPU that is busy, whichever is higher.
@@ -70,10 +73,11 @@ impl Trial {
     /// The services with their utilisation, the busiest first. Workers also wait for other services, so on a tie CPU
     /// counts for more.
     pub(crate) fn busiest(&self) -> Vec<(&str, f64)> {
-        let loads = self.metrics.iter().filter(|one| one.0 == "service" && ["utilisation", "cpu"].contains(&&*one.2));
+        let loads =
+            self.metrics.iter().filter(|entry| entry.0 == "service" && ["utilisation", "cpu"].contains(&&*entry.2));
         let mut loads: Vec<_> = loads.collect();
         sim_core::order::Order::order_by(&mut loads[..], |a, b| b.3.total_cmp(&a.3).then(a.2.cmp(&b.2)));
-        loads.into_iter().map(|one| (one.1.as_str(), one.3)).collect()
+        loads.into_iter().map(|entry| (entry.1.as_str(), entry.3)).collect()
     }
 
     pub(crate) fn passes(&self) -> bool {
@@ -103,14 +107,14 @@ impl Trial {
         let of_run = |name| self.metric("run", "", name);
         // By Little's law, a steady system ends with about this many requests in flight.
         let excess = of_run("unfinished")? - of_run("rate")? * of_run("latency.mean")? / 1e3;
-        let chance = of_run("requests")?.sqrt() / 2.0;
-        (excess > chance).then(|| CheckValue {
+        let noise = of_run("requests")?.sqrt() / 2.0;
+        (excess > noise).then(|| CheckValue {
             check: "no growing backlog".to_owned(),
             value: of_run("unfinished"),
             unit: "requests".to_owned(),
             passes: false,
-            is_certain: excess > 2.0 * chance,
-            margin: Some(1.0 - excess / chance),
+            is_certain: excess > 2.0 * noise,
+            margin: Some(1.0 - excess / noise),
             reason: "requests pile up, so a longer run would fail".to_owned(),
         })
     }
@@ -133,7 +137,7 @@ fn judge(check: &Check, expect: Option<&Expect>) -> CheckValue {
     let margin_of = |value: Option<f64>| margin(expect?, &check.unit, value?);
     let margin = margin_of(check.value);
     let passes =
-        check.verdict == Verdict::Pass || check.verdict != Verdict::Fail && margin.is_some_and(|one| one > 0.0);
+        check.verdict == Verdict::Pass || check.verdict != Verdict::Fail && margin.is_some_and(|margin| margin > 0.0);
     // A run with an incident fails by its observed value, even if the interval includes the limit.
     let could_pass = [check.low, check.high].into_iter().filter_map(margin_of).any(|margin| margin > 0.0);
     let is_certain = match check.verdict {
@@ -171,7 +175,7 @@ fn metrics(results: &Results) -> Vec<(String, String, String, f64)> {
         is_kept(kind, name) || kind == "run" && name.starts_with("harm.")
     });
     let mut all: Vec<_> = kept
-        .map(|one| (one.metric.kind.clone(), one.metric.subject.clone(), one.metric.name.clone(), one.value))
+        .map(|entry| (entry.metric.kind.clone(), entry.metric.subject.clone(), entry.metric.name.clone(), entry.value))
         .collect();
     if let Some(series) = results.series("utilisation")
         && let Some(column) = series.columns.iter().position(|column| column.name == "cpu")
@@ -183,11 +187,11 @@ fn metrics(results: &Results) -> Vec<(String, String, String, f64)> {
             all.push(("service".to_owned(), group.subject.clone(), "cpu.peak".to_owned(), peak));
         }
     }
-    all.retain(|one| one.3.is_finite());
+    all.retain(|entry| entry.3.is_finite());
     all
 }
 
-impl Piece for Trial {
+impl Record for Trial {
     fn text(&self) -> String {
         serde_json::to_string(self).expect("a trial has only text and finite numbers") + "\n"
     }

@@ -21,7 +21,7 @@ pub(crate) struct Scaling {
     /// The variable of each signal.
     signals: Vec<String>,
     looks_at_pods: bool,
-    draws: RequestRng,
+    rng: RequestRng,
 }
 
 impl Scaling {
@@ -31,15 +31,15 @@ impl Scaling {
             period: settings.period,
             signals: settings.measured().into_iter().map(|(name, _)| name.to_owned()).collect(),
             looks_at_pods: settings.reads_pods() || script.uses("ready"),
-            draws: RequestRng::new(0),
+            rng: RequestRng::new(0),
             script,
         }
     }
 
     /// Sets the inputs, or says which kind of metric is missing.
-    fn show(&mut self, now: Time, reading: &Reading<'_>) -> Result<(), Reason> {
+    fn set_inputs(&mut self, now: Time, reading: &Reading<'_>) -> Result<(), Reason> {
         let resources: [Named<Resources, u64>; 2] =
-            [("cpu", |of| of.cpu.as_milli()), ("memory", |of| of.memory.count())];
+            [("cpu", |resources| resources.cpu.as_milli()), ("memory", |resources| resources.memory.count())];
         for (name, amount) in resources {
             if self.script.uses(name) {
                 self.script.set(name, utilisation(reading, amount).ok_or(Reason::FailedGetResourceMetric)?);
@@ -57,8 +57,8 @@ impl Scaling {
         Ok(())
     }
 
-    fn ask(&mut self, desired: u32) -> u32 {
-        let result = self.script.evaluate(Some(&mut self.draws));
+    fn evaluate(&mut self, desired: u32) -> u32 {
+        let result = self.script.evaluate(Some(&mut self.rng));
         match number(&result) {
             // The margin keeps a product such as 10 * 1.1 from needing a twelfth replica.
             Ok(count) if count.is_finite() => libm::ceil(count - 1e-9) as u32,
@@ -81,13 +81,13 @@ fn utilisation(reading: &Reading<'_>, amount: fn(Resources) -> u64) -> Option<f6
 
 impl Scale for Scaling {
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision {
-        let (wish, reason) = match self.show(now, reading) {
-            Ok(()) => (self.ask(reading.desired), Reason::DesiredWithinRange),
+        let (desired, reason) = match self.set_inputs(now, reading) {
+            Ok(()) => (self.evaluate(reading.desired), Reason::DesiredWithinRange),
             Err(reason) => (reading.desired, reason),
         };
-        match self.bounds.hold(wish) {
-            held if held < wish => Decision::new(held, Reason::TooManyReplicas),
-            held if held > wish => Decision::new(held, Reason::TooFewReplicas),
+        match self.bounds.hold(desired) {
+            held if held < desired => Decision::new(held, Reason::TooManyReplicas),
+            held if held > desired => Decision::new(held, Reason::TooFewReplicas),
             held => Decision::new(held, reason),
         }
     }
@@ -100,7 +100,7 @@ impl Scale for Scaling {
         self.looks_at_pods
     }
 
-    fn seed(&mut self, draws: RequestRng) {
-        self.draws = draws;
+    fn seed(&mut self, rng: RequestRng) {
+        self.rng = rng;
     }
 }

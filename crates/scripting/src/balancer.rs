@@ -52,7 +52,7 @@ impl View {
     fn sample(&self, other: i64) -> Fallible<i64> {
         let all = self.candidates();
         let skipped = all.binary_search_by_key(&other, |id| i64::from(id.0)).ok().filter(|_| all.len() > 1);
-        let at = draw(|draws| draws.below(all.len() - usize::from(skipped.is_some())))?;
+        let at = draw(|rng| rng.below(all.len() - usize::from(skipped.is_some())))?;
         Ok(all[at + usize::from(skipped.is_some_and(|skipped| at >= skipped))].0.into())
     }
 }
@@ -73,13 +73,16 @@ pub(crate) fn add_functions(engine: &mut Engine) {
         view(|view| Ok(view.candidates().iter().map(|id| i64::from(id.0).into()).collect::<Array>()))
     });
     engine.register_fn("is_local", |id: i64| view(|view| Ok(backend(id)?.region == view.region)));
-    let counts: [Named<Backend, u32>; 3] =
-        [("in_flight", |one| one.in_flight), ("weight", |one| one.weight), ("failures", |one| one.failures)];
+    let counts: [Named<Backend, u32>; 3] = [
+        ("in_flight", |backend| backend.in_flight),
+        ("weight", |backend| backend.weight),
+        ("failures", |backend| backend.failures),
+    ];
     for (name, count) in counts {
-        engine.register_fn(name, move |id: i64| backend(id).map(|one| i64::from(count(one))));
+        engine.register_fn(name, move |id: i64| backend(id).map(|backend| i64::from(count(backend))));
     }
     let amounts: [Named<Backend, f64>; 3] =
-        [("cpu", |one| one.cpu), ("memory", |one| one.memory), ("latency", |one| one.latency)];
+        [("cpu", |backend| backend.cpu), ("memory", |backend| backend.memory), ("latency", |backend| backend.latency)];
     for (name, amount) in amounts {
         engine.register_fn(name, move |id: i64| backend(id).map(amount));
     }
@@ -89,7 +92,7 @@ pub(crate) fn add_functions(engine: &mut Engine) {
 pub(crate) fn function_names() -> Vec<String> {
     let mut engine = Engine::new_raw();
     add_functions(&mut engine);
-    engine.collect_fn_metadata(None, |one| Some(one.metadata.name.to_string()), true)
+    engine.collect_fn_metadata(None, |function| Some(function.metadata.name.to_string()), true)
 }
 
 #[derive(Clone)]
@@ -100,9 +103,9 @@ pub(crate) struct Balancing {
 }
 
 /// Moves the view from `VIEW` back to its balancer when dropped, even if the script fails.
-struct Lent<'a>(&'a mut Option<Box<View>>);
+struct ViewGuard<'a>(&'a mut Option<Box<View>>);
 
-impl Drop for Lent<'_> {
+impl Drop for ViewGuard<'_> {
     fn drop(&mut self) {
         *self.0 = VIEW.take();
     }
@@ -133,7 +136,7 @@ impl Balance for Balancing {
         self.script.set_time(now);
         self.script.set("key", (choice.key & i64::MAX as u64) as i64);
         VIEW.set(self.view.take());
-        let _lent = Lent(&mut self.view);
+        let _guard = ViewGuard(&mut self.view);
         let result = self.script.evaluate(Some(choice.draws));
         let id = result.as_int().ok().and_then(|id| u32::try_from(id).ok()).map(BackendId);
         let id = id.filter(|id| id.index() < backends.len() && backends.is_candidate(*id, choice.tried));

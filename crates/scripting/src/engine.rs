@@ -65,7 +65,7 @@ fn engine() -> Engine {
     }
     add_mathematics(&mut engine);
     add_sorting(&mut engine);
-    engine.register_fn("random", || draw(|draws| draws.unit()));
+    engine.register_fn("random", || draw(|rng| rng.unit()));
     crate::balancer::add_functions(&mut engine);
     engine
 }
@@ -130,8 +130,8 @@ pub(crate) fn number(value: &Dynamic) -> Fallible<f64> {
 
 /// Uses the generator of the running script.
 pub(crate) fn draw<T>(with: impl FnOnce(&mut RequestRng) -> T) -> Fallible<T> {
-    let mut draws = DRAWS.get().ok_or("this kind of script has no random numbers")?;
-    let value = with(&mut draws);
-    DRAWS.set(Some(draws));
+    let mut rng = DRAWS.get().ok_or("this kind of script has no random numbers")?;
+    let value = with(&mut rng);
+    DRAWS.set(Some(rng));
     Ok(value)
 }

@@ -67,10 +67,10 @@ impl Instance {
     }
 
     /// Evaluates the script, and returns its last value. An error ends the run.
-    pub(crate) fn evaluate(&mut self, draws: Option<&mut RequestRng>) -> Dynamic {
+    pub(crate) fn evaluate(&mut self, rng: Option<&mut RequestRng>) -> Dynamic {
         self.set(FIRST, self.evaluations == 0);
         self.evaluations += 1;
-        DRAWS.set(draws.as_deref().copied());
+        DRAWS.set(rng.as_deref().copied());
         let variables = self.scope.len();
         let engine = if self.script.needs_strict_operators { &STRICT_ENGINE } else { &ENGINE };
         let result = engine.with(|engine| {
@@ -82,7 +82,7 @@ impl Instance {
                 None => result,
             }
         });
-        draws.into_iter().zip(DRAWS.take()).for_each(|(draws, advanced)| *draws = advanced);
+        rng.into_iter().zip(DRAWS.take()).for_each(|(rng, advanced)| *rng = advanced);
         result.unwrap_or_else(|error| self.fail_with(*error))
     }
 

@@ -11,11 +11,11 @@ mod balancer;
 mod engine;
 mod failure;
 mod instance;
+mod lint;
 mod operators;
 mod program;
 mod result;
 mod retry;
-mod survey;
 mod verdict;
 
 #[cfg(doc)]

@@ -12,8 +12,8 @@ use rhai::{AST, Dynamic, ParseError, ParseErrorType, Position, Scope};
 
 use crate::engine::{DISABLED, ENGINE};
 use crate::instance::{COMMON, Instance, STATE, constant};
+use crate::lint::ScriptAnalysis;
 use crate::result::check_result;
-use crate::survey::Survey;
 use crate::{autoscaler, balancer, retry, verdict};
 
 /// The maximum size of a script in bytes.
@@ -106,24 +106,24 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
         text.parse(&scope)
     };
     let ast = parse_without("").map_err(|error| syntax_error(&text, &error, &all))?;
-    let survey = Survey::of(&ast);
-    survey.check_functions(&text, &ast, script.role)?;
+    let analysis = ScriptAnalysis::from_ast(&ast);
+    analysis.check_functions(&text, &ast, script.role)?;
     // Variables are strict, so a script does not compile without one that it reads.
     let used: Vec<String> =
         all.iter().filter(|name| parse_without(name).is_err()).map(|name| name.to_string()).collect();
-    if let Some(name) = own.iter().find(|name| !used.iter().any(|one| one == *name)) {
+    if let Some(name) = own.iter().find(|name| !used.iter().any(|variable| variable == *name)) {
         return Err(format!("{} does not use `{name}`, so that setting would have no effect", text.name));
     }
     check_assignments(&text, &used)?;
     if script.role == Role::Retry {
-        survey.check_outcomes(&text)?;
+        analysis.check_outcomes(&text)?;
     }
     check_result(&text, &ast)?;
     // Only a balancer runs often enough for the speed of its operators to matter.
     let needs_strict_operators = script.role != Role::Balancer
-        || survey.needs_strict_operators()
+        || analysis.needs_strict_operators()
         || script.params.values().any(|parameter| !constant(parameter).is_float());
-    let (params, called) = (script.params.clone(), survey.called());
+    let (params, called) = (script.params.clone(), analysis.called());
     Ok(Arc::new(Compiled(Arc::new(Checked { text, params, used, called, needs_strict_operators }))))
 }
 

@@ -10,8 +10,9 @@ pub(crate) fn check_result(text: &Text, ast: &AST) -> Result<(), String> {
         return Err(text.describe(at, "this value is not used; add `return` before it, or `else` after its block"));
     }
     // `throw` is a `Return` with the flag `BREAK`.
-    let returns = |one: &Stmt| matches!(one, Stmt::Return(Some(_), flags, _) if !flags.contains(ASTFlags::BREAK));
-    if ends_in_value(ast.statements()) || ast.statements().iter().any(|one| has_statement(one, returns)) {
+    let returns =
+        |statement: &Stmt| matches!(statement, Stmt::Return(Some(_), flags, _) if !flags.contains(ASTFlags::BREAK));
+    if ends_in_value(ast.statements()) || ast.statements().iter().any(|statement| has_statement(statement, returns)) {
         return Ok(());
     }
     Err(text.describe(text.end(), "the script has no result; end it with the value of its decision"))
@@ -23,7 +24,9 @@ fn ends_in_value(statements: &[Stmt]) -> bool {
         None | Some(Stmt::Var(..) | Stmt::Assignment(_) | Stmt::Noop(_)) => false,
         Some(Stmt::If(flow, _)) => ends_in_value(flow.body.statements()) || ends_in_value(flow.branch.statements()),
         Some(Stmt::Block(block)) => ends_in_value(block.statements()),
-        Some(last @ Stmt::For(..)) => has_statement(last, |one| matches!(one, Stmt::BreakLoop(Some(_), ..))),
+        Some(last @ Stmt::For(..)) => {
+            has_statement(last, |statement| matches!(statement, Stmt::BreakLoop(Some(_), ..)))
+        }
         Some(_) => true,
     }
 }
@@ -32,7 +35,7 @@ fn ends_in_value(statements: &[Stmt]) -> bool {
 fn has_statement(outer: &Stmt, is_wanted: fn(&Stmt) -> bool) -> bool {
     !outer.walk(
         &mut Vec::new(),
-        &mut |path: &[ASTNode<'_>]| !matches!(path.last(), Some(ASTNode::Stmt(one)) if is_wanted(one)),
+        &mut |path: &[ASTNode<'_>]| !matches!(path.last(), Some(ASTNode::Stmt(statement)) if is_wanted(statement)),
     )
 }
 

@@ -25,7 +25,7 @@ pub(crate) fn judge(mut script: Instance, [stable, canary]: &[Observed; 2], stat
     script.set("canary", metrics(canary));
     let result = script.evaluate(None);
     let kept = script.variable(STATE).map(std::mem::take).unwrap_or_default();
-    let plain = Plain::of(&kept).unwrap_or_else(|| script.reject(&kept, "kept in a `state` of plain data"));
+    let plain = Plain::from_dynamic(&kept).unwrap_or_else(|| script.reject(&kept, "kept in a `state` of plain data"));
     state.0 = Some(Arc::new(plain));
     match result.as_bool() {
         Ok(is_healthy) => Some(is_healthy),
@@ -65,11 +65,11 @@ impl State for Plain {}
 
 impl Plain {
     /// `None` for a function or a range.
-    fn of(value: &Dynamic) -> Option<Plain> {
+    fn from_dynamic(value: &Dynamic) -> Option<Plain> {
         if let Ok(items) = value.as_array_ref() {
-            return items.iter().map(Plain::of).collect::<Option<_>>().map(Plain::List);
+            return items.iter().map(Plain::from_dynamic).collect::<Option<_>>().map(Plain::List);
         } else if let Ok(fields) = value.as_map_ref() {
-            let field = |(name, value): (&str, &Dynamic)| Some((name.to_owned(), Plain::of(value)?));
+            let field = |(name, value): (&str, &Dynamic)| Some((name.to_owned(), Plain::from_dynamic(value)?));
             return fields.iter().map(|(name, value)| field((name, value))).collect::<Option<_>>().map(Plain::Map);
         }
         let number = || value.as_int().map(Plain::Integer).or_else(|_| value.as_float().map(Plain::Float));
@@ -92,7 +92,7 @@ impl Plain {
             Plain::Text(value) => value.as_str().into(),
             Plain::List(items) => items.iter().map(Plain::to_dynamic).collect::<Array>().into(),
             Plain::Map(fields) => {
-                fields.iter().map(|(name, one)| (name.into(), one.to_dynamic())).collect::<Map>().into()
+                fields.iter().map(|(name, value)| (name.into(), value.to_dynamic())).collect::<Map>().into()
             }
         }
     }

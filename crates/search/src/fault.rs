@@ -201,7 +201,7 @@ mod tests {
                 fault.written()
             );
             let scenario = Scenario::from_source(&Source::new("", &text)).expect(&text);
-            assert_eq!(scenario.strikes().map(|spec| spec.kind).collect::<Vec<_>>(), [kind.name()]);
+            assert_eq!(scenario.injections().map(|spec| spec.kind).collect::<Vec<_>>(), [kind.name()]);
         }
     }
 }

@@ -37,7 +37,7 @@ pub(crate) struct Faults {
 }
 
 /// The possible targets of a kind of fault, with each possible extent.
-pub(crate) fn victims(scenario: &Scenario, kind: Kind, share: u32) -> Vec<(Option<String>, Extent)> {
+pub(crate) fn possible_targets(scenario: &Scenario, kind: Kind, share: u32) -> Vec<(Option<String>, Extent)> {
     let groups = scenario.components.iter().filter_map(|(name, component)| Some((Some(name), component.group()?)));
     let members = groups.chain(scenario.raft_group().filter(|_| kind == Kind::LoseMembers).map(|group| (None, group)));
     let members =
@@ -104,7 +104,7 @@ fn drainable(scenario: &Scenario) -> impl Iterator<Item = &String> {
 
 impl Faults {
     /// The faults within `bounds` that are valid in the `given` scenario.
-    pub(crate) fn of(given: &Loaded, bounds: Search, between: (u64, u64), goals: &[Goal]) -> Result<Faults, String> {
+    pub(crate) fn new(given: &Loaded, bounds: Search, between: (u64, u64), goals: &[Goal]) -> Result<Faults, String> {
         let (scenario, mut validator) = (&given.scenario, Validator::new(given));
         let known = KINDS.map(|(kind, ..)| kind.name());
         if let Some(other) = bounds.faults.iter().find(|kind| !known.contains(kind)) {
@@ -152,7 +152,7 @@ impl Faults {
             let fault = ScheduledFault { kind, part, extent, strength: 0, at: self.between.0, lasts };
             ScheduledFault { strength: self.range(&fault).0, ..fault }
         };
-        let all: Vec<ScheduledFault> = victims(scenario, kind, self.percent_max() as u32)
+        let all: Vec<ScheduledFault> = possible_targets(scenario, kind, self.percent_max() as u32)
             .into_iter()
             .map(weakest)
             .filter(|fault| is_among(&self.bounds.targets, fault.part.as_ref()))
@@ -225,18 +225,18 @@ impl Faults {
     }
 
     /// Draws a fault of one of these kinds, at any time or soon `after` a given one.
-    fn fault(&self, kinds: &[Kind], after: Option<u64>, draws: &mut RequestRng) -> ScheduledFault {
-        let kind = kinds[draws.below(kinds.len())];
+    fn fault(&self, kinds: &[Kind], after: Option<u64>, rng: &mut RequestRng) -> ScheduledFault {
+        let kind = kinds[rng.below(kinds.len())];
         let menu: Vec<&ScheduledFault> = self.menu.iter().filter(|fault| fault.kind == kind).collect();
-        let at = after.map(|after| after + draws.below(1 + self.lasts_max() as usize / 4) as u64);
-        self.settings(menu[draws.below(menu.len())], at, draws)
+        let at = after.map(|after| after + rng.below(1 + self.lasts_max() as usize / 4) as u64);
+        self.settings(menu[rng.below(menu.len())], at, rng)
     }
 
     /// Draws the strength and times of a fault. The maximum is favoured, because shrinking finds how little is enough.
-    fn settings(&self, fault: &ScheduledFault, at: Option<u64>, draws: &mut RequestRng) -> ScheduledFault {
-        let mut within = |(least, most): (u64, u64), worst| match draws.chance(worst) {
+    fn settings(&self, fault: &ScheduledFault, at: Option<u64>, rng: &mut RequestRng) -> ScheduledFault {
+        let mut within = |(least, most): (u64, u64), worst| match rng.chance(worst) {
             true => most,
-            false => least + draws.below((most - least + 1) as usize) as u64,
+            false => least + rng.below((most - least + 1) as usize) as u64,
         };
         let strength = within(self.range(fault), 0.4);
         let lasts = if fault.lasts == 0 { 0 } else { within((1, self.lasts_max()), 0.3) };
@@ -267,7 +267,7 @@ impl Faults {
             ];
             let earlier =
                 times.into_iter().filter(|at| *at < fault.at).map(|at| ScheduledFault { at, ..fault.clone() });
-            let with = |one| [&schedule[..index], &[one], &schedule[index + 1..]].concat();
+            let with = |replacement| [&schedule[..index], &[replacement], &schedule[index + 1..]].concat();
             all.extend(changed.into_iter().flatten().chain(earlier).map(with));
         }
         all
@@ -278,29 +278,29 @@ impl Space for Faults {
     type Case = Vec<ScheduledFault>;
 
     /// Each schedule uses a few kinds (swarm testing). Its faults are either close together or at independent times.
-    fn draw(&self, draws: &mut RequestRng) -> Vec<ScheduledFault> {
+    fn draw(&self, rng: &mut RequestRng) -> Vec<ScheduledFault> {
         let all = self.kinds();
-        let kinds: Vec<Kind> = (0..=draws.below(4)).map(|_| all[draws.below(all.len())]).collect();
-        let mut schedule = vec![self.fault(&kinds, None, draws)];
-        let after = draws.chance(0.5).then_some(schedule[0].at);
+        let kinds: Vec<Kind> = (0..=rng.below(4)).map(|_| all[rng.below(all.len())]).collect();
+        let mut schedule = vec![self.fault(&kinds, None, rng)];
+        let after = rng.chance(0.5).then_some(schedule[0].at);
         // Short schedules are favoured, because they are the most likely in production.
-        let more = draws.below(self.bounds.at_most as usize).min(draws.below(self.bounds.at_most as usize));
-        schedule.extend((0..more).map(|_| self.fault(&kinds, after, draws)));
+        let more = rng.below(self.bounds.at_most as usize).min(rng.below(self.bounds.at_most as usize));
+        schedule.extend((0..more).map(|_| self.fault(&kinds, after, rng)));
         schedule.order_by_key(|fault| fault.at);
         schedule
     }
 
     /// Redraws the settings of one fault, or adds a fault soon after `moment`.
-    fn vary(&self, case: &Vec<ScheduledFault>, moment: Time, draws: &mut RequestRng) -> Vec<ScheduledFault> {
+    fn vary(&self, case: &Vec<ScheduledFault>, moment: Time, rng: &mut RequestRng) -> Vec<ScheduledFault> {
         let mut schedule = case.clone();
-        if !schedule.is_empty() && draws.chance(0.4) {
-            let index = draws.below(schedule.len());
+        if !schedule.is_empty() && rng.chance(0.4) {
+            let index = rng.below(schedule.len());
             let alike: Vec<&ScheduledFault> = self.alike(&case[index]).collect();
-            let at = draws.chance(0.5).then_some(case[index].at);
-            schedule[index] = self.settings(alike[draws.below(alike.len())], at, draws);
+            let at = rng.chance(0.5).then_some(case[index].at);
+            schedule[index] = self.settings(alike[rng.below(alike.len())], at, rng);
         } else {
             schedule.truncate(self.bounds.at_most as usize - 1);
-            schedule.push(self.fault(&self.kinds(), Some(moment.as_secs_f64() as u64), draws));
+            schedule.push(self.fault(&self.kinds(), Some(moment.as_secs_f64() as u64), rng));
         }
         schedule.order_by_key(|fault| fault.at);
         schedule

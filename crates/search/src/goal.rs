@@ -5,13 +5,13 @@
 //! "above 99.9%".
 
 use models::component::{Component, SideEffect};
-use models::reading::{self, Reading};
+use models::metric_spec::{self, Reading};
 use scenarios::schema::{Bound, During, Expect, LIMIT_DEFAULT, Scenario};
 use scenarios::text::closest;
 use sim_core::SimDuration;
-use sim_core::figure::Better;
 use sim_core::harm::Harm;
 use sim_core::metric;
+use sim_core::metric_value::Better;
 use sim_core::results::{Check, Verdict};
 
 use crate::harm::{HarmGoal, Incident};
@@ -23,7 +23,7 @@ const RECOVERS: [&str; 2] = ["recovers within", "good again within"];
 /// The name of the goals for all kinds of permanent harm.
 const NO_PERMANENT_HARM: &str = "no permanent harm";
 /// The percentage of good requests at which a system has recovered.
-const GOOD_AGAIN: &str = "99%";
+const RECOVERED_PERCENT: &str = "99%";
 /// The safety goals: the forbidden side effect, its accepted spellings (the first is displayed), and what it requires.
 const NAMED: [(SideEffect, [&str; 2], &str); 3] = [
     (SideEffect::DoneAgain, ["no duplicate operations", "nobody charged twice"], "a Ledger"),
@@ -82,7 +82,7 @@ impl Measured {
         self.is_ongoing
     }
 
-    pub(crate) fn is_kept(&self) -> bool {
+    pub(crate) fn is_met(&self) -> bool {
         self.used < 1.0
     }
 
@@ -95,7 +95,7 @@ impl Measured {
 /// The forbidden side effect that a metric counts, if any.
 pub(crate) fn counted(reading: &Reading) -> Option<SideEffect> {
     match (reading.kind, reading.name, reading.better) {
-        (reading::Kind::Loss(_), ..) => Some(SideEffect::Lost),
+        (metric_spec::Kind::Loss(_), ..) => Some(SideEffect::Lost),
         (_, metric::DONE_AGAIN, _) => Some(SideEffect::DoneAgain),
         (_, metric::STALE, Better::Lower) => Some(SideEffect::Stale),
         _ => None,
@@ -103,16 +103,16 @@ pub(crate) fn counted(reading: &Reading) -> Option<SideEffect> {
 }
 
 impl Goal {
-    pub(crate) fn of(expect: Expect) -> Goal {
+    pub(crate) fn from_expect(expect: Expect) -> Goal {
         Goal { kind: Kind::Limit, expect: Some(expect) }
     }
 
-    fn of_harm(goal: HarmGoal) -> Goal {
+    fn from_harm(goal: HarmGoal) -> Goal {
         Goal { kind: Kind::Harm(goal), expect: None }
     }
 
     /// The consistency guarantees of the scenario's stores, if it has any.
-    pub(crate) fn promises(scenario: &Scenario) -> Option<Goal> {
+    pub(crate) fn store_guarantees(scenario: &Scenario) -> Option<Goal> {
         let has_store = scenario.components.values().any(|component| matches!(component, Component::Store(_)));
         has_store.then_some(Goal { kind: Kind::Consistency, expect: None })
     }
@@ -121,7 +121,7 @@ impl Goal {
     pub(crate) fn defaults(scenario: &Scenario) -> Vec<Goal> {
         // No fault can change what comes before it.
         let own = scenario.expect.iter().filter(|expect| expect.during != During::BeforeFaults);
-        let mut goals: Vec<Goal> = own.cloned().map(Goal::of).collect();
+        let mut goals: Vec<Goal> = own.cloned().map(Goal::from_expect).collect();
         let measured = scenario.duration.saturating_sub(scenario.warm_up);
         let fifth = SimDuration::from_secs(((measured / 5).as_secs_f64() as u64).clamp(1, 300));
         let within = goals.iter().filter_map(Goal::recovery_time).max().unwrap_or(fifth);
@@ -132,8 +132,9 @@ impl Goal {
         }
         // The scenario's own check on a kind of harm says how much of it is acceptable.
         let harm = HarmGoal::permanent().chain(HarmGoal::recovery(within));
-        let unchecked: Vec<HarmGoal> = harm.filter(|one| !goals.iter().any(|goal| goal.checks(one.harm))).collect();
-        goals.extend(unchecked.into_iter().map(Goal::of_harm));
+        let unchecked: Vec<HarmGoal> =
+            harm.filter(|candidate| !goals.iter().any(|goal| goal.checks(candidate.harm))).collect();
+        goals.extend(unchecked.into_iter().map(Goal::from_harm));
         goals
     }
 
@@ -141,12 +142,12 @@ impl Goal {
     pub(crate) fn parse(text: &str, scenario: &Scenario) -> Result<Vec<Goal>, String> {
         let text = text.trim();
         if text == NO_PERMANENT_HARM {
-            return Ok(HarmGoal::permanent().map(Goal::of_harm).collect());
+            return Ok(HarmGoal::permanent().map(Goal::from_harm).collect());
         }
         if let Some((effect, _, needs)) = NAMED.iter().find(|(_, spellings, _)| spellings.contains(&text)) {
             let goals = Goal::never(scenario, *effect);
-            let is_promised = *effect == SideEffect::Lost && Goal::promises(scenario).is_some();
-            return match goals.is_empty() && !is_promised {
+            let is_guaranteed = *effect == SideEffect::Lost && Goal::store_guarantees(scenario).is_some();
+            return match goals.is_empty() && !is_guaranteed {
                 true => Err(format!("the goal {text:?} requires {needs} in `components`")),
                 false => Ok(goals),
             };
@@ -156,7 +157,7 @@ impl Goal {
             let spoken = [(" minutes", "min"), (" minute", "min"), (" seconds", "s")];
             let span = spoken.iter().fold(span.to_owned(), |span, (word, unit)| span.replace(word, unit));
             let within = span.parse()?;
-            let harm = HarmGoal::recovery(within).map(Goal::of_harm);
+            let harm = HarmGoal::recovery(within).map(Goal::from_harm);
             return Ok(Goal::succeeds_again(scenario, within, Some(LIMIT_DEFAULT)).into_iter().chain(harm).collect());
         }
         let Some(at) = text.find(['<', '>']) else {
@@ -175,23 +176,28 @@ impl Goal {
         }
         let limit = Some(Bound(text[at + 1..].trim().to_owned()));
         let (below, above) = if text[at..].starts_with('<') { (limit, None) } else { (None, limit) };
-        Ok(vec![Goal::of(Expect { metric: Some(text[..at].trim().to_owned()), below, above, ..Expect::default() })])
+        Ok(vec![Goal::from_expect(Expect {
+            metric: Some(text[..at].trim().to_owned()),
+            below,
+            above,
+            ..Expect::default()
+        })])
     }
 
-    fn never(scenario: &Scenario, deed: SideEffect) -> Vec<Goal> {
+    fn never(scenario: &Scenario, effect: SideEffect) -> Vec<Goal> {
         let metrics = scenario.components.keys().flat_map(|component| {
-            let readings = scenario.readings(component).filter(|reading| counted(reading) == Some(deed));
+            let readings = scenario.metric_specs(component).filter(|reading| counted(reading) == Some(effect));
             readings.map(move |reading| format!("{component}.{}", reading.name))
         });
         let none = |metric| Expect { metric: Some(metric), below: Some(Bound("1".to_owned())), ..Expect::default() };
-        metrics.map(|metric| Goal { kind: Kind::Never(deed), expect: Some(none(metric)) }).collect()
+        metrics.map(|metric| Goal { kind: Kind::Never(effect), expect: Some(none(metric)) }).collect()
     }
 
     /// For each workload, an SLO after the recovery time. `threshold` is its latency limit if the scenario sets none.
     fn succeeds_again(scenario: &Scenario, within: SimDuration, threshold: Option<SimDuration>) -> Vec<Goal> {
         let objective = |workload: &String| Expect {
             slo: Some(workload.clone()),
-            good: GOOD_AGAIN.parse().ok(),
+            good: RECOVERED_PERCENT.parse().ok(),
             within: scenario.limit(workload).or(threshold),
             during: During::Recovered(within),
             ..Expect::default()
@@ -204,7 +210,9 @@ impl Goal {
     pub(crate) fn is_never(&self) -> bool {
         match (self.kind, &self.expect) {
             (Kind::Harm(goal), _) => goal.within.is_none(),
-            (_, expect) => expect.as_ref().is_none_or(|one| one.below.as_ref().is_some_and(|limit| limit.0 == "1")),
+            (_, expect) => {
+                expect.as_ref().is_none_or(|expect| expect.below.as_ref().is_some_and(|limit| limit.0 == "1"))
+            }
         }
     }
 
@@ -252,13 +260,13 @@ impl Goal {
     }
 
     /// For a latency percentile, the goal that this share of requests succeeds. Failed requests have no latency.
-    pub(crate) fn answered(&self) -> Option<Goal> {
+    pub(crate) fn success_goal(&self) -> Option<Goal> {
         let Expect { metric, during, .. } = self.expect.as_ref().filter(|expect| expect.below.is_some())?;
         [("p50", "50%"), ("p95", "95%"), ("p99", "99%"), ("p999", "99.9%")].into_iter().find_map(|(quantile, share)| {
             let of = metric.as_ref()?.strip_suffix(quantile)?;
-            let whose = if of.is_empty() { of } else { of.strip_suffix("latency.")? };
-            let (metric, above) = (Some(format!("{whose}ok_share")), Some(Bound(share.to_owned())));
-            Some(Goal::of(Expect { metric, above, during: *during, ..Expect::default() }))
+            let subject = if of.is_empty() { of } else { of.strip_suffix("latency.")? };
+            let (metric, above) = (Some(format!("{subject}ok_share")), Some(Bound(share.to_owned())));
+            Some(Goal::from_expect(Expect { metric, above, during: *during, ..Expect::default() }))
         })
     }
 
@@ -269,11 +277,11 @@ impl Goal {
             Kind::Never(effect) => NAMED.iter().find(|named| named.0 == effect).map(|named| named.1[0].to_owned()),
             Kind::Recovers(within) => Some(format!("{} {within}", RECOVERS[0])),
             Kind::Consistency => Some("stores keep their consistency guarantees".to_owned()),
-            Kind::Harm(goal) => Some(Goal::harm_words(goal.within, &[goal.harm])),
+            Kind::Harm(goal) => Some(Goal::describe_harm(goal.within, &[goal.harm])),
         }
     }
 
-    fn harm_words(within: Option<SimDuration>, kinds: &[Harm]) -> String {
+    fn describe_harm(within: Option<SimDuration>, kinds: &[Harm]) -> String {
         let name = within.map_or(NO_PERMANENT_HARM.to_owned(), |within| format!("{} {within}", RECOVERS[0]));
         format!("{name} ({})", kinds.iter().map(|harm| harm.label()).collect::<Vec<_>>().join(", "))
     }
@@ -282,7 +290,7 @@ impl Goal {
     pub fn summary(goals: &[Goal]) -> Vec<String> {
         let limit = |goal: &Goal| goal.harm_goal().map(|goal| goal.within);
         let describe = |group: &[Goal]| match limit(&group[0]) {
-            Some(within) => Goal::harm_words(within, &group.iter().filter_map(Goal::harm).collect::<Vec<_>>()),
+            Some(within) => Goal::describe_harm(within, &group.iter().filter_map(Goal::harm).collect::<Vec<_>>()),
             None => group[0].words(),
         };
         goals.chunk_by(|a, b| limit(a).is_some() && limit(a) == limit(b)).map(describe).collect()
@@ -334,7 +342,7 @@ impl Goal {
     }
 
     /// For a goal that is missed without faults, the goal that allows a result twice as bad, if that is possible.
-    pub(crate) fn eased(&self, Measured { value, unit, .. }: &Measured) -> Option<Goal> {
+    pub(crate) fn relaxed(&self, Measured { value, unit, .. }: &Measured) -> Option<Goal> {
         let mut expect = self.expect.clone()?;
         let round = |value: f64| format!("{value:.1e}").parse::<f64>().unwrap_or(value);
         let is_too_low = self.limits(unit).0.is_some_and(|above| *value <= above);
@@ -354,7 +362,7 @@ impl Goal {
             (None, true) => expect.above = Some(Bound(text)),
             (None, false) => expect.below = Some(Bound(text)),
         }
-        Some(Goal::of(expect))
+        Some(Goal::from_expect(expect))
     }
 }
 

@@ -26,7 +26,7 @@ pub struct Incident {
 }
 
 impl Incident {
-    pub(crate) fn of(period: &DegradedPeriod) -> Incident {
+    pub(crate) fn from_period(period: &DegradedPeriod) -> Incident {
         let DegradedPeriod { subject, from_s, to_s, .. } = period;
         Incident { harm: period.harm(), subject: subject.clone(), from_s: *from_s, to_s: *to_s, size: period.size() }
     }
@@ -137,7 +137,7 @@ mod tests {
         let until = |to_s| [Incident { harm: Harm::Backlog, subject: String::new(), from_s: None, to_s, size: 9 }];
         let judge = |goal: &HarmGoal, to_s| {
             let measured = goal.measure(&until(to_s), timing);
-            (measured.value, measured.is_kept(), measured.is_clearly_missed())
+            (measured.value, measured.is_met(), measured.is_clearly_missed())
         };
         assert_eq!(goal.check(timing).during, During::Between(SimDuration::from_secs(120), end));
         assert_eq!(judge(&goal, Some(90.0)), (0.0, true, false));

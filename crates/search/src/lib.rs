@@ -31,29 +31,29 @@
 //! }
 //! ```
 
+mod counterexample;
+mod explore;
 mod fault;
 mod faults;
 mod goal;
 mod harm;
-mod hunt;
 mod outcome;
 mod redundancy;
+mod run_summary;
 mod scope;
 mod states;
 mod subject;
 mod targets;
 mod trial;
-mod vitals;
-mod witness;
 
+pub use counterexample::{CounterexampleTrace, trace_counterexample};
+pub use explore::{Limits, Strategy, explore, hunt};
 pub use fault::ScheduledFault;
 pub use goal::{Goal, Measured};
 pub use harm::Incident;
-pub use hunt::{Limits, Strategy, explore, hunt};
 pub use outcome::{Finding, Missed, Outcome};
 pub use scope::{Scope, Untested};
 pub use subject::Subject;
-pub use witness::{CounterexampleTrace, testimony};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ScheduledFault`")]
@@ -62,3 +62,6 @@ pub use self::ScheduledFault as Blow;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `CounterexampleTrace`")]
 pub use self::CounterexampleTrace as Testimony;
+
+#[doc(hidden)]
+pub use self::trace_counterexample as testimony;

@@ -27,7 +27,7 @@ pub(crate) struct Redundancy {
     is_single: BTreeSet<String>,
     /// One representative of each group of single points of failure with the same replica count, regions and use of a
     /// disruption budget. A fault that does not name them, such as a zone loss, affects all in a group equally.
-    typical: Vec<String>,
+    representatives: Vec<String>,
 }
 
 impl Redundancy {
@@ -43,7 +43,7 @@ impl Redundancy {
         };
         let typical = single_points.iter().filter(is_new).cloned().collect();
         let is_single = single_points.iter().cloned().collect();
-        Redundancy { single_points, used_components, allows_unconfined, is_single, typical }
+        Redundancy { single_points, used_components, allows_unconfined, is_single, representatives: typical }
     }
 
     /// The same requirements for a scenario with other numbers of replicas.
@@ -74,7 +74,7 @@ impl Redundancy {
             let lost: u32 = concurrent().filter(|fault| fault.part == first.part).map(members).sum();
             // A service that a fault names loses at least as much as the others in its group.
             let named = concurrent().filter_map(|fault| fault.part.as_ref()).filter(|name| self.is_single_point(name));
-            named.chain(&self.typical).all(keeps_replica) && group.is_none_or(|group| 2 * lost < group.members)
+            named.chain(&self.representatives).all(keeps_replica) && group.is_none_or(|group| 2 * lost < group.members)
         })
     }
 

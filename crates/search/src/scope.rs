@@ -10,7 +10,7 @@ use crate::fault::{KINDS, ScheduledFault};
 use crate::harm::Incident;
 use crate::redundancy::UNCONFINED;
 use crate::subject::Subject;
-use crate::trial::Run;
+use crate::trial::CompletedRun;
 
 /// Why a kind of fault was not tested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,13 +75,19 @@ pub struct Scope {
 
 impl Scope {
     /// Counts a schedule whose `run` was completed. `baseline` is the same replication without faults.
-    pub(crate) fn record(&mut self, subject: &Subject, schedule: &[ScheduledFault], run: &Run, baseline: &Run) {
-        let is_unchanged = run.vitals.behaviour == baseline.vitals.behaviour && run.incidents == baseline.incidents;
+    pub(crate) fn record(
+        &mut self,
+        subject: &Subject,
+        schedule: &[ScheduledFault],
+        run: &CompletedRun,
+        baseline: &CompletedRun,
+    ) {
+        let is_unchanged = run.summary.behaviour == baseline.summary.behaviour && run.incidents == baseline.incidents;
         // The scenario's own faults come first in the file.
         let mut position = if subject.keeps_faults { subject.given.scenario.faults.len() } else { 0 };
         let mut has_effect = false;
         for fault in schedule {
-            let has_victims = fault.is_action() || !run.vitals.without_victims.contains(&position);
+            let has_victims = fault.is_action() || !run.summary.without_victims.contains(&position);
             position += usize::from(!fault.is_action());
             let hits = has_victims && !is_unchanged;
             let counts = if hits { &mut self.injected } else { &mut self.hit_nothing };
@@ -90,7 +96,9 @@ impl Scope {
             has_effect |= hits;
         }
         self.without_effect += u64::from(!has_effect);
-        let has = |run: &Run, harm: Harm| run.incidents.iter().any(|one| one.harm == harm && one.is_lasting());
+        let has = |run: &CompletedRun, harm: Harm| {
+            run.incidents.iter().any(|incident| incident.harm == harm && incident.is_lasting())
+        };
         for &harm in Harm::ALL {
             if has(run, harm) && !has(baseline, harm) && !subject.goals.iter().any(|goal| goal.harm() == Some(harm)) {
                 *self.other_harm.entry(harm).or_default() += 1;

@@ -7,11 +7,11 @@
 
 use std::collections::BTreeMap;
 
-use models::council::ConsensusGroupId;
-use models::reading::{Kind, Reading};
+use models::consensus::ConsensusGroupId;
+use models::metric_spec::{Kind, Reading};
 use models::world::{Event, Fact, Gauge, World};
 use scenarios::schema::Scenario;
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::search::Coverage;
 use sim_core::{Observer, Time};
 
@@ -22,7 +22,7 @@ const PAIRED_MAX: usize = 12;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Aspect {
     Failures,
-    Line,
+    QueueLength,
     Replicas,
     Breaker,
     Roles,
@@ -41,8 +41,8 @@ pub(crate) struct States {
     /// The metrics that each component reports.
     readings: Vec<Vec<&'static Reading>>,
     /// `persistent` states hold until they are overwritten. `transient` states hold for the current step only.
-    lasting: BTreeMap<Part, u64>,
-    passing: BTreeMap<Part, u64>,
+    persistent: BTreeMap<Part, u64>,
+    transient: BTreeMap<Part, u64>,
     /// For the current step: the numerator and denominator of each ratio, and each Raft group's lowest and highest
     /// term.
     shares: BTreeMap<Part, (u64, u64)>,
@@ -58,23 +58,23 @@ pub(crate) fn magnitude(value: u64) -> u64 {
 
 impl States {
     pub(crate) fn new(scenario: &Scenario) -> States {
-        let readings = scenario.components.keys().map(|name| scenario.readings(name).collect()).collect();
+        let readings = scenario.components.keys().map(|name| scenario.metric_specs(name).collect()).collect();
         States { readings, ..States::default() }
     }
 
     fn end_step(&mut self, now: Time) {
-        let mut state = std::mem::take(&mut self.passing);
-        state.extend(&self.lasting);
+        let mut state = std::mem::take(&mut self.transient);
+        state.extend(&self.persistent);
         state.extend(std::mem::take(&mut self.shares).into_iter().map(|(part, (some, all))| (part, 4 * some / all)));
         let terms = std::mem::take(&mut self.terms).into_iter();
         state.extend(terms.map(|(of, (low, high))| ((Aspect::TermsApart, of, 0), (high - low).min(3))));
         let changed = state.iter().filter(|(part, value)| self.before.get(part) != Some(value));
         let changed: Vec<[u64; 4]> =
             changed.map(|(&(aspect, of, which), value)| [aspect as u64, of.into(), which.into(), *value]).collect();
-        for (index, one) in changed.iter().enumerate() {
-            self.coverage.reach(now, one);
+        for (index, change) in changed.iter().enumerate() {
+            self.coverage.reach(now, change);
             for other in changed.iter().take(index.min(PAIRED_MAX)) {
-                self.coverage.reach(now, [*one, *other].as_flattened());
+                self.coverage.reach(now, [*change, *other].as_flattened());
             }
         }
         self.before = state;
@@ -83,16 +83,16 @@ impl States {
     fn read(&mut self, part: Part, value: u64) {
         let Some(reading) = self.readings[usize::from(part.1)].get(usize::from(part.2)) else { return };
         match reading.kind {
-            Kind::Level(_) => _ = self.lasting.insert(part, magnitude(value)),
+            Kind::Level(_) => _ = self.persistent.insert(part, magnitude(value)),
             Kind::Share => {
                 let (some, all) = self.shares.entry(part).or_default();
                 (*some, *all) = (*some + value, *all + 1);
             }
             Kind::Span => {
-                let longest = self.passing.entry(part).or_default();
+                let longest = self.transient.entry(part).or_default();
                 *longest = magnitude(value / 10_000_000).max(*longest);
             }
-            _ if value > 0 && reading.better == Better::Lower => _ = self.passing.insert(part, 1),
+            _ if value > 0 && reading.better == Better::Lower => _ = self.transient.insert(part, 1),
             Kind::Count(_) | Kind::Loss(_) => {}
         }
     }
@@ -108,30 +108,30 @@ impl Observer<World> for States {
     fn fact(&mut self, _: Time, fact: &Fact) {
         match *fact {
             Fact::Returned { service, outcome, .. } if outcome.is_failure() => {
-                *self.passing.entry((Aspect::Failures, service.0, 0)).or_default() |= 1 << outcome as u64;
+                *self.transient.entry((Aspect::Failures, service.0, 0)).or_default() |= 1 << outcome as u64;
             }
             Fact::Sampled { service, gauge: Gauge::Waiting, value, .. } => {
-                self.lasting.insert((Aspect::Line, service.0, 0), magnitude(value / 16));
+                self.persistent.insert((Aspect::QueueLength, service.0, 0), magnitude(value / 16));
             }
             Fact::Counted { replica_set, desired, ready, .. } => {
-                self.lasting.insert((Aspect::Replicas, replica_set.0, 0), magnitude(desired.into()));
-                self.lasting.insert((Aspect::Replicas, replica_set.0, 1), (4 * ready / desired.max(1)).into());
+                self.persistent.insert((Aspect::Replicas, replica_set.0, 0), magnitude(desired.into()));
+                self.persistent.insert((Aspect::Replicas, replica_set.0, 1), (4 * ready / desired.max(1)).into());
             }
             Fact::Turned { policy, turn } => {
-                *self.passing.entry((Aspect::Breaker, policy.site.0, policy.layer)).or_default() |= 1 << turn as u64;
+                *self.transient.entry((Aspect::Breaker, policy.site.0, policy.layer)).or_default() |= 1 << turn as u64;
             }
             Fact::Asked { of, status, .. } => {
                 let of = if let ConsensusGroupId::Component(component) = of { component.0 } else { u16::MAX };
                 // Counts the members in each role, one byte per role, regardless of which members they are.
-                *self.passing.entry((Aspect::Roles, of, 0)).or_default() +=
+                *self.transient.entry((Aspect::Roles, of, 0)).or_default() +=
                     status.role.map_or(0, |role| 1 << (8 * role as u64));
                 let (low, high) = self.terms.entry(of).or_insert((status.term, status.term));
                 (*low, *high) = (status.term.min(*low), status.term.max(*high));
             }
-            Fact::Elected { .. } => _ = self.passing.insert((Aspect::Leader, 0, 0), 1),
-            Fact::SteppedDown { .. } => _ = self.passing.insert((Aspect::Leader, 0, 1), 1),
+            Fact::Elected { .. } => _ = self.transient.insert((Aspect::Leader, 0, 0), 1),
+            Fact::SteppedDown { .. } => _ = self.transient.insert((Aspect::Leader, 0, 1), 1),
             Fact::Released { release, phase, .. } => {
-                _ = self.lasting.insert((Aspect::Release, release.0, 0), phase as u64)
+                _ = self.persistent.insert((Aspect::Release, release.0, 0), phase as u64)
             }
             Fact::Component { component, reading, value } => self.read((Aspect::Reading, component.0, reading), value),
             _ => {}

@@ -17,7 +17,7 @@ use crate::fault::{Kind, ScheduledFault};
 use crate::faults::Faults;
 use crate::goal::{self, Goal, Measured};
 use crate::harm::Timing;
-use crate::trial::Run;
+use crate::trial::CompletedRun;
 
 /// A scenario, its goals, and the faults that may be injected.
 #[derive(Clone)]
@@ -62,10 +62,10 @@ fn list(items: impl Iterator<Item = String>) -> String {
 
 /// The goals that are `asked` for, or else the default ones.
 fn goals(asked: &[String], template: &Template, scenario: &Scenario) -> Result<Vec<Goal>, Diagnostics> {
-    let wrong = |why: String| Diagnostic::new(Code::Override, "--expect", why);
+    let invalid = |why: String| Diagnostic::new(Code::Override, "--expect", why);
     let mut goals = Vec::new();
     for text in asked {
-        goals.extend(Goal::parse(text, scenario).map_err(wrong)?);
+        goals.extend(Goal::parse(text, scenario).map_err(invalid)?);
     }
     for expect in goals.iter().filter_map(|goal| goal.expect.as_ref()).filter(|expect| expect.metric.is_some()) {
         if let Err(found) = template.load(&[format!("expect=[{}]", goal::written(expect))]) {
@@ -73,15 +73,16 @@ fn goals(asked: &[String], template: &Template, scenario: &Scenario) -> Result<V
             return Err(first
                 .help
                 .iter()
-                .fold(wrong(first.message.clone()), |all, help| all.help(help.clone()))
+                .fold(invalid(first.message.clone()), |all, help| all.help(help.clone()))
                 .into());
         }
     }
     if asked.is_empty() {
         goals = Goal::defaults(scenario);
     }
-    let answered: Vec<Goal> = goals.iter().filter_map(Goal::answered).filter(|goal| !goals.contains(goal)).collect();
-    Ok(goals.into_iter().chain(answered).chain(Goal::promises(scenario)).collect())
+    let success_goals: Vec<Goal> =
+        goals.iter().filter_map(Goal::success_goal).filter(|goal| !goals.contains(goal)).collect();
+    Ok(goals.into_iter().chain(success_goals).chain(Goal::store_guarantees(scenario)).collect())
 }
 
 /// The SLOs that no goal replaces. They keep their latency threshold but get a trivial target, so that a finding passes
@@ -108,8 +109,10 @@ fn between(scenario: &Scenario) -> Result<(u64, u64), String> {
 
 /// The overrides that all runs of a search share.
 fn for_every_run(scenario: &Scenario) -> Edits {
-    let unchecked =
-        scenario.components.iter().filter(|(_, one)| matches!(one, Component::Store(store) if !store.check));
+    let unchecked = scenario
+        .components
+        .iter()
+        .filter(|(_, component)| matches!(component, Component::Store(store) if !store.check));
     // A guard would end the faults early, and a scorecard runs trials of its own.
     let unwanted = [("guard", scenario.guard), ("scorecard", scenario.scorecard)].into_iter().filter(|(_, is)| *is);
     let checked = unchecked.map(|(name, _)| format!("components.{}.check=true", key(name)));
@@ -130,7 +133,7 @@ impl Subject {
         let scenario = &given.scenario;
         let goals = goals(asked, &template, scenario)?;
         let bounds = scenario.search.clone().unwrap_or_default();
-        let faults = between(scenario).and_then(|between| Faults::of(&given, bounds, between, &goals));
+        let faults = between(scenario).and_then(|between| Faults::new(&given, bounds, between, &goals));
         let located = |why| Diagnostics::locate(&[Problem::new(Code::InvalidValue, "search", why)], template.source());
         let faults = faults.map_err(located)?;
         let settings = for_every_run(scenario);
@@ -258,7 +261,7 @@ impl Subject {
     }
 
     /// The result of each goal in a `run` of `case` or of its control.
-    pub(crate) fn evaluate(&self, case: &Case, run: &Run) -> Vec<Measured> {
+    pub(crate) fn evaluate(&self, case: &Case, run: &CompletedRun) -> Vec<Measured> {
         let mut checks = run.checks.iter();
         let measure = |goal: &Goal| match (goal.harm_goal(), goal.expect.as_ref().and_then(|_| checks.next())) {
             (Some(goal), _) => goal.measure(&run.incidents, self.timing(case)),

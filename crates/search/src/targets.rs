@@ -54,10 +54,10 @@ impl<'a> Validator<'a> {
 mod tests {
     use super::*;
     use crate::fault::{Effect, KINDS};
-    use crate::faults::victims;
+    use crate::faults::possible_targets;
 
     #[test]
-    fn it_accepts_the_faults_that_are_valid_alone() {
+    fn batch_validation_matches_validating_each_fault() {
         let (mut accepted, mut refused) = (0, 0);
         for (name, _) in scenarios::built_in::all() {
             let given = scenarios::load(name, &[]).unwrap();
@@ -70,7 +70,8 @@ mod tests {
             for (kind, _, effect) in KINDS.into_iter().filter(|(kind, ..)| *kind != Kind::Load) {
                 let lasts = u64::from(effect != Effect::Interrupts);
                 let fault = |(part, extent)| ScheduledFault { kind, part, extent, strength: 2, at: 1, lasts };
-                let all: Vec<ScheduledFault> = victims(&given.scenario, kind, 50).into_iter().map(fault).collect();
+                let all: Vec<ScheduledFault> =
+                    possible_targets(&given.scenario, kind, 50).into_iter().map(fault).collect();
                 let (valid, invalid): (Vec<_>, Vec<_>) = all.iter().cloned().partition(is_valid);
                 assert_eq!(Validator::new(&given).valid(all), valid, "{name}");
                 (accepted, refused) = (accepted + valid.len(), refused + invalid.len());

@@ -4,59 +4,61 @@ use std::io;
 use std::sync::atomic::Ordering;
 
 use scenarios::Loaded;
-use scenarios::study::{CellName, ClaimResult, Fingerprint, Piece, once};
+use scenarios::study::{CellName, ClaimResult, Fingerprint, Record, once};
 use sim_core::Time;
 use sim_core::harm::Harm;
 use sim_core::rng::{hash_name, mix};
 use sim_core::search::Coverage;
 
+use crate::explore::Limits;
 use crate::goal::{self, Goal, Measured};
 use crate::harm::Incident;
-use crate::hunt::Limits;
+use crate::run_summary::{RunSummary, RunSummaryCollector};
 use crate::states::States;
 use crate::subject::{Edits, Subject};
-use crate::vitals::{Vitals, VitalsMeter};
 
 /// The last line of a completely written trial.
 const END: &str = "end\n";
 
 /// What a completed run yields.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Run {
+pub(crate) struct CompletedRun {
     /// The result of each goal that is a check.
     pub(crate) checks: Vec<Measured>,
     /// The number of stores that violated their consistency guarantees.
     pub(crate) inconsistent: u64,
     pub(crate) incidents: Vec<Incident>,
-    pub(crate) vitals: Vitals,
+    pub(crate) summary: RunSummary,
 }
 
 /// The result of trying to run a variant of the subject.
 #[derive(Debug, PartialEq)]
-pub(crate) enum Trial {
-    Completed(Run, Coverage),
+pub(crate) enum SearchTrial {
+    Completed(CompletedRun, Coverage),
     /// The run exceeded the simulation size limit.
     Oversized,
     /// It is not a valid scenario. This is never stored.
     Invalid,
 }
 
-impl Trial {
+impl SearchTrial {
     /// Runs a replication of a variant, unless the store has it.
-    pub(crate) fn of(
+    pub(crate) fn load_or_run(
         subject: &Subject,
         edits: &Edits,
         replication: u32,
         limits: &Limits<'_>,
-    ) -> io::Result<ClaimResult<Trial>> {
+    ) -> io::Result<ClaimResult<SearchTrial>> {
         if limits.stop.load(Ordering::Relaxed) {
             return Ok(ClaimResult::Stopped);
         }
-        let Ok((loaded, fingerprint)) = subject.variant(edits) else { return Ok(ClaimResult::Done(Trial::Invalid)) };
+        let Ok((loaded, fingerprint)) = subject.variant(edits) else {
+            return Ok(ClaimResult::Done(SearchTrial::Invalid));
+        };
         let identity = |goal: &Goal| hash_name(&goal.expect.as_ref().map(goal::written).unwrap_or_default());
         let all = subject.goals.iter().fold(fingerprint.0, |hash, goal| mix(hash ^ identity(goal)));
         let make = || {
-            let oversized = || (!limits.stop.load(Ordering::Relaxed)).then_some(Trial::Oversized);
+            let oversized = || (!limits.stop.load(Ordering::Relaxed)).then_some(SearchTrial::Oversized);
             run(subject, &loaded, replication, limits).or_else(oversized)
         };
         let name = CellName { point: Fingerprint(all), replication };
@@ -64,30 +66,30 @@ impl Trial {
     }
 }
 
-fn run(subject: &Subject, loaded: &Loaded, replication: u32, limits: &Limits<'_>) -> Option<Trial> {
+fn run(subject: &Subject, loaded: &Loaded, replication: u32, limits: &Limits<'_>) -> Option<SearchTrial> {
     let Loaded { scenario, inputs, .. } = loaded;
-    let mut observers = (States::new(scenario), VitalsMeter::new(scenario));
+    let mut observers = (States::new(scenario), RunSummaryCollector::new(scenario));
     let found = scenarios::run::assess((scenario, inputs), replication, &|_| {}, &mut observers, limits.stop)?;
     limits.progress.advanced(1.0, found.events);
     // Violated guarantees come first. The file's expectations follow, and the last of those are the goals.
     let goals: Vec<&Goal> = subject.goals.iter().filter(|goal| goal.expect.is_some()).collect();
     let checks = &found.checks[found.checks.len() - goals.len()..];
-    let run = Run {
+    let run = CompletedRun {
         checks: goals.iter().zip(checks).map(|(goal, check)| goal.measured(check)).collect(),
         inconsistent: (found.checks.len() - scenario.expect.len()) as u64,
-        incidents: found.incidents.iter().map(Incident::of).collect(),
-        vitals: observers.1.finish(),
+        incidents: found.incidents.iter().map(Incident::from_period).collect(),
+        summary: observers.1.finish(),
     };
-    Some(Trial::Completed(run, observers.0.coverage))
+    Some(SearchTrial::Completed(run, observers.0.coverage))
 }
 
 /// One record per line, with tab-separated fields. The first field names the record.
-impl Piece for Trial {
+impl Record for SearchTrial {
     fn text(&self) -> String {
-        let Trial::Completed(Run { checks, inconsistent, incidents, vitals }, states) = self else {
+        let SearchTrial::Completed(CompletedRun { checks, inconsistent, incidents, summary }, states) = self else {
             return END.to_owned();
         };
-        let Vitals { behaviour, bad_share, latency_s, unready, without_victims } = vitals;
+        let RunSummary { behaviour, bad_share, latency_s, unready, without_victims } = summary;
         let time = |seconds: &Option<f64>| seconds.map(|seconds| seconds.to_string()).unwrap_or_default();
         let mut text = format!("run\t{inconsistent}\t{behaviour}\t{bad_share}\t{latency_s}\t{unready}\n");
         for Measured { value, unit, used, fails, .. } in checks {
@@ -101,17 +103,17 @@ impl Piece for Trial {
         text + END
     }
 
-    fn parse(text: &str) -> Option<Trial> {
-        let (mut run, mut states) = (Run::default(), Coverage::default());
+    fn parse(text: &str) -> Option<SearchTrial> {
+        let (mut run, mut states) = (CompletedRun::default(), Coverage::default());
         let time = |text: &str| if text.is_empty() { Some(None) } else { text.parse::<f64>().ok().map(Some) };
         for line in text.strip_suffix(END)?.lines() {
             match line.split('\t').collect::<Vec<_>>()[..] {
                 ["run", inconsistent, behaviour, bad_share, latency_s, unready] => {
                     run.inconsistent = inconsistent.parse().ok()?;
-                    run.vitals.behaviour = behaviour.parse().ok()?;
-                    run.vitals.bad_share = bad_share.parse().ok()?;
-                    run.vitals.latency_s = latency_s.parse().ok()?;
-                    run.vitals.unready = unready.parse().ok()?;
+                    run.summary.behaviour = behaviour.parse().ok()?;
+                    run.summary.bad_share = bad_share.parse().ok()?;
+                    run.summary.latency_s = latency_s.parse().ok()?;
+                    run.summary.unready = unready.parse().ok()?;
                 }
                 ["check", value, unit, used, fails] => run.checks.push(Measured {
                     value: value.parse().ok()?,
@@ -127,12 +129,12 @@ impl Piece for Trial {
                     to_s: time(to_s)?,
                     size: size.parse().ok()?,
                 }),
-                ["no victim", fault] => run.vitals.without_victims.push(fault.parse().ok()?),
+                ["no victim", fault] => run.summary.without_victims.push(fault.parse().ok()?),
                 ["state", state, at] => _ = states.0.insert(state.parse().ok()?, Time::from_nanos(at.parse().ok()?)),
                 _ => return None,
             }
         }
-        Some(if text == END { Trial::Oversized } else { Trial::Completed(run, states) })
+        Some(if text == END { SearchTrial::Oversized } else { SearchTrial::Completed(run, states) })
     }
 }
 
@@ -144,14 +146,18 @@ mod tests {
     fn a_stored_trial_is_read_back_exactly() {
         let incident =
             Incident { harm: Harm::Backlog, subject: "jobs".to_owned(), from_s: Some(0.5), to_s: None, size: 7 };
-        let vitals =
-            Vitals { behaviour: u64::MAX, bad_share: 0.1, latency_s: 0.3, unready: 2, without_victims: vec![1] };
-        let run =
-            Run { checks: vec![Measured::count(3, "writes")], inconsistent: 1, incidents: vec![incident], vitals };
+        let summary =
+            RunSummary { behaviour: u64::MAX, bad_share: 0.1, latency_s: 0.3, unready: 2, without_victims: vec![1] };
+        let run = CompletedRun {
+            checks: vec![Measured::count(3, "writes")],
+            inconsistent: 1,
+            incidents: vec![incident],
+            summary,
+        };
         let mut states = Coverage::default();
         states.reach(Time::from_nanos(5), &[1]);
-        for trial in [Trial::Completed(run, states), Trial::Oversized] {
-            assert_eq!(Trial::parse(&trial.text()), Some(trial));
+        for trial in [SearchTrial::Completed(run, states), SearchTrial::Oversized] {
+            assert_eq!(SearchTrial::parse(&trial.text()), Some(trial));
         }
     }
 }

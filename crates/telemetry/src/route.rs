@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_kept() {
+    fn literal_path_segments_are_kept() {
         for route in ["", "/", "/api/v1/s3", "/v1beta1/oauth2/base64", "/shop.v1.CartService/GetCart", "/é/2fa"] {
             assert_eq!(template(route), route);
         }
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn monitoring_is_told_from_business_routes() {
+    fn monitoring_routes_are_distinguished_from_business_routes() {
         let probes = "/health /healthz /-/ready /metrics /actuator/health/liveness /actuator/prometheus /api/v1/health \
             /q/health/live /_health /__heartbeat__ /grpc.health.v1.Health/Check /shop/readyz /stats/prometheus";
         for route in probes.split_whitespace() {

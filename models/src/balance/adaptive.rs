@@ -23,10 +23,10 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, SettingsError, SimDuration, Time, forward_check};
 
-use super::decay::left_after;
-use super::memory::Memories;
+use super::decay::decay_factor;
 use super::peak_ewma::check_tau;
 use super::power_of_choices::{Sample, check_choices};
+use super::regional_stats::RegionalStats;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Sampling, Settings, Settled};
 use crate::outcome::Outcome;
 use crate::place::RegionId;
@@ -87,10 +87,10 @@ impl Settings for Adaptive {
 
     forward_check!();
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
         let sample = self.choices.map(|choices| Sample::new(choices, Sampling::Distinct));
-        let all = vec![Recent::default(); surroundings.regions.len().max(1)];
-        let (own, distances) = (Memories::new(surroundings), Distances::new(surroundings));
+        let all = vec![Recent::default(); context.regions.len().max(1)];
+        let (own, distances) = (RegionalStats::new(context), Distances::new(context));
         Box::new(Scoring { settings: self.clone(), sample, own, all, distances, regions: Vec::new() })
     }
 }
@@ -99,7 +99,7 @@ impl Settings for Adaptive {
 struct Scoring {
     settings: Adaptive,
     sample: Option<Sample>,
-    own: Memories<Recent>,
+    own: RegionalStats<Recent>,
     /// The recent calls to all backends together, by caller region.
     all: Vec<Recent>,
     distances: Distances,
@@ -136,8 +136,8 @@ struct Recent {
 }
 
 impl Recent {
-    fn faded(self, now: Time, tau: SimDuration) -> Recent {
-        let left = left_after(now.since(self.at), tau);
+    fn decayed(self, now: Time, tau: SimDuration) -> Recent {
+        let left = decay_factor(now.since(self.at), tau);
         Recent {
             calls: self.calls * left,
             failures: self.failures * left,
@@ -148,7 +148,7 @@ impl Recent {
     }
 
     fn observe(&mut self, now: Time, settled: &Settled, round_trip: f64, tau: SimDuration) {
-        *self = self.faded(now, tau);
+        *self = self.decayed(now, tau);
         self.calls += 1.0;
         self.failures += f64::from(u8::from(settled.outcome.is_failure()));
         if matches!(settled.outcome, Outcome::Ok | Outcome::Timeout) {
@@ -166,7 +166,7 @@ fn relative(value: f64, typical: f64) -> f64 {
 /// The score of each backend at one moment.
 struct Scores<'a> {
     settings: &'a Adaptive,
-    own: &'a Memories<Recent>,
+    own: &'a RegionalStats<Recent>,
     distances: &'a Distances,
     /// The weight of the error rate.
     errors: f64,
@@ -177,9 +177,9 @@ struct Scores<'a> {
 }
 
 impl Scores<'_> {
-    fn of(&self, id: BackendId, backends: &Backends) -> f64 {
+    fn score(&self, id: BackendId, backends: &Backends) -> f64 {
         let (settings, index) = (self.settings, id.index());
-        let own = self.own.of(id, self.from).faded(self.now, settings.tau);
+        let own = self.own.get(id, self.from).decayed(self.now, settings.tau);
         let latency = (own.nanos + self.latency_of_all) / (own.timed + 1.0);
         let connections = f64::from(backends.connections[index] + 1) / f64::from(backends.weights[index]);
         let round_trip = self.distances.round_trip(self.from, backends.regions[index]);
@@ -212,7 +212,7 @@ impl Scores<'_> {
                 let offset =
                     if number == 0 || choices >= ids.len() { number } else { 1 + choice.draws.below(ids.len() - 1) };
                 let id = ids[(first + offset) % ids.len()];
-                let score = self.of(id, backends);
+                let score = self.score(id, backends);
                 if !choice.tried.contains(&id) && best.is_none_or(|(least, _)| score < least) {
                     best = Some((score, id));
                 }
@@ -245,19 +245,19 @@ impl Balance for Scoring {
             return Some(best);
         }
         if let Some(sample) = &mut self.sample {
-            return sample.least(choice, backends, |id| scores.of(id, backends));
+            return sample.least(choice, backends, |id| scores.score(id, backends));
         }
         // Starting at a random position spreads calls over backends with equal scores.
         let (before, after) = open.split_at(choice.draws.below(open.len()));
         let candidates = after.iter().chain(before).filter(|id| !choice.tried.contains(id));
-        let scored = candidates.map(|&id| (scores.of(id, backends), id));
+        let scored = candidates.map(|&id| (scores.score(id, backends), id));
         scored.reduce(|best, next| if next.0 < best.0 { next } else { best }).map(|(_, id)| id)
     }
 
     fn settled(&mut self, now: Time, picked: Picked, settled: &Settled, backends: &Backends) {
         if settled.outcome != Outcome::Cancelled {
             let round_trip = self.distances.round_trip(settled.from, backends.regions[picked.backend.index()]);
-            self.own.of_mut(picked.backend, settled.from).observe(now, settled, round_trip, self.settings.tau);
+            self.own.get_mut(picked.backend, settled.from).observe(now, settled, round_trip, self.settings.tau);
             self.all[usize::from(settled.from.0)].observe(now, settled, round_trip, self.settings.tau);
         }
     }

@@ -13,8 +13,8 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, forward_check};
 
-use super::directions::Directions;
 use super::geographic::{ByRegion, above_regions};
+use super::region_routing::StaleRegionRouter;
 use super::{Balance, Balancer, BuildContext, Regions, RoundRobin, Settings};
 
 /// Anycast routing to the nearest region, with failover in seconds. A second balancer picks the replica.
@@ -49,14 +49,14 @@ impl Settings for Anycast {
         self.inner.has_tiers()
     }
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
-        let root = Directions {
-            by_region: ByRegion::new(&Regions::Nearest, surroundings),
-            known_after: (self.convergence, self.convergence),
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
+        let root = StaleRegionRouter {
+            by_region: ByRegion::new(&Regions::Nearest, context),
+            detection_delays: (self.convergence, self.convergence),
             ttl: SimDuration::ZERO,
             extended: (0.0, SimDuration::ZERO),
             known: Vec::new(),
         };
-        above_regions(Box::new(root), &self.inner, surroundings)
+        above_regions(Box::new(root), &self.inner, context)
     }
 }

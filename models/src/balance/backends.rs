@@ -198,8 +198,8 @@ impl Backends {
     }
 
     /// Recomputes whether the backend is open, and returns whether that changed.
-    pub(crate) fn reopen(&mut self, id: BackendId, shut_out: bool) -> bool {
-        let open = self.is_in_service(id) && !shut_out;
+    pub(crate) fn reopen(&mut self, id: BackendId, is_ejected: bool) -> bool {
+        let open = self.is_in_service(id) && !is_ejected;
         std::mem::replace(&mut self.open[id.index()], open) != open
     }
 

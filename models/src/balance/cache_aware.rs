@@ -58,8 +58,8 @@ impl Settings for CacheAware {
 
     forward_check!();
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
-        Box::new(Router::new(CacheAware { shared: self.shared.or(surroundings.shared), ..*self }))
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
+        Box::new(Router::new(CacheAware { shared: self.shared.or(context.shared), ..*self }))
     }
 }
 
@@ -85,7 +85,7 @@ impl Router {
     }
 
     /// The length of the longest prefix of `text` that was already sent to the backend.
-    fn known(&self, text: &[Part], to: BackendId) -> u32 {
+    fn matched_prefix(&self, text: &[Part], to: BackendId) -> u32 {
         let (mut before, mut known) = (0, 0);
         for &(document, length) in text {
             let sent = self.sent.get(&(before, document, to)).map_or(0, |sent| length.min(*sent));
@@ -107,7 +107,7 @@ impl Router {
         let is_uneven =
             most - least > balance_abs_threshold && f64::from(most) > f64::from(least) * balance_rel_threshold;
         if !is_uneven {
-            let known: Vec<u32> = servers.iter().map(|(id, _)| self.known(text, *id)).collect();
+            let known: Vec<u32> = servers.iter().map(|(id, _)| self.matched_prefix(text, *id)).collect();
             let longest = known.iter().copied().max().unwrap_or(0);
             if f64::from(longest) > cache_threshold.fraction() * f64::from(length) {
                 return servers

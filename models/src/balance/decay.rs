@@ -6,6 +6,6 @@
 use sim_core::SimDuration;
 
 /// The weight of a sample of this `age`: 1 when it is new, and 1/e after `tau`.
-pub(crate) fn left_after(age: SimDuration, tau: SimDuration) -> f64 {
+pub(crate) fn decay_factor(age: SimDuration, tau: SimDuration) -> f64 {
     if age == SimDuration::ZERO { 1.0 } else { libm::exp(-(age.as_nanos() as f64 / tau.as_nanos() as f64)) }
 }

@@ -21,7 +21,7 @@ pub struct FastWeightedRoundRobin {}
 
 impl Settings for FastWeightedRoundRobin {
     fn build(&self, _: &BuildContext) -> Box<dyn Balance> {
-        Box::new(Line::default())
+        Box::new(Schedule::default())
     }
 }
 
@@ -29,8 +29,8 @@ impl Settings for FastWeightedRoundRobin {
 const SCALE: i64 = 16;
 
 #[derive(Clone, Default)]
-struct Line {
-    backends: Vec<Standing>,
+struct Schedule {
+    backends: Vec<BackendState>,
     /// The backends with a position, ordered by position, then by accumulated remainder, then by insertion.
     placed: MinTree<(i64, i64, u64)>,
     /// The backends without a position, heaviest first, then by insertion. There is one tree for the current cycle and
@@ -49,7 +49,7 @@ struct Line {
 }
 
 #[derive(Clone, Copy, Default)]
-struct Standing {
+struct BackendState {
     /// The scaled weight, or 0 if the backend is not in the rotation.
     weight: i64,
     /// The position at which the backend is next due; 0 before its first turn.
@@ -57,20 +57,20 @@ struct Standing {
     remainder: i64,
 }
 
-impl Line {
+impl Schedule {
     fn enter(&mut self) -> u64 {
         self.entered += 1;
         self.entered
     }
 
-    fn wait(&mut self, id: BackendId, stretch: usize) {
+    fn wait(&mut self, id: BackendId, cycle: usize) {
         let key = (-self.backends[id.index()].weight, self.enter());
-        self.waiting[stretch].set(id.index(), Some(key));
+        self.waiting[cycle].set(id.index(), Some(key));
     }
 
     /// Queues the backend at the position where it is due, or defers it to the next cycle.
     fn place(&mut self, id: BackendId) {
-        let Standing { weight, due, remainder } = self.backends[id.index()];
+        let BackendState { weight, due, remainder } = self.backends[id.index()];
         if due >= 2 * self.length || due >= self.length + self.length_next {
             self.wait(id, 1 - self.present);
         } else {
@@ -91,7 +91,7 @@ impl Line {
         let is_due = placed.is_some_and(|index| self.backends[index].due <= self.position);
         let waiting = if is_due { None } else { self.waiting[self.present].first() };
         if let Some(index) = waiting {
-            self.backends[index] = Standing { weight: self.backends[index].weight, due: 0, remainder: 0 };
+            self.backends[index] = BackendState { weight: self.backends[index].weight, due: 0, remainder: 0 };
         }
         waiting.or(placed).map(|index| BackendId(index as u32))
     }
@@ -99,7 +99,7 @@ impl Line {
     /// Uses up a position for the backend and works out when it is due again.
     fn advance(&mut self, id: BackendId) {
         self.leave(id);
-        let Standing { weight, due, remainder } = &mut self.backends[id.index()];
+        let BackendState { weight, due, remainder } = &mut self.backends[id.index()];
         if *due == 0 {
             *due = self.position;
         }
@@ -112,24 +112,24 @@ impl Line {
         self.position += 1;
     }
 
-    fn start_stretch(&mut self) {
+    fn start_cycle(&mut self) {
         self.present = 1 - self.present;
         self.length = self.length_next;
         self.position = self.length;
     }
 }
 
-impl Balance for Line {
+impl Balance for Schedule {
     fn pick(&mut self, _: Time, choice: &mut Choice<'_>, _: &Backends) -> Option<BackendId> {
         self.started = true;
-        let mut is_new_stretch = false;
+        let mut is_new_cycle = false;
         let found = loop {
             let Some(id) = self.first() else {
-                if is_new_stretch {
+                if is_new_cycle {
                     break None;
                 }
-                is_new_stretch = true;
-                self.start_stretch();
+                is_new_cycle = true;
+                self.start_cycle();
                 continue;
             };
             self.advance(id);
@@ -143,13 +143,13 @@ impl Balance for Line {
         }
         while let Some(id) = self.passed_over.pop() {
             // Positions in the previous cycle are no longer valid.
-            if is_new_stretch { self.wait(id, self.present) } else { self.place(id) }
+            if is_new_cycle { self.wait(id, self.present) } else { self.place(id) }
         }
         found
     }
 
     fn changed(&mut self, _: Time, backends: &Backends) {
-        self.backends.resize(backends.len(), Standing::default());
+        self.backends.resize(backends.len(), BackendState::default());
         self.placed.resize(backends.len());
         self.waiting.iter_mut().for_each(|waiting| waiting.resize(backends.len()));
         for id in (0..backends.len() as u32).map(BackendId) {

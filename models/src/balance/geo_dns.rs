@@ -17,13 +17,13 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
-use super::directions::Directions;
 use super::geographic::{ByRegion, above_regions};
+use super::region_routing::StaleRegionRouter;
 use super::{Balance, Balancer, BuildContext, Regions, RoundRobin, Settings};
 use crate::support::refuse::refuse;
 
 /// The fraction of health checkers above which a region counts as healthy.
-const WELL: f64 = 0.18;
+const HEALTHY_FRACTION: f64 = 0.18;
 
 /// Geographic DNS routing with health checks and TTL caching. A second balancer picks the replica.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -80,16 +80,16 @@ impl Settings for GeoDns {
         self.inner.has_tiers()
     }
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
         // The checkers are spread evenly over one interval: the first checks immediately, the last an interval later.
         let checks = |share: f64| self.request_interval.scale(f64::from(self.failure_threshold - 1) + share);
-        let root = Directions {
-            by_region: ByRegion::new(&self.regions, surroundings),
-            known_after: (checks(1.0 - WELL), checks(WELL)),
+        let root = StaleRegionRouter {
+            by_region: ByRegion::new(&self.regions, context),
+            detection_delays: (checks(1.0 - HEALTHY_FRACTION), checks(HEALTHY_FRACTION)),
             ttl: self.ttl,
             extended: (self.extended.fraction(), self.extended_ttl.max(self.ttl)),
             known: Vec::new(),
         };
-        above_regions(Box::new(root), &self.inner, surroundings)
+        above_regions(Box::new(root), &self.inner, context)
     }
 }

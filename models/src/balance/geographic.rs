@@ -77,16 +77,16 @@ impl Settings for Geographic {
         self.inner.has_tiers()
     }
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
-        above_regions(Box::new(ByRegion::new(&self.regions, surroundings)), &self.inner, surroundings)
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
+        above_regions(Box::new(ByRegion::new(&self.regions, context)), &self.inner, context)
     }
 }
 
 /// Builds a two-tier balancer: `root` chooses the region, and `inner` chooses a backend within it.
-pub(super) fn above_regions(root: Box<dyn Balance>, inner: &Balancer, surroundings: &BuildContext) -> Box<dyn Balance> {
-    let (inner, surroundings) = (inner.clone(), surroundings.clone());
+pub(super) fn above_regions(root: Box<dyn Balance>, inner: &Balancer, context: &BuildContext) -> Box<dyn Balance> {
+    let (inner, context) = (inner.clone(), context.clone());
     Box::new(Tree::new(vec![Split::Region, Split::Backends], move |tier| {
-        if tier == 0 { root.clone() } else { inner.build(&surroundings) }
+        if tier == 0 { root.clone() } else { inner.build(&context) }
     }))
 }
 
@@ -101,21 +101,21 @@ pub(super) struct ByRegion {
 }
 
 impl ByRegion {
-    pub(super) fn new(regions: &Regions, surroundings: &BuildContext) -> ByRegion {
+    pub(super) fn new(regions: &Regions, context: &BuildContext) -> ByRegion {
         let weights = match regions {
             Regions::Nearest => Vec::new(),
             Regions::Weights(weights) => {
-                surroundings.regions.iter().map(|name| weights.get(name).copied().unwrap_or(0)).collect()
+                context.regions.iter().map(|name| weights.get(name).copied().unwrap_or(0)).collect()
             }
         };
-        ByRegion { weights, distances: surroundings.distances.clone(), nearest: Vec::new() }
+        ByRegion { weights, distances: context.distances.clone(), nearest: Vec::new() }
     }
 
     /// Chooses the region for a call from `from`, among the regions that satisfy `is_open`.
     pub(super) fn choose(
         &mut self,
         from: RegionId,
-        draws: &mut RequestRng,
+        rng: &mut RequestRng,
         backends: &Backends,
         is_open: impl Fn(BackendId) -> bool,
     ) -> Option<BackendId> {
@@ -128,7 +128,7 @@ impl ByRegion {
         if total == 0 {
             return self.order(from, backends).iter().copied().find(|&id| is_open(id));
         }
-        let mut mark = draws.below(total);
+        let mut mark = rng.below(total);
         open.find(|id| {
             let hit = mark < weight(id);
             mark = mark.saturating_sub(weight(id));

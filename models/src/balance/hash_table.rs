@@ -199,7 +199,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_table_that_lived_through_changes_equals_a_new_one(
+        fn an_updated_table_equals_a_rebuilt_table(
             stages in prop::collection::vec(prop::collection::vec(0u32..4, 6), 1..6),
             kind in prop_oneof![
                 Just(Table::Ring { points: 7, nearest: false }),

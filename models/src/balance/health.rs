@@ -94,28 +94,28 @@ pub(crate) struct HealthRecords {
     settings: PassiveHealth,
     records: Vec<Record>,
     /// The ejected backends, unordered.
-    shut_out: Vec<BackendId>,
+    ejected: Vec<BackendId>,
     /// No ejection ends before this time.
     due: Time,
 }
 
 impl HealthRecords {
     pub(crate) fn new(settings: PassiveHealth) -> HealthRecords {
-        HealthRecords { settings, records: Vec::new(), shut_out: Vec::new(), due: Time::MAX }
+        HealthRecords { settings, records: Vec::new(), ejected: Vec::new(), due: Time::MAX }
     }
 
     pub(crate) fn push(&mut self) {
         self.records.push(Record::default());
     }
 
-    pub(crate) fn is_shut_out(&self, id: BackendId) -> bool {
-        self.shut_out.contains(&id)
+    pub(crate) fn is_ejected(&self, id: BackendId) -> bool {
+        self.ejected.contains(&id)
     }
 
     /// Resets the backend's failures, and ends any ejection.
     pub(crate) fn forget(&mut self, id: BackendId) {
         self.records[id.index()] = Record::default();
-        self.shut_out.retain(|&other| other != id);
+        self.ejected.retain(|&other| other != id);
     }
 
     /// Ends the ejections that have expired, and calls `reopen` for each of those backends.
@@ -126,7 +126,7 @@ impl HealthRecords {
         }
         let (records, timeout) = (&self.records, self.settings.fail_timeout);
         let mut due = Time::MAX;
-        self.shut_out.retain(|&id| {
+        self.ejected.retain(|&id| {
             let until = records[id.index()].checked_at + timeout;
             let stays = now <= until;
             if stays {
@@ -147,7 +147,7 @@ impl HealthRecords {
             return false;
         }
         record.checked_at = now;
-        self.shut_out_if_due(id)
+        self.eject_if_due(id)
     }
 
     /// Records the outcome of a call. Returns whether the backend is ejected, or was until now.
@@ -159,29 +159,30 @@ impl HealthRecords {
             record.fails = record.fails.saturating_add(1);
             record.failed_at = now;
             record.checked_at = now;
-            self.shut_out_if_due(id)
+            self.eject_if_due(id)
         } else if outcome != Outcome::Cancelled && record.failed_at < record.checked_at {
-            let was_shut_out = record.fails >= self.settings.max_fails;
+            let was_ejected = record.fails >= self.settings.max_fails;
             record.fails = 0;
-            if was_shut_out {
-                self.shut_out.retain(|&other| other != id);
+            if was_ejected {
+                self.ejected.retain(|&other| other != id);
             }
-            was_shut_out
+            was_ejected
         } else {
             false
         }
     }
 
-    fn shut_out_if_due(&mut self, id: BackendId) -> bool {
+    fn eject_if_due(&mut self, id: BackendId) -> bool {
         let record = self.records[id.index()];
-        let shut = self.settings.max_fails > 0 && record.fails >= self.settings.max_fails && self.records.len() > 1;
-        if shut {
-            if !self.shut_out.contains(&id) {
-                self.shut_out.push(id);
+        let should_eject =
+            self.settings.max_fails > 0 && record.fails >= self.settings.max_fails && self.records.len() > 1;
+        if should_eject {
+            if !self.ejected.contains(&id) {
+                self.ejected.push(id);
             }
             self.due = self.due.min(record.checked_at + self.settings.fail_timeout);
         }
-        shut
+        should_eject
     }
 }
 

@@ -44,9 +44,9 @@ pub enum Ties {
 }
 
 impl Settings for LeastConnections {
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
         match self.ties {
-            Ties::Nginx => Box::new(LeastThenSmooth::new(surroundings.health.clone(), SCANNED_MAX)),
+            Ties::Nginx => Box::new(LeastThenSmooth::new(context.health.clone(), SCANNED_MAX)),
             Ties::HaProxy => Box::new(LeastThenOldest { queue: MinTree::default(), queued: 0 }),
             Ties::Random => Box::new(LeastThenRandom { levels: Levels::default() }),
         }
@@ -235,7 +235,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn ranks_choose_as_a_look_at_all_of_them_does(
+        fn the_rank_index_picks_the_same_backend_as_a_full_scan(
             steps in prop::collection::vec((0u32..10, 0u32..9, prop::collection::vec(0u32..9, 0..4)), 1..200),
         ) {
             let mut pools = [0, usize::MAX].map(|scanned_max| {
@@ -245,21 +245,21 @@ mod tests {
             });
             for (what, which, tried) in steps {
                 let tried: Vec<BackendId> = tried.into_iter().map(BackendId).collect();
-                let picked = pools.each_mut().map(|(pool, under_way)| {
+                let picked = pools.each_mut().map(|(pool, in_flight)| {
                     match what {
                         0 => pool.set_up(BackendId(which), false),
                         1 => pool.set_up(BackendId(which), true),
                         2 => pool.set_weight(BackendId(which), 1 + which % 2),
                         3 => (0..9).for_each(|id| pool.set_weight(BackendId(id), 2)),
-                        4 | 5 if !under_way.is_empty() => {
-                            let picked = under_way.swap_remove(which as usize % under_way.len());
+                        4 | 5 if !in_flight.is_empty() => {
+                            let picked = in_flight.swap_remove(which as usize % in_flight.len());
                             let from = RegionId(0);
                             pool.settle(Time::ZERO, picked, Settled { outcome: Outcome::Ok, latency: Default::default(), from });
                         }
                         _ => {
-                            let mut draws = RequestRng::new(1);
-                            let picked = pool.pick(Time::ZERO, &mut Choice::new(0, RegionId(0), &tried, &mut draws));
-                            under_way.extend(picked);
+                            let mut rng = RequestRng::new(1);
+                            let picked = pool.pick(Time::ZERO, &mut Choice::new(0, RegionId(0), &tried, &mut rng));
+                            in_flight.extend(picked);
                             return picked.map(|picked| picked.backend);
                         }
                     }

@@ -81,7 +81,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_tournament_agrees_with_a_search(
+        fn the_minimum_matches_a_linear_search(
             steps in prop::collection::vec((0usize..11, prop::option::of(0u32..6)), 1..60),
             skipped in prop::collection::vec(0usize..11, 0..4),
         ) {

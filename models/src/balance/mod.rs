@@ -14,7 +14,6 @@ mod consistent_hash;
 mod deadline_round_robin;
 mod deadlines;
 mod decay;
-mod directions;
 mod fast_weighted_round_robin;
 mod geo_dns;
 mod geographic;
@@ -25,7 +24,6 @@ mod join_idle_queue;
 mod least_connections;
 mod levels;
 mod locality;
-mod memory;
 mod min_tree;
 mod outliers;
 mod peak_ewma;
@@ -35,6 +33,8 @@ mod priorities;
 mod proxy;
 mod random;
 mod ranks;
+mod region_routing;
+mod regional_stats;
 mod round_robin;
 mod shared;
 mod slow_start;
@@ -209,8 +209,17 @@ pub struct Choice<'a> {
 
 impl<'a> Choice<'a> {
     /// Creates the choice for a request with a single attempt. The request identifier is taken from `rng`.
-    pub fn new(key: u64, region: RegionId, tried: &'a [BackendId], draws: &'a mut RequestRng) -> Choice<'a> {
-        Choice { key, region, tried, request: draws.number(), draws, via: 0, zone: ZoneId(u16::MAX), may_repeat: false }
+    pub fn new(key: u64, region: RegionId, tried: &'a [BackendId], rng: &'a mut RequestRng) -> Choice<'a> {
+        Choice {
+            key,
+            region,
+            tried,
+            request: rng.number(),
+            draws: rng,
+            via: 0,
+            zone: ZoneId(u16::MAX),
+            may_repeat: false,
+        }
     }
 
     /// Sets the caller's zone.
@@ -227,7 +236,7 @@ impl<'a> Choice<'a> {
 
     /// Sets the request identifier.
     #[inline]
-    pub(crate) fn of(self, request: RequestRng) -> Choice<'a> {
+    pub(crate) fn for_request(self, request: RequestRng) -> Choice<'a> {
         Choice { request: request.number(), ..self }
     }
 }
@@ -290,7 +299,7 @@ pub trait Settings {
     }
 
     /// Builds the balancer. The settings must have been validated.
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance>;
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance>;
 }
 
 crate::plugin::open_strategies! {

@@ -151,7 +151,7 @@ impl OutlierRecords {
         self.records.push(Record::default());
     }
 
-    pub(crate) fn is_shut_out(&self, id: BackendId) -> bool {
+    pub(crate) fn is_excluded(&self, id: BackendId) -> bool {
         self.records[id.index()].is_excluded
     }
 
@@ -165,7 +165,7 @@ impl OutlierRecords {
         while self.next <= now {
             let at = self.next;
             self.apply_due_update(at);
-            let returned = self.come_back(at);
+            let returned = self.end_expired_ejections(at);
             if self.compare(at) || returned {
                 self.schedule_update(at);
             }
@@ -210,7 +210,7 @@ impl OutlierRecords {
         }
     }
 
-    fn come_back(&mut self, now: Time) -> bool {
+    fn end_expired_ejections(&mut self, now: Time) -> bool {
         let Outliers { ejection, ejection_max, .. } = self.settings;
         let mut changed = false;
         for record in &mut self.records {

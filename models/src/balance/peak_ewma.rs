@@ -14,9 +14,9 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
-use super::decay::left_after;
-use super::memory::Memories;
+use super::decay::decay_factor;
 use super::power_of_choices::{Sample, check_choices};
+use super::regional_stats::RegionalStats;
 use super::{BackendId, Backends, Balance, BuildContext, Choice, Picked, Sampling, Settings, Settled};
 
 /// What a backend without history costs while its first call is in flight (Finagle: 2^63 / 2^16).
@@ -51,16 +51,16 @@ impl Settings for PeakEwma {
 
     forward_check!();
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
         let sample = Sample::new(self.choices, Sampling::Distinct);
-        Box::new(Soonest { tau: self.tau, costs: Memories::new(surroundings), sample })
+        Box::new(PeakEwmaBalancer { tau: self.tau, costs: RegionalStats::new(context), sample })
     }
 }
 
 #[derive(Clone)]
-struct Soonest {
+struct PeakEwmaBalancer {
     tau: SimDuration,
-    costs: Memories<Cost>,
+    costs: RegionalStats<Cost>,
     sample: Sample,
 }
 
@@ -73,29 +73,29 @@ struct Cost {
 
 impl Cost {
     fn at(self, now: Time, tau: SimDuration) -> f64 {
-        if self.nanos == 0.0 { 0.0 } else { self.nanos * left_after(now.since(self.at), tau) }
+        if self.nanos == 0.0 { 0.0 } else { self.nanos * decay_factor(now.since(self.at), tau) }
     }
 
     fn observe(&mut self, now: Time, latency: SimDuration, tau: SimDuration) {
         let latency = latency.as_nanos() as f64;
-        let left = left_after(now.since(self.at), tau);
-        let faded = self.nanos * left;
-        self.nanos = if latency > faded { latency } else { faded + latency * (1.0 - left) };
+        let left = decay_factor(now.since(self.at), tau);
+        let decayed = self.nanos * left;
+        self.nanos = if latency > decayed { latency } else { decayed + latency * (1.0 - left) };
         self.at = now;
     }
 }
 
-impl Balance for Soonest {
+impl Balance for PeakEwmaBalancer {
     fn pick(&mut self, now: Time, choice: &mut Choice<'_>, backends: &Backends) -> Option<BackendId> {
         let (costs, tau, from) = (&self.costs, self.tau, choice.region);
         self.sample.least(choice, backends, |id| {
-            let (cost, calls) = (costs.of(id, from).at(now, tau), f64::from(backends.connections[id.index()]));
+            let (cost, calls) = (costs.get(id, from).at(now, tau), f64::from(backends.connections[id.index()]));
             if cost == 0.0 && calls > 0.0 { PENALTY + calls } else { cost * (calls + 1.0) }
         })
     }
 
     fn settled(&mut self, now: Time, picked: Picked, settled: &Settled, _: &Backends) {
-        self.costs.of_mut(picked.backend, settled.from).observe(now, settled.latency, self.tau);
+        self.costs.get_mut(picked.backend, settled.from).observe(now, settled.latency, self.tau);
     }
 
     fn changed(&mut self, _: Time, backends: &Backends) {

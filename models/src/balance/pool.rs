@@ -22,7 +22,7 @@ pub struct Pool {
     backends: Backends,
     balancer: Box<dyn Balance>,
     /// Whether the balancer must be notified of each call.
-    is_told: bool,
+    notifies_calls: bool,
     health: Option<HealthRecords>,
     outliers: Option<OutlierRecords>,
     /// Whether there are changes of which the balancer has not been notified.
@@ -30,9 +30,9 @@ pub struct Pool {
     /// Whether there are backends that the balancer has not been told of, and so has no state for.
     has_new_backends: bool,
     /// After the balancer was replaced: the new one is notified only of calls sent from this time on.
-    told_from: Option<Time>,
+    notifies_from: Option<Time>,
     /// The state for picks under a per-backend connection limit, if there is one.
-    rooms: Option<Box<Rooms>>,
+    maxconn_state: Option<Box<MaxconnState>>,
     /// The same-zone routing that is applied in front of the balancer.
     locality: Option<Locality>,
     ramp: Option<Box<Ramp>>,
@@ -41,7 +41,7 @@ pub struct Pool {
 }
 
 #[derive(Clone)]
-struct Rooms {
+struct MaxconnState {
     /// The backends that the current call must avoid.
     avoided: Vec<BackendId>,
     /// The backend for which the call must queue, if it cannot use any other.
@@ -51,18 +51,18 @@ struct Rooms {
 impl Pool {
     /// A pool without backends.
     pub fn new(balancer: Box<dyn Balance>, health: Option<PassiveHealth>) -> Pool {
-        let is_told = balancer.follows() == Follows::Calls;
+        let notifies_calls = balancer.follows() == Follows::Calls;
         Pool {
             backends: Backends::default(),
             balancer: super::cloneable(balancer),
-            is_told,
+            notifies_calls,
             has_extras: health.is_some(),
             health: health.map(HealthRecords::new),
             outliers: None,
             changed: true,
             has_new_backends: false,
-            told_from: None,
-            rooms: None,
+            notifies_from: None,
+            maxconn_state: None,
             locality: None,
             ramp: None,
         }
@@ -71,7 +71,7 @@ impl Pool {
     /// Limits the calls in flight to each backend.
     pub fn with_maxconn(mut self, most: Option<u32>) -> Pool {
         self.backends.maxconn = most;
-        self.rooms = most.map(|_| Box::new(Rooms { avoided: Vec::new(), waits_for: None }));
+        self.maxconn_state = most.map(|_| Box::new(MaxconnState { avoided: Vec::new(), waits_for: None }));
         self.has_extras |= most.is_some();
         self
     }
@@ -136,13 +136,13 @@ impl Pool {
     /// Replaces the balancer. The new one is not notified of calls that the previous one sent.
     pub fn set_balancer(&mut self, now: Time, balancer: Box<dyn Balance>) {
         if self.backends.in_flight() > 0 {
-            self.told_from = Some(now + SimDuration::from_nanos(1));
+            self.notifies_from = Some(now + SimDuration::from_nanos(1));
         }
         let balancer: Box<dyn Balance> = match self.locality {
             Some(locality) => Box::new(LocalityRouter::new(locality, balancer)),
             None => balancer,
         };
-        self.is_told = balancer.follows() == Follows::Calls;
+        self.notifies_calls = balancer.follows() == Follows::Calls;
         self.balancer = super::cloneable(balancer);
         (self.changed, self.has_new_backends) = (true, true);
     }
@@ -227,7 +227,7 @@ impl Pool {
     #[inline(never)]
     fn pick_with_extras(&mut self, now: Time, choice: &mut Choice<'_>) -> Option<Picked> {
         self.catch_up(now);
-        if self.rooms.is_some() {
+        if self.maxconn_state.is_some() {
             return self.pick_with_room(now, choice);
         }
         let backend = self.balancer.pick(now, choice, &self.backends)?;
@@ -236,8 +236,8 @@ impl Pool {
 
     #[cold]
     fn pick_with_room(&mut self, now: Time, choice: &mut Choice<'_>) -> Option<Picked> {
-        let Pool { backends, balancer, rooms, .. } = self;
-        let Rooms { avoided, waits_for } = rooms.as_deref_mut()?;
+        let Pool { backends, balancer, maxconn_state, .. } = self;
+        let MaxconnState { avoided, waits_for } = maxconn_state.as_deref_mut()?;
         let is_full = |id: BackendId| backends.is_full(id);
         let when_full = balancer.when_full();
         avoided.clear();
@@ -254,12 +254,12 @@ impl Pool {
 
     /// Whether an open backend is at its connection limit, so a call that found no backend may get one later.
     pub(crate) fn is_crowded(&self) -> bool {
-        self.rooms.is_some() && self.backends.open_ids().iter().any(|id| !self.has_room(*id))
+        self.maxconn_state.is_some() && self.backends.open_ids().iter().any(|id| !self.has_room(*id))
     }
 
     /// After a failed pick: the backend for which the call must queue, if it cannot use any other.
     pub(crate) fn waits_for(&self) -> Option<BackendId> {
-        self.rooms.as_ref()?.waits_for
+        self.maxconn_state.as_ref()?.waits_for
     }
 
     fn has_room(&self, id: BackendId) -> bool {
@@ -293,7 +293,7 @@ impl Pool {
     /// Counts a call that bypasses the balancer, such as one on a pooled connection.
     pub(crate) fn count(&mut self, now: Time, backend: BackendId) -> Picked {
         // If a database chose the connection's backend, the balancer may never have been asked for one.
-        if self.is_told && self.has_new_backends {
+        if self.notifies_calls && self.has_new_backends {
             self.notify_balancer(now);
         }
         self.send(now, Picked { backend, via: 0 })
@@ -334,7 +334,7 @@ impl Pool {
     #[inline(always)]
     fn connect(&mut self, now: Time, picked: Picked) {
         self.backends.connect(picked.backend);
-        if self.is_told && self.told_from.is_none_or(|from| now >= from) {
+        if self.notifies_calls && self.notifies_from.is_none_or(|from| now >= from) {
             self.balancer.sent(now, picked, &self.backends);
         }
     }
@@ -369,7 +369,7 @@ impl Pool {
         if self.has_extras {
             self.check_health(now, picked.backend, settled.outcome, detail());
         }
-        if self.is_told && self.told_from.is_none_or(|from| now >= from + settled.latency) {
+        if self.notifies_calls && self.notifies_from.is_none_or(|from| now >= from + settled.latency) {
             self.balancer.settled(now, picked, &settled, &self.backends);
         }
     }
@@ -388,18 +388,18 @@ impl Pool {
     pub(crate) fn hold(&mut self, id: BackendId) {
         self.backends.connect(id);
         // A balancer that tracks individual calls gets no `sent` for this connection, so it needs a refresh.
-        self.changed |= self.is_told;
+        self.changed |= self.notifies_calls;
     }
 
     /// Removes `count` persistent client connections from the backend.
     pub(crate) fn release(&mut self, id: BackendId, count: u32) {
         (0..count).for_each(|_| self.backends.disconnect(id));
-        self.changed |= self.is_told;
+        self.changed |= self.notifies_calls;
     }
 
     fn reopen(&mut self, id: BackendId) {
-        let shut_out = self.health.as_ref().is_some_and(|health| health.is_shut_out(id))
-            || self.outliers.as_ref().is_some_and(|outliers| outliers.is_shut_out(id));
-        self.changed |= self.backends.reopen(id, shut_out);
+        let is_ejected = self.health.as_ref().is_some_and(|health| health.is_ejected(id))
+            || self.outliers.as_ref().is_some_and(|outliers| outliers.is_excluded(id));
+        self.changed |= self.backends.reopen(id, is_ejected);
     }
 }

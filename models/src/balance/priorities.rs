@@ -75,11 +75,11 @@ impl Settings for Priorities {
         self.inner.has_tiers()
     }
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
-        let (settings, surroundings) = (self.clone(), surroundings.clone());
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
+        let (settings, context) = (self.clone(), context.clone());
         Box::new(Tree::new(vec![Split::Region, Split::Backends], move |tier| match tier {
-            0 => Box::new(Levels::new(&settings, &surroundings.regions)),
-            _ => settings.inner.build(&surroundings),
+            0 => Box::new(Levels::new(&settings, &context.regions)),
+            _ => settings.inner.build(&context),
         }))
     }
 }
@@ -104,14 +104,14 @@ struct Levels {
 
 impl Levels {
     fn new(settings: &Priorities, names: &[String]) -> Levels {
-        let of = |name: &String| {
+        let level_and_weight = |name: &String| {
             let level = settings.levels.iter().position(|level| level.contains(name));
             // Unlisted regions form the last level, which is the only one if no region is listed.
             (level.unwrap_or(settings.levels.len()), settings.weights.get(name).copied())
         };
         Levels {
             settings: settings.clone(),
-            regions: names.iter().map(of).collect(),
+            regions: names.iter().map(level_and_weight).collect(),
             levels: vec![(0, false); settings.levels.len() + 1],
             shares: Vec::new(),
             panicking: Vec::new(),
@@ -165,11 +165,11 @@ impl Balance for Levels {
             total < 100 && all > 0 && f64::from(healthy) < self.settings.panic.fraction() * f64::from(all)
         };
         let all_panic = members.iter().filter(|(_, all)| *all > 0).all(panics);
-        let everybody: u32 = members.iter().map(|(_, all)| all).sum();
+        let total_members: u32 = members.iter().map(|(_, all)| all).sum();
         let mut left = 100;
         for (level, of) in self.levels.iter_mut().zip(&members) {
             let load = match all_panic {
-                true => (100 * of.1).checked_div(everybody).unwrap_or(0),
+                true => (100 * of.1).checked_div(total_members).unwrap_or(0),
                 false => (100 * health(of)).checked_div(total).unwrap_or(0).min(left),
             };
             left -= load;

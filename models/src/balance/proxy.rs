@@ -87,8 +87,8 @@ impl Proxy {
 impl Checks {
     /// The time until health checks detect that a replica is up (`listens`) or down. If it is `silent`, each check
     /// times out.
-    pub(crate) fn lag(&self, listens: bool, silent: bool, draws: &mut impl Draw) -> SimDuration {
-        let next = self.inter.scale(draws.unit());
+    pub(crate) fn lag(&self, listens: bool, silent: bool, rng: &mut impl Draw) -> SimDuration {
+        let next = self.inter.scale(rng.unit());
         let more = u64::from(if listens { self.rise } else { self.fall }) - 1;
         // A check without a response times out after `inter`, and the next one starts `inter` after that.
         next + self.inter * if silent { 2 * more + 1 } else { more }

@@ -18,8 +18,8 @@ use super::{BackendId, Backends, Balance, BuildContext, Choice, PassiveHealth, P
 pub struct SmoothWeightedRoundRobin {}
 
 impl Settings for SmoothWeightedRoundRobin {
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
-        Box::new(SmoothTurns { credits: Credits::new(surroundings.health.clone()) })
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
+        Box::new(SmoothTurns { credits: Credits::new(context.health.clone()) })
     }
 }
 

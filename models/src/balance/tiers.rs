@@ -104,13 +104,13 @@ impl Settings for Tiers {
         true
     }
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Balance> {
+    fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
         let splits: Vec<Split> = self.0.iter().map(|tier| tier.split).collect();
-        let (tiers, surroundings) = (self.0.clone(), surroundings.clone());
+        let (tiers, context) = (self.0.clone(), context.clone());
         Box::new(Tree::new(splits, move |tier| {
             // Passive health checks apply only to the last tier: a failed call does not count against its region.
-            let health = if tier + 1 == tiers.len() { surroundings.health.clone() } else { None };
-            tiers[tier].balancer.build(&BuildContext { health, ..surroundings.clone() })
+            let health = if tier + 1 == tiers.len() { context.health.clone() } else { None };
+            tiers[tier].balancer.build(&BuildContext { health, ..context.clone() })
         }))
     }
 }

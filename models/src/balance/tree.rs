@@ -72,8 +72,8 @@ impl Tree {
                 return;
             }
             Split::Copies(copies) => (0, copies as usize),
-            Split::Region => one(parts.regions.iter().position(|&region| region == place.region), parts.len()),
-            Split::Zone => one(parts.zones.iter().position(|&zone| zone == place.zone), parts.len()),
+            Split::Region => single_part(parts.regions.iter().position(|&region| region == place.region), parts.len()),
+            Split::Zone => single_part(parts.zones.iter().position(|&zone| zone == place.zone), parts.len()),
         };
         for part in first..last {
             let child = self.child(node, part, place);
@@ -163,7 +163,7 @@ impl Tree {
 
     /// Calls `visit` for each node on a call's path that tracks calls, from the last tier to the root.
     #[inline]
-    fn along(&mut self, picked: Picked, mut visit: impl FnMut(&mut Node, Picked)) {
+    fn visit_path(&mut self, picked: Picked, mut visit: impl FnMut(&mut Node, Picked)) {
         // A call that bypassed the balancer has `via` 0, which is the root and never a leaf. It counts towards the
         // first copy.
         let is_chosen = self.has_copies && picked.via > 0;
@@ -210,7 +210,7 @@ impl Tree {
         let (cpu, memory) = (mean(&parts.cpu), mean(&parts.memory));
         let all_reached = || (0..parts.len() as u32).map(|id| parts.reached(BackendId(id)));
         let mut kinds = [Reachability::Listening, Reachability::Unreachable].into_iter();
-        let reached = kinds.find(|kind| all_reached().any(|one| one == *kind));
+        let reached = kinds.find(|kind| all_reached().any(|reachability| reachability == *kind));
         let reached = reached.unwrap_or(Reachability::Refusing);
         let in_service = parts.weights.iter().zip(&parts.members).filter(|(weight, _)| **weight > 0);
         let all = in_service.map(|(_, (_, all))| all).sum();
@@ -232,7 +232,7 @@ struct Summary {
 }
 
 /// The index range that covers only the part that was found, or else a new part at the end.
-fn one(found: Option<usize>, len: usize) -> (usize, usize) {
+fn single_part(found: Option<usize>, len: usize) -> (usize, usize) {
     let part = found.unwrap_or(len);
     (part, part + 1)
 }
@@ -265,7 +265,7 @@ impl Balance for Tree {
     }
 
     fn sent(&mut self, now: Time, picked: Picked, _: &Backends) {
-        self.along(picked, |node, picked| {
+        self.visit_path(picked, |node, picked| {
             node.parts.connect(picked.backend);
             if node.follows == Follows::Calls {
                 node.balancer.sent(now, picked, &node.parts);
@@ -274,7 +274,7 @@ impl Balance for Tree {
     }
 
     fn settled(&mut self, now: Time, picked: Picked, settled: &Settled, _: &Backends) {
-        self.along(picked, |node, picked| {
+        self.visit_path(picked, |node, picked| {
             node.parts.disconnect(picked.backend);
             if node.follows == Follows::Calls {
                 node.balancer.settled(now, picked, settled, &node.parts);

@@ -43,7 +43,7 @@ impl Settings for BrownOut {
 
 impl Disrupt for BrownOut {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
-        injection.meets_newcomers();
+        injection.include_new_pods();
         world.apply_effect(cx, injection, Effect::Slow(self.slow));
         world.apply_effect(cx, injection, Effect::Errors(self.errors.fraction()));
     }

@@ -12,7 +12,7 @@ use sim_core::sim::Cx;
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::council::MemberFault;
+use crate::consensus::MemberFault;
 use crate::service::Effect;
 use crate::world::World;
 
@@ -65,6 +65,6 @@ impl Settings for ClockSkew {
 impl Disrupt for ClockSkew {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.apply_effect(cx, injection, Effect::Clock(*self, cx.now));
-        world.trouble_members(cx, injection.id(), &injection.members, MemberFault::Clock(*self));
+        world.inject_member_fault(cx, injection.id(), &injection.members, MemberFault::Clock(*self));
     }
 }

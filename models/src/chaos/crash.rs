@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::kubernetes::incident::Cause;
+use crate::kubernetes::self_healing::Cause;
 use crate::world::World;
 
 /// Container kill: the target pods' processes exit immediately and are restarted in place.

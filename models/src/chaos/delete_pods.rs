@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Replaced, Settings};
-use crate::kubernetes::incident::Cause;
+use crate::kubernetes::self_healing::Cause;
 use crate::world::World;
 
 /// Pod deletion: the target pods terminate gracefully and are replaced.

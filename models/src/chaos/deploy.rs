@@ -17,7 +17,7 @@ pub struct Deploy(pub String);
 
 /// The built form of `Deploy`, with the release resolved to its id.
 #[derive(Clone)]
-struct Begin(ReleaseId);
+struct StartRelease(ReleaseId);
 
 impl Settings for Deploy {
     fn hits(&self) -> Hits {
@@ -35,11 +35,11 @@ impl Settings for Deploy {
 
 impl Build<dyn Disrupt> for Deploy {
     fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
-        Box::new(Begin(names.release(&self.0)))
+        Box::new(StartRelease(names.release(&self.0)))
     }
 }
 
-impl Disrupt for Begin {
+impl Disrupt for StartRelease {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.release_by(cx, injection.fault(), self.0);
     }

@@ -9,7 +9,7 @@ use sim_core::sim::Cx;
 use sim_core::{SettingsError, forward_check};
 
 use super::{Disrupt, Hits, Injection, Settings, check_factor};
-use crate::council::MemberFault;
+use crate::consensus::MemberFault;
 use crate::service::Effect;
 use crate::world::World;
 
@@ -37,6 +37,6 @@ impl Settings for DiskStress {
 impl Disrupt for DiskStress {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.apply_effect(cx, injection, Effect::Disk(self.0));
-        world.trouble_members(cx, injection.id(), &injection.members, MemberFault::Disk(self.0));
+        world.inject_member_fault(cx, injection.id(), &injection.members, MemberFault::Disk(self.0));
     }
 }

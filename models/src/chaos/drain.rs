@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::kubernetes::incident::Cause;
+use crate::kubernetes::self_healing::Cause;
 use crate::world::World;
 
 /// Node drain: cordons the target nodes and evicts their pods, subject to PodDisruptionBudgets.

@@ -18,7 +18,7 @@ pub struct Flush(pub String);
 
 /// The built form of `Flush`, with the component resolved to its id.
 #[derive(Clone)]
-struct Empty(ComponentId);
+struct FlushComponent(ComponentId);
 
 impl Settings for Flush {
     fn hits(&self) -> Hits {
@@ -36,12 +36,12 @@ impl Settings for Flush {
 
 impl Build<dyn Disrupt> for Flush {
     fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
-        Box::new(Empty(names.component(&self.0)))
+        Box::new(FlushComponent(names.component(&self.0)))
     }
 }
 
-impl Disrupt for Empty {
+impl Disrupt for FlushComponent {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, _: &mut Injection) {
-        world.ask_component(cx, self.0, |component, env| component.flush(env));
+        world.with_component(cx, self.0, |component, env| component.flush(env));
     }
 }

@@ -5,13 +5,13 @@ use sim_core::rng::hash_name;
 use sim_core::sim::Cx;
 use sim_core::{Rng, Sampler, Seed, SimDuration, Time};
 
-use super::people::Act;
+use super::operator::Act;
 use super::target::Drawn;
-use super::{Chaos, Disrupt, Fault, Hits, Occurrence, People, Target, Trigger};
-use crate::council::{MemberFault, Seat};
+use super::{Chaos, Disrupt, Fault, Hits, Occurrence, Operator, Target, Trigger};
+use crate::consensus::{GroupMember, MemberFault};
 use crate::ids::{FaultId, InjectionId, PodId, PoolId};
 use crate::kubernetes::cluster::Command;
-use crate::kubernetes::incident::Affected;
+use crate::kubernetes::self_healing::Affected;
 use crate::place::{NodeId, RegionId, ZoneId};
 use crate::raft::Loss;
 use crate::service::Effect;
@@ -27,7 +27,7 @@ pub struct Injection {
     pods: Vec<PodId>,
     nodes: Vec<NodeId>,
     /// The affected Raft members of the control plane or of a component.
-    pub(super) members: Vec<Seat>,
+    pub(super) members: Vec<GroupMember>,
     /// The zones that the injection took down, or in which it makes new nodes unavailable.
     zones: Vec<ZoneId>,
     /// The zones in which the servers of remote components and Raft members fail together with the nodes.
@@ -36,7 +36,7 @@ pub struct Injection {
     pub(super) pools: Vec<PoolId>,
     /// The effects on the victim pods. They also apply to pods that start later if `affects_new_pods` is set.
     effects: Vec<Effect>,
-    newcomers: bool,
+    affects_new_pods: bool,
 }
 
 impl Injection {
@@ -66,14 +66,19 @@ impl Injection {
     }
 
     /// Whether the victims are Raft members rather than pods or nodes.
-    fn is_about_members(&self, hits: Hits) -> bool {
+    fn targets_members(&self, hits: Hits) -> bool {
         hits.are_members() || self.target.component.is_some()
     }
 
     /// Extends the injection's effects to matching pods that start while it is active, unless the target selects a
     /// random subset.
+    pub fn include_new_pods(&mut self) {
+        self.affects_new_pods = !self.target.is_drawn();
+    }
+
+    #[doc(hidden)]
     pub fn meets_newcomers(&mut self) {
-        self.newcomers = !self.target.is_drawn();
+        self.include_new_pods()
     }
 
     /// The pods or members whose messages are affected, if the target selects a random subset.
@@ -102,7 +107,7 @@ impl Chaos {
     }
 
     /// Whether any fault acts on machines.
-    pub(crate) fn is_about_nodes(&self) -> bool {
+    pub(crate) fn targets_nodes(&self) -> bool {
         let mut kinds = self.faults.iter().map(|fault| fault.hits);
         kinds.any(|hits| matches!(hits, Hits::Nodes | Hits::Zones | Hits::Regions))
     }
@@ -141,20 +146,20 @@ impl World {
 
     /// Handles a fault or operator action that is due, and schedules its next injection.
     pub(crate) fn inject(&mut self, cx: &mut Cx<'_, World>, id: FaultId) {
-        let people = self.chaos.faults[id].people.as_ref().map(|people| people.command);
-        if self.chaos.halted && people.is_none() {
+        let operator = self.chaos.faults[id].people.as_ref().map(|operator| operator.command);
+        if self.chaos.halted && operator.is_none() {
             return;
         }
         self.chaos.schedule_injection(cx, id, Some(cx.now));
-        match people {
+        match operator {
             Some(true) => self.submit_action(cx, id),
-            _ => _ = self.strike(cx, id),
+            _ => _ = self.apply_fault(cx, id),
         }
     }
 
     /// Applies a fault or operator action. Returns false if it is skipped, because random selection found no victim or
     /// the action's end condition already holds.
-    pub(crate) fn strike(&mut self, cx: &mut Cx<'_, World>, id: FaultId) -> bool {
+    pub(crate) fn apply_fault(&mut self, cx: &mut Cx<'_, World>, id: FaultId) -> bool {
         if self.chaos.faults[id].people.is_some() && self.is_over_already(id) {
             return false;
         }
@@ -165,7 +170,7 @@ impl World {
         let victims = match hits {
             Hits::Named => 1,
             _ if injection.target.component.is_some_and(|id| self.chaos.hosts.get(id).is_some()) => 1,
-            _ if injection.is_about_members(hits) => injection.members.len() as u32,
+            _ if injection.targets_members(hits) => injection.members.len() as u32,
             _ => injection.pods.len().max(injection.nodes.len()) as u32,
         };
         if by_chance && victims == 0 {
@@ -174,7 +179,7 @@ impl World {
         self.chaos.injections += 1;
         let mut disruption = self.chaos.take_disruption(id);
         cx.emit(Fact::Injected { fault: id, injection: injection.id, victims, at_once });
-        self.tell_victims(cx, &injection, hits);
+        self.emit_victims(cx, &injection, hits);
         disruption.inject(self, cx, &mut injection);
         self.chaos.faults[id].disruption = disruption;
         if !at_once {
@@ -285,13 +290,13 @@ impl World {
             hosting_zones,
             pools,
             effects,
-            newcomers: false,
+            affects_new_pods: false,
         }
     }
 
     /// The zones of the target that have Raft members or servers of remote components, in order.
     fn hosting_places(&self, target: &Target) -> Vec<(RegionId, ZoneId)> {
-        let members = self.councils().flat_map(|(_, group)| group.ids().map(move |id| group.place(id)));
+        let members = self.consensus_groups().flat_map(|(_, group)| group.ids().map(move |id| group.place(id)));
         let all = members.map(|place| (place.region, place.zone)).chain(self.chaos.hosts.places());
         let mut places: Vec<_> = all.filter(|&(region, zone)| target.holds(region, zone)).collect();
         places.order_by(Ord::cmp);
@@ -320,10 +325,10 @@ impl World {
         self.chaos.clear_links(id);
         self.chaos.hosts.restore(id);
         self.reopen_places(cx, &injection);
-        self.free_members(cx, id);
+        self.clear_member_faults(cx, id);
         self.delay_members(cx);
         for &node in &injection.nodes {
-            self.find_node(cx, node, id);
+            self.end_node_outage(cx, node, id);
         }
         self.place_waiting(cx);
         cx.emit(Fact::Reverted { fault: injection.fault, injection: id });
@@ -358,7 +363,7 @@ impl World {
         self.cluster.close(&injection.zones, &injection.pools);
     }
 
-    fn tell_victims(&self, cx: &mut Cx<'_, World>, injection: &Injection, hits: Hits) {
+    fn emit_victims(&self, cx: &mut Cx<'_, World>, injection: &Injection, hits: Hits) {
         let pods = injection.pods.iter().filter(|_| hits == Hits::Pods).map(|&pod| {
             let record = &self.cluster[pod];
             Affected::Pod(record.replica_set, record.serial)
@@ -385,7 +390,7 @@ impl World {
             }
         }
         if !injection.members.is_empty() {
-            self.trouble_members(cx, injection.id, &injection.members, MemberFault::Silence(Loss::Power));
+            self.inject_member_fault(cx, injection.id, &injection.members, MemberFault::Silence(Loss::Power));
         }
         if self.chaos.hosts.lose(injection.id, &injection.hosting_zones, injection.target.component) {
             self.disturb_components(cx);
@@ -393,7 +398,7 @@ impl World {
     }
 
     /// Removes an injection's outage from a node, and revives the node if that was its last outage.
-    fn find_node(&mut self, cx: &mut Cx<'_, World>, node: NodeId, id: InjectionId) {
+    fn end_node_outage(&mut self, cx: &mut Cx<'_, World>, node: NodeId, id: InjectionId) {
         let outages = &mut self.cluster.node(node).outages;
         let before = outages.len();
         outages.retain(|other| *other != id);
@@ -414,10 +419,10 @@ impl World {
 
     /// Applies the active injections that include new pods to a pod that was just placed on a node, if it matches their
     /// target.
-    pub(crate) fn apply_to_newcomer(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+    pub(crate) fn apply_faults_to_new_pod(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         for index in 0..self.chaos.active.len() {
             let injection = &self.chaos.active[index];
-            if !injection.newcomers || !self.cluster.is_target_pod(&injection.target, pod) {
+            if !injection.affects_new_pods || !self.cluster.is_target_pod(&injection.target, pod) {
                 continue;
             }
             let (id, effects) = ((injection.fault, injection.id), injection.effects.clone());
@@ -446,18 +451,18 @@ impl Fault {
         name: &str,
         disruption: &dyn super::Settings,
         schedule: &super::Schedule,
-        surroundings: &super::BuildContext,
+        context: &super::BuildContext,
         seed: Seed,
     ) -> Fault {
         let stream = |name: String| -> Rng { seed.stream(&name) };
         Fault {
-            disruption: disruption.build(surroundings),
+            disruption: disruption.build(context),
             hits: disruption.hits(),
             at_once: disruption.at_once().is_some(),
             ends_by_command: disruption.ends_by_command(),
             target: Target::default(),
             from: Target::default(),
-            schedule: schedule.build(surroundings),
+            schedule: schedule.build(context),
             lasts: None,
             until: None,
             people: None,
@@ -470,21 +475,26 @@ impl Fault {
 
 impl Fault {
     /// Ends each injection when `trigger` fires, if one is given.
-    pub fn until(mut self, trigger: Option<&Trigger>, surroundings: &super::BuildContext) -> Fault {
-        self.until = trigger.map(|trigger| trigger.resolve(surroundings));
+    pub fn until(mut self, trigger: Option<&Trigger>, context: &super::BuildContext) -> Fault {
+        self.until = trigger.map(|trigger| trigger.resolve(context));
         self
     }
 
     /// Makes this an operator action. `takes` is the operator's time to detect the problem and decide.
-    pub fn by_people(mut self, deed: &dyn Act, takes: Sampler) -> Fault {
-        self.people = Some(People { takes, command: deed.is_command() });
-        self.ends_by_command = deed.is_command();
+    pub fn by_operator(mut self, action: &dyn Act, takes: Sampler) -> Fault {
+        self.people = Some(Operator { takes, command: action.is_command() });
+        self.ends_by_command = action.is_command();
         self
     }
 
+    #[doc(hidden)]
+    pub fn by_people(self, action: &dyn Act, takes: Sampler) -> Fault {
+        self.by_operator(action, takes)
+    }
+
     /// Draws the operator's response time. It is zero for a fault.
-    pub(super) fn decides(&mut self) -> SimDuration {
-        self.people.as_ref().map_or(SimDuration::ZERO, |people| people.takes.draw(&mut self.times))
+    pub(super) fn draw_response_time(&mut self) -> SimDuration {
+        self.people.as_ref().map_or(SimDuration::ZERO, |operator| operator.takes.draw(&mut self.times))
     }
 }
 
@@ -510,7 +520,7 @@ impl Chaos {
     fn schedule_injection(&mut self, cx: &mut Cx<'_, World>, id: FaultId, last: Option<Time>) {
         let fault = &mut self.faults[id];
         if let Some(next) = fault.schedule.next(last, &mut fault.times) {
-            let decided = fault.decides();
+            let decided = fault.draw_response_time();
             cx.at(next + decided, Event::Inject(id));
         }
     }

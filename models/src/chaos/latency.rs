@@ -59,20 +59,20 @@ impl Settings for Latency {
 }
 
 impl Build<dyn Disrupt> for Latency {
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Disrupt> {
-        let delay = self.delay.sampler(&surroundings.recordings);
-        Box::new(Slower { delay, share: self.share.fraction(), both_ways: self.both_ways })
+    fn build(&self, context: &BuildContext) -> Box<dyn Disrupt> {
+        let delay = self.delay.sampler(&context.recordings);
+        Box::new(AddLatency { delay, share: self.share.fraction(), both_ways: self.both_ways })
     }
 }
 
 #[derive(Clone)]
-struct Slower {
+struct AddLatency {
     delay: Sampler,
     share: f64,
     both_ways: bool,
 }
 
-impl Disrupt for Slower {
+impl Disrupt for AddLatency {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         let disturbance = Disturbance::Latency { delay: self.delay.clone(), share: self.share };
         world.chaos.disturb(injection, self.both_ways, disturbance);

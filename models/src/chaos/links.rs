@@ -18,8 +18,8 @@ use crate::kubernetes::cluster::Cluster;
 use crate::network::{self, Route};
 use crate::outcome::Outcome;
 use crate::policy::limit::Limit;
+use crate::requests::attribution::Kind;
 use crate::requests::call::Origin;
-use crate::requests::setback::Kind;
 use crate::service::Servers;
 use crate::support::slots::{SlotId, Slots};
 use crate::world::{Event, World};
@@ -46,7 +46,7 @@ pub(super) enum Disturbance {
     /// DNS lookups fail for this fraction of new calls.
     Unresolved(f64),
     /// Cluster DNS has been down since `since`, so nodes depend on their DNS caches.
-    Forgotten {
+    DnsOutage {
         since: Time,
         cache: DnsCache,
     },
@@ -106,7 +106,7 @@ impl Rule {
             }
             // Workloads use name servers outside the cluster. Cache entries expire at different times on each node, and a
             // new node has none.
-            (&Disturbance::Forgotten { since, cache }, (Side::Replica(client), service)) => {
+            (&Disturbance::DnsOutage { since, cache }, (Side::Replica(client), service)) => {
                 let node = servers[client].settings.place.node;
                 let entry = hash_words(&[cluster.identity_of_node(node), servers[service].settings.identity]);
                 cluster[node].created > since + cache.without_api
@@ -151,7 +151,7 @@ impl Links {
     }
 
     /// Applies a rule's rate limit to a call. Returns the call's outcome if it is rejected.
-    fn turns_away(&mut self, rule: usize, now: Time) -> Option<Outcome> {
+    fn throttle(&mut self, rule: usize, now: Time) -> Option<Outcome> {
         let Disturbance::Throttled(limit) = &mut self.rules[rule].disturbance else { return None };
         limit.ask(now).is_none().then_some(Outcome::Throttled)
     }
@@ -181,7 +181,7 @@ pub(crate) struct Message {
     pub(crate) route: Route,
     pub(crate) seed: RequestRng,
     /// The outcome if the message is a response, or `None` for a request.
-    pub(crate) answer: Option<Outcome>,
+    pub(crate) response: Option<Outcome>,
 }
 
 /// One transmission of a message, as the rules see it.
@@ -230,7 +230,7 @@ impl World {
             }
             let is_throttle = matches!(rule.disturbance, Disturbance::Throttled(_));
             let applies = is_throttle && rule.applies_to_call(ends, &self.servers, &self.cluster);
-            if applies { self.chaos.links.turns_away(index, cx.now) } else { None }
+            if applies { self.chaos.links.throttle(index, cx.now) } else { None }
         });
         if failed == Some(Outcome::NoBackend) {
             self.requests.note_failing(id, Kind::Unresolved);
@@ -245,10 +245,10 @@ impl World {
     pub(crate) fn carry(&mut self, cx: &mut Cx<'_, World>, mut message: Message, sent: Time) {
         let (call, attempt, round_trip) = (message.call, message.attempt, self.network.round_trip(message.route));
         let lost = Event::Reply { call, attempt, outcome: Outcome::Lost };
-        let patience = self.network.patience(message.route);
+        let timeout = self.network.transport_timeout(message.route);
         let Some(travel) = self.network.delay(message.route, &mut message.seed) else {
-            cx.after(patience, lost);
-            return self.requests.note_delay(call, Kind::Network, patience);
+            cx.after(timeout, lost);
+            return self.requests.note_delay(call, Kind::Network, timeout);
         };
         self.note_transit(call, message.route, travel);
         let delay = match self.fate(cx.now, &message) {
@@ -262,14 +262,14 @@ impl World {
             Fate::Again => {
                 let (at, event) = match network::transmission_after(round_trip, sent, cx.now) {
                     Some(at) => (at, Event::Resend(self.chaos.links.resends.insert_with(|| Resend { message, sent }))),
-                    None => ((sent + patience).max(cx.now), lost),
+                    None => ((sent + timeout).max(cx.now), lost),
                 };
                 cx.at(at, event);
                 at.since(cx.now)
             }
             Fate::Lost => {
-                cx.after(patience, lost);
-                patience
+                cx.after(timeout, lost);
+                timeout
             }
             Fate::Refused(later) => {
                 cx.after((travel + later) * 2, Event::Reply { call, attempt, outcome: Outcome::Refused });
@@ -289,7 +289,7 @@ impl World {
         let Some(caller) = broker.or_else(|| self.requests.side_of(message.call)) else {
             return Fate::Later(SimDuration::ZERO, false);
         };
-        let (callee, is_request) = (Side::Replica(message.replica), message.answer.is_none());
+        let (callee, is_request) = (Side::Replica(message.replica), message.response.is_none());
         let (from, to) = if is_request { (caller, callee) } else { (callee, caller) };
         // A pool or a channel has already done its handshake, and a broker delivers on the one that its consumer opened.
         let needs_handshake = is_request && broker.is_none() && self.requests.connection_of(message.call).is_none();
@@ -307,8 +307,8 @@ impl Links {
             let Disturbance::Latency { delay, share } = &rule.disturbance else { return None };
             let is_between = |from, to| rule.is_between(from, to, servers, cluster);
             (is_between(from, to) || rule.both_ways && is_between(to, from)).then(|| {
-                let mut draws = RequestRng::new(rule.fault);
-                (0..SAMPLES).map(|_| delay.draw(&mut draws).scale(share / f64::from(SAMPLES))).sum::<SimDuration>()
+                let mut rng = RequestRng::new(rule.fault);
+                (0..SAMPLES).map(|_| delay.draw(&mut rng).scale(share / f64::from(SAMPLES))).sum::<SimDuration>()
             })
         };
         self.rules.iter().filter_map(added).sum()
@@ -341,16 +341,16 @@ impl Links {
             if !(there || rule.both_ways && rule.is_between(to, from, servers, cluster)) {
                 continue;
             }
-            let mut draws = seed.branch(rule.fault);
+            let mut rng = seed.branch(rule.fault);
             let rule = &mut self.rules[index];
             match &mut rule.disturbance {
-                Disturbance::Latency { delay, share } if draws.chance(*share) => later += delay.draw(&mut draws),
-                Disturbance::Reordering { share, gap } if draws.chance(*share) => later += *gap,
-                Disturbance::Loss(share) => match network::hold_up(*share, round_trip, &mut draws) {
+                Disturbance::Latency { delay, share } if rng.chance(*share) => later += delay.draw(&mut rng),
+                Disturbance::Reordering { share, gap } if rng.chance(*share) => later += *gap,
+                Disturbance::Loss(share) => match network::retransmission_delay(*share, round_trip, &mut rng) {
                     Some(held_up) => later += held_up,
                     None => return Fate::Lost,
                 },
-                Disturbance::Duplication(share) if is_request => twice |= draws.chance(*share),
+                Disturbance::Duplication(share) if is_request => twice |= rng.chance(*share),
                 Disturbance::Partition => return Fate::Again,
                 Disturbance::Bandwidth { link, free } => {
                     let free = &mut free[usize::from(!there)];
@@ -384,7 +384,7 @@ impl Chaos {
     }
 
     /// Starts a cluster DNS outage.
-    pub(crate) fn lose_names(&mut self, since: Time, cache: DnsCache) {
+    pub(crate) fn start_dns_outage(&mut self, since: Time, cache: DnsCache) {
         self.links.rules.push(Rule {
             injection: None,
             fault: 0,
@@ -392,13 +392,13 @@ impl Chaos {
             to: Target::default(),
             drawn: None,
             both_ways: false,
-            disturbance: Disturbance::Forgotten { since, cache },
+            disturbance: Disturbance::DnsOutage { since, cache },
         });
     }
 
     /// Ends the cluster DNS outage.
-    pub(crate) fn find_names(&mut self) {
-        self.links.rules.retain(|rule| !matches!(rule.disturbance, Disturbance::Forgotten { .. }));
+    pub(crate) fn end_dns_outage(&mut self) {
+        self.links.rules.retain(|rule| !matches!(rule.disturbance, Disturbance::DnsOutage { .. }));
     }
 
     /// Removes the network rules of an injection.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::council::MemberFault;
+use crate::consensus::MemberFault;
 use crate::raft::Loss;
 use crate::world::World;
 
@@ -52,6 +52,6 @@ impl Disrupt for LoseMembers {
             Disk::Torn => Loss::Torn(1),
             Disk::Empty => return world.lose_disks(cx, &injection.members),
         };
-        world.trouble_members(cx, injection.id(), &injection.members, MemberFault::Silence(loss));
+        world.inject_member_fault(cx, injection.id(), &injection.members, MemberFault::Silence(loss));
     }
 }

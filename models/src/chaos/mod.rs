@@ -44,9 +44,9 @@ mod lose_region;
 mod lose_zone;
 mod loss;
 mod memory_stress;
+pub mod operator;
 mod partition;
 mod pause;
-pub mod people;
 mod reclaim;
 mod reordering;
 mod schedule;
@@ -175,7 +175,7 @@ dyn_clone::clone_trait_object!(Disrupt);
 /// trait for separate settings that must resolve names or recordings first.
 pub trait Build<T: ?Sized> {
     /// Builds the fault or schedule. The settings must have been validated.
-    fn build(&self, surroundings: &BuildContext) -> Box<T>;
+    fn build(&self, context: &BuildContext) -> Box<T>;
 }
 
 impl<T: Disrupt + Clone + 'static> Build<dyn Disrupt> for T {
@@ -275,7 +275,7 @@ pub enum Named<'a> {
     /// A service, given in the field `service`, and its desired replica count, given in `to`.
     Scaled(&'a str, u32),
     /// Scenario settings and their new values.
-    Values(&'a people::Set),
+    Values(&'a operator::Set),
 }
 
 /// What is created, under a new number, to replace a fault's victims.
@@ -309,7 +309,7 @@ pub struct BuildContext {
     /// The names of all alerts that could fire.
     pub alerts: Vec<String>,
     /// The resolved changes of each [`Set`](operator::Set) action.
-    pub changes: people::Changes,
+    pub changes: operator::Changes,
 }
 
 /// Look-ups by name. They panic on an unknown name, which validation rules out.
@@ -435,7 +435,7 @@ pub struct Fault {
     /// An occurrence that ends an injection early.
     pub until: Option<Awaited>,
     /// The operator, if this is an operator action.
-    pub people: Option<People>,
+    pub people: Option<Operator>,
     /// A hash of the fault's name, which separates its per-message random draws from those of other faults.
     pub identity: u64,
     /// The random stream for selecting victims.
@@ -446,7 +446,7 @@ pub struct Fault {
 
 /// The operator behind an action. See [`Fault::by_operator`].
 #[derive(Clone, Debug)]
-pub struct People {
+pub struct Operator {
     /// The time that the operator takes to notice the problem and decide.
     takes: Sampler,
     /// Whether the action is a command to the control plane.
@@ -473,7 +473,7 @@ pub(crate) struct Chaos {
     guarded: bool,
     halted: bool,
     /// The setting changes that operators have made and not reverted, oldest first.
-    changes: Vec<(InjectionId, people::Change)>,
+    changes: Vec<(InjectionId, operator::Change)>,
     /// The services whose worker count or queue capacity was changed during the run.
     resized: BTreeSet<ServiceId>,
 }
@@ -528,3 +528,9 @@ fn check_share(place: &str, share: sim_core::Ratio) -> Result<(), SettingsError>
 #[doc(hidden)]
 #[deprecated(note = "renamed to `BuildContext`")]
 pub use self::BuildContext as Surroundings;
+
+#[doc(hidden)]
+pub use self::operator as people;
+
+#[doc(hidden)]
+pub use self::Operator as People;

@@ -38,6 +38,6 @@ impl Settings for Partition {
 impl Disrupt for Partition {
     fn inject(&mut self, world: &mut World, cx: &mut Cx<'_, World>, injection: &mut Injection) {
         world.chaos.disturb(injection, !self.one_way, Disturbance::Partition);
-        world.part_members(cx);
+        world.partition_members(cx);
     }
 }

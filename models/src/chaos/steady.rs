@@ -15,7 +15,7 @@ use crate::requests::call::Origin;
 use crate::world::{Event, Fact, World};
 
 /// The number of buckets in a sliding window.
-const PARTS: usize = 10;
+const BUCKETS: usize = 10;
 
 /// A steady-state condition that must hold during the run.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -46,8 +46,8 @@ pub enum SteadyState {
 pub(crate) struct Watch {
     check: SteadyState,
     /// The numbers of good requests and of all requests in each bucket of the window.
-    parts: [(u32, u32); PARTS],
-    part: usize,
+    buckets: [(u32, u32); BUCKETS],
+    bucket: usize,
     /// Whether the check currently passes.
     pub(super) holds: bool,
 }
@@ -58,7 +58,7 @@ impl World {
     /// Call this before the world starts. Panics if the window has length zero.
     pub fn add_check(&mut self, check: SteadyState) -> CheckId {
         assert!(!matches!(check, SteadyState::Requests { window: SimDuration::ZERO, .. }), "a window has a length");
-        self.chaos.steady.push(Watch { check, parts: Default::default(), part: 0, holds: true })
+        self.chaos.steady.push(Watch { check, buckets: Default::default(), bucket: 0, holds: true })
     }
 
     /// Evaluates a check at the end of a bucket, or at the start of the run.
@@ -68,27 +68,28 @@ impl World {
             SteadyState::Requests { workload, good, within, .. } => (workload, good, within),
             SteadyState::Ready { service, least } => {
                 let holds = self.cluster.ready(service) >= least;
-                return self.chaos.found(cx, id, holds);
+                return self.chaos.record_check_result(cx, id, holds);
             }
         };
-        let (well, all) = watch.parts.iter().fold((0, 0), |(well, all), part| (well + part.0, all + part.1));
+        let (good_count, all) =
+            watch.buckets.iter().fold((0, 0), |(good_count, all), bucket| (good_count + bucket.0, all + bucket.1));
         // A request in flight beyond the latency limit is already bad, even if it never completes.
         let is_late = |began: Time| within.is_some_and(|within| cx.now.since(began) > within);
-        let is_asked = |origin: Origin| matches!(origin, Origin::Workload(of) if of == workload);
-        let late = self.requests.calls().iter().filter(|call| is_asked(call.origin) && is_late(call.began));
+        let is_from_workload = |origin: Origin| matches!(origin, Origin::Workload(of) if of == workload);
+        let late = self.requests.calls().iter().filter(|call| is_from_workload(call.origin) && is_late(call.began));
         let all = all + late.count() as u32;
-        watch.part = (watch.part + 1) % PARTS;
-        watch.parts[watch.part] = (0, 0);
-        let part = watch.part_length().expect("it has a window");
-        cx.after(part, Event::Judge(id));
-        self.chaos.found(cx, id, f64::from(well) >= good * f64::from(all));
+        watch.bucket = (watch.bucket + 1) % BUCKETS;
+        watch.buckets[watch.bucket] = (0, 0);
+        let bucket = watch.bucket_length().expect("it has a window");
+        cx.after(bucket, Event::Judge(id));
+        self.chaos.record_check_result(cx, id, f64::from(good_count) >= good * f64::from(all));
     }
 }
 
 impl Watch {
-    fn part_length(&self) -> Option<SimDuration> {
+    fn bucket_length(&self) -> Option<SimDuration> {
         match self.check {
-            SteadyState::Requests { window, .. } => Some((window / PARTS as u64).max(SimDuration::from_nanos(1))),
+            SteadyState::Requests { window, .. } => Some((window / BUCKETS as u64).max(SimDuration::from_nanos(1))),
             SteadyState::Ready { .. } => None,
         }
     }
@@ -97,7 +98,7 @@ impl Watch {
 impl Chaos {
     pub(crate) fn start_checks(&mut self, cx: &mut Cx<'_, World>) {
         for (id, watch) in self.steady.entries() {
-            cx.after(watch.part_length().unwrap_or(SimDuration::ZERO), Event::Judge(id));
+            cx.after(watch.bucket_length().unwrap_or(SimDuration::ZERO), Event::Judge(id));
         }
     }
 
@@ -107,8 +108,8 @@ impl Chaos {
             let SteadyState::Requests { workload, within, .. } = watch.check else { continue };
             if workload == of {
                 let good = outcome.is_served() && within.is_none_or(|within| latency <= within);
-                let part = &mut watch.parts[watch.part];
-                *part = (part.0 + u32::from(good), part.1 + 1);
+                let bucket = &mut watch.buckets[watch.bucket];
+                *bucket = (bucket.0 + u32::from(good), bucket.1 + 1);
             }
         }
     }
@@ -119,13 +120,13 @@ impl Chaos {
             if let SteadyState::Ready { service, least } = self.steady[id].check
                 && service == of
             {
-                self.found(cx, id, ready >= least);
+                self.record_check_result(cx, id, ready >= least);
             }
         }
     }
 
     /// Records the result of a check. If it changed, notifies triggers and the guard.
-    fn found(&mut self, cx: &mut Cx<'_, World>, check: CheckId, holds: bool) {
+    fn record_check_result(&mut self, cx: &mut Cx<'_, World>, check: CheckId, holds: bool) {
         if std::mem::replace(&mut self.steady[check].holds, holds) == holds {
             return;
         }

@@ -4,7 +4,7 @@ use sim_core::order::Order;
 use sim_core::rng::hash_words;
 use sim_core::{Draw, RequestRng, Rng};
 
-use crate::council::Seat;
+use crate::consensus::GroupMember;
 use crate::ids::{ComponentId, ConsensusGroupId, PodId, PoolId, ReplicaId, ReplicaSetId, ServiceId, WorkloadId};
 use crate::kubernetes::cluster::Cluster;
 use crate::network::Network;
@@ -42,7 +42,7 @@ pub struct Target {
 /// One end of a message.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Side {
-    Customer(WorkloadId, RegionId),
+    Client(WorkloadId, RegionId),
     Replica(ReplicaId),
     /// An external monitor at this location, which is not a pod or a Raft member.
     Watcher(Place),
@@ -55,7 +55,7 @@ pub(crate) enum Side {
 #[derive(Clone, Debug)]
 pub(crate) enum Drawn {
     Pods(Vec<PodId>),
-    Members(Vec<Seat>),
+    Members(Vec<GroupMember>),
 }
 
 impl Target {
@@ -66,19 +66,19 @@ impl Target {
 
     /// Whether the target selects everything in a zone, a region or the whole world.
     pub(super) fn is_place(&self) -> bool {
-        let part = self.is_about_pods() || self.pool.is_some() || self.node.is_some() || self.is_drawn();
+        let part = self.selects_pods() || self.pool.is_some() || self.node.is_some() || self.is_drawn();
         !part && self.component.is_none()
     }
 
     /// Whether the target selects pods by service, replica set or ordinal.
-    pub(crate) fn is_about_pods(&self) -> bool {
+    pub(crate) fn selects_pods(&self) -> bool {
         self.service.is_some() || self.replica_sets.is_some() || self.pod.is_some()
     }
 
     /// Whether the target has a condition that no workload client can match.
-    fn is_about_servers(&self) -> bool {
+    fn excludes_clients(&self) -> bool {
         let machines = self.zone.is_some() || self.pool.is_some() || self.node.is_some();
-        self.is_about_pods() || self.component.is_some() || machines || self.is_drawn()
+        self.selects_pods() || self.component.is_some() || machines || self.is_drawn()
     }
 
     /// Whether this region and zone satisfy the target's location conditions.
@@ -99,19 +99,19 @@ impl Target {
     ) -> Vec<T> {
         let injection = RequestRng::new(rng.next_u64());
         if let Some(chance) = chance {
-            candidates.retain(|one| injection.branch(identity(*one)).chance(chance));
+            candidates.retain(|candidate| injection.branch(identity(*candidate)).chance(chance));
             return candidates;
         }
-        let of = candidates.len();
-        let share = self.share.map(|share| (share * of as f64).ceil() as usize);
+        let total = candidates.len();
+        let share = self.share.map(|share| (share * total as f64).ceil() as usize);
         let count = self.count.map(|count| count as usize);
-        let wanted = share.into_iter().chain(count).min().unwrap_or(of).min(of);
-        let lots = candidates.iter().map(|one| injection.branch(identity(*one)).next_u64());
-        let mut lots: Vec<(u64, usize)> = lots.zip(0..).collect();
-        lots.order_by(Ord::cmp);
-        lots.truncate(wanted);
-        lots.order_by_key(|(_, place)| *place);
-        lots.into_iter().map(|(_, place)| candidates[place]).collect()
+        let wanted = share.into_iter().chain(count).min().unwrap_or(total).min(total);
+        let ranks = candidates.iter().map(|candidate| injection.branch(identity(*candidate)).next_u64());
+        let mut ranks: Vec<(u64, usize)> = ranks.zip(0..).collect();
+        ranks.order_by(Ord::cmp);
+        ranks.truncate(wanted);
+        ranks.order_by_key(|(_, place)| *place);
+        ranks.into_iter().map(|(_, place)| candidates[place]).collect()
     }
 }
 
@@ -130,9 +130,9 @@ impl Target {
     /// Whether one end of a message matches the target or, if victims were `drawn`, is one of them.
     pub(super) fn has(&self, drawn: Option<&Drawn>, side: Side, servers: &Servers, cluster: &Cluster) -> bool {
         let replica = match side {
-            Side::Customer(workload, region) => {
+            Side::Client(workload, region) => {
                 let wanted = self.workload.is_none_or(|wanted| wanted == workload);
-                return wanted && !self.is_about_servers() && self.region.is_none_or(|wanted| wanted == region);
+                return wanted && !self.excludes_clients() && self.region.is_none_or(|wanted| wanted == region);
             }
             Side::Watcher(place) => return drawn.is_none() && self.is_place() && self.holds(place.region, place.zone),
             Side::Member(of, id, place) => return self.has_member(drawn, (of, id), place),
@@ -159,8 +159,8 @@ impl Target {
         self.component == Some(id) || (self.is_place() && self.workload.is_none() && is_there)
     }
 
-    fn has_member(&self, drawn: Option<&Drawn>, seat: Seat, place: Place) -> bool {
-        let others = self.is_about_pods() || self.workload.is_some() || self.pool.is_some() || self.node.is_some();
+    fn has_member(&self, drawn: Option<&Drawn>, seat: GroupMember, place: Place) -> bool {
+        let others = self.selects_pods() || self.workload.is_some() || self.pool.is_some() || self.node.is_some();
         match drawn {
             Some(Drawn::Members(members)) => members.binary_search(&seat).is_ok(),
             Some(Drawn::Pods(_)) => false,

@@ -144,12 +144,17 @@ impl World {
     }
 
     /// Reports that an alert has started firing, which can trigger faults and actions.
-    pub fn ring(&mut self, cx: &mut Cx<'_, World>, alert: AlertId) {
+    pub fn fire_alert(&mut self, cx: &mut Cx<'_, World>, alert: AlertId) {
         self.chaos.occurred(cx, Occurrence::Rang(alert));
     }
 
+    #[doc(hidden)]
+    pub fn ring(&mut self, cx: &mut Cx<'_, World>, alert: AlertId) {
+        self.fire_alert(cx, alert)
+    }
+
     /// Reports that a circuit breaker changed state.
-    pub(crate) fn turned(&mut self, cx: &mut Cx<'_, World>, policy: PolicyId, turn: Turn) {
+    pub(crate) fn breaker_changed(&mut self, cx: &mut Cx<'_, World>, policy: PolicyId, turn: Turn) {
         cx.emit(Fact::Turned { policy, turn });
         self.chaos.occurred(cx, Occurrence::Turned(self.requests.target(policy.site).1, turn));
     }
@@ -172,7 +177,7 @@ impl Chaos {
     pub(crate) fn occurred(&mut self, cx: &mut Cx<'_, World>, occurrence: Occurrence) {
         for (id, fault) in self.faults.ids().zip(&mut self.faults) {
             if let Some(after) = fault.schedule.occurred(&occurrence) {
-                let decided = fault.decides();
+                let decided = fault.draw_response_time();
                 cx.after(after + decided, Event::Inject(id));
             }
         }

@@ -13,19 +13,19 @@ use super::{AccessContext, Admission, ComponentModel, Effect, Guest, Host, Proce
 use crate::balance::Choice;
 use crate::chaos::{Hosts, Links, Side};
 use crate::connection::ConnectionId;
-use crate::council::ConsensusGroup;
+use crate::consensus::ConsensusGroup;
 use crate::ids::{ComponentId, ConsensusGroupId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
 use crate::kubernetes::cluster::Cluster;
-use crate::kubernetes::incident::Affected;
+use crate::kubernetes::self_healing::Affected;
 use crate::network::Network;
 use crate::outcome::Outcome;
 use crate::place::{Place, Reachability};
 use crate::raft::MemberId;
 use crate::raft::check::Rule;
 use crate::requests::Requests;
+use crate::requests::attribution::Kind;
 use crate::requests::call::{CallRecord, Origin};
 use crate::requests::connections::{Connections, Runtime};
-use crate::requests::setback::Kind;
 use crate::service::{Replica, Servers};
 use crate::world::{Due, Event, Fact, World};
 
@@ -53,8 +53,8 @@ impl<'q> Env<'_, 'q> {
     }
 
     /// Cancels a wake-up. Returns false if it is no longer pending.
-    pub fn cancel(&mut self, ticket: EventHandle) -> bool {
-        self.cx.cancel(ticket)
+    pub fn cancel(&mut self, handle: EventHandle) -> bool {
+        self.cx.cancel(handle)
     }
 
     /// Records `value` for one of the component's metrics. `reading` is its index in
@@ -71,38 +71,43 @@ impl<'q> Env<'_, 'q> {
 
     /// Records `value` for a metric of one shard. `reading` is its index in
     /// [`Settings::readings_of_shards`](super::Settings::readings_of_shards).
-    pub fn tell_of_shard(&mut self, shard: u16, reading: u8, value: u64) {
+    pub fn emit_for_shard(&mut self, shard: u16, reading: u8, value: u64) {
         self.cx.emit(Fact::Shard { component: self.id, shard, reading, value });
     }
 
+    #[doc(hidden)]
+    pub fn tell_of_shard(&mut self, shard: u16, reading: u8, value: u64) {
+        self.emit_for_shard(shard, reading, value)
+    }
+
     /// Reports a side effect of the current request to the effect listener, if there is one.
-    pub(super) fn did(&self, user: &AccessContext, deed: SideEffect) {
-        self.tell_effect(deed, user.task.word(), Some((user.request.number(), user.replica)));
+    pub(super) fn report_effect(&self, user: &AccessContext, effect: SideEffect) {
+        self.report_task_effect(effect, user.task.word(), Some((user.request.number(), user.replica)));
     }
 
     /// Reports a side effect of a task that may have ended already.
-    pub(super) fn tell_effect(&self, deed: SideEffect, task: u64, by: Option<(u64, ReplicaId)>) {
+    pub(super) fn report_task_effect(&self, effect: SideEffect, task: u64, by: Option<(u64, ReplicaId)>) {
         if let Some(effects) = self.effects {
             // A listener that has closed its channel needs no more effects.
-            let _ = effects.send(Effect { component: self.id, deed, task, by });
+            let _ = effects.send(Effect { component: self.id, deed: effect, task, by });
         }
     }
 
     /// Records `value` for a metric of a guest. `reading` is its index in
     /// [`Settings::readings_of_guests`](super::Settings::readings_of_guests).
-    pub(super) fn tell_of(&mut self, guest: &Guest, reading: u8, value: u64) {
+    pub(super) fn emit_for_guest(&mut self, guest: &Guest, reading: u8, value: u64) {
         self.cx.emit(Fact::Component { component: guest.id, reading: guest.readings + reading, value });
     }
 
     /// Notifies a guest of the number of models that time-share a replica's GPUs. 0 means that the guest was unloaded.
     pub(super) fn take_turns(&mut self, guest: &Guest, replica: ReplicaId, models: u32) {
-        self.agenda.push_back(Due::TakeTurns(guest.id, replica, models));
+        self.agenda.push_back(Due::ShareGpus(guest.id, replica, models));
     }
 
     /// Resumes a task for which [`ComponentModel::enter`] returned [`Admission::Wait`]. The task continues as `answer`
     /// specifies, after the current callback returns.
     pub fn resume(&mut self, task: TaskId, answer: Admission) {
-        self.requests.leave_door(task, answer);
+        self.requests.apply_admission(task, answer);
         self.agenda.push_back(Due::Resume(task, answer));
     }
 
@@ -126,7 +131,7 @@ impl<'q> Env<'_, 'q> {
             _ => host.map_or(self.place(user.replica), Host::place),
         };
         let call = self.requests.begin(self.cx, || CallRecord {
-            customer: user.customer,
+            client: user.client,
             key: user.key,
             request: user.request,
             ..CallRecord::new(origin, site, from, user.seed, self.now)
@@ -142,23 +147,24 @@ impl<'q> Env<'_, 'q> {
         &mut self,
         service: ServiceId,
         from: ReplicaId,
-        mut chance: RequestRng,
+        mut rng: RequestRng,
     ) -> Option<ReplicaId> {
         let Place { region, zone, .. } = self.servers[from].settings.place;
         // Without a leader, as with quorum replication, any replica takes writes.
-        let is_electing = self.servers[service].upstreams.iter().any(|one| one.pool.backends().awaits_election);
+        let is_electing =
+            self.servers[service].upstreams.iter().any(|upstream| upstream.pool.backends().awaits_election);
         let primary = self.primary(service);
         if primary.is_some() || (is_electing && self.servers[service].data.is_some()) {
             return primary;
         }
         let service = &mut self.servers[service];
-        let key = chance.number();
-        let upstream = service.versions.as_mut().map_or(0, |versions| versions.choose(key, chance, true));
+        let key = rng.number();
+        let upstream = service.versions.as_mut().map_or(0, |versions| versions.choose(key, rng, true));
         let placed = service.place(
             self.now,
             u16::from(upstream),
             None,
-            &mut Choice::new(key, region, &[], &mut chance).in_zone(zone),
+            &mut Choice::new(key, region, &[], &mut rng).in_zone(zone),
         );
         // Autoscalers use this count to scale a service up from zero.
         service.unserved += u64::from(placed.is_none());
@@ -209,20 +215,20 @@ impl<'q> Env<'_, 'q> {
     }
 
     /// Whether two replicas can exchange messages in both directions.
-    pub(super) fn are_in_touch(&self, one: Option<ReplicaId>, other: ReplicaId) -> bool {
+    pub(super) fn are_connected(&self, first: Option<ReplicaId>, other: ReplicaId) -> bool {
         let is_lost = self.servers[other].reachability == Reachability::Unreachable;
-        !is_lost && one.is_none_or(|one| !self.are_apart(Side::Replica(one), Side::Replica(other)))
+        !is_lost && first.is_none_or(|first| !self.are_partitioned(Side::Replica(first), Side::Replica(other)))
     }
 
     /// Whether `to` accepts new connections from `from`.
-    pub(super) fn lets_in(&self, from: ReplicaId, to: ReplicaId) -> bool {
+    pub(super) fn accepts_connections(&self, from: ReplicaId, to: ReplicaId) -> bool {
         let (from, to) = (Side::Replica(from), Side::Replica(to));
         !(self.links.are_disturbed() && self.links.are_refused(from, to, self.servers, self.cluster))
     }
 
-    fn are_apart(&self, one: Side, other: Side) -> bool {
+    fn are_partitioned(&self, first: Side, other: Side) -> bool {
         let is_cut = |from, to| self.links.are_cut(from, to, self.servers, self.cluster);
-        self.links.are_disturbed() && (is_cut(one, other) || is_cut(other, one))
+        self.links.are_disturbed() && (is_cut(first, other) || is_cut(other, first))
     }
 
     /// Starts a background task that runs the nested steps of `user`'s step on the same replica. No request waits for
@@ -236,7 +242,7 @@ impl<'q> Env<'_, 'q> {
         }
         replica.busy += 1;
         service.levels.busy.rise(self.now);
-        let task = self.requests.begin_errand(user, at.region, route, self.now);
+        let task = self.requests.begin_background(user, at.region, route, self.now);
         self.agenda.push_back(Due::Run(task));
         Some(task)
     }
@@ -244,7 +250,7 @@ impl<'q> Env<'_, 'q> {
     /// Downgrades the outcome of a task to [`Outcome::Degraded`] or [`Outcome::Wrong`], for example after a stale
     /// response.
     pub fn lower(&mut self, task: TaskId, to: Outcome) {
-        self.requests.lower(task, to);
+        self.requests.lower_quality(task, to);
     }
 
     /// Returns the task that is waiting for the response of `task`, if any.
@@ -287,8 +293,8 @@ impl<'q> Env<'_, 'q> {
     }
 
     /// Samples the network delay of one message between two places. Returns `None` if the message is lost.
-    pub(super) fn delay(&self, from: Place, to: Place, draws: &mut RequestRng) -> Option<SimDuration> {
-        self.network.delay(self.network.route(from, to), draws)
+    pub(super) fn delay(&self, from: Place, to: Place, rng: &mut RequestRng) -> Option<SimDuration> {
+        self.network.delay(self.network.route(from, to), rng)
     }
 
     /// Returns the current time on a replica's own clock.
@@ -300,8 +306,8 @@ impl<'q> Env<'_, 'q> {
     pub(super) fn slowness(&self, replica: ReplicaId) -> f64 {
         let replica = &self.servers[replica];
         let cores = self.servers[replica.service].shared_cores();
-        let crowd = cores.map_or(1.0, |cores| (f64::from(replica.busy + 1) / f64::from(cores)).max(1.0));
-        crowd / replica.settings.speed
+        let contention = cores.map_or(1.0, |cores| (f64::from(replica.busy + 1) / f64::from(cores)).max(1.0));
+        contention / replica.settings.speed
     }
 
     /// Returns the speeds of a replica's CPU and GPUs, as multiples of their normal speeds.
@@ -317,18 +323,18 @@ impl<'q> Env<'_, 'q> {
 
     /// Returns the numbers of prompt tokens and output tokens of a request.
     pub(super) fn tokens(&self, user: &AccessContext) -> (u32, u32) {
-        self.requests.tokens(user.customer, user.request)
+        self.requests.tokens(user.client, user.request)
     }
 
     /// Whether a replica and a member of this component's consensus group can reach each other.
     pub(super) fn reaches(&self, replica: ReplicaId, member: MemberId, place: Place) -> bool {
-        !self.are_apart(Side::Replica(replica), Side::Member(ConsensusGroupId::Component(self.id), member, place))
+        !self.are_partitioned(Side::Replica(replica), Side::Member(ConsensusGroupId::Component(self.id), member, place))
     }
 
     /// Schedules a wake-up with `number` for the next event in this component's consensus group. Returns true if a
     /// member was removed.
-    pub(super) fn schedule_next_step(&mut self, council: &mut ConsensusGroup, number: u64) -> bool {
-        council.schedule_next_step(self.cx, ConsensusGroupId::Component(self.id), Event::Component(self.id, number))
+    pub(super) fn schedule_next_step(&mut self, group: &mut ConsensusGroup, number: u64) -> bool {
+        group.schedule_next_step(self.cx, ConsensusGroupId::Component(self.id), Event::Component(self.id, number))
     }
 
     /// The service of a replica, and which of its shards it is in.
@@ -339,18 +345,18 @@ impl<'q> Env<'_, 'q> {
 
     /// Returns the first of the replicas that hold the same data as `replica`, or `replica` itself if its service holds
     /// no data.
-    pub(super) fn first_copy(&self, replica: ReplicaId) -> ReplicaId {
+    pub(super) fn first_data_replica(&self, replica: ReplicaId) -> ReplicaId {
         let service = &self.servers[self.servers[replica].service];
-        let copies = &service.upstreams[usize::from(self.servers[replica].upstream)].replicas;
-        if service.data.is_some() { copies[0] } else { replica }
+        let peers = &service.upstreams[usize::from(self.servers[replica].upstream)].replicas;
+        if service.data.is_some() { peers[0] } else { replica }
     }
 
     /// Whether another replica that holds the same data is listening.
-    pub(super) fn has_twin(&self, replica: ReplicaId) -> bool {
+    pub(super) fn has_live_peer(&self, replica: ReplicaId) -> bool {
         let service = &self.servers[self.servers[replica].service];
-        let copies = &service.upstreams[usize::from(self.servers[replica].upstream)].replicas;
+        let peers = &service.upstreams[usize::from(self.servers[replica].upstream)].replicas;
         let is_there = |other: &ReplicaId| self.servers[*other].reachability == Reachability::Listening;
-        service.data.is_some() && copies.iter().any(|other| *other != replica && is_there(other))
+        service.data.is_some() && peers.iter().any(|other| *other != replica && is_there(other))
     }
 
     /// The service of a replica, and which of its upstreams it is in.
@@ -363,7 +369,7 @@ impl<'q> Env<'_, 'q> {
     pub(super) fn elect(&mut self, replica: ReplicaId) {
         let backend = self.servers[replica].backend;
         self.servers.pool_of(replica).elect(Some(backend));
-        self.agenda.push_back(Due::Tell(replica, ProcessEvent::Leads));
+        self.agenda.push_back(Due::NotifyComponents(replica, ProcessEvent::Leads));
     }
 
     /// Routes all new connections for this replica's shard to this replica.
@@ -381,7 +387,7 @@ impl<'q> Env<'_, 'q> {
     }
 
     /// Records that a replica has become the leader.
-    pub(super) fn tell_elected(&mut self, replica: ReplicaId) {
+    pub(super) fn emit_elected(&mut self, replica: ReplicaId) {
         if let Some(leader) = self.affected(replica) {
             self.cx.emit(Fact::Elected { leader });
         }
@@ -394,7 +400,7 @@ impl<'q> Env<'_, 'q> {
         let has_led = pool.backends().elected() == Some(backend);
         if has_led {
             pool.elect(None);
-            self.agenda.push_back(Due::Tell(replica, ProcessEvent::Follows));
+            self.agenda.push_back(Due::NotifyComponents(replica, ProcessEvent::Follows));
         }
         has_led
     }
@@ -436,12 +442,12 @@ impl<'q> Env<'_, 'q> {
     }
 
     /// Records that this component's consensus group has violated a safety guarantee.
-    pub(super) fn tell_broken(&mut self, rule: Rule) {
+    pub(super) fn emit_violation(&mut self, rule: Rule) {
         self.cx.emit(Fact::Broken { of: ConsensusGroupId::Component(self.id), rule });
     }
 
     /// Records the current leader of this component's consensus group.
-    pub(super) fn tell_leader(&mut self, leader: Option<MemberId>) {
+    pub(super) fn emit_leader(&mut self, leader: Option<MemberId>) {
         self.cx.emit(Fact::Led { of: ConsensusGroupId::Component(self.id), leader });
     }
 
@@ -466,16 +472,16 @@ impl World {
     }
 
     /// Calls `action` with a component and its environment.
-    pub(crate) fn ask_component<R>(
+    pub(crate) fn with_component<R>(
         &mut self,
         cx: &mut Cx<'_, World>,
         id: ComponentId,
-        ask: impl FnOnce(&mut dyn ComponentModel, &mut Env<'_, '_>) -> R,
+        action: impl FnOnce(&mut dyn ComponentModel, &mut Env<'_, '_>) -> R,
     ) -> R {
         let World { components, agenda, requests, servers, cluster, chaos, network, effects, .. } = self;
         let (links, hosts, transits) = chaos.for_components();
         let now = cx.now;
-        ask(
+        action(
             &mut *components[id],
             &mut Env { now, id, cx, agenda, requests, servers, cluster, links, hosts, transits, network, effects },
         )
@@ -501,7 +507,7 @@ impl World {
         for replica in self.servers.replicas().ids() {
             let Replica { pod, reachability, .. } = &self.servers[replica];
             if pod.is_none() && *reachability == Reachability::Listening {
-                self.tell_components(cx, replica, ProcessEvent::Listens);
+                self.notify_components(cx, replica, ProcessEvent::Listens);
             }
         }
     }
@@ -510,14 +516,14 @@ impl World {
     pub(crate) fn is_called_by_component(&self, replica: ReplicaId) -> bool {
         let is_there = |call: &CallRecord| matches!(call.origin, Origin::Component { to, .. } if to == replica);
         !self.components.is_empty()
-            && (self.requests.connections.lead_to(replica)
+            && (self.requests.connections.has_pooled_to(replica)
                 || self.requests.calls().iter().any(|call| call.in_flight && is_there(call)))
     }
 
     /// Notifies all components that reachability may have changed.
     pub(crate) fn disturb_components(&mut self, cx: &mut Cx<'_, World>) {
         for id in self.components.ids() {
-            self.ask_component(cx, id, |component, env| {
+            self.with_component(cx, id, |component, env| {
                 component.disturbed(env);
                 env.reconnect(component);
             });
@@ -525,9 +531,9 @@ impl World {
     }
 
     /// Notifies all components of a lifecycle event of a replica's process.
-    pub(crate) fn tell_components(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, program: ProcessEvent) {
+    pub(crate) fn notify_components(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, event: ProcessEvent) {
         for id in self.components.ids() {
-            self.ask_component(cx, id, |component, env| component.changed(env, replica, program));
+            self.with_component(cx, id, |component, env| component.changed(env, replica, event));
         }
     }
 }

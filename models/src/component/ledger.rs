@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
 use sim_core::harm::Harm;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, forward_check, metric};
 use sim_core::{SimDuration, Time};
@@ -84,7 +84,7 @@ impl Settings for Ledger {
             settings: self.clone(),
             done: BTreeMap::new(),
             in_order: VecDeque::new(),
-            at_it: BTreeMap::new(),
+            in_progress: BTreeMap::new(),
         })
     }
 }
@@ -97,11 +97,11 @@ struct Entries {
     /// The completed operations, oldest first, for expiry.
     in_order: VecDeque<(Time, u64)>,
     /// The operations in progress, each with the duplicate requests that wait for it.
-    at_it: BTreeMap<u64, VecDeque<TaskId>>,
+    in_progress: BTreeMap<u64, VecDeque<TaskId>>,
 }
 
 impl Entries {
-    fn forget(&mut self, now: Time) {
+    fn expire(&mut self, now: Time) {
         while let Some(&(then, operation)) = self.in_order.front()
             && now.since(then) >= self.settings.keep
         {
@@ -114,7 +114,7 @@ impl Entries {
 }
 
 /// Gives a duplicate request the response of the original operation.
-fn answer_as_then(env: &mut Env<'_, '_>, task: TaskId, is_wrong: bool) -> Admission {
+fn replay_response(env: &mut Env<'_, '_>, task: TaskId, is_wrong: bool) -> Admission {
     env.emit(AVOIDED, 1);
     if is_wrong {
         env.lower(task, Outcome::Wrong);
@@ -124,19 +124,19 @@ fn answer_as_then(env: &mut Env<'_, '_>, task: TaskId, is_wrong: bool) -> Admiss
 
 impl ComponentModel for Entries {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
-        self.forget(env.now);
+        self.expire(env.now);
         let operation = user.request.number();
         if !self.settings.once {
             return Admission::GoIn;
         }
         if let Some(&(_, is_wrong)) = self.done.get(&operation) {
-            return answer_as_then(env, user.task, is_wrong);
+            return replay_response(env, user.task, is_wrong);
         }
-        if let Some(waiting) = self.at_it.get_mut(&operation) {
+        if let Some(waiting) = self.in_progress.get_mut(&operation) {
             waiting.push_back(user.task);
             return Admission::Wait;
         }
-        self.at_it.insert(operation, VecDeque::new());
+        self.in_progress.insert(operation, VecDeque::new());
         Admission::GoIn
     }
 
@@ -144,13 +144,13 @@ impl ComponentModel for Entries {
         let operation = user.request.number();
         env.emit(DONE, 1);
         let is_again = self.done.insert(operation, (env.now, user.is_wrong)).is_some();
-        env.did(user, if is_again { SideEffect::DoneAgain } else { SideEffect::Done });
+        env.report_effect(user, if is_again { SideEffect::DoneAgain } else { SideEffect::Done });
         if is_again {
             env.emit(DONE_AGAIN, 1);
         }
         self.in_order.push_back((env.now, operation));
-        for waiting in self.at_it.remove(&operation).into_iter().flatten() {
-            let answer = answer_as_then(env, waiting, user.is_wrong);
+        for waiting in self.in_progress.remove(&operation).into_iter().flatten() {
+            let answer = replay_response(env, waiting, user.is_wrong);
             env.resume(waiting, answer);
         }
     }
@@ -158,13 +158,13 @@ impl ComponentModel for Entries {
     /// If the running attempt is abandoned, the next waiting duplicate performs the operation.
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
         let operation = user.request.number();
-        let Some(waiting) = self.at_it.get_mut(&operation) else { return };
+        let Some(waiting) = self.in_progress.get_mut(&operation) else { return };
         if waited {
             waiting.retain(|task| *task != user.task);
         } else if let Some(next) = waiting.pop_front() {
             env.resume(next, Admission::GoIn);
         } else {
-            self.at_it.remove(&operation);
+            self.in_progress.remove(&operation);
         }
     }
 

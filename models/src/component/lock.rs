@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SettingsError, SimDuration, Time, forward_check};
 
@@ -65,9 +65,9 @@ impl Settings for Lock {
         refuse!(self.holders == 0, "holders", "must be at least 1");
         refuse!(self.session_timeout == Some(SimDuration::ZERO), "session_timeout", "must be greater than 0s");
         if !self.shared {
-            let wrong = "requires `shared: true`; otherwise the lock is in each replica's process";
-            refuse!(!self.location.is_default(), "location", "{wrong}");
-            refuse!(self.session_timeout.is_some(), "session_timeout", "{wrong}");
+            let message = "requires `shared: true`; otherwise the lock is in each replica's process";
+            refuse!(!self.location.is_default(), "location", "{message}");
+            refuse!(self.session_timeout.is_some(), "session_timeout", "{message}");
         }
         Ok(())
     }
@@ -163,7 +163,8 @@ impl Locks {
     fn grant(&mut self, env: &mut Env<'_, '_>, owner: Option<ReplicaId>) {
         while let Some(semaphore) = self.semaphores.get_mut(&owner)
             && semaphore.holders < self.settings.holders
-            && let Some((&number, &waiter)) = semaphore.waiting.iter().find(|(_, one)| env.is_reachable(one.replica))
+            && let Some((&number, &waiter)) =
+                semaphore.waiting.iter().find(|(_, waiter)| env.is_reachable(waiter.replica))
         {
             semaphore.waiting.remove(&number);
             semaphore.holders += 1;
@@ -220,7 +221,7 @@ impl ComponentModel for Locks {
         }
         let owner = self.owner(user);
         let waiting = &mut self.semaphores.entry(owner).or_default().waiting;
-        let found = waiting.iter().find(|(_, one)| one.task == user.task);
+        let found = waiting.iter().find(|(_, waiter)| waiter.task == user.task);
         let (&number, &Waiter { timeout, .. }) = found.expect("a waiting task is in the queue");
         if let Some(timer) = timeout {
             env.cancel(timer);
@@ -254,7 +255,7 @@ impl ComponentModel for Locks {
 
     fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
         let waiting = self.semaphores.values().flat_map(|semaphore| semaphore.waiting.values());
-        waiting.map(|one| (WAIT, now.since(one.since))).collect()
+        waiting.map(|waiter| (WAIT, now.since(waiter.since))).collect()
     }
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Draw, EventHandle, Rng, SettingsError, SimDuration, forward_check};
 
@@ -59,8 +59,8 @@ impl Settings for Mesh {
     }
 
     fn build(&self, BuildContext { users, seed, .. }: BuildContext) -> Box<dyn ComponentModel> {
-        let (users, (servers, well, failing)) = (users.into_iter().collect(), Default::default());
-        Box::new(Fleet { settings: self.clone(), users, servers, well, failing, rng: seed.stream("gossip") })
+        let (users, (servers, healthy, failing)) = (users.into_iter().collect(), Default::default());
+        Box::new(Fleet { settings: self.clone(), users, servers, healthy, failing, rng: seed.stream("gossip") })
     }
 }
 
@@ -70,14 +70,14 @@ struct Fleet {
     users: BTreeSet<ServiceId>,
     servers: BTreeMap<ReplicaId, Server>,
     /// The replicas that are `Healthy`. `failing` counts the replicas that are `OutOfThreads`.
-    well: BTreeSet<ReplicaId>,
+    healthy: BTreeSet<ReplicaId>,
     failing: u64,
     rng: Rng,
 }
 
 #[derive(Clone, Copy)]
 enum Server {
-    Well,
+    Healthy,
     /// The fleet is too large, but gossip has not reached this replica yet.
     Unaware(EventHandle),
     OutOfThreads,
@@ -96,26 +96,26 @@ impl Fleet {
     fn set(&mut self, replica: ReplicaId, state: Option<Server>) -> Option<Server> {
         let previous = self.servers.remove(&replica);
         self.servers.extend(state.map(|state| (replica, state)));
-        self.well.remove(&replica);
-        self.well.extend(matches!(state, Some(Server::Well)).then_some(replica));
+        self.healthy.remove(&replica);
+        self.healthy.extend(matches!(state, Some(Server::Healthy)).then_some(replica));
         let fails = |state| u64::from(matches!(state, Some(Server::OutOfThreads)));
         self.failing = self.failing + fails(state) - fails(previous);
         previous
     }
 
     fn join(&mut self, env: &mut Env<'_, '_>, new: ReplicaId) {
-        self.set(new, Some(Server::Well));
+        self.set(new, Some(Server::Healthy));
         if !self.is_too_large() {
             return;
         }
         self.set(new, Some(Server::OutOfThreads));
-        for replica in std::mem::take(&mut self.well) {
+        for replica in std::mem::take(&mut self.healthy) {
             let delay = self.settings.gossip.scale(self.rng.unit());
             self.set(replica, Some(Server::Unaware(env.after(delay, replica.number().into()))));
         }
     }
 
-    fn tell(&self, env: &mut Env<'_, '_>) {
+    fn emit_gauges(&self, env: &mut Env<'_, '_>) {
         env.emit(PEERS, self.peers());
         env.emit(OUT_OF_THREADS, self.failing);
     }
@@ -129,24 +129,24 @@ impl ComponentModel for Fleet {
         }
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
-        if !matches!(program, ProcessEvent::Listens | ProcessEvent::Ended)
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, event: ProcessEvent) {
+        if !matches!(event, ProcessEvent::Listens | ProcessEvent::Ended)
             || !self.users.contains(&env.upstream(replica).0)
         {
             return;
         }
-        if let Some(Server::Unaware(news)) = self.set(replica, None) {
-            env.cancel(news);
+        if let Some(Server::Unaware(timer)) = self.set(replica, None) {
+            env.cancel(timer);
         }
-        if program == ProcessEvent::Listens {
+        if event == ProcessEvent::Listens {
             self.join(env, replica);
         }
-        self.tell(env);
+        self.emit_gauges(env);
     }
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
-        let server = if self.is_too_large() { Server::OutOfThreads } else { Server::Well };
+        let server = if self.is_too_large() { Server::OutOfThreads } else { Server::Healthy };
         self.set(ReplicaId(number as u32), Some(server));
-        self.tell(env);
+        self.emit_gauges(env);
     }
 }

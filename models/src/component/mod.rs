@@ -55,14 +55,14 @@ pub use queue::Queue;
 pub use store::{AtFollower, Store};
 pub use stream::Stream;
 
-use crate::council::{ConsensusGroup, CouncilSettings, RaftGroup};
+use crate::consensus::{ConsensusGroup, ConsensusGroupSettings, RaftGroup};
 pub use crate::ids::ComponentId;
 use crate::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
+pub use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
 use crate::place::RegionId;
-pub use crate::reading::{Kind, Reading};
 use crate::requests::plan::Position;
-use crate::requests::workload::Customer;
+use crate::requests::workload::RequestClient;
 
 strategies! {
     /// A stateful component that requests use, such as a cache, queue, connection pool or database.
@@ -215,7 +215,7 @@ pub trait Settings {
     }
 
     /// Builds the running component from validated settings.
-    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel>;
+    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel>;
 }
 
 /// The parts of the scenario that a component needs in [`Settings::build`].
@@ -232,7 +232,7 @@ pub struct BuildContext {
     /// The services that use the component for leader election.
     pub electorates: Vec<ServiceId>,
     /// The members of [`Settings::group`] and their locations.
-    pub council: Option<CouncilSettings>,
+    pub council: Option<ConsensusGroupSettings>,
     /// The components hosted [on](Settings::on) this one, sorted by name.
     pub guests: Vec<Guest>,
     /// The seed from which the component must derive all its random streams.
@@ -357,7 +357,7 @@ pub trait ComponentModel: DynClone {
     fn answered(&mut self, _env: &mut Env<'_, '_>, _number: u32, _outcome: Outcome) {}
 
     /// Called on each lifecycle event of a replica's process, for the replicas of all services.
-    fn changed(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId, _program: ProcessEvent) {}
+    fn changed(&mut self, _env: &mut Env<'_, '_>, _replica: ReplicaId, _event: ProcessEvent) {}
 
     /// Called on a guest when the number of models that time-share a replica's GPUs changes. `models` includes this
     /// one; 0 means that this model was unloaded.
@@ -370,7 +370,7 @@ pub trait ComponentModel: DynClone {
     fn restore(&mut self, _env: &mut Env<'_, '_>) {}
 
     /// Starts the schema migration that a version of a service needs. Returns the time until it completes.
-    fn migrate(&mut self, _env: &mut Env<'_, '_>, _version: ReplicaSetId, _how: &Migration) -> SimDuration {
+    fn migrate(&mut self, _env: &mut Env<'_, '_>, _version: ReplicaSetId, _migration: &Migration) -> SimDuration {
         SimDuration::ZERO
     }
 
@@ -379,7 +379,7 @@ pub trait ComponentModel: DynClone {
     fn disturbed(&mut self, _env: &mut Env<'_, '_>) {}
 
     /// Routes a call to the service that hosts the data: returns the shard's index and the replicas that may serve it.
-    fn answers(&mut self, _env: &mut Env<'_, '_>, _ask: &RoutingQuery) -> (u16, EligibleReplicas) {
+    fn answers(&mut self, _env: &mut Env<'_, '_>, _query: &RoutingQuery) -> (u16, EligibleReplicas) {
         (0, EligibleReplicas::Any)
     }
 
@@ -450,7 +450,7 @@ pub struct AccessContext {
     /// The identity of the original client request. It is the same for all attempts, whichever layer retries.
     pub(crate) request: RequestRng,
     /// The client that sent the original request.
-    pub(crate) customer: Customer,
+    pub(crate) client: RequestClient,
     /// The position of the step that uses the component.
     pub(crate) enter: Position,
 }

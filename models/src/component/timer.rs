@@ -20,13 +20,13 @@ impl Timer {
 
     /// Cancels the pending wake-up.
     pub(super) fn stop(&mut self, env: &mut Env<'_, '_>) {
-        if let Some((_, ticket)) = self.0.take() {
-            env.cancel(ticket);
+        if let Some((_, handle)) = self.0.take() {
+            env.cancel(handle);
         }
     }
 
     /// Records that the timer has fired.
-    pub(super) fn has_rung(&mut self) {
+    pub(super) fn mark_fired(&mut self) {
         self.0 = None;
     }
 }

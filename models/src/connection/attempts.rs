@@ -1,7 +1,7 @@
 //! What a channel remembers about the earlier attempts of a call.
 
 use super::Address;
-use super::table::grown;
+use super::table::get_or_grow;
 use crate::ids::CallId;
 
 #[derive(Clone, Debug, Default)]
@@ -19,8 +19,8 @@ struct History {
 pub(crate) struct Attempts(Vec<History>);
 
 impl Attempts {
-    fn of(&mut self, call: CallId) -> &mut History {
-        let history = grown(&mut self.0, call.index());
+    fn history(&mut self, call: CallId) -> &mut History {
+        let history = get_or_grow(&mut self.0, call.index());
         if history.call.replace(call) != Some(call) {
             (history.latest, history.resent) = (None, None);
             history.avoided.clear();
@@ -29,20 +29,20 @@ impl Attempts {
     }
 
     pub(crate) fn record(&mut self, call: CallId, to: Address) {
-        self.of(call).latest = Some(to);
+        self.history(call).latest = Some(to);
     }
 
     /// Makes later attempts of a call avoid the address of its latest one.
     pub(crate) fn avoid_latest(&mut self, call: CallId) {
-        let history = self.of(call);
+        let history = self.history(call);
         history.avoided.extend(history.latest.take());
     }
 
     /// Makes a hedge avoid what its call avoids, and with `elsewhere` also the address that its call uses.
     pub(crate) fn fork(&mut self, call: CallId, fork: CallId, elsewhere: bool) {
-        let History { latest, mut avoided, .. } = self.of(call).clone();
+        let History { latest, mut avoided, .. } = self.history(call).clone();
         avoided.extend(latest.filter(|_| elsewhere));
-        self.of(fork).avoided = avoided;
+        self.history(fork).avoided = avoided;
     }
 
     pub(crate) fn avoided(&self, call: CallId) -> &[Address] {
@@ -54,7 +54,7 @@ impl Attempts {
 
     /// Returns whether gRPC resends an attempt that the server has refused. It does so only once (gRFC A6).
     pub(crate) fn resend(&mut self, call: CallId, attempt: u32) -> bool {
-        let history = self.of(call);
+        let history = self.history(call);
         let is_first = history.resent != Some(attempt);
         history.resent = is_first.then_some(attempt + 1);
         is_first

@@ -1,7 +1,7 @@
 //! Which task has borrowed which connection of a pool. A task can hold several, from nested uses.
 
 use super::ConnectionId;
-use super::table::grown;
+use super::table::get_or_grow;
 use crate::ids::TaskId;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,14 +30,14 @@ impl Leases {
     }
 
     pub(crate) fn lend(&mut self, id: ConnectionId, task: TaskId) {
-        let before = self.of(task).next();
-        let lease = grown(&mut self.leases, id.index());
+        let before = self.held_by(task).next();
+        let lease = get_or_grow(&mut self.leases, id.index());
         (lease.holder, lease.before) = (Some(task), before);
-        *grown(&mut self.latest, task.index()) = Some(id);
+        *get_or_grow(&mut self.latest, task.index()) = Some(id);
     }
 
     /// The connections that a task holds, the latest first.
-    pub(crate) fn of(&self, task: TaskId) -> impl Iterator<Item = ConnectionId> {
+    pub(crate) fn held_by(&self, task: TaskId) -> impl Iterator<Item = ConnectionId> {
         let latest = self.latest.get(task.index()).copied().flatten();
         let latest = latest.filter(|id| self.leases[id.index()].holder == Some(task));
         std::iter::successors(latest, |id| self.leases[id.index()].before)
@@ -57,7 +57,7 @@ impl Leases {
     pub(crate) fn take_back(&mut self, id: ConnectionId) -> bool {
         let Some(&Lease { holder, before, is_tainted }) = self.leases.get(id.index()) else { return true };
         if let Some(task) = holder {
-            let next = self.of(task).find(|next| self.leases[next.index()].before == Some(id));
+            let next = self.held_by(task).find(|next| self.leases[next.index()].before == Some(id));
             match next {
                 Some(next) => self.leases[next.index()].before = before,
                 None => self.latest[task.index()] = before,

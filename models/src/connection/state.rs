@@ -23,7 +23,7 @@ pub(crate) struct Address {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Client {
     Replica(ReplicaId),
-    Customer(WorkloadId, RegionId, u32),
+    Workload(WorkloadId, RegionId, u32),
 }
 
 /// Identifies a channel: the connections from one client to one service.

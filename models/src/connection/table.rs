@@ -62,7 +62,7 @@ impl IndexMut<ConnectionId> for ConnectionTable {
 }
 
 /// The element at `index`, which is added if necessary.
-pub(super) fn grown<T: Default>(list: &mut Vec<T>, index: usize) -> &mut T {
+pub(super) fn get_or_grow<T: Default>(list: &mut Vec<T>, index: usize) -> &mut T {
     if list.len() <= index {
         list.resize_with(index + 1, T::default);
     }
@@ -118,15 +118,15 @@ impl ConnectionTable {
 
     /// Whether a replica has held a connection since the previous call.
     pub(crate) fn take_was_connected(&mut self, replica: ReplicaId) -> bool {
-        let ends = grown(&mut self.ends, replica.index());
+        let ends = get_or_grow(&mut self.ends, replica.index());
         std::mem::take(&mut ends.has_released) || ends.accepted > 0
     }
 
     pub(crate) fn insert(&mut self, connection: Connection) -> ConnectionId {
         if let Some(caller) = caller(&connection) {
-            grown(&mut self.ends, caller.index()).outbound += 1;
+            get_or_grow(&mut self.ends, caller.index()).outbound += 1;
         }
-        let ends = grown(&mut self.ends, connection.to.replica.index());
+        let ends = get_or_grow(&mut self.ends, connection.to.replica.index());
         let id = self.connections.insert_with(|| connection);
         self.connections[id].previous = ends.last;
         match ends.last.replace(id) {
@@ -192,14 +192,14 @@ impl ConnectionTable {
     pub(crate) fn add_stream(&mut self, call: CallId, stream: Stream) {
         let mut position = 0;
         if let Stream::On { connection: id, .. } = stream {
-            let calls = grown(&mut self.calls, id.index());
+            let calls = get_or_grow(&mut self.calls, id.index());
             position = calls.len();
             calls.push(call);
             let connection = &mut self.connections[id];
             connection.streams += 1;
             connection.requests = connection.requests.saturating_add(1);
         }
-        let previous = grown(&mut self.streams, call.index()).replace((call, stream, position));
+        let previous = get_or_grow(&mut self.streams, call.index()).replace((call, stream, position));
         assert!(previous.is_none(), "a stream outlived its attempt");
     }
 

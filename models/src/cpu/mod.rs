@@ -336,7 +336,7 @@ impl Cpus {
             }
             for &(service, usage, _) in pods.iter().filter(|(.., is_sidecar)| !is_sidecar) {
                 let others = pods.iter().filter(|(other, of_other, _)| *other != service && of_other.used > 0.0);
-                let busiest = || others.max_by(|(_, one, _), (_, other, _)| one.used.total_cmp(&other.used));
+                let busiest = || others.max_by(|(_, first, _), (_, other, _)| first.used.total_cmp(&other.used));
                 let neighbour = (usage.starved > 0.0).then(busiest).flatten().map(|(other, ..)| *other);
                 self.history.add(service, CpuUsage { neighbour, ..usage });
             }

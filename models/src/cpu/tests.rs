@@ -95,7 +95,7 @@ fn simulate_naively(cores: u64, groups: &[Group], jobs: &[Job]) -> Vec<f64> {
 }
 
 #[test]
-fn quotas_give_the_cpu_of_the_kernel_documentation_examples() {
+fn quotas_match_the_kernel_documentation_examples() {
     for (quota, period, cores) in [(250, 250, 1.0), (1_000, 500, 2.0), (10, 50, 0.2)] {
         let (ends, scheduler) = simulate(8, &[(1, 8, Some((quota, period)))], &[(0, 0, 20_000.0); 8]);
         let used = 8.0 * 20_000.0 / ends[7];
@@ -126,7 +126,7 @@ fn a_group_that_needs_less_than_its_share_leaves_the_rest_to_the_others() {
 }
 
 #[test]
-fn work_that_outlasts_all_time_never_ends() {
+fn completion_time_saturates_instead_of_overflowing() {
     let mut scheduler = Scheduler::new(CORE);
     let slot = scheduler.add(Cgroup::new(1, u64::MAX, None));
     (0..2).for_each(|job| scheduler.change(Time::ZERO, slot).push(job, SimDuration::from_nanos(u64::MAX - 1)));
@@ -135,7 +135,7 @@ fn work_that_outlasts_all_time_never_ends() {
 }
 
 #[test]
-fn random_workloads_end_as_under_a_naive_scheduler() {
+fn random_workloads_match_a_naive_scheduler() {
     let (mut compared, mut different) = (0, Vec::new());
     for seed in 0..60 {
         let mut rng = RequestRng::new(seed);

@@ -90,12 +90,12 @@ impl<'de> Deserialize<'de> for Amount {
                 f.write_str(EXPECTED)
             }
             fn visit_u64<E: Error>(self, count: u64) -> Result<Amount, E> {
-                let wrong = |_| E::invalid_value(Unexpected::Unsigned(count), &self);
-                u32::try_from(count).map(Amount::Count).map_err(wrong)
+                let out_of_range = |_| E::invalid_value(Unexpected::Unsigned(count), &self);
+                u32::try_from(count).map(Amount::Count).map_err(out_of_range)
             }
             fn visit_i64<E: Error>(self, count: i64) -> Result<Amount, E> {
-                let wrong = |_| E::invalid_value(Unexpected::Signed(count), &self);
-                u32::try_from(count).map(Amount::Count).map_err(wrong)
+                let out_of_range = |_| E::invalid_value(Unexpected::Signed(count), &self);
+                u32::try_from(count).map(Amount::Count).map_err(out_of_range)
             }
             fn visit_str<E: Error>(self, text: &str) -> Result<Amount, E> {
                 text.parse().map_err(E::custom)
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn percentages_round_either_way() {
+    fn percentages_round_up_or_down_as_requested() {
         assert_eq!([1, 10, 101].map(|total| Amount::Percent(28).of_rounded_up(total)), [1, 3, 29]);
         assert_eq!([1, 10, 101].map(|total| Amount::Percent(28).of_rounded_down(total)), [0, 2, 28]);
         assert_eq!(Amount::Percent(100).of_rounded_up(u32::MAX), u32::MAX);

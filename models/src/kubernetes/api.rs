@@ -78,8 +78,13 @@ impl Default for DnsCache {
 
 impl DnsCache {
     /// Returns candidate changes to these settings.
-    pub fn levers(&self) -> Vec<CandidateChange> {
+    pub fn candidate_changes(&self) -> Vec<CandidateChange> {
         vec![CandidateChange::new("", "None", "keep all records in memory")]
+    }
+
+    #[doc(hidden)]
+    pub fn levers(&self) -> Vec<CandidateChange> {
+        self.candidate_changes()
     }
 
     /// Returns how long all names still resolve after the API stops responding.
@@ -123,13 +128,18 @@ impl ApiSettings {
     forward_check!(pub fn check(&self));
 
     /// Returns candidate changes to these settings.
-    pub fn levers(&self) -> Vec<CandidateChange> {
+    pub fn candidate_changes(&self) -> Vec<CandidateChange> {
         let more = self.servers.saturating_mul(3);
-        let mut levers = vec![CandidateChange::new("servers", more, format!("run {more} API servers"))];
+        let mut changes = vec![CandidateChange::new("servers", more, format!("run {more} API servers"))];
         if !self.priorities {
-            levers.push(CandidateChange::new("priorities", true, "enable API Priority and Fairness"));
+            changes.push(CandidateChange::new("priorities", true, "enable API Priority and Fairness"));
         }
-        levers
+        changes
+    }
+
+    #[doc(hidden)]
+    pub fn levers(&self) -> Vec<CandidateChange> {
+        self.candidate_changes()
     }
 
     /// The seats of all servers.
@@ -139,12 +149,17 @@ impl ApiSettings {
 
     /// Returns the cost of a request that lists `objects` objects, in seat-seconds.
     pub fn list(&self, objects: f64) -> f64 {
-        self.tell(objects) * (objects / OBJECTS_PER_SEAT).clamp(1.0, SEATS_MAX)
+        self.write_cost(objects) * (objects / OBJECTS_PER_SEAT).clamp(1.0, SEATS_MAX)
     }
 
     /// Returns the cost of a write of which `nodes` nodes are notified, in seat-seconds.
-    pub fn tell(&self, nodes: f64) -> f64 {
+    pub fn write_cost(&self, nodes: f64) -> f64 {
         self.request.as_secs_f64() + self.object.as_secs_f64() * nodes
+    }
+
+    #[doc(hidden)]
+    pub fn tell(&self, nodes: f64) -> f64 {
+        self.write_cost(nodes)
     }
 }
 
@@ -180,12 +195,12 @@ pub struct Load {
 
 /// The queue of one priority level.
 #[derive(Clone, Copy, Debug, Default)]
-struct Line {
+struct LevelQueue {
     load: Load,
     /// The work of the queued requests, in seat-seconds.
     backlog: f64,
     /// The fraction of new requests that get a seat before they time out, or `None` if all do.
-    heard: Option<f64>,
+    admitted: Option<f64>,
 }
 
 /// The result of a request, with the time until the client receives it.
@@ -212,7 +227,7 @@ pub struct Reading {
 #[derive(Clone, Debug)]
 pub struct ApiServers {
     settings: ApiSettings,
-    lines: [Line; LEVELS],
+    queues: [LevelQueue; LEVELS],
     /// The time up to which the servers have been simulated.
     now: Time,
     read: Time,
@@ -224,8 +239,8 @@ pub struct ApiServers {
 impl ApiServers {
     /// Creates idle API servers.
     pub fn new(settings: ApiSettings) -> ApiServers {
-        let (lines, reading) = Default::default();
-        ApiServers { settings, lines, now: Time::ZERO, read: Time::ZERO, taken: 0.0, reading }
+        let (queues, reading) = Default::default();
+        ApiServers { settings, queues, now: Time::ZERO, read: Time::ZERO, taken: 0.0, reading }
     }
 
     /// Returns the servers' settings.
@@ -234,39 +249,39 @@ impl ApiServers {
     }
 
     /// Returns the index of a level's queue. Without priorities, all levels share one queue.
-    fn line(&self, level: Level) -> usize {
+    fn queue(&self, level: Level) -> usize {
         if self.settings.priorities { level as usize } else { 0 }
     }
 
     /// Removes all steady load from `now` on. Use [`ApiServers::add`] to set the new load.
     pub fn clear(&mut self, now: Time) {
         self.work_until(now);
-        self.lines.iter_mut().for_each(|line| line.load = Load::default());
+        self.queues.iter_mut().for_each(|queue| queue.load = Load::default());
     }
 
     /// Adds steady load to a level.
     pub fn add(&mut self, level: Level, load: Load) {
-        let line = self.line(level);
-        let sum = &mut self.lines[line].load;
+        let queue = self.queue(level);
+        let sum = &mut self.queues[queue].load;
         (sum.requests, sum.seats) = (sum.requests + load.requests, sum.seats + load.seats);
     }
 
     /// The seats that a level has, or could have if it needed them.
-    fn pace(&self, line: usize) -> f64 {
+    fn capacity(&self, queue: usize) -> f64 {
         if !self.settings.priorities {
             return self.settings.seats();
         }
-        let mut wants = self.lines.map(|line| if line.backlog > 0.0 { f64::INFINITY } else { line.load.seats });
-        wants[line] = f64::INFINITY;
-        divide(self.settings.seats(), wants)[line]
+        let mut demands = self.queues.map(|queue| if queue.backlog > 0.0 { f64::INFINITY } else { queue.load.seats });
+        demands[queue] = f64::INFINITY;
+        divide(self.settings.seats(), demands)[queue]
     }
 
     /// Returns the queueing delay of a new request.
     pub fn wait(&self, level: Level) -> SimDuration {
-        let line = self.line(level);
-        match self.lines[line].heard {
+        let queue = self.queue(level);
+        match self.queues[queue].admitted {
             Some(_) => self.settings.patience,
-            None => SimDuration::from_secs_f64(self.lines[line].backlog / self.pace(line)),
+            None => SimDuration::from_secs_f64(self.queues[queue].backlog / self.capacity(queue)),
         }
     }
 
@@ -277,37 +292,38 @@ impl ApiServers {
             return;
         }
         self.now = now;
-        let paces: [f64; LEVELS] = std::array::from_fn(|line| self.pace(line));
-        for (line, pace) in self.lines.iter_mut().zip(paces) {
-            let (new, before) = (line.load.seats * seconds, line.backlog);
-            let most = pace * self.settings.patience.as_secs_f64();
-            let left = (before + new - pace * seconds).max(0.0);
-            let in_vain = (left - most).max(0.0);
-            line.backlog = left.min(most);
-            line.heard = (in_vain > 0.0).then(|| (1.0 - in_vain / new).max(0.0));
+        let capacities: [f64; LEVELS] = std::array::from_fn(|queue| self.capacity(queue));
+        for (queue, capacity) in self.queues.iter_mut().zip(capacities) {
+            let (new, before) = (queue.load.seats * seconds, queue.backlog);
+            let most = capacity * self.settings.patience.as_secs_f64();
+            let left = (before + new - capacity * seconds).max(0.0);
+            let rejected_work = (left - most).max(0.0);
+            queue.backlog = left.min(most);
+            queue.admitted = (rejected_work > 0.0).then(|| (1.0 - rejected_work / new).max(0.0));
             self.taken += before + new - left;
-            self.reading.refused += line.heard.map_or(0.0, |heard| (1.0 - heard) * line.load.requests * seconds);
+            self.reading.refused +=
+                queue.admitted.map_or(0.0, |admitted| (1.0 - admitted) * queue.load.requests * seconds);
         }
         let wait = [Level::Nodes, Level::System, Level::Workloads].map(|level| self.wait(level)).into_iter().max();
         self.reading.wait = self.reading.wait.max(wait.unwrap_or_default());
     }
 
     /// Submits an individual request that costs `cost` seat-seconds.
-    pub fn ask(&mut self, now: Time, level: Level, cost: f64, chance: &mut impl Draw) -> Answer {
+    pub fn ask(&mut self, now: Time, level: Level, cost: f64, rng: &mut impl Draw) -> Answer {
         self.work_until(now);
-        let (wait, line) = (self.wait(level), self.line(level));
-        let patience = self.settings.patience;
-        self.reading.wait = self.reading.wait.max(wait.min(patience));
-        let is_heard = match self.lines[line].heard {
-            Some(share) => chance.chance(share),
-            None => wait <= patience,
+        let (wait, queue) = (self.wait(level), self.queue(level));
+        let timeout = self.settings.patience;
+        self.reading.wait = self.reading.wait.max(wait.min(timeout));
+        let is_admitted = match self.queues[queue].admitted {
+            Some(share) => rng.chance(share),
+            None => wait <= timeout,
         };
-        if !is_heard {
+        if !is_admitted {
             self.reading.refused += 1.0;
-            return Answer::Refused(patience);
+            return Answer::Refused(timeout);
         }
-        if self.lines[line].heard.is_none() {
-            self.lines[line].backlog += cost;
+        if self.queues[queue].admitted.is_none() {
+            self.queues[queue].backlog += cost;
         }
         Answer::Done(wait + self.settings.request)
     }
@@ -325,7 +341,7 @@ impl ApiServers {
 
 /// Divides the seats among the levels. Each gets its demand up to its share, and unused lendable seats go to the levels
 /// that need more.
-fn divide(seats: f64, wants: [f64; LEVELS]) -> [f64; LEVELS] {
+fn divide(seats: f64, demands: [f64; LEVELS]) -> [f64; LEVELS] {
     let all: f64 = SHARES.iter().sum();
     let kept = |level: usize| seats * SHARES[level] / all * (1.0 - LENDABLE[level]);
     let (mut given, mut left) = ([0.0; LEVELS], seats);
@@ -333,12 +349,12 @@ fn divide(seats: f64, wants: [f64; LEVELS]) -> [f64; LEVELS] {
     loop {
         let shares: f64 = (0..LEVELS).filter(|&level| open[level]).map(|level| SHARES[level]).sum();
         let part = |level: usize| left * SHARES[level] / shares;
-        let Some(content) = (0..LEVELS).find(|&level| open[level] && wants[level] <= part(level)) else {
+        let Some(satisfied) = (0..LEVELS).find(|&level| open[level] && demands[level] <= part(level)) else {
             (0..LEVELS).filter(|&level| open[level]).for_each(|level| given[level] = part(level));
             return given;
         };
-        (given[content], open[content]) = (wants[content], false);
-        left -= wants[content].max(kept(content));
+        (given[satisfied], open[satisfied]) = (demands[satisfied], false);
+        left -= demands[satisfied].max(kept(satisfied));
     }
 }
 
@@ -361,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_needs_is_lent_and_what_is_needed_is_not() {
+    fn only_idle_seats_are_lent_to_other_levels() {
         let endless = f64::INFINITY;
         assert_eq!(divide(245.0, [60.0, 40.0, endless]), [60.0, 40.0, 145.0]);
         assert_eq!(divide(245.0, [endless; 3]), [70.0, 50.0, 125.0]);
@@ -371,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flooded_level_waits_to_the_limit_and_leaves_the_others_alone() {
+    fn overloaded_priority_level_does_not_delay_other_levels() {
         let mut servers = servers(true);
         flood(&mut servers, Level::Nodes, 70.0);
         flood(&mut servers, Level::System, 50.0);
@@ -388,13 +404,13 @@ mod tests {
     }
 
     #[test]
-    fn without_priorities_all_wait_and_are_heard_by_chance() {
+    fn without_priorities_overload_rejects_requests_of_every_level() {
         let mut servers = servers(false);
         flood(&mut servers, Level::Workloads, 490.0);
         (1..=40).for_each(|second| servers.work_until(Time::ZERO + SECOND * second));
-        let mut chance = RequestRng::new(1);
+        let mut rng = RequestRng::new(1);
         let at = Time::ZERO + SECOND * 40;
-        let answers: Vec<Answer> = (0..1_000).map(|_| servers.ask(at, Level::System, 0.1, &mut chance)).collect();
+        let answers: Vec<Answer> = (0..1_000).map(|_| servers.ask(at, Level::System, 0.1, &mut rng)).collect();
         let done = answers.iter().filter(|answer| matches!(answer, Answer::Done(_))).count();
         assert!((450..550).contains(&done), "{done} of 1,000 are heard");
         assert!(answers.contains(&Answer::Refused(SECOND * 15)));
@@ -405,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crowd_at_one_instant_waits_for_each_other() {
+    fn simultaneous_requests_queue_behind_each_other() {
         let mut servers = servers(false);
         let mut ask = || servers.ask(Time::ZERO, Level::System, 24.5, &mut RequestRng::new(1));
         let waits: Vec<Answer> = (0..3).map(|_| ask()).collect();

@@ -111,7 +111,7 @@ const CITIES: [(&str, f64, f64, &str); 82] = [
 ];
 
 /// Cities with the latencies of a measured neighbour.
-const BESIDE: [(&str, &str); 2] = [("new-york", "ashburn"), ("toronto", "montreal")];
+const MEASURED_NEIGHBORS: [(&str, &str); 2] = [("new-york", "ashburn"), ("toronto", "montreal")];
 
 /// The one-way latency from each measured city to those listed before it, in microseconds.
 #[rustfmt::skip]
@@ -145,7 +145,7 @@ impl City {
 
     /// Finds a city by its name or by a cloud region name. Names are normalised, so "São Paulo" matches "sao-paulo".
     pub fn named(name: &str) -> Option<City> {
-        let wanted: String = name.trim().to_lowercase().chars().map(plain).collect();
+        let wanted: String = name.trim().to_lowercase().chars().map(normalize_char).collect();
         City::all().find(|city| {
             let (name, .., others) = CITIES[usize::from(city.0)];
             name == wanted || others.split(' ').any(|other| !other.is_empty() && other == wanted)
@@ -164,14 +164,14 @@ impl City {
 
     /// The city's row in the latency table, if it has one.
     fn row(self) -> Option<usize> {
-        let beside = BESIDE.iter().find(|(name, _)| *name == self.name()).map(|(_, measured)| *measured);
+        let beside = MEASURED_NEIGHBORS.iter().find(|(name, _)| *name == self.name()).map(|(_, measured)| *measured);
         (0..MEASURED).find(|&row| CITIES[row].0 == beside.unwrap_or(self.name()))
     }
 
     /// The measured city nearest to it.
     fn nearest(self) -> usize {
-        let by_distance = |one: &usize, other: &usize| {
-            kilometres(self, City(*one as u8)).total_cmp(&kilometres(self, City(*other as u8)))
+        let by_distance = |first: &usize, second: &usize| {
+            kilometres(self, City(*first as u8)).total_cmp(&kilometres(self, City(*second as u8)))
         };
         self.row().or_else(|| (0..MEASURED).min_by(by_distance)).expect("some are measured")
     }
@@ -181,9 +181,9 @@ impl City {
 const MICROS_PER_KM: f64 = 10.0;
 
 /// The latency between two rows of the table in microseconds. `None` if either is missing or they are the same.
-fn measured(one: Option<usize>, other: Option<usize>) -> Option<u64> {
-    let (one, other) = (one?, other?);
-    ONE_WAY_MICROS[one.max(other)].get(one.min(other)).copied()
+fn measured(first: Option<usize>, second: Option<usize>) -> Option<u64> {
+    let (first, second) = (first?, second?);
+    ONE_WAY_MICROS[first.max(second)].get(first.min(second)).copied()
 }
 
 /// Estimates the latency between two cities in microseconds, from the speed between two nearby measured cities.
@@ -205,7 +205,7 @@ fn kilometres(from: City, to: City) -> f64 {
 }
 
 /// Removes a letter's accent, and turns spaces and underscores into hyphens.
-fn plain(letter: char) -> char {
+fn normalize_char(letter: char) -> char {
     match letter {
         ' ' | '_' => '-',
         'á' | 'ã' | 'â' | 'ä' => 'a',
@@ -232,17 +232,17 @@ mod tests {
     }
 
     /// The matrix of one-way latencies between all cities, in milliseconds.
-    fn ways() -> Vec<Vec<f64>> {
-        let way = |from: City, to: City| from.one_way(to).map_or(0.0, SimDuration::as_millis_f64);
-        City::all().map(|from| City::all().map(|to| way(from, to)).collect()).collect()
+    fn latencies() -> Vec<Vec<f64>> {
+        let latency = |from: City, to: City| from.one_way(to).map_or(0.0, SimDuration::as_millis_f64);
+        City::all().map(|from| City::all().map(|to| latency(from, to)).collect()).collect()
     }
 
     #[test]
-    fn nothing_is_faster_than_light_in_glass_nor_absurdly_slow() {
-        let ways = ways();
+    fn latencies_are_symmetric_and_physically_plausible() {
+        let latencies = latencies();
         for (from, to) in City::all().flat_map(|from| City::all().map(move |to| (from, to))) {
-            let millis = ways[usize::from(from.0)][usize::from(to.0)];
-            assert_eq!(millis, ways[usize::from(to.0)][usize::from(from.0)], "{from} to {to}");
+            let millis = latencies[usize::from(from.0)][usize::from(to.0)];
+            assert_eq!(millis, latencies[usize::from(to.0)][usize::from(from.0)], "{from} to {to}");
             let at_light_speed = kilometres(from, to) / 200.0;
             assert!(from == to || millis > at_light_speed, "{from} to {to}: {millis} ms");
             assert!(millis <= 6.0 * at_light_speed, "{from} to {to}: {millis} ms");
@@ -251,29 +251,29 @@ mod tests {
 
     #[test]
     fn a_detour_over_a_third_city_never_saves_half() {
-        let ways = ways();
+        let latencies = latencies();
         for (from, via) in City::all().flat_map(|from| City::all().map(move |via| (from, via))) {
             for to in City::all() {
                 let [from_index, via_index, to_index] = [from, via, to].map(|city| usize::from(city.0));
-                let (direct, there) = (ways[from_index][to_index], ways[from_index][via_index]);
-                let onward = ways[via_index][to_index];
+                let (direct, there) = (latencies[from_index][to_index], latencies[from_index][via_index]);
+                let onward = latencies[via_index][to_index];
                 assert!(there + onward >= direct * 0.5, "{from} to {to} over {via}: {there} + {onward}, not {direct}");
             }
         }
     }
 
     #[test]
-    fn estimates_come_near_what_is_measured() {
+    fn estimated_latencies_are_close_to_measured_ones() {
         // Leave-one-out check: estimate each of the thirteen measured cities from its nearest neighbour.
         let mut ratios = Vec::new();
         for from in 0..MEASURED - 1 {
             let others = (0..MEASURED - 1).filter(|&other| other != from);
-            let way = |other: &usize| measured(Some(from), Some(*other)).expect("both are measured") as f64;
+            let latency = |other: &usize| measured(Some(from), Some(*other)).expect("both are measured") as f64;
             let distance = |other: &usize| kilometres(City(from as u8), City(*other as u8));
-            let near = others.clone().min_by(|one, other| distance(one).total_cmp(&distance(other)));
+            let near = others.clone().min_by(|first, second| distance(first).total_cmp(&distance(second)));
             let near = near.expect("there are others");
             for to in others {
-                ratios.push(estimated(City(from as u8), City(to as u8), near, to) / way(&to));
+                ratios.push(estimated(City(from as u8), City(to as u8), near, to) / latency(&to));
             }
         }
         ratios.sort_by(f64::total_cmp);
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn lagos_follows_its_formula() {
+    fn lagos_latencies_follow_the_great_circle_distance() {
         let lagos = named("lagos");
         for to in ["tokyo", "mumbai", "london", "new-york", "sao-paulo", "toronto", "cape-town"].map(named) {
             let millis = lagos.one_way(to).map_or(0.0, SimDuration::as_millis_f64);
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn names_lead_back_to_their_city() {
+    fn names_and_aliases_resolve_to_their_city() {
         for city in City::all() {
             let (name, .., others) = CITIES[usize::from(city.0)];
             for name in others.split(' ').filter(|other| !other.is_empty()).chain([name]) {

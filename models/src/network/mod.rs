@@ -19,7 +19,7 @@ use sim_core::{RequestRng, SimDuration};
 use crate::place::{Place, RegionId};
 pub use city::City;
 pub use settings::{Link, NetworkSettings, Region};
-pub(crate) use transport::{hold_up, transmission_after};
+pub(crate) use transport::{retransmission_delay, transmission_after};
 
 /// A distance class: the same node, zone or region, or an ordered pair of regions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -85,9 +85,9 @@ impl Network {
     pub fn new(settings: &NetworkSettings, regions: &[(String, Region)], recordings: &Recordings) -> Network {
         let near = [&settings.same_node, &settings.same_zone, &settings.same_region];
         let mut paths: Vec<Path> = near.iter().map(|latency| Path::new(latency, settings, recordings)).collect();
-        for one in regions {
-            for other in regions {
-                paths.push(Path::new(&between(settings, one, other), settings, recordings));
+        for from in regions {
+            for to in regions {
+                paths.push(Path::new(&between(settings, from, to), settings, recordings));
             }
         }
         let (jitter, loss) = (settings.jitter.fraction(), settings.loss.fraction());
@@ -127,16 +127,16 @@ impl Network {
 
     /// Samples the delay of one message. Returns `None` if all its retransmissions are lost, which the sender detects
     /// after [`Network::transport_timeout`].
-    pub fn delay(&self, route: Route, draws: &mut RequestRng) -> Option<SimDuration> {
+    pub fn delay(&self, route: Route, rng: &mut RequestRng) -> Option<SimDuration> {
         let path = self.path(route);
         if path.fixed.is_some() {
             return path.fixed;
         }
-        let mut latency = path.latency.draw(draws);
+        let mut latency = path.latency.draw(rng);
         if self.jitter > 0.0 {
-            latency += latency.scale(self.jitter * exponential(draws));
+            latency += latency.scale(self.jitter * exponential(rng));
         }
-        Some(latency + transport::hold_up(self.loss, path.mean * 2, draws)?)
+        Some(latency + transport::retransmission_delay(self.loss, path.mean * 2, rng)?)
     }
 
     /// The mean round-trip time.
@@ -145,8 +145,13 @@ impl Network {
     }
 
     /// How long after sending a message the transport gives it up.
+    pub fn transport_timeout(&self, route: Route) -> SimDuration {
+        transport::total_timeout(self.path(route).mean * 2)
+    }
+
+    #[doc(hidden)]
     pub fn patience(&self, route: Route) -> SimDuration {
-        transport::patience(self.path(route).mean * 2)
+        self.transport_timeout(route)
     }
 
     /// The mean latency between regions, one way, from (row) and to (column), without jitter and loss;
@@ -175,18 +180,18 @@ impl Route {
 }
 
 /// The latency between two regions, from an explicit link or else from their cities.
-fn between(settings: &NetworkSettings, one: &(String, Region), other: &(String, Region)) -> Distribution {
-    if let Some(latency) = settings.between(&one.0, &other.0) {
+fn between(settings: &NetworkSettings, from: &(String, Region), to: &(String, Region)) -> Distribution {
+    if let Some(latency) = settings.between(&from.0, &to.0) {
         return latency.clone();
     }
     let city = |region: &Region| City::named(region.city.as_deref()?);
-    let cities = city(&one.1).zip(city(&other.1));
+    let cities = city(&from.1).zip(city(&to.1));
     match cities.map(|(here, there)| here.one_way(there)) {
         Some(Some(latency)) => Distribution::Constant(latency),
         // Two regions of one city are as far apart as two zones.
         Some(None) => settings.same_region.clone(),
-        None if one.0 == other.0 => settings.same_region.clone(),
-        None => panic!("no latency is known between {:?} and {:?}", one.0, other.0),
+        None if from.0 == to.0 => settings.same_region.clone(),
+        None => panic!("no latency is known between {:?} and {:?}", from.0, to.0),
     }
 }
 

@@ -112,10 +112,10 @@ impl NetworkSettings {
     }
 
     /// The latency that a link gives two regions; the last such link counts.
-    pub(super) fn between(&self, one: &str, other: &str) -> Option<&Distribution> {
+    pub(super) fn between(&self, from: &str, to: &str) -> Option<&Distribution> {
         let joins = |link: &&Link| {
             let (first, second) = (link.between.0.as_str(), link.between.1.as_str());
-            (first, second) == (one, other) || (first, second) == (other, one)
+            (first, second) == (from, to) || (first, second) == (to, from)
         };
         self.wan.iter().rev().find(joins).map(|link| &link.latency)
     }
@@ -123,14 +123,14 @@ impl NetworkSettings {
 
 impl Link {
     fn validate(&self, regions: &[(String, Region)]) -> Result<(), SettingsError> {
-        let (one, other) = &self.between;
-        for name in [one, other] {
+        let (from, to) = &self.between;
+        for name in [from, to] {
             refuse!(!regions.iter().any(|(known, _)| known == name), "between", "unknown region {name:?}");
         }
         refuse!(
-            one == other,
+            from == to,
             "between",
-            "must name two different regions, found {one:?} twice; use network.same_region within a region"
+            "must name two different regions, found {from:?} twice; use network.same_region within a region"
         );
         self.latency.validate().map_err(|error| error.under("latency"))
     }

@@ -24,7 +24,7 @@ fn network(settings: &NetworkSettings) -> Network {
 }
 
 #[test]
-fn latency_follows_from_where_the_places_are() {
+fn latency_depends_on_node_zone_and_region() {
     let regions = [region("us", Some("new-york")), region("eu", Some("london")), region("uk", Some("london"))];
     let link = Link { between: ("eu".to_owned(), "us".to_owned()), latency: constant(40) };
     let settings = NetworkSettings { wan: vec![link], ..NetworkSettings::default() };
@@ -52,38 +52,38 @@ fn latency_follows_from_where_the_places_are() {
 }
 
 #[test]
-fn without_regions_nothing_takes_time_or_draws() {
+fn an_instant_network_has_no_latency_and_uses_no_randomness() {
     let network = Network::instant();
-    let mut draws = RequestRng::new(7);
+    let mut rng = RequestRng::new(7);
     for other in [place(0, 0, 0), place(0, 0, 5), place(0, 2, 9)] {
         let route = network.route(place(0, 0, 0), other);
         assert_eq!(network.fixed(route), Some(SimDuration::ZERO));
-        assert_eq!(network.delay(route, &mut draws), Some(SimDuration::ZERO));
+        assert_eq!(network.delay(route, &mut rng), Some(SimDuration::ZERO));
     }
-    assert_eq!(draws, RequestRng::new(7));
+    assert_eq!(rng, RequestRng::new(7));
     assert_eq!(network.distances(), [[SimDuration::ZERO]]);
 }
 
 #[test]
-fn jitter_adds_its_share_on_average_and_never_less_than_nothing() {
+fn jitter_adds_the_configured_mean_and_is_never_negative() {
     let network = network(&NetworkSettings { jitter: Ratio::new(0.25), ..near(8) });
     let route = network.route(place(0, 0, 0), place(0, 0, 1));
     assert_eq!(network.fixed(route), None);
-    let mut draws = RequestRng::new(3);
-    let delays: Vec<f64> = (0..100_000).map(|_| network.delay(route, &mut draws).unwrap().as_millis_f64()).collect();
+    let mut rng = RequestRng::new(3);
+    let delays: Vec<f64> = (0..100_000).map(|_| network.delay(route, &mut rng).unwrap().as_millis_f64()).collect();
     assert!(delays.iter().all(|&delay| delay >= 8.0));
     let mean = delays.iter().sum::<f64>() / delays.len() as f64;
     assert!((mean - 10.0).abs() < 0.04, "{mean} ms");
 }
 
 #[test]
-fn a_lost_message_costs_a_round_trip_and_the_least_timeout() {
+fn a_lost_message_costs_a_round_trip_plus_the_minimum_rto() {
     let network = network(&NetworkSettings { loss: Ratio::new(0.5), ..near(8) });
     let route = network.route(place(0, 0, 0), place(0, 0, 1));
-    let mut draws = Seed::new(1).stream("loss");
+    let mut rng = Seed::new(1).stream("loss");
     let mut counts = [0; 3];
     for _ in 0..10_000 {
-        let delay = network.delay(route, &mut RequestRng::new(sim_core::Draw::next_u64(&mut draws))).unwrap();
+        let delay = network.delay(route, &mut RequestRng::new(sim_core::Draw::next_u64(&mut rng))).unwrap();
         // The retransmission timeouts of 216 ms, 432 ms and 864 ms add to the 8 ms latency.
         match delay.as_nanos() / 1_000_000 {
             8 => counts[0] += 1,
@@ -98,7 +98,7 @@ fn a_lost_message_costs_a_round_trip_and_the_least_timeout() {
 }
 
 #[test]
-fn mistakes_are_named_with_their_place() {
+fn validation_errors_name_the_field_path() {
     let check = |settings: &NetworkSettings, regions: &[(String, Region)]| settings.check(regions).unwrap_err();
     let plain = NetworkSettings::default();
     let unzoned = ("us".to_owned(), Region { city: None, zones: 0 });
@@ -117,7 +117,7 @@ fn mistakes_are_named_with_their_place() {
 }
 
 #[test]
-fn settings_read_with_defaults() {
+fn omitted_network_settings_take_their_defaults() {
     let settings: NetworkSettings =
         crate::support::settings::read(r#"(same_zone: Exponential(mean: "1ms"), jitter: "10%", wan: [(between: ("a", "b"), latency: Constant("9ms"))])"#)
             .unwrap();

@@ -14,20 +14,20 @@ const RTO_MAX: SimDuration = SimDuration::from_secs(120);
 const RETRANSMISSIONS: u32 = 15;
 
 /// The pause before the first retransmission on a path of that round-trip time.
-fn pause_first(round_trip: SimDuration) -> SimDuration {
+fn initial_rto(round_trip: SimDuration) -> SimDuration {
     (round_trip + RTO_MIN).min(RTO_MAX)
 }
 
 /// How long a message is held up before a transmission gets through, if each is lost with
 /// probability `loss`; `None` if the sender gives up.
-pub(crate) fn hold_up(loss: f64, round_trip: SimDuration, draws: &mut impl Draw) -> Option<SimDuration> {
-    let mut held_up = SimDuration::ZERO;
-    let mut pause = pause_first(round_trip);
+pub(crate) fn retransmission_delay(loss: f64, round_trip: SimDuration, rng: &mut impl Draw) -> Option<SimDuration> {
+    let mut delay = SimDuration::ZERO;
+    let mut pause = initial_rto(round_trip);
     for _ in 0..=RETRANSMISSIONS {
-        if !draws.chance(loss) {
-            return Some(held_up);
+        if !rng.chance(loss) {
+            return Some(delay);
         }
-        held_up += pause;
+        delay += pause;
         pause = (pause * 2).min(RTO_MAX);
     }
     None
@@ -35,7 +35,7 @@ pub(crate) fn hold_up(loss: f64, round_trip: SimDuration, draws: &mut impl Draw)
 
 /// The times of all transmissions of a message first sent at `sent`, until the sender gives up.
 fn transmissions(round_trip: SimDuration, sent: Time) -> impl Iterator<Item = Time> {
-    let pauses = std::iter::successors(Some(pause_first(round_trip)), |pause| Some((*pause * 2).min(RTO_MAX)));
+    let pauses = std::iter::successors(Some(initial_rto(round_trip)), |pause| Some((*pause * 2).min(RTO_MAX)));
     let times = pauses.scan(sent, |at, pause| Some(std::mem::replace(at, *at + pause)));
     times.take(RETRANSMISSIONS as usize + 1)
 }
@@ -46,9 +46,9 @@ pub(crate) fn transmission_after(round_trip: SimDuration, sent: Time, now: Time)
 }
 
 /// How long after sending a message the sender gives up.
-pub(super) fn patience(round_trip: SimDuration) -> SimDuration {
+pub(super) fn total_timeout(round_trip: SimDuration) -> SimDuration {
     let mut total = SimDuration::ZERO;
-    let mut pause = pause_first(round_trip);
+    let mut pause = initial_rto(round_trip);
     for _ in 0..=RETRANSMISSIONS {
         total += pause;
         pause = (pause * 2).min(RTO_MAX);
@@ -62,21 +62,21 @@ mod tests {
     use sim_core::Seed;
 
     #[test]
-    fn patience_is_what_the_linux_manual_says() {
-        assert_eq!(patience(SimDuration::ZERO), SimDuration::from_millis(924_600));
+    fn the_total_timeout_matches_the_linux_documentation() {
+        assert_eq!(total_timeout(SimDuration::ZERO), SimDuration::from_millis(924_600));
     }
 
     #[test]
-    fn everything_lost_is_given_up_and_nothing_lost_draws_nothing() {
+    fn zero_loss_delivers_and_total_loss_fails_without_using_randomness() {
         let mut rng = Seed::new(1).stream("transport");
         let before = rng.clone().next_u64();
-        assert_eq!(hold_up(0.0, SimDuration::ZERO, &mut rng), Some(SimDuration::ZERO));
-        assert_eq!(hold_up(1.0, SimDuration::ZERO, &mut rng), None);
+        assert_eq!(retransmission_delay(0.0, SimDuration::ZERO, &mut rng), Some(SimDuration::ZERO));
+        assert_eq!(retransmission_delay(1.0, SimDuration::ZERO, &mut rng), None);
         assert_eq!(rng.next_u64(), before);
     }
 
     #[test]
-    fn the_mean_delay_is_that_of_doubling_pauses() {
+    fn the_mean_delay_matches_exponential_backoff() {
         // k losses in a row have probability p^k (1 - p) and cost (2^k - 1) pauses.
         let (loss, pause) = (0.1_f64, 0.3);
         let expected: f64 = (1..8)
@@ -84,9 +84,9 @@ mod tests {
             .sum();
         let mut rng = Seed::new(2).stream("transport");
         let runs = 400_000;
-        let held_up: SimDuration =
-            (0..runs).filter_map(|_| hold_up(loss, SimDuration::from_millis(100), &mut rng)).sum();
-        let mean = held_up.as_secs_f64() / f64::from(runs);
+        let delay: SimDuration =
+            (0..runs).filter_map(|_| retransmission_delay(loss, SimDuration::from_millis(100), &mut rng)).sum();
+        let mean = delay.as_secs_f64() / f64::from(runs);
         assert!((mean - expected).abs() < 0.02 * expected, "{mean} s, not {expected} s");
     }
 }

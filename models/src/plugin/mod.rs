@@ -84,8 +84,8 @@ impl Registration {
     /// If its name is not a RON identifier, or belongs to another strategy of its family.
     pub fn register(self) -> Result<(), String> {
         let Registration { family, name, .. } = self;
-        if !name.starts_with(|one: char| one.is_ascii_uppercase())
-            || !name.chars().all(|one| one.is_ascii_alphanumeric())
+        if !name.starts_with(|character: char| character.is_ascii_uppercase())
+            || !name.chars().all(|character| character.is_ascii_alphanumeric())
         {
             return Err(format!(
                 "the name of a strategy must be letters and digits with a capital first, found {name:?}"
@@ -123,6 +123,6 @@ pub(crate) fn names(family: &str, built_in: &'static [&'static str]) -> &'static
 
 /// The reader of the custom strategy with this name, which must be among the [`names`] of `F`.
 pub(crate) fn reader<F: Family>(name: &str) -> &'static Erased<F> {
-    let found = registered().into_iter().find(|one| (one.family, one.name) == (F::NAME, name));
-    found.and_then(|one| one.reader.downcast_ref()).expect("nothing is ever removed from the table")
+    let found = registered().into_iter().find(|entry| (entry.family, entry.name) == (F::NAME, name));
+    found.and_then(|entry| entry.reader.downcast_ref()).expect("nothing is ever removed from the table")
 }

@@ -9,14 +9,14 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::stats::Histogram;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle, Wake, check_limit};
+use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
-use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
 /// Adaptive timeout: a multiple of a recent latency percentile.
@@ -74,19 +74,19 @@ impl Settings for AdaptiveTimeout {
     }
 
     fn build(&self) -> Box<dyn Policy> {
-        Box::new(Following { settings: *self, limit: self.max, ended: 0, seen: Histogram::default() })
+        Box::new(AdaptiveTimeoutPolicy { settings: *self, limit: self.max, ended: 0, latencies: Histogram::default() })
     }
 }
 
 #[derive(Clone)]
-struct Following {
+struct AdaptiveTimeoutPolicy {
     settings: AdaptiveTimeout,
     limit: SimDuration,
     ended: u64,
-    seen: Histogram,
+    latencies: Histogram,
 }
 
-impl Policy for Following {
+impl Policy for AdaptiveTimeoutPolicy {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         call.memo.span = now.since(Time::ZERO);
         Admit::PassThenWake(self.limit)
@@ -95,13 +95,13 @@ impl Policy for Following {
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         // Other failures can be immediate, so they would understate the latency.
         if outcome.is_ok() || outcome == Outcome::Timeout {
-            self.seen.record(now.since(Time::ZERO + call.memo.span).as_nanos());
+            self.latencies.record(now.since(Time::ZERO + call.memo.span).as_nanos());
         }
         let AdaptiveTimeout { percentile, times, min, max, calls } = self.settings;
-        if self.seen.count() >= u64::from(calls) {
-            let most = SimDuration::from_nanos(self.seen.quantile(percentile.fraction()));
-            self.limit = most.scale(times).clamp(min, max);
-            self.seen.clear();
+        if self.latencies.count() >= u64::from(calls) {
+            let latency = SimDuration::from_nanos(self.latencies.quantile(percentile.fraction()));
+            self.limit = latency.scale(times).clamp(min, max);
+            self.latencies.clear();
         }
         Settle::Deliver(outcome)
     }
@@ -119,25 +119,25 @@ impl Policy for Following {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::tests::Passing;
+    use crate::policy::tests::TestCall;
 
     /// The timeout after `batches` batches of calls that each need `millis` milliseconds.
-    fn limit_after(lessons: u32, millis: u64, settings: AdaptiveTimeout) -> SimDuration {
+    fn limit_after(batches: u32, millis: u64, settings: AdaptiveTimeout) -> SimDuration {
         let mut policy = settings.build();
         let (mut now, mut limit) = (Time::ZERO, SimDuration::ZERO);
-        for number in 0..=lessons * settings.calls {
-            let mut call = Passing::new(number.into());
-            let Admit::PassThenWake(after) = policy.admit(now, &mut call.passage()) else { panic!("it is not woken") };
+        for number in 0..=batches * settings.calls {
+            let mut call = TestCall::new(number.into());
+            let Admit::PassThenWake(after) = policy.admit(now, &mut call.context()) else { panic!("it is not woken") };
             limit = after;
             let takes = SimDuration::from_millis(millis);
             now = now + takes.min(limit);
-            policy.settle(now, &mut call.passage(), if takes < limit { Outcome::Ok } else { Outcome::Timeout });
+            policy.settle(now, &mut call.context(), if takes < limit { Outcome::Ok } else { Outcome::Timeout });
         }
         limit
     }
 
     #[test]
-    fn it_follows_the_calls_within_its_bounds() {
+    fn the_timeout_follows_latency_within_its_bounds() {
         let near = |limit: SimDuration, millis: f64| (limit.as_millis_f64() / millis - 1.0).abs() < 0.01;
         assert_eq!(limit_after(0, 100, AdaptiveTimeout::default()), SimDuration::from_secs(30));
         assert!(near(limit_after(1, 100, AdaptiveTimeout::default()), 150.0));

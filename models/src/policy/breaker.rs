@@ -21,13 +21,13 @@ use std::collections::VecDeque;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Turn};
+use crate::metric_spec::{Kind, Reading};
 use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
-use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
 /// Circuit breaker, as in resilience4j: fails calls immediately while a service has too many failed or slow calls.
@@ -180,18 +180,18 @@ impl Tally {
 
 /// The sliding window of completed calls, with one entry per call or per second.
 #[derive(Clone, Debug)]
-struct Record {
+struct CallWindow {
     window: Window,
     minimum: u32,
     entries: VecDeque<(u64, Tally)>,
     sum: Tally,
 }
 
-impl Record {
-    fn new(window: Window, minimum: u32) -> Record {
+impl CallWindow {
+    fn new(window: Window, minimum: u32) -> CallWindow {
         // A minimum above the window size could never be reached.
         let minimum = if let Window::Calls(calls) = window { minimum.min(calls) } else { minimum };
-        Record { window, minimum, entries: VecDeque::new(), sum: Tally::default() }
+        CallWindow { window, minimum, entries: VecDeque::new(), sum: Tally::default() }
     }
 
     fn push(&mut self, second: u64, call: Tally) {
@@ -215,7 +215,7 @@ impl Record {
     /// The percentages of failed and slow calls, or `None` until the minimum number of calls has completed.
     fn rates(&self) -> Option<[f32; 2]> {
         let Tally { calls, failed, slow } = self.sum;
-        let rate = |of: u32| of as f32 * 100.0 / calls as f32;
+        let rate = |count: u32| count as f32 * 100.0 / calls as f32;
         (calls > 0 && calls >= self.minimum).then(|| [rate(failed), rate(slow)])
     }
 }
@@ -225,9 +225,9 @@ impl Record {
 pub struct Breaker {
     settings: CircuitBreaker,
     /// The percentages of failed and slow calls at which the breaker opens.
-    most: [f32; 2],
+    thresholds: [f32; 2],
     state: State,
-    record: Record,
+    record: CallWindow,
     /// The consecutive failures while closed, or the consecutive successes while half-open.
     in_a_row: u32,
     refused: u64,
@@ -239,14 +239,14 @@ pub struct Breaker {
 impl Breaker {
     /// Creates a closed breaker with an empty window. Its one-second buckets are aligned to `epoch`.
     pub fn new(settings: CircuitBreaker, epoch: Time) -> Breaker {
-        let record = Record::new(settings.window, settings.minimum_calls);
-        let most = [settings.failures, settings.slow_calls].map(|share| (100.0 * share.fraction()) as f32);
-        Breaker { settings, most, state: State::Closed, record, in_a_row: 0, refused: 0, opened: 0, epoch }
+        let record = CallWindow::new(settings.window, settings.minimum_calls);
+        let thresholds = [settings.failures, settings.slow_calls].map(|share| (100.0 * share.fraction()) as f32);
+        Breaker { settings, thresholds, state: State::Closed, record, in_a_row: 0, refused: 0, opened: 0, epoch }
     }
 
     /// Emits a transition effect if the state differs from `before`.
     #[inline]
-    fn tell(&self, before: State, call: &mut CallContext<'_>) {
+    fn emit_transition(&self, before: State, call: &mut CallContext<'_>) {
         if matches!((before, self.state), (State::Closed, State::Closed)) {
             return;
         }
@@ -281,29 +281,29 @@ impl Breaker {
         {
             self.state = State::HalfOpen { left: self.settings.trials };
             let trials = self.settings.trials;
-            self.record = Record::new(Window::Calls(trials), self.settings.minimum_calls.min(trials));
+            self.record = CallWindow::new(Window::Calls(trials), self.settings.minimum_calls.min(trials));
         }
         match &mut self.state {
             State::Closed => true,
             State::Open { .. } => false,
             State::HalfOpen { left } => {
-                let may = *left > 0;
-                *left -= u32::from(may);
-                may
+                let permitted = *left > 0;
+                *left -= u32::from(permitted);
+                permitted
             }
         }
     }
 
     /// Records the result and latency of a permitted call.
     pub fn ended(&mut self, now: Time, failed: bool, took: SimDuration) {
-        if let Window::InARow(most) = self.settings.window {
-            return self.ended_in_a_row(now, failed, most);
+        if let Window::InARow(threshold) = self.settings.window {
+            return self.ended_in_a_row(now, failed, threshold);
         }
         let second = now.since(self.epoch).as_nanos() / 1_000_000_000;
         let slow = took > self.settings.slow;
         self.record.push(second, Tally { calls: 1, failed: failed.into(), slow: slow.into() });
         let Some([failures, slow]) = self.record.rates() else { return };
-        let is_bad = failures >= self.most[0] || slow >= self.most[1];
+        let is_bad = failures >= self.thresholds[0] || slow >= self.thresholds[1];
         match self.state {
             State::Open { .. } => {}
             _ if is_bad => self.open(now),
@@ -312,13 +312,13 @@ impl Breaker {
         }
     }
 
-    fn ended_in_a_row(&mut self, now: Time, failed: bool, most: u32) {
+    fn ended_in_a_row(&mut self, now: Time, failed: bool, threshold: u32) {
         let is_trial = matches!(self.state, State::HalfOpen { .. });
         if matches!(self.state, State::Open { .. }) {
             return;
         }
         self.in_a_row = if failed == is_trial { 0 } else { self.in_a_row + 1 };
-        if failed && (is_trial || self.in_a_row >= most) {
+        if failed && (is_trial || self.in_a_row >= threshold) {
             self.open(now);
         } else if is_trial && self.in_a_row >= self.settings.trials {
             self.close();
@@ -338,10 +338,15 @@ impl Breaker {
     }
 
     /// Records that a permitted call was cancelled. It is not counted, and a half-open breaker gets its trial back.
-    pub fn called_off(&mut self) {
+    pub fn cancelled(&mut self) {
         if let State::HalfOpen { left } = &mut self.state {
             *left = (*left + 1).min(self.settings.trials);
         }
+    }
+
+    #[doc(hidden)]
+    pub fn called_off(&mut self) {
+        self.cancelled()
     }
 }
 
@@ -350,7 +355,7 @@ impl Policy for Breaker {
         // The only per-call state is the start time.
         call.memo.span = now.since(Time::ZERO);
         let (before, permits) = (self.state, self.permits(now));
-        self.tell(before, call);
+        self.emit_transition(before, call);
         match permits {
             true => Admit::Pass,
             false => {
@@ -366,10 +371,10 @@ impl Policy for Breaker {
         }
         let before = self.state;
         match outcome {
-            Outcome::Cancelled => self.called_off(),
+            Outcome::Cancelled => self.cancelled(),
             _ => self.ended(now, false, now.since(Time::ZERO + call.memo.span)),
         }
-        self.tell(before, call);
+        self.emit_transition(before, call);
         Settle::Deliver(outcome)
     }
 
@@ -378,7 +383,7 @@ impl Policy for Breaker {
         let counts =
             detail == ErrorDetail::NoReplica || self.settings.counts.is_none_or(|class| class.contains(detail));
         self.ended(now, counts, now.since(Time::ZERO + call.memo.span));
-        self.tell(before, call);
+        self.emit_transition(before, call);
         Settle::Deliver(outcome)
     }
 
@@ -393,7 +398,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn five_failures_in_a_row_open_it_and_three_good_trials_close_it() {
+    fn five_consecutive_failures_open_the_breaker_and_three_successes_close_it() {
         let settings = CircuitBreaker { window: Window::InARow(5), trials: 3, ..CircuitBreaker::default() };
         assert_eq!(settings.check(), Ok(()));
         let mut breaker = Breaker::new(settings, Time::ZERO);

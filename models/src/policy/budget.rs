@@ -88,7 +88,7 @@ impl Budget {
     forward_check!(pub fn check(&self));
 
     /// Returns the initial balance.
-    pub(super) fn open(self) -> BudgetBalance {
+    pub(super) fn initial_balance(self) -> BudgetBalance {
         let left = match self {
             Budget::Tokens { size, .. } | Budget::Throttle { size, .. } => i64::from(size) * UNIT,
             Budget::Share(_) | Budget::Failures(_) | Budget::AtOnce { .. } => 0,
@@ -123,7 +123,7 @@ pub(super) struct BudgetBalance {
 
 impl BudgetBalance {
     /// Records the start of a call.
-    pub(super) fn began(&mut self, now: Time) {
+    pub(super) fn call_started(&mut self, now: Time) {
         self.calls += 1;
         match self.budget {
             Budget::Tokens { per_call, size } => {
@@ -135,17 +135,17 @@ impl BudgetBalance {
     }
 
     /// Records the end of a call, after its last attempt.
-    pub(super) fn over(&mut self) {
+    pub(super) fn call_ended(&mut self) {
         self.calls -= 1;
     }
 
     /// Records the end of a retry.
-    pub(super) fn retried(&mut self) {
+    pub(super) fn retry_ended(&mut self) {
         self.retries -= 1;
     }
 
     /// Records the outcome of an attempt.
-    pub(super) fn ended(&mut self, ok: bool) {
+    pub(super) fn attempt_ended(&mut self, ok: bool) {
         self.attempts += 1;
         self.failures += u64::from(!ok);
         if let Budget::Throttle { per_success, size } = self.budget {
@@ -156,25 +156,25 @@ impl BudgetBalance {
 
     /// Returns whether the budget allows a retry, and if so charges for it.
     pub(super) fn spend(&mut self, now: Time) -> bool {
-        let may = self.pays(now);
-        self.retries += u32::from(may);
-        may
+        let allowed = self.try_withdraw(now);
+        self.retries += u32::from(allowed);
+        allowed
     }
 
-    fn pays(&mut self, now: Time) -> bool {
+    fn try_withdraw(&mut self, now: Time) -> bool {
         match self.budget {
             Budget::Tokens { .. } => {
-                let may = self.left > UNIT;
-                self.left -= if may { UNIT } else { 0 };
-                may
+                let allowed = self.left > UNIT;
+                self.left -= if allowed { UNIT } else { 0 };
+                allowed
             }
             Budget::Throttle { size, .. } => 2 * self.left > i64::from(size) * UNIT,
             Budget::Share(share) => {
                 let cost = (UNIT as f64 / share.fraction()) as i64;
                 self.slice(now);
-                let may = RESERVE * cost + self.slices.iter().sum::<i64>() >= cost;
-                *self.slice(now) -= if may { cost } else { 0 };
-                may
+                let allowed = RESERVE * cost + self.slices.iter().sum::<i64>() >= cost;
+                *self.slice(now) -= if allowed { cost } else { 0 };
+                allowed
             }
             Budget::AtOnce { share, min } => self.retries < min.max((share.fraction() * f64::from(self.calls)) as u32),
             Budget::Failures(most) => self.failures as f64 <= most.fraction() * self.attempts as f64,

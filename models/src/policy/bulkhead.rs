@@ -12,14 +12,14 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::{Admit, CallContext, Effect, Policy, Report, Settings, Settle, Wake};
 use crate::ids::CallId;
+use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
-use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
 /// Bulkhead: limits concurrent calls, and queues or rejects the rest.
@@ -99,15 +99,15 @@ impl Settings for Bulkhead {
         if self.per_key {
             return Box::new(PerKey { at_once: self.at_once as usize, keys: Vec::new(), refused: 0 });
         }
-        Box::new(Places {
+        Box::new(BulkheadPolicy {
             settings: *self,
             open: if self.connect_time.is_some() { 0 } else { self.at_once },
             connecting: Vec::new(),
             taken: 0,
-            came: 0,
+            arrivals: 0,
             refused: 0,
-            line: BTreeMap::new(),
-            left: Vec::new(),
+            queue: BTreeMap::new(),
+            displaced: Vec::new(),
         })
     }
 }
@@ -145,32 +145,32 @@ impl Policy for PerKey {
 }
 
 /// A position in the queue: by descending priority, then by arrival. A call stores its arrival number in its memo.
-type Turn = (std::cmp::Reverse<u8>, u64);
+type QueuePosition = (std::cmp::Reverse<u8>, u64);
 
 /// A running bulkhead: its concurrency slots and its queue.
 #[derive(Clone, Debug)]
-struct Places {
+struct BulkheadPolicy {
     settings: Bulkhead,
     /// Slots whose connection is open or opening; all of them if no connections are needed.
     open: u32,
     /// Calls that wait for a new connection, and when it is ready.
     connecting: Vec<(CallId, Time)>,
     taken: u32,
-    came: u64,
+    arrivals: u64,
     refused: u64,
-    line: BTreeMap<Turn, CallId>,
+    queue: BTreeMap<QueuePosition, CallId>,
     /// The calls displaced from the queue. They hold no slot, so settling them frees none.
-    left: Vec<CallId>,
+    displaced: Vec<CallId>,
 }
 
-impl Policy for Places {
+impl Policy for BulkheadPolicy {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         if self.taken < self.open {
             self.taken += 1;
             return Admit::Pass;
         }
         self.connecting.retain(|(_, ready)| *ready > now);
-        let is_full = self.line.len() + self.connecting.len() >= self.settings.queue as usize;
+        let is_full = self.queue.len() + self.connecting.len() >= self.settings.queue as usize;
         if let Some(connect_time) = self.settings.connect_time.filter(|_| !is_full && self.open < self.settings.at_once)
         {
             self.open += 1;
@@ -178,30 +178,30 @@ impl Policy for Places {
             self.connecting.push((call.id, now + connect_time));
             return Admit::PassAfter(connect_time);
         }
-        self.came += 1;
-        let turn = (std::cmp::Reverse(call.priority), self.came);
+        self.arrivals += 1;
+        let position = (std::cmp::Reverse(call.priority), self.arrivals);
         if is_full {
-            let last = self.line.last_key_value().map(|(last, waiting)| (*last, *waiting));
-            let Some((last, displaced)) = last.filter(|(last, _)| turn < *last) else {
+            let last = self.queue.last_key_value().map(|(last, waiting)| (*last, *waiting));
+            let Some((last, displaced)) = last.filter(|(last, _)| position < *last) else {
                 self.refused += 1;
                 return Admit::Reject(Outcome::Throttled);
             };
             self.refused += 1;
-            self.line.remove(&last);
-            self.left.push(displaced);
+            self.queue.remove(&last);
+            self.displaced.push(displaced);
             call.effects.push(Effect::Frees(displaced, Some(Outcome::Throttled)));
         }
-        self.line.insert(turn, call.id);
-        call.memo.span = SimDuration::from_nanos(self.came);
+        self.queue.insert(position, call.id);
+        call.memo.span = SimDuration::from_nanos(self.arrivals);
         Admit::Hold(self.settings.wait)
     }
 
     fn settle(&mut self, _now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
         self.connecting.retain(|(id, _)| *id != call.id);
-        if let Some(index) = self.left.iter().position(|left| *left == call.id) {
-            self.left.swap_remove(index);
-        } else if self.line.remove(&(std::cmp::Reverse(call.priority), call.memo.span.as_nanos())).is_none() {
-            match self.line.pop_first() {
+        if let Some(index) = self.displaced.iter().position(|id| *id == call.id) {
+            self.displaced.swap_remove(index);
+        } else if self.queue.remove(&(std::cmp::Reverse(call.priority), call.memo.span.as_nanos())).is_none() {
+            match self.queue.pop_first() {
                 // Hand the slot directly to the next queued call.
                 Some((_, next)) => call.effects.push(Effect::Frees(next, None)),
                 None => self.taken -= 1,
@@ -216,6 +216,6 @@ impl Policy for Places {
     }
 
     fn report(&self) -> Option<Report> {
-        Some(Report { counts: [self.refused, 0], levels: [self.taken.into(), self.line.len() as u64] })
+        Some(Report { counts: [self.refused, 0], levels: [self.taken.into(), self.queue.len() as u64] })
     }
 }

@@ -10,13 +10,13 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::stats::Histogram;
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle, To, Wake, check_limit};
+use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
-use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
 /// Hedged requests: sends further attempts of a slow call, and uses the first successful response.
@@ -43,7 +43,7 @@ impl Default for Hedge {
 /// A generous upper limit on `attempts`, to catch typing errors.
 const ATTEMPTS_MAX: u16 = 100;
 /// The number of calls from which each latency percentile is estimated.
-const LESSON: u64 = 1_000;
+const SAMPLE_SIZE: u64 = 1_000;
 
 impl Settings for Hedge {
     fn validate(&self) -> Result<(), SettingsError> {
@@ -72,7 +72,7 @@ impl Settings for Hedge {
     }
 
     fn build(&self) -> Box<dyn Policy> {
-        Box::new(Hedging { settings: *self, after: self.after, hedges: 0, seen: Histogram::default() })
+        Box::new(Hedging { settings: *self, after: self.after, hedges: 0, latencies: Histogram::default() })
     }
 }
 
@@ -82,61 +82,62 @@ struct Hedging {
     /// The hedging delay. If it is not configured, it is `None` until the first estimate.
     after: Option<SimDuration>,
     hedges: u64,
-    seen: Histogram,
+    latencies: Histogram,
 }
 
 /// The number of attempts made for a call, and how many of them are in flight.
 #[derive(Clone, Copy)]
 struct Attempts {
     made: u16,
-    out: u16,
+    in_flight: u16,
 }
 
 impl Attempts {
-    fn of(call: &CallContext<'_>) -> Attempts {
-        Attempts { made: (call.memo.count >> 16) as u16, out: call.memo.count as u16 }
+    fn from_call(call: &CallContext<'_>) -> Attempts {
+        Attempts { made: (call.memo.count >> 16) as u16, in_flight: call.memo.count as u16 }
     }
 
-    fn keep(self, call: &mut CallContext<'_>) {
-        call.memo.count = u32::from(self.made) << 16 | u32::from(self.out);
+    fn store(self, call: &mut CallContext<'_>) {
+        call.memo.count = u32::from(self.made) << 16 | u32::from(self.in_flight);
     }
 }
 
 impl Policy for Hedging {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
-        Attempts { made: 1, out: 1 }.keep(call);
+        Attempts { made: 1, in_flight: 1 }.store(call);
         call.memo.span = now.since(Time::ZERO);
         self.after.map_or(Admit::Pass, Admit::PassThenWake)
     }
 
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
-        let Attempts { made, out } = Attempts::of(call);
+        let Attempts { made, in_flight } = Attempts::from_call(call);
         if outcome.is_failure() && made < self.settings.attempts {
-            Attempts { made: made + 1, out }.keep(call);
+            Attempts { made: made + 1, in_flight }.store(call);
             self.hedges += 1;
             let to = if self.settings.elsewhere { To::Another } else { To::Any };
             return Settle::Retry { after: SimDuration::ZERO, to, is_told: false };
         }
-        if outcome.is_failure() && out > 1 {
-            Attempts { made, out: out - 1 }.keep(call);
+        if outcome.is_failure() && in_flight > 1 {
+            Attempts { made, in_flight: in_flight - 1 }.store(call);
             return Settle::Wait;
         }
         if self.settings.after.is_none() && !outcome.is_failure() {
-            self.seen.record(now.since(Time::ZERO + call.memo.span).as_nanos());
-            if self.seen.count() >= LESSON {
-                self.after = Some(SimDuration::from_nanos(self.seen.quantile(self.settings.share.fraction()).max(1)));
-                self.seen.clear();
+            self.latencies.record(now.since(Time::ZERO + call.memo.span).as_nanos());
+            if self.latencies.count() >= SAMPLE_SIZE {
+                self.after =
+                    Some(SimDuration::from_nanos(self.latencies.quantile(self.settings.share.fraction()).max(1)));
+                self.latencies.clear();
             }
         }
         Settle::Deliver(outcome)
     }
 
     fn wake(&mut self, _now: Time, call: &mut CallContext<'_>) -> Wake {
-        let Attempts { made, out } = Attempts::of(call);
+        let Attempts { made, in_flight } = Attempts::from_call(call);
         if made >= self.settings.attempts {
             return Wake::Stay;
         }
-        Attempts { made: made + 1, out: out + 1 }.keep(call);
+        Attempts { made: made + 1, in_flight: in_flight + 1 }.store(call);
         self.hedges += 1;
         let then = self.after.filter(|_| made + 1 < self.settings.attempts);
         Wake::Fork { then, elsewhere: self.settings.elsewhere }

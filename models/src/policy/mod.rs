@@ -47,8 +47,8 @@ pub use retry::{CapAt, Jitter, Memory, Retry};
 pub use timeout::Timeout;
 
 use crate::ids::CallId;
+use crate::metric_spec::Reading;
 use crate::outcome::{ErrorDetail, Outcome};
-use crate::reading::Reading;
 use crate::script::ScriptedRetry;
 
 /// A resilience policy: a layer around calls. See the [module documentation](self) for the contract.
@@ -135,7 +135,7 @@ impl std::ops::Add for Report {
     type Output = Report;
 
     fn add(self, other: Report) -> Report {
-        let sum = |one: [u64; 2], other: [u64; 2]| [one[0] + other[0], one[1] + other[1]];
+        let sum = |left: [u64; 2], right: [u64; 2]| [left[0] + right[0], left[1] + right[1]];
         Report { counts: sum(self.counts, other.counts), levels: sum(self.levels, other.levels) }
     }
 }
@@ -357,10 +357,10 @@ impl CallPolicy {
 
 /// The candidate changes that halve and double the `limit` of the policy called `name`.
 fn other_limits(name: &str, limit: SimDuration) -> [CandidateChange; 2] {
-    let lever = |span| {
+    let change = |span| {
         CandidateChange::new("", format!("{name}(\"{span}\")"), format!("set the {} to {span}", name.to_lowercase()))
     };
-    [limit / 2, limit * 2].map(lever)
+    [limit / 2, limit * 2].map(change)
 }
 
 /// Checks that a timeout is longer than zero.

@@ -15,57 +15,57 @@ use crate::outcome::{ErrorDetail, Outcome};
 /// An instance for each caller.
 #[derive(Clone)]
 pub(super) struct PerCaller {
-    new: Box<dyn Policy>,
+    template: Box<dyn Policy>,
     /// The instances, indexed by caller number.
-    own: Vec<Option<Box<dyn Policy>>>,
+    instances: Vec<Option<Box<dyn Policy>>>,
 }
 
 impl PerCaller {
     pub(super) fn new(policy: Box<dyn Policy>) -> PerCaller {
-        PerCaller { new: policy, own: Vec::new() }
+        PerCaller { template: policy, instances: Vec::new() }
     }
 
     /// Creates the instance for a caller's first call.
     #[cold]
-    fn meet(&mut self, caller: usize) {
-        if caller >= self.own.len() {
-            self.own.resize_with(caller + 1, || None);
+    fn add_caller(&mut self, caller: usize) {
+        if caller >= self.instances.len() {
+            self.instances.resize_with(caller + 1, || None);
         }
-        self.own[caller] = Some(self.new.clone());
+        self.instances[caller] = Some(self.template.clone());
     }
 
     #[inline]
-    fn of(&mut self, call: &CallContext<'_>) -> &mut dyn Policy {
+    fn for_call(&mut self, call: &CallContext<'_>) -> &mut dyn Policy {
         let caller = call.caller as usize;
-        if !matches!(self.own.get(caller), Some(Some(_))) {
-            self.meet(caller);
+        if !matches!(self.instances.get(caller), Some(Some(_))) {
+            self.add_caller(caller);
         }
-        self.own[caller].as_deref_mut().expect("everybody has one now")
+        self.instances[caller].as_deref_mut().expect("everybody has one now")
     }
 }
 
 impl Policy for PerCaller {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
-        self.of(call).admit(now, call)
+        self.for_call(call).admit(now, call)
     }
 
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
-        self.of(call).settle(now, call, outcome)
+        self.for_call(call).settle(now, call, outcome)
     }
 
     fn settle_error(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome, detail: ErrorDetail) -> Settle {
-        self.of(call).settle_error(now, call, outcome, detail)
+        self.for_call(call).settle_error(now, call, outcome, detail)
     }
 
     fn wake(&mut self, now: Time, call: &mut CallContext<'_>) -> Wake {
-        self.of(call).wake(now, call)
+        self.for_call(call).wake(now, call)
     }
 
     /// Sums the metrics of all callers.
     fn report(&self) -> Option<Report> {
-        let new = self.new.report()?;
+        let new = self.template.report()?;
         Some(
-            self.own
+            self.instances
                 .iter()
                 .flatten()
                 .filter_map(|policy| policy.report())
@@ -74,6 +74,6 @@ impl Policy for PerCaller {
     }
 
     fn deadline_before(&self, memo: &CallState) -> Option<Time> {
-        self.new.deadline_before(memo)
+        self.template.deadline_before(memo)
     }
 }

@@ -13,14 +13,14 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Draw, Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::budget::{Budget, BudgetBalance};
 use super::{Admit, CallContext, FastPathHint, Policy, Report, Settings, Settle, To};
+use crate::metric_spec::{Kind, Reading};
 use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
-use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
 /// Retries failed calls, with exponential backoff and jitter.
@@ -134,7 +134,7 @@ impl Default for Retry {
 impl Retry {
     /// Returns the backoff before retry number `retry` (from 1). `last` holds the previous backoff for decorrelated
     /// jitter, and is zero before the first retry.
-    pub fn wait(&self, retry: u32, last: &mut SimDuration, draws: &mut impl Draw) -> SimDuration {
+    pub fn wait(&self, retry: u32, last: &mut SimDuration, rng: &mut impl Draw) -> SimDuration {
         let plain = match retry {
             0 | 1 => self.first,
             2 => self.first.scale(self.factor),
@@ -146,14 +146,14 @@ impl Retry {
         };
         let spread = match self.jitter {
             Jitter::None => capped,
-            Jitter::Full => capped.scale(draws.unit()),
-            Jitter::Equal => capped.scale(0.5 + 0.5 * draws.unit()),
+            Jitter::Full => capped.scale(rng.unit()),
+            Jitter::Equal => capped.scale(0.5 + 0.5 * rng.unit()),
             Jitter::Decorrelated => {
                 let low = self.first;
                 let high = (*last).max(low) * 3;
-                (low + (high - low).scale(draws.unit())).min(self.max)
+                (low + (high - low).scale(rng.unit())).min(self.max)
             }
-            Jitter::PlusMinus(share) => capped.scale(1.0 + share.fraction() * (2.0 * draws.unit() - 1.0)),
+            Jitter::PlusMinus(share) => capped.scale(1.0 + share.fraction() * (2.0 * rng.unit() - 1.0)),
         };
         *last = match self.cap {
             CapAt::BeforeJitter => spread,
@@ -213,12 +213,12 @@ impl Settings for Retry {
     }
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let mut levers = vec![CandidateChange::new("attempts", 1, "disable retries")];
+        let mut candidates = vec![CandidateChange::new("attempts", 1, "disable retries")];
         if self.attempts > 2 {
-            levers.push(CandidateChange::new("attempts", 2, "retry only once"));
+            candidates.push(CandidateChange::new("attempts", 2, "retry only once"));
         }
         for wait in [SimDuration::from_secs(1), self.max].into_iter().filter(|wait| *wait > self.first) {
-            levers.push(CandidateChange::new(
+            candidates.push(CandidateChange::new(
                 "first",
                 format!("\"{wait}\""),
                 format!("raise the initial retry backoff to {wait}"),
@@ -230,15 +230,16 @@ impl Settings for Retry {
             (ErrorDetail::Status(503), ErrorClass::Status(503), "also retry responses with status 503"),
             (ErrorDetail::Status(500), ErrorClass::ServerError, "also retry responses with any 5xx status"),
         ];
-        for (_, class, about) in wider.into_iter().filter(|(detail, ..)| !self.retry_on.is_empty() && !covers(*detail))
+        for (_, class, description) in
+            wider.into_iter().filter(|(detail, ..)| !self.retry_on.is_empty() && !covers(*detail))
         {
             let classes = [&self.retry_on[..], &[class]].concat();
-            levers.push(CandidateChange::new("retry_on", format!("{classes:?}"), about));
+            candidates.push(CandidateChange::new("retry_on", format!("{classes:?}"), description));
         }
         if !self.elsewhere {
-            levers.push(CandidateChange::new("elsewhere", true, "retry on another replica").of_choice());
+            candidates.push(CandidateChange::new("elsewhere", true, "retry on another replica").of_choice());
         }
-        levers
+        candidates
     }
 
     fn build(&self) -> Box<dyn Policy> {
@@ -246,11 +247,11 @@ impl Settings for Retry {
         for &outcome in &self.on {
             retried[outcome as usize] = true;
         }
-        Box::new(Retrying {
+        Box::new(RetryPolicy {
             settings: self.clone(),
             retried,
             last_by_client: Vec::new(),
-            purses: Vec::new(),
+            balances: Vec::new(),
             retries: 0,
             over_budget: 0,
         })
@@ -258,47 +259,47 @@ impl Settings for Retry {
 }
 
 #[derive(Clone, Debug)]
-struct Retrying {
+struct RetryPolicy {
     settings: Retry,
     retried: [bool; Outcome::ALL.len()],
     last_by_client: Vec<SimDuration>,
     /// The retry budgets: a single shared one, or one per client.
-    purses: Vec<BudgetBalance>,
+    balances: Vec<BudgetBalance>,
     retries: u64,
     over_budget: u64,
 }
 
-impl Retrying {
+impl RetryPolicy {
     /// Returns the balance of the retry budget that applies to `client`, if a budget is configured.
-    fn purse(&mut self, client: u32) -> Option<&mut BudgetBalance> {
+    fn balance(&mut self, client: u32) -> Option<&mut BudgetBalance> {
         let budget = self.settings.budget?;
         let index = if self.settings.memory == Memory::PerClient { client as usize } else { 0 };
-        if self.purses.len() <= index {
-            self.purses.resize_with(index + 1, || budget.open());
+        if self.balances.len() <= index {
+            self.balances.resize_with(index + 1, || budget.initial_balance());
         }
-        self.purses.get_mut(index)
+        self.balances.get_mut(index)
     }
 
     /// Retries a retryable outcome if attempts and budget remain, and otherwise delivers it.
     #[inline(always)]
     fn decide(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome, is_retried: bool) -> Settle {
         call.memo.count += 1;
-        let may = is_retried && call.memo.count < self.settings.attempts;
-        let mut pays = may;
-        if let Some(purse) = self.purse(call.client) {
+        let can_retry = is_retried && call.memo.count < self.settings.attempts;
+        let mut will_retry = can_retry;
+        if let Some(balance) = self.balance(call.client) {
             if call.memo.count > 1 {
-                purse.retried();
+                balance.retry_ended();
             }
             if outcome.is_ok() || is_retried {
-                purse.ended(outcome.is_ok());
+                balance.attempt_ended(outcome.is_ok());
             }
-            pays = may && purse.spend(now);
-            if !pays {
-                purse.over();
+            will_retry = can_retry && balance.spend(now);
+            if !will_retry {
+                balance.call_ended();
             }
         }
-        self.over_budget += u64::from(may && !pays);
-        if !pays {
+        self.over_budget += u64::from(can_retry && !will_retry);
+        if !will_retry {
             return Settle::Deliver(outcome);
         }
         self.retries += 1;
@@ -319,15 +320,15 @@ impl Retrying {
     }
 }
 
-impl Policy for Retrying {
+impl Policy for RetryPolicy {
     fn habit(&self) -> FastPathHint {
         let is_simple = self.settings.memory == Memory::PerCall && self.settings.budget.is_none();
         if is_simple { FastPathHint::Passes } else { FastPathHint::None }
     }
 
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
-        if let Some(purse) = self.purse(call.client) {
-            purse.began(now);
+        if let Some(balance) = self.balance(call.client) {
+            balance.call_started(now);
         }
         if self.settings.memory == Memory::PerClient {
             call.memo.span = self.last_by_client.get(call.client as usize).copied().unwrap_or(SimDuration::ZERO);
@@ -372,14 +373,14 @@ mod tests {
     }
 
     #[test]
-    fn waits_grow_to_the_cap() {
+    fn backoff_grows_up_to_the_cap() {
         let retry = Retry { jitter: Jitter::None, max: SimDuration::from_millis(500), ..Retry::default() };
         assert_eq!(waits(&retry, 5), millis(&[100, 200, 400, 500, 500]));
         assert_eq!(waits(&Retry { factor: 1.0, ..retry }, 3), millis(&[100, 100, 100]));
     }
 
     #[test]
-    fn jitter_keeps_each_kind_to_its_range() {
+    fn each_kind_of_jitter_stays_within_its_range() {
         let ms = |retry: &Retry, n| waits(retry, n).into_iter().map(SimDuration::as_millis_f64).collect::<Vec<_>>();
         let fixed = Retry { factor: 1.0, ..Retry::default() };
         let within = |jitter, low: f64, high: f64| {
@@ -395,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn decorrelated_waits_build_on_the_last_one() {
+    fn decorrelated_jitter_depends_on_the_previous_backoff() {
         let retry = Retry { jitter: Jitter::Decorrelated, max: SimDuration::from_millis(2_000), ..Retry::default() };
         let mut last = retry.first;
         for wait in waits(&retry, 1_000) {
@@ -414,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_that_mean_nothing_are_refused() {
+    fn invalid_retry_settings_are_rejected() {
         let secs = SimDuration::from_secs;
         assert_eq!(Retry { first: secs(20), max: secs(20), ..Retry::default() }.check(), Ok(()));
         let refused = [
@@ -426,8 +427,8 @@ mod tests {
             ("on", Retry { on: vec![Outcome::Ok], ..Retry::default() }),
         ];
         for (field, retry) in refused {
-            let wrong = retry.check().expect_err(field);
-            assert!(wrong.starts_with(&format!("{field}: ")), "{wrong}");
+            let error = retry.check().expect_err(field);
+            assert!(error.starts_with(&format!("{field}: ")), "{error}");
         }
     }
 }

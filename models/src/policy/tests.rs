@@ -10,25 +10,25 @@ use crate::ids::CallId;
 use crate::outcome::Outcome;
 
 /// The state of a test call through a single policy layer.
-pub(super) struct Passing {
+pub(super) struct TestCall {
     id: CallId,
     priority: u8,
     deadline: Time,
-    draws: RequestRng,
+    rng: RequestRng,
     memo: CallState,
     effects: Vec<Effect>,
 }
 
-impl Passing {
-    pub(super) fn new(number: u64) -> Passing {
+impl TestCall {
+    pub(super) fn new(number: u64) -> TestCall {
         let id = CallId::from_word(number);
-        let (deadline, draws, memo) = (Time::MAX, RequestRng::new(number), CallState::default());
-        Passing { id, priority: 0, deadline, draws, memo, effects: Vec::new() }
+        let (deadline, rng, memo) = (Time::MAX, RequestRng::new(number), CallState::default());
+        TestCall { id, priority: 0, deadline, rng, memo, effects: Vec::new() }
     }
 
-    pub(super) fn passage(&mut self) -> CallContext<'_> {
-        let Passing { id, priority, deadline, draws, memo, effects } = self;
-        CallContext { id: *id, caller: 0, priority: *priority, client: 0, key: 0, deadline, draws, memo, effects }
+    pub(super) fn context(&mut self) -> CallContext<'_> {
+        let TestCall { id, priority, deadline, rng, memo, effects } = self;
+        CallContext { id: *id, caller: 0, priority: *priority, client: 0, key: 0, deadline, draws: rng, memo, effects }
     }
 }
 
@@ -52,30 +52,30 @@ fn at(millis: u64) -> Time {
 
 proptest! {
     #[test]
-    fn windows_let_pass_what_a_list_of_all_calls_does(asked in instants(), limit in 1u32..9, window in 1u64..300) {
+    fn window_limiters_match_a_log_of_all_calls(times in instants(), limit in 1u32..9, window in 1u64..300) {
         let (span, mut passed) = (SimDuration::from_millis(window), [Vec::new(), Vec::new()]);
         let mut fixed = FixedWindow { limit, window: span }.build();
         let mut sliding = SlidingWindow { limit, window: span, estimated: false }.build();
-        for now in asked {
+        for now in times {
             let within = [
                 passed[0].iter().filter(|then: &&u64| **then / window == now / window).count(),
                 passed[1].iter().filter(|then: &&u64| now - **then < window).count(),
             ];
             for ((limiter, passed), within) in [&mut fixed, &mut sliding].into_iter().zip(&mut passed).zip(within) {
-                let may = within < limit as usize;
-                prop_assert_eq!(limiter.ask(at(now)).is_some(), may);
-                passed.extend(may.then_some(now));
+                let allowed = within < limit as usize;
+                prop_assert_eq!(limiter.ask(at(now)).is_some(), allowed);
+                passed.extend(allowed.then_some(now));
             }
         }
     }
 
     #[test]
-    fn a_token_bucket_is_a_number_that_grows(asked in instants(), size in 1u32..9, between in 1u64..100) {
+    fn the_token_bucket_matches_a_refilling_counter(times in instants(), size in 1u32..9, between in 1u64..100) {
         let rate = Rate::per_second(1_000.0 / between as f64);
         let mut bucket = TokenBucket { rate, size: Some(size) }.build();
         // The level is in milliseconds of refill, to avoid rounding. At exactly one token, either result is accepted.
         let (mut level, mut last) = (u64::from(size) * between, 0);
-        for now in asked {
+        for now in times {
             level = (level + now - last).min(u64::from(size) * between);
             last = now;
             let passes = bucket.ask(at(now)).is_some();
@@ -87,52 +87,52 @@ proptest! {
     }
 
     #[test]
-    fn a_bulkhead_is_a_sorted_line(
+    fn the_bulkhead_matches_a_naive_priority_queue(
         steps in collection::vec((any::<bool>(), 0u8..4, 0usize..100), 0..300), at_once in 1u32..4, queue in 0u32..5,
     ) {
         let mut bulkhead = Bulkhead { at_once, queue, ..Bulkhead::default() }.build();
         // The reference model: the admitted calls, and the queued calls in order of arrival.
-        let (mut inside, mut line, mut number) = (Vec::<Passing>::new(), Vec::<Passing>::new(), 0);
-        for (comes, priority, which) in steps {
-            let (mut told, mut freed) = (Vec::new(), Vec::new());
-            if comes {
+        let (mut inside, mut queued, mut number) = (Vec::<TestCall>::new(), Vec::<TestCall>::new(), 0);
+        for (arrives, priority, which) in steps {
+            let (mut expected, mut freed) = (Vec::new(), Vec::new());
+            if arrives {
                 number += 1;
-                let mut call = Passing { priority, ..Passing::new(number) };
-                let admitted = bulkhead.admit(Time::ZERO, &mut call.passage());
+                let mut call = TestCall { priority, ..TestCall::new(number) };
+                let admitted = bulkhead.admit(Time::ZERO, &mut call.context());
                 freed.append(&mut call.effects);
-                let least = line.iter().rev().map(|waiting| waiting.priority).min();
+                let least = queued.iter().rev().map(|waiting| waiting.priority).min();
                 if inside.len() < at_once as usize {
                     prop_assert_eq!(admitted, Admit::Pass);
                     inside.push(call);
-                } else if line.len() < queue as usize {
+                } else if queued.len() < queue as usize {
                     prop_assert_eq!(admitted, Admit::Hold(None));
-                    line.push(call);
+                    queued.push(call);
                 } else if least.is_some_and(|least| least < priority) {
                     prop_assert_eq!(admitted, Admit::Hold(None));
-                    let last = line.iter().rposition(|waiting| Some(waiting.priority) == least).expect("it is there");
-                    let mut gone = line.remove(last);
-                    told.push(Effect::Frees(gone.id, Some(Outcome::Throttled)));
-                    line.push(call);
-                    bulkhead.settle(Time::ZERO, &mut gone.passage(), Outcome::Throttled);
+                    let last = queued.iter().rposition(|waiting| Some(waiting.priority) == least).expect("it is there");
+                    let mut gone = queued.remove(last);
+                    expected.push(Effect::Frees(gone.id, Some(Outcome::Throttled)));
+                    queued.push(call);
+                    bulkhead.settle(Time::ZERO, &mut gone.context(), Outcome::Throttled);
                 } else {
                     prop_assert_eq!(admitted, Admit::Reject(Outcome::Throttled));
                 }
             } else if !inside.is_empty() {
                 let mut done = inside.swap_remove(which % inside.len());
-                bulkhead.settle(Time::ZERO, &mut done.passage(), Outcome::Ok);
+                bulkhead.settle(Time::ZERO, &mut done.context(), Outcome::Ok);
                 freed.append(&mut done.effects);
-                if let Some(most) = line.iter().map(|waiting| waiting.priority).max() {
-                    let next = line.iter().position(|waiting| waiting.priority == most).expect("it is there");
-                    told.push(Effect::Frees(line[next].id, None));
-                    inside.push(line.remove(next));
+                if let Some(most) = queued.iter().map(|waiting| waiting.priority).max() {
+                    let next = queued.iter().position(|waiting| waiting.priority == most).expect("it is there");
+                    expected.push(Effect::Frees(queued[next].id, None));
+                    inside.push(queued.remove(next));
                 }
             }
-            prop_assert_eq!(freed, told);
+            prop_assert_eq!(freed, expected);
         }
     }
 
     #[test]
-    fn a_budget_of_tokens_is_a_count(
+    fn the_token_retry_budget_matches_a_naive_counter(
         calls in collection::vec(option::of(any::<bool>()), 0..400), tenths in 1u32..10, size in 2u32..9,
     ) {
         let budget = Budget::Tokens { per_call: Ratio::new(f64::from(tenths) / 10.0), size };
@@ -140,8 +140,8 @@ proptest! {
         let mut retry = Retry { attempts: 2, budget: Some(budget), jitter, ..Retry::default() }.build();
         let mut tenths_left = 10 * size;
         for (number, ends) in calls.into_iter().enumerate() {
-            let mut call = Passing::new(number as u64);
-            prop_assert_eq!(retry.admit(Time::ZERO, &mut call.passage()), Admit::Pass);
+            let mut call = TestCall::new(number as u64);
+            prop_assert_eq!(retry.admit(Time::ZERO, &mut call.context()), Admit::Pass);
             tenths_left = (tenths_left + tenths).min(10 * size);
             let outcome = match ends {
                 None => Outcome::Cancelled,
@@ -149,7 +149,7 @@ proptest! {
                 Some(false) => Outcome::Error,
             };
             let again = outcome == Outcome::Error && tenths_left > 10;
-            let settled = retry.settle(Time::ZERO, &mut call.passage(), outcome);
+            let settled = retry.settle(Time::ZERO, &mut call.context(), outcome);
             prop_assert_eq!(matches!(settled, Settle::Retry { .. }), again);
             tenths_left -= if again { 10 } else { 0 };
         }

@@ -25,8 +25,8 @@ impl Settings for Timeout {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let travels = "propagate the timeout as a deadline";
-        let deadline = CandidateChange::new("", format!("Deadline(\"{}\")", self.0), travels);
+        let description = "propagate the timeout as a deadline";
+        let deadline = CandidateChange::new("", format!("Deadline(\"{}\")", self.0), description);
         std::iter::once(deadline).chain(other_limits("Timeout", self.0)).collect()
     }
 

@@ -113,7 +113,7 @@ impl Checks {
     /// Checks that a command acknowledged to a client is committed as entry `index`.
     pub fn acknowledged(&mut self, now: Time, index: Index, command: u64) {
         let is_committed = index <= self.committed;
-        let known = index.checked_sub(self.first).and_then(|place| self.known.get(place as usize));
+        let known = index.checked_sub(self.first).and_then(|offset| self.known.get(offset as usize));
         if !is_committed
             || known.is_some_and(|known| {
                 known.entry.payload != Payload::Command(command) && known.committed == Some(known.entry.term)
@@ -164,14 +164,14 @@ impl Checks {
         let mut previous = log.term(from).unwrap_or(0);
         for index in from + 1..=log.last_index() {
             let entry = *log.get(index).expect("what was written last is there");
-            let Some(place) = index.checked_sub(self.first) else {
+            let Some(offset) = index.checked_sub(self.first) else {
                 previous = entry.term;
                 continue;
             };
-            if place as usize == self.known.len() {
+            if offset as usize == self.known.len() {
                 self.known.push_back(Known { entry, previous, committed: None });
             } else {
-                let known = &self.known[place as usize];
+                let known = &self.known[offset as usize];
                 let (same, before) = match known.entry.term == entry.term {
                     true => (known.entry, known.previous),
                     false => *self.others.entry((index, entry.term)).or_insert((entry, previous)),
@@ -193,8 +193,8 @@ impl Checks {
         let log = member.log();
         for index in (seen.commit + 1).max(log.start().index).max(self.first)..=member.commit() {
             let Some(term) = log.term(index) else { continue };
-            let place = (index - self.first) as usize;
-            let Some(known) = self.known.get_mut(place) else { continue };
+            let offset = (index - self.first) as usize;
+            let Some(known) = self.known.get_mut(offset) else { continue };
             let committed = *known.committed.get_or_insert(term);
             if committed != term {
                 let id = member.id();
@@ -215,7 +215,7 @@ impl Checks {
                 self.check_quorum(now, hosts, member, member.commit(), &after);
             }
             if self.known.len() > FORGET_EVERY {
-                self.forget();
+                self.discard_old_entries();
             }
         }
     }
@@ -245,7 +245,7 @@ impl Checks {
     }
 
     #[cold]
-    fn forget(&mut self) {
+    fn discard_old_entries(&mut self) {
         let all_have = self.members.iter().map(|seen| seen.commit).min().unwrap_or(0).min(self.committed - 1);
         let gone = all_have.saturating_sub(self.first).min(self.known.len() as u64);
         self.known.drain(..gone as usize);
@@ -256,12 +256,12 @@ impl Checks {
 
 impl Watch for Checks {
     fn before(&mut self, _now: Time, member: &Member, _input: &Input<'_>) {
-        let place = member.id().index();
-        if self.members.len() <= place {
-            self.members.resize(place + 1, Seen::default());
+        let offset = member.id().index();
+        if self.members.len() <= offset {
+            self.members.resize(offset + 1, Seen::default());
         }
         // A group's first configuration is in no step's output.
-        self.members[place].configuration = *member.log().configuration();
+        self.members[offset].configuration = *member.log().configuration();
     }
 
     fn after(&mut self, now: Time, hosts: &[Host], id: MemberId, outputs: &[Output]) {
@@ -276,16 +276,16 @@ impl Watch for Checks {
             configuration: seen.configuration,
         };
         self.members[id.index()] = now_seen;
-        let led_on = seen.leads && now_seen.leads && seen.term == now_seen.term;
+        let still_leader = seen.leads && now_seen.leads && seen.term == now_seen.term;
         for output in outputs {
             if let Output::Write { entries, .. } = output {
-                if led_on && now_seen.last - entries != seen.last {
+                if still_leader && now_seen.last - entries != seen.last {
                     self.report(now, Rule::LeaderAppendOnly, || format!("{id} has changed its log"));
                 }
                 self.written(now, member, *entries);
             }
         }
-        if now_seen.leads && !led_on {
+        if now_seen.leads && !still_leader {
             self.elected(now, member);
         }
         if now_seen.commit > seen.commit {

@@ -147,7 +147,7 @@ impl<A: Watch, B: Watch> Watch for (A, B) {
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Wake(MemberId),
-    Deliver(SlotId<Option<Parcel>>),
+    Deliver(SlotId<Option<Envelope>>),
     Written { id: MemberId, write: WriteId },
     Synced { id: MemberId, write: WriteId },
 }
@@ -161,7 +161,7 @@ enum Disk {
 }
 
 #[derive(Clone, Debug)]
-struct Parcel {
+struct Envelope {
     from: MemberId,
     to: MemberId,
     message: Message,
@@ -177,7 +177,7 @@ struct Clock {
 }
 
 impl Clock {
-    const RIGHT: Clock = Clock { since: Time::ZERO, showed: Time::ZERO, rate: 1.0 };
+    const ACCURATE: Clock = Clock { since: Time::ZERO, showed: Time::ZERO, rate: 1.0 };
 
     #[inline]
     fn shows(&self, now: Time) -> Time {
@@ -236,20 +236,20 @@ pub struct Group<W = ()> {
     hosts: Vec<Host>,
     now: Time,
     queue: Queue<Event>,
-    mail: Slots<Option<Parcel>>,
+    in_flight: Slots<Option<Envelope>>,
     /// The outputs that the owner has yet to handle, in order.
     for_owner: std::collections::VecDeque<(MemberId, Output)>,
     outputs: Vec<Output>,
     network: Network,
     /// The duration of each [`Disk`] operation.
     disks: [Sampler; 3],
-    disk_draws: RequestRng,
+    disk_rng: RequestRng,
     /// Whether a member's main loop waits for its syncs.
     blocks_on_sync: bool,
-    rests: bool,
+    skips_idle_heartbeats: bool,
     heartbeat: SimDuration,
     /// The time of the first skipped heartbeat, while the group is idle.
-    resting: Option<Time>,
+    idle_since: Option<Time>,
     watch: W,
 }
 
@@ -258,7 +258,7 @@ struct Network {
     delay: Sampler,
     loss: f64,
     duplicates: f64,
-    draws: RequestRng,
+    rng: RequestRng,
     /// For each member, the members that it cannot reach.
     cut: Vec<Members>,
     /// The extra latency between each pair of members, with one row per sender.
@@ -270,11 +270,11 @@ struct Network {
 impl Network {
     /// When a message arrives, if it does.
     fn arrival(&mut self, now: Time, from: MemberId, to: MemberId) -> Option<Time> {
-        if self.cut[from.index()].contains(to) || self.draws.chance(self.loss) {
+        if self.cut[from.index()].contains(to) || self.rng.chance(self.loss) {
             return None;
         }
         let pair = from.index() * self.cut.len() + to.index();
-        let arrival = now + self.delay.draw(&mut self.draws) + self.distances[pair];
+        let arrival = now + self.delay.draw(&mut self.rng) + self.distances[pair];
         Some(match self.arrivals.get_mut(pair) {
             Some(last) => {
                 *last = arrival.max(*last);
@@ -288,7 +288,7 @@ impl Network {
 impl<W: Watch> Group<W> {
     /// A group whose members all start now, at [`Time::ZERO`].
     pub fn new(settings: &GroupSettings, seed: Seed, watch: W) -> Group<W> {
-        let mut draws = seed.stream("raft");
+        let mut rng = seed.stream("raft");
         let count = settings.members;
         let host = |index: usize, number: u64| {
             let is_voter = index < settings.voters;
@@ -298,37 +298,37 @@ impl<W: Watch> Group<W> {
             Host {
                 member,
                 is_up: false,
-                clock: Clock::RIGHT,
+                clock: Clock::ACCURATE,
                 wake: None,
                 disk_slowness: 1.0,
                 main_loop: MainLoop::default(),
             }
         };
-        let hosts: Vec<Host> = (0..count).map(|index| host(index, draws.next_u64())).collect();
+        let hosts: Vec<Host> = (0..count).map(|index| host(index, rng.next_u64())).collect();
         let sampler = |distribution: &Distribution| distribution.sampler(&Recordings::default());
         let mut group = Group {
             hosts,
             now: Time::ZERO,
             queue: Queue::default(),
-            mail: Slots::default(),
+            in_flight: Slots::default(),
             for_owner: std::collections::VecDeque::new(),
             outputs: Vec::new(),
             network: Network {
                 delay: sampler(&settings.delay),
                 loss: settings.loss,
                 duplicates: settings.duplicates,
-                draws: RequestRng::new(draws.next_u64()),
+                rng: RequestRng::new(rng.next_u64()),
                 cut: vec![Members::NONE; count],
                 distances: vec![SimDuration::ZERO; count * count],
                 arrivals: if settings.ordered { vec![Time::ZERO; count * count] } else { Vec::new() },
             },
             disks: [&settings.write, &settings.sync, settings.sync_candidate.as_ref().unwrap_or(&settings.sync)]
                 .map(sampler),
-            disk_draws: RequestRng::new(draws.next_u64()),
+            disk_rng: RequestRng::new(rng.next_u64()),
             blocks_on_sync: false,
-            rests: settings.rests,
+            skips_idle_heartbeats: settings.rests,
             heartbeat: settings.raft.heartbeat,
-            resting: None,
+            idle_since: None,
             watch,
         };
         (0..count).for_each(|index| group.start(MemberId(index as u8)));
@@ -390,7 +390,7 @@ impl<W: Watch> Group<W> {
             if let Some(output) = self.for_owner.pop_front() {
                 return Some(output);
             }
-            if !self.turn(end) {
+            if !self.handle_next(end) {
                 return None;
             }
         }
@@ -398,7 +398,7 @@ impl<W: Watch> Group<W> {
 
     /// Handles the next event if it is due by `end`. Otherwise advances the time to `end` and returns false.
     #[inline]
-    fn turn(&mut self, end: Time) -> bool {
+    fn handle_next(&mut self, end: Time) -> bool {
         let next = self.queue.pop_until(end);
         match next {
             Some((time, event)) => {
@@ -421,7 +421,7 @@ impl<W: Watch> Group<W> {
 
     /// Handles events while `go_on` returns true, discarding the outputs for the owner.
     pub fn run_while(&mut self, mut go_on: impl FnMut(&Self) -> bool) {
-        while go_on(self) && self.turn(Time::MAX) {
+        while go_on(self) && self.handle_next(Time::MAX) {
             self.for_owner.clear();
         }
     }
@@ -438,15 +438,15 @@ impl<W: Watch> Group<W> {
         match event {
             Event::Wake(id) => {
                 self.hosts[id.index()].wake = None;
-                match self.rests && self.is_at_rest(id) {
-                    true => self.rest(),
+                match self.skips_idle_heartbeats && self.is_idle(id) {
+                    true => self.enter_idle(),
                     false => self.step(id, Input::Wake),
                 }
             }
             Event::Deliver(slot) => {
-                let parcel = self.mail[slot].take();
-                self.mail.remove(slot);
-                let Parcel { from, to, message } = parcel.expect("a message is delivered once");
+                let envelope = self.in_flight[slot].take();
+                self.in_flight.remove(slot);
+                let Envelope { from, to, message } = envelope.expect("a message is delivered once");
                 if !self.network.cut[from.index()].contains(to) {
                     self.step(to, Input::Message(from, message));
                 }
@@ -480,11 +480,11 @@ impl<W: Watch> Group<W> {
     }
 
     /// Whether nothing would happen now but a round of heartbeats of `leader`.
-    fn is_at_rest(&self, leader: MemberId) -> bool {
+    fn is_idle(&self, leader: MemberId) -> bool {
         let member = self.member(leader);
         // The only pending events must be the members' timers.
-        let wishes = self.hosts.iter().filter(|host| host.wake.is_some()).count();
-        if member.role() != Role::Leader || self.queue.len() > wishes || self.network.loss > 0.0 {
+        let timers = self.hosts.iter().filter(|host| host.wake.is_some()).count();
+        if member.role() != Role::Leader || self.queue.len() > timers || self.network.loss > 0.0 {
             return false;
         }
         let Configuration { voters, .. } = *member.configuration();
@@ -501,8 +501,8 @@ impl<W: Watch> Group<W> {
         self.hosts.iter().all(is_quiet) && members.iter().all(is_reached)
     }
 
-    fn rest(&mut self) {
-        self.resting = Some(self.now);
+    fn enter_idle(&mut self) {
+        self.idle_since = Some(self.now);
         for host in &mut self.hosts {
             if let Some(wake) = host.wake.take() {
                 self.queue.cancel(wake);
@@ -511,8 +511,8 @@ impl<W: Watch> Group<W> {
     }
 
     /// Leaves idle mode, and updates the members as if the last skipped heartbeat had been sent.
-    fn rouse(&mut self) {
-        let Some(since) = self.resting.take() else { return };
+    fn leave_idle(&mut self) {
+        let Some(since) = self.idle_since.take() else { return };
         let every = self.heartbeat.as_nanos();
         let last = since + SimDuration::from_nanos(self.now.since(since).as_nanos() / every * every);
         for id in Members::first(self.hosts.len()).iter() {
@@ -523,7 +523,7 @@ impl<W: Watch> Group<W> {
 
     /// Passes an input to a member at the current time. A member that is down ignores it.
     pub fn step(&mut self, id: MemberId, input: Input<'_>) {
-        self.rouse();
+        self.leave_idle();
         let mut next = Some(input);
         while let Some(input) = next.take() {
             let host = &mut self.hosts[id.index()];
@@ -562,7 +562,7 @@ impl<W: Watch> Group<W> {
 
     /// Samples the duration of a disk operation on a member.
     fn disk(&mut self, id: MemberId, what: Disk) -> SimDuration {
-        let span = self.disks[what as usize].draw(&mut self.disk_draws);
+        let span = self.disks[what as usize].draw(&mut self.disk_rng);
         match self.hosts[id.index()].disk_slowness {
             1.0 => span,
             slowness => span.scale(slowness),
@@ -578,7 +578,7 @@ impl<W: Watch> Group<W> {
     }
 
     fn send(&mut self, from: MemberId, to: MemberId, message: Message) {
-        if self.network.draws.chance(self.network.duplicates) {
+        if self.network.rng.chance(self.network.duplicates) {
             self.post(from, to, message.clone());
         }
         self.post(from, to, message);
@@ -587,7 +587,7 @@ impl<W: Watch> Group<W> {
     #[inline]
     fn post(&mut self, from: MemberId, to: MemberId, message: Message) {
         if let Some(arrival) = self.network.arrival(self.now, from, to) {
-            let slot = self.mail.insert_with(|| Some(Parcel { from, to, message }));
+            let slot = self.in_flight.insert_with(|| Some(Envelope { from, to, message }));
             self.queue.push(arrival, Event::Deliver(slot));
         }
     }
@@ -596,7 +596,7 @@ impl<W: Watch> Group<W> {
 
     /// Starts a member that is down.
     pub fn start(&mut self, id: MemberId) {
-        self.rouse();
+        self.leave_idle();
         let host = &mut self.hosts[id.index()];
         if !host.is_up {
             host.is_up = true;
@@ -606,7 +606,7 @@ impl<W: Watch> Group<W> {
 
     /// Crashes a member, and discards its outputs that the owner has not handled.
     pub fn crash(&mut self, id: MemberId, loss: Loss) {
-        self.rouse();
+        self.leave_idle();
         let host = &mut self.hosts[id.index()];
         // A machine without power may still lose its disk.
         if !host.is_up && loss != Loss::Disk {
@@ -620,13 +620,13 @@ impl<W: Watch> Group<W> {
             host.clock.pause(self.now, SimDuration::ZERO);
         }
         host.member.crash(loss);
-        self.for_owner.retain(|(of, _)| *of != id);
+        self.for_owner.retain(|(member, _)| *member != id);
         self.watch.crashed(self.now, &self.hosts[id.index()].member, loss);
     }
 
     /// Sets the members that `from` cannot reach. Messages in flight to them are lost.
     pub fn cut(&mut self, from: MemberId, to: Members) {
-        self.rouse();
+        self.leave_idle();
         self.network.cut[from.index()] = to;
     }
 
@@ -646,16 +646,16 @@ impl<W: Watch> Group<W> {
 
     /// Sets the message latency, and the fractions of messages that are lost or duplicated.
     pub fn set_links(&mut self, delay: &Distribution, loss: f64, duplicates: f64) {
-        self.rouse();
+        self.leave_idle();
         self.network.delay = delay.sampler(&Recordings::default());
         (self.network.loss, self.network.duplicates) = (loss, duplicates);
     }
 
     /// Sets the extra latency between two members, in both directions.
-    pub fn set_distance(&mut self, one: MemberId, other: MemberId, distance: SimDuration) {
+    pub fn set_distance(&mut self, first: MemberId, second: MemberId, distance: SimDuration) {
         let count = self.hosts.len();
-        self.network.distances[one.index() * count + other.index()] = distance;
-        self.network.distances[other.index() * count + one.index()] = distance;
+        self.network.distances[first.index() * count + second.index()] = distance;
+        self.network.distances[second.index() * count + first.index()] = distance;
     }
 
     /// Multiplies the duration of a member's disk operations by `slowness`.
@@ -669,7 +669,7 @@ impl<W: Watch> Group<W> {
     /// If `rate` is not positive.
     pub fn set_clock(&mut self, id: MemberId, shows: Time, rate: f64) {
         assert!(rate > 0.0, "a clock that stands still never wakes anybody");
-        self.rouse();
+        self.leave_idle();
         let host = &mut self.hosts[id.index()];
         host.clock = Clock { since: self.now, showed: shows, rate };
         if let Some(wake) = host.wake.take() {

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_takes_what_the_disk_does_not_have() {
+    fn a_crash_loses_the_writes_that_did_not_reach_the_disk() {
         let left = |loss| {
             let mut member = overwritten();
             member.crash(loss);

@@ -33,7 +33,7 @@ const BUDGET: usize = 200_000;
 pub fn is_linearizable<S: Clone + Ord, T>(
     start: &S,
     history: &[Operation<T>],
-    act: impl Fn(&S, &T) -> Option<S>,
+    apply: impl Fn(&S, &T) -> Option<S>,
 ) -> Option<bool> {
     assert!(history.is_sorted_by_key(|operation| operation.called), "operations come in the order of their calls");
     let answered = history.iter().filter(|operation| operation.answered < u64::MAX).count();
@@ -48,7 +48,7 @@ pub fn is_linearizable<S: Clone + Ord, T>(
         }
         for index in order.next(history) {
             let operation = &history[index];
-            if let Some(state) = act(&order.state, &operation.what) {
+            if let Some(state) = apply(&order.state, &operation.what) {
                 let mut done = order.done.clone();
                 done[index / 64] |= 1 << (index % 64);
                 if seen.insert((done.clone(), state.clone())) {
@@ -97,36 +97,36 @@ mod tests {
 
     /// An operation on a register. A read must return the latest value written.
     #[derive(Clone, Copy, Debug)]
-    enum What {
+    enum RegisterOp {
         Write(u8),
         Read(u8),
     }
 
-    fn act(value: &u8, what: &What) -> Option<u8> {
+    fn apply(value: &u8, what: &RegisterOp) -> Option<u8> {
         match what {
-            What::Write(written) => Some(*written),
-            What::Read(read) => (read == value).then_some(*value),
+            RegisterOp::Write(written) => Some(*written),
+            RegisterOp::Read(read) => (read == value).then_some(*value),
         }
     }
 
     /// A brute-force reference: tries every order that respects the real-time order of responses and calls.
-    fn naive(value: u8, left: &[Operation<What>]) -> bool {
+    fn naive(value: u8, left: &[Operation<RegisterOp>]) -> bool {
         left.iter().all(|operation| operation.answered == u64::MAX)
             || (0..left.len()).any(|next| {
                 let may_be_next = left.iter().all(|other| other.answered >= left[next].called);
                 let rest: Vec<_> = (0..left.len()).filter(|other| *other != next).map(|other| left[other]).collect();
-                may_be_next && act(&value, &left[next].what).is_some_and(|value| naive(value, &rest))
+                may_be_next && apply(&value, &left[next].what).is_some_and(|value| naive(value, &rest))
             })
     }
 
-    fn operation() -> impl Strategy<Value = (u64, u64, What)> {
-        let what = prop_oneof![(1u8..4).prop_map(What::Write), (0u8..4).prop_map(What::Read)];
+    fn operation() -> impl Strategy<Value = (u64, u64, RegisterOp)> {
+        let what = prop_oneof![(1u8..4).prop_map(RegisterOp::Write), (0u8..4).prop_map(RegisterOp::Read)];
         (0u64..20, prop_oneof![4 => 1u64..12, 1 => Just(u64::MAX)], what)
     }
 
     proptest! {
         #[test]
-        fn agrees_with_the_definition(operations in prop::collection::vec(operation(), 0..6)) {
+        fn the_checker_agrees_with_a_brute_force_search(operations in prop::collection::vec(operation(), 0..6)) {
             // Calls get even timestamps and responses odd ones, so that a call never coincides with a response.
             let mut history: Vec<_> = operations
                 .iter()
@@ -137,16 +137,16 @@ mod tests {
                 })
                 .collect();
             history.sort_by_key(|operation| operation.called);
-            prop_assert_eq!(is_linearizable(&0, &history, act), Some(naive(0, &history)));
+            prop_assert_eq!(is_linearizable(&0, &history, apply), Some(naive(0, &history)));
         }
     }
 
     #[test]
     fn a_stale_read_is_found() {
         let operation = |called, answered, what| Operation { called, answered, what };
-        let write = operation(1, 2, What::Write(1));
-        assert_eq!(is_linearizable(&0, &[write, operation(3, 4, What::Read(0))], act), Some(false));
-        let overlapping = [operation(1, 4, What::Write(1)), operation(2, 3, What::Read(0))];
-        assert_eq!(is_linearizable(&0, &overlapping, act), Some(true));
+        let write = operation(1, 2, RegisterOp::Write(1));
+        assert_eq!(is_linearizable(&0, &[write, operation(3, 4, RegisterOp::Read(0))], apply), Some(false));
+        let overlapping = [operation(1, 4, RegisterOp::Write(1)), operation(2, 3, RegisterOp::Read(0))];
+        assert_eq!(is_linearizable(&0, &overlapping, apply), Some(true));
     }
 }

@@ -146,7 +146,7 @@ struct Cx<'a> {
 pub struct Member {
     id: MemberId,
     settings: Settings,
-    draws: RequestRng,
+    rng: RequestRng,
 
     // Persistent state.
     ballot: Ballot,
@@ -157,7 +157,7 @@ pub struct Member {
     /// The last write for which a sync has been requested.
     syncing: WriteId,
     /// The messages held back until a write is synced.
-    promises: VecDeque<(WriteId, MemberId, Message)>,
+    awaiting_sync: VecDeque<(WriteId, MemberId, Message)>,
 
     role: Role,
     leader: Option<MemberId>,
@@ -171,7 +171,7 @@ pub struct Member {
     /// The time at which the election timeout expires.
     election_at: Time,
     /// The time until which vote requests are ignored, because the leader was heard from recently.
-    loyal_until: Time,
+    ignore_votes_until: Time,
     /// The time for which the timer is set.
     wake_at: Time,
 
@@ -182,7 +182,7 @@ pub struct Member {
     peers: Vec<Progress>,
     round: Round,
     /// The last round that a quorum has answered.
-    heard: Round,
+    quorum_round: Round,
     heartbeat_at: Time,
     reads: VecDeque<PendingRead>,
     /// The reads that arrived before any entry of this term was committed.
@@ -196,17 +196,17 @@ pub struct Member {
 impl Member {
     /// Creates a member with the initial `configuration`. A member that joins later starts with the default
     /// configuration, and learns the membership from the leader.
-    pub fn new(id: MemberId, settings: Settings, configuration: Configuration, draws: RequestRng) -> Member {
+    pub fn new(id: MemberId, settings: Settings, configuration: Configuration, rng: RequestRng) -> Member {
         Member {
             id,
             settings,
-            draws,
+            rng,
             ballot: Ballot::default(),
             log: Log::new(configuration),
             journal: Journal::default(),
             undo: None,
             syncing: 0,
-            promises: VecDeque::new(),
+            awaiting_sync: VecDeque::new(),
             role: Role::Follower,
             leader: None,
             commit: 0,
@@ -214,12 +214,12 @@ impl Member {
             readable: VecDeque::new(),
             incoming: None,
             election_at: Time::MAX,
-            loyal_until: Time::ZERO,
+            ignore_votes_until: Time::ZERO,
             wake_at: Time::MAX,
             supporters: Members::NONE,
             peers: Vec::new(),
             round: Round::default(),
-            heard: Round::default(),
+            quorum_round: Round::default(),
             heartbeat_at: Time::MAX,
             reads: VecDeque::new(),
             early_reads: Vec::new(),
@@ -288,7 +288,7 @@ impl Member {
     pub fn is_settled(&self, leader: MemberId, term: Term, up: Members) -> bool {
         let last = self.log.last_index();
         let has_all = |id: MemberId| self.peers[id.index()].matched == last;
-        let is_idle = self.promises.is_empty() && self.reads.is_empty() && self.early_reads.is_empty();
+        let is_idle = self.awaiting_sync.is_empty() && self.reads.is_empty() && self.early_reads.is_empty();
         (self.leader, self.ballot.term, self.applied) == (Some(leader), term, last)
             && (is_idle && self.transfer.is_none() && !self.configuration().is_joint())
             && (self.role != Role::Leader || self.configuration().members().and(up).iter().all(has_all))
@@ -306,7 +306,7 @@ impl Member {
 
     /// Crashes the member, keeping only the state on its disk. [`Input::Start`] restarts it.
     pub fn crash(&mut self, loss: Loss) {
-        let fresh = Member::new(self.id, self.settings, Configuration::default(), self.draws);
+        let fresh = Member::new(self.id, self.settings, Configuration::default(), self.rng);
         let dead = std::mem::replace(self, fresh);
         self.journal = dead.journal;
         if loss == Loss::Disk {
@@ -328,7 +328,7 @@ impl Member {
         match input {
             Input::Start => self.start(cx),
             Input::Wake => self.wake(cx),
-            Input::Rested(heartbeat) => self.rested(cx, heartbeat),
+            Input::Rested(heartbeat) => self.resume_from_idle(cx, heartbeat),
             Input::Message(from, message) => self.receive(cx, from, message),
             Input::Written(write) => self.written(cx, write),
             Input::Synced(write) => self.synced(cx, write),
@@ -336,7 +336,7 @@ impl Member {
             Input::Propose(commands) => self.propose(cx, commands),
             Input::Read(read) => self.read(cx, read),
             Input::Reconfigure { voters, learners } => self.reconfigure(cx, voters, learners),
-            Input::Transfer(to) => self.hand_over(cx, to),
+            Input::Transfer(to) => self.transfer_leadership(cx, to),
             Input::Compact { index, state, bytes } => self.compact(index, state, bytes),
         }
         if let Some(undo) = self.undo.take() {
@@ -357,7 +357,7 @@ impl Member {
     fn deadline(&self) -> Time {
         match self.role {
             Role::Leader => self.heartbeat_at,
-            _ if self.may_stand() => self.election_at,
+            _ if self.may_campaign() => self.election_at,
             _ => Time::MAX,
         }
     }
@@ -365,23 +365,23 @@ impl Member {
     /// Whether the member may start an election. A member whose removal is not yet committed still may, because it
     /// could be the only one with the whole log (dissertation 4.2.2). Its own vote does not count then.
     #[inline]
-    fn may_stand(&self) -> bool {
+    fn may_campaign(&self) -> bool {
         self.configuration().electorate().contains(self.id) || self.log.may_vote(self.id, self.commit)
     }
 
     fn start(&mut self, cx: &mut Cx<'_>) {
         cx.out.push(Output::Restore(*self.log.snapshot()));
-        self.await_leader(cx);
+        self.reset_election_timer(cx);
         // It may have acknowledged a leader just before it crashed, and that leader's lease relies on it.
         if matches!(self.settings.reads, Reads::Lease(_)) {
-            self.loyal_until = cx.now + self.settings.election_timeout.0;
+            self.ignore_votes_until = cx.now + self.settings.election_timeout.0;
         }
     }
 
     /// Restarts the election timer with a new random timeout (section 5.2).
-    fn await_leader(&mut self, cx: &Cx<'_>) {
+    fn reset_election_timer(&mut self, cx: &Cx<'_>) {
         let (shortest, longest) = self.settings.election_timeout;
-        let more = self.draws.below((longest - shortest).as_nanos() as usize + 1);
+        let more = self.rng.below((longest - shortest).as_nanos() as usize + 1);
         self.election_at = cx.now + shortest + SimDuration::from_nanos(more as u64);
     }
 
@@ -390,22 +390,22 @@ impl Member {
         let deadline = self.deadline();
         if deadline <= cx.now {
             match self.role {
-                Role::Leader => self.lead_on(cx),
-                _ => self.stand(cx, false),
+                Role::Leader => self.leader_tick(cx),
+                _ => self.campaign(cx, false),
             }
         } else if deadline < Time::MAX && deadline > cx.now + self.settings.election_timeout.1 {
             // Its clock was set back.
-            self.await_leader(cx);
+            self.reset_election_timer(cx);
             self.heartbeat_at = self.heartbeat_at.min(cx.now);
         }
     }
 
-    fn rested(&mut self, cx: &mut Cx<'_>, heartbeat: Time) {
+    fn resume_from_idle(&mut self, cx: &mut Cx<'_>, heartbeat: Time) {
         self.wake_at = Time::MAX;
         let then = &mut Cx { now: heartbeat, out: cx.out };
         if self.role == Role::Leader {
             self.round = Round { number: self.round.number + 1, sent: heartbeat };
-            self.heard = self.round;
+            self.quorum_round = self.round;
             self.peers.iter_mut().for_each(|peer| peer.round = self.round);
             self.heartbeat_at = heartbeat + self.settings.heartbeat;
         } else if let Some(leader) = self.leader {
@@ -414,9 +414,9 @@ impl Member {
     }
 
     /// Handles the leader's timer: checks the quorum, expires a leadership transfer and sends heartbeats.
-    fn lead_on(&mut self, cx: &mut Cx<'_>) {
-        let patience = self.settings.election_timeout.1;
-        if self.settings.check_quorum && self.heard.sent + patience <= cx.now {
+    fn leader_tick(&mut self, cx: &mut Cx<'_>) {
+        let timeout = self.settings.election_timeout.1;
+        if self.settings.check_quorum && self.quorum_round.sent + timeout <= cx.now {
             self.step_down(cx);
             return;
         }
@@ -428,32 +428,32 @@ impl Member {
 
     // ---- Elections (section 5.2, pre-vote: dissertation 9.6)
 
-    fn stand(&mut self, cx: &mut Cx<'_>, transfer: bool) {
-        self.await_leader(cx);
+    fn campaign(&mut self, cx: &mut Cx<'_>, transfer: bool) {
+        self.reset_election_timer(cx);
         self.leader = None;
         if self.settings.pre_vote && !transfer {
             self.role = Role::PreCandidate;
             self.supporters = Members::NONE.with(self.id);
-            self.canvass(cx, true, false);
+            self.request_votes(cx, true, false);
             if self.has_quorum(self.supporters) {
-                self.run(cx, false);
+                self.become_candidate(cx, false);
             }
         } else {
-            self.run(cx, transfer);
+            self.become_candidate(cx, transfer);
         }
     }
 
-    fn run(&mut self, cx: &mut Cx<'_>, transfer: bool) {
+    fn become_candidate(&mut self, cx: &mut Cx<'_>, transfer: bool) {
         self.role = Role::Candidate;
         self.supporters = Members::NONE;
-        self.change();
+        self.begin_write();
         self.ballot = Ballot { term: self.ballot.term + 1, vote: Some(self.id) };
-        self.promise(cx, self.id, Body::Voted { tentative: false, granted: true });
-        self.canvass(cx, false, transfer);
+        self.send_after_sync(cx, self.id, Body::Voted { tentative: false, granted: true });
+        self.request_votes(cx, false, transfer);
     }
 
     /// Sends vote or pre-vote requests to all other voters.
-    fn canvass(&mut self, cx: &mut Cx<'_>, tentative: bool, transfer: bool) {
+    fn request_votes(&mut self, cx: &mut Cx<'_>, tentative: bool, transfer: bool) {
         let last = self.log.last();
         let term = self.ballot.term + u64::from(tentative);
         for to in self.configuration().electorate().without(self.id).iter() {
@@ -462,21 +462,21 @@ impl Member {
                 true => cx.out.push(Output::Send(to, message)),
                 // Persist the candidacy first. Otherwise, after a crash, it could run again in this term with a
                 // different log and reuse the votes.
-                false => self.promise_message(cx, to, message),
+                false => self.send_message_after_sync(cx, to, message),
             }
         }
     }
 
-    fn has_quorum(&self, of: Members) -> bool {
+    fn has_quorum(&self, members: Members) -> bool {
         let configuration = match self.has(Mutant::JointIgnored) {
             true => Configuration::of(self.configuration().voters),
             false => *self.configuration(),
         };
-        configuration.is_quorum(of)
+        configuration.is_quorum(members)
     }
 
     /// Handles a vote or pre-vote request for `term`.
-    fn asked_for_vote(&mut self, cx: &mut Cx<'_>, from: MemberId, term: Term, last: Position, tentative: bool) {
+    fn handle_vote_request(&mut self, cx: &mut Cx<'_>, from: MemberId, term: Term, last: Position, tentative: bool) {
         let is_free = match self.ballot.vote {
             Some(voted) => voted == from,
             None => self.leader.is_none(),
@@ -489,37 +489,37 @@ impl Member {
         let answer = Body::Voted { tentative, granted };
         if granted && !tentative {
             if self.ballot.vote.is_none() {
-                self.change();
+                self.begin_write();
                 self.ballot.vote = Some(from);
             }
-            self.await_leader(cx);
-            self.promise(cx, from, answer);
+            self.reset_election_timer(cx);
+            self.send_after_sync(cx, from, answer);
         } else {
             let term = if granted { term } else { self.ballot.term };
             cx.out.push(Output::Send(from, Message { term, body: answer }));
         }
     }
 
-    fn voted(&mut self, cx: &mut Cx<'_>, from: MemberId, tentative: bool) {
+    fn handle_vote(&mut self, cx: &mut Cx<'_>, from: MemberId, tentative: bool) {
         if self.role != if tentative { Role::PreCandidate } else { Role::Candidate } {
             return;
         }
         self.supporters = self.supporters.with(from);
         if self.has_quorum(self.supporters) {
             match tentative {
-                true => self.run(cx, false),
-                false => self.lead(cx),
+                true => self.become_candidate(cx, false),
+                false => self.become_leader(cx),
             }
         }
     }
 
-    fn lead(&mut self, cx: &mut Cx<'_>) {
+    fn become_leader(&mut self, cx: &mut Cx<'_>) {
         (self.role, self.leader) = (Role::Leader, Some(self.id));
         let last = self.log.last_index();
         self.peers.resize_with(MemberId::LIMIT, Progress::new);
         self.peers.iter_mut().for_each(|peer| peer.reset(last));
         // No read is served until a quorum has accepted an entry of this term, so the lease can start now.
-        self.heard = Round { sent: cx.now, ..self.round };
+        self.quorum_round = Round { sent: cx.now, ..self.round };
         self.heartbeat_at = cx.now + self.settings.heartbeat;
         (self.transfer, self.lease_is_void) = (None, false);
         self.add(Payload::Blank);
@@ -529,17 +529,17 @@ impl Member {
     /// Turns the leader into a follower without a known leader, and rejects its own pending reads.
     fn step_down(&mut self, cx: &mut Cx<'_>) {
         (self.role, self.leader, self.transfer) = (Role::Follower, None, None);
-        self.await_leader(cx);
+        self.reset_election_timer(cx);
         let own = self.reads.drain(..).map(|read| (read.from, read.read)).chain(self.early_reads.drain(..));
         cx.out.extend(own.filter(|(from, _)| *from == self.id).map(|(_, read)| Output::ReadRefused(read)));
     }
 
     fn enter_term(&mut self, cx: &mut Cx<'_>, term: Term) {
-        self.change();
+        self.begin_write();
         self.ballot = Ballot { term, vote: None };
         match self.role {
             Role::Leader => self.step_down(cx),
-            _ if self.settings.wait_on_new_term => self.await_leader(cx),
+            _ if self.settings.wait_on_new_term => self.reset_election_timer(cx),
             _ => {}
         }
         (self.role, self.leader) = (Role::Follower, None);
@@ -548,7 +548,8 @@ impl Member {
     // ---- Messages
 
     fn receive(&mut self, cx: &mut Cx<'_>, from: MemberId, Message { term, body }: Message) {
-        if matches!(body, Body::Vote { transfer: false, .. }) && term >= self.ballot.term && self.is_loyal(cx.now) {
+        if matches!(body, Body::Vote { transfer: false, .. }) && term >= self.ballot.term && self.ignores_votes(cx.now)
+        {
             return;
         }
         if term > self.ballot.term {
@@ -557,17 +558,17 @@ impl Member {
                 Body::Vote { tentative: true, .. } | Body::Voted { tentative: true, granted: true } => {}
                 _ => self.enter_term(cx, term),
             }
-        } else if term < self.ballot.term && !self.is_taken_late(&body) {
-            self.answer_outdated(cx, from, &body);
+        } else if term < self.ballot.term && !self.accepts_stale_ack(&body) {
+            self.reject_stale(cx, from, &body);
             return;
         }
-        if body.is_leaders() {
+        if body.is_from_leader() {
             self.follow(cx, from);
         }
         match body {
-            Body::Vote { last, tentative, .. } => self.asked_for_vote(cx, from, term, last, tentative),
+            Body::Vote { last, tentative, .. } => self.handle_vote_request(cx, from, term, last, tentative),
             Body::Voted { tentative, granted: true } if term == self.ballot.term + u64::from(tentative) => {
-                self.voted(cx, from, tentative);
+                self.handle_vote(cx, from, tentative);
             }
             Body::Voted { .. } => {}
             Body::Append { previous, entries, commit } => self.append(cx, from, previous, &entries, commit),
@@ -576,13 +577,13 @@ impl Member {
                 self.send(cx, from, Body::Heard { round });
             }
             Body::Chunk { snapshot, offset, bytes } => self.receive_chunk(cx, from, snapshot, offset, bytes),
-            Body::Stand if self.may_stand() => self.stand(cx, true),
+            Body::Stand if self.may_campaign() => self.campaign(cx, true),
             Body::Stand => {}
             Body::ReadAt { read, index } => self.certify_read(cx, self.id, read, index),
             _ if self.role != Role::Leader => {}
             Body::Appended { matched } => self.appended(cx, from, matched),
             Body::Conflict { previous, hint } => self.conflict(cx, from, previous, hint),
-            Body::Heard { round } => self.heard(cx, from, round),
+            Body::Heard { round } => self.handle_heartbeat_response(cx, from, round),
             Body::Received { index, bytes } => self.received(cx, from, index, bytes),
             Body::Read { read } => self.lead_read(cx, from, read),
         }
@@ -590,16 +591,16 @@ impl Member {
 
     /// Whether the member ignores vote requests, because it leads or has heard from the leader recently (dissertation
     /// 4.2.3).
-    fn is_loyal(&self, now: Time) -> bool {
-        let is_near = self.loyal_until <= now + self.settings.election_timeout.0;
-        self.settings.check_quorum && (self.role == Role::Leader || (now < self.loyal_until && is_near))
+    fn ignores_votes(&self, now: Time) -> bool {
+        let is_near = self.ignore_votes_until <= now + self.settings.election_timeout.0;
+        self.settings.check_quorum && (self.role == Role::Leader || (now < self.ignore_votes_until && is_near))
     }
 
     /// Responds to a stale leader or candidate, so that it learns the current term.
-    fn answer_outdated(&self, cx: &mut Cx<'_>, from: MemberId, body: &Body) {
+    fn reject_stale(&self, cx: &mut Cx<'_>, from: MemberId, body: &Body) {
         match body {
             Body::Vote { tentative, .. } => self.send(cx, from, Body::Voted { tentative: *tentative, granted: false }),
-            _ if body.is_leaders() => self.send(cx, from, Body::Heard { round: Round::default() }),
+            _ if body.is_from_leader() => self.send(cx, from, Body::Heard { round: Round::default() }),
             _ => {}
         }
     }
@@ -608,8 +609,8 @@ impl Member {
     fn follow(&mut self, cx: &Cx<'_>, leader: MemberId) {
         assert!(self.role != Role::Leader, "{leader} and {} lead in term {}", self.id, self.ballot.term);
         (self.role, self.leader) = (Role::Follower, Some(leader));
-        self.loyal_until = cx.now + self.settings.election_timeout.0;
-        self.await_leader(cx);
+        self.ignore_votes_until = cx.now + self.settings.election_timeout.0;
+        self.reset_election_timer(cx);
     }
 
     fn send(&self, cx: &mut Cx<'_>, to: MemberId, body: Body) {
@@ -619,22 +620,22 @@ impl Member {
     // ---- The disk
 
     /// Starts the undo record of this step's write. Must be called before any persistent state changes.
-    fn change(&mut self) -> &mut Undo {
+    fn begin_write(&mut self) -> &mut Undo {
         let (ballot, kept) = (self.ballot, self.log.last_index());
         self.undo.get_or_insert_with(|| Undo { ballot, kept, removed: Vec::new(), replaced: None })
     }
 
     /// Sends a message once all changes so far have been synced to disk.
-    fn promise(&mut self, cx: &mut Cx<'_>, to: MemberId, body: Body) {
-        self.promise_message(cx, to, Message { term: self.ballot.term, body });
+    fn send_after_sync(&mut self, cx: &mut Cx<'_>, to: MemberId, body: Body) {
+        self.send_message_after_sync(cx, to, Message { term: self.ballot.term, body });
     }
 
-    fn promise_message(&mut self, cx: &mut Cx<'_>, to: MemberId, message: Message) {
+    fn send_message_after_sync(&mut self, cx: &mut Cx<'_>, to: MemberId, message: Message) {
         let write = self.journal.last() + u64::from(self.undo.is_some());
         let is_safe = write == self.journal.synced || (self.has(Mutant::EarlyAnswer) && to != self.id);
         match is_safe && to != self.id {
             true => cx.out.push(Output::Send(to, message)),
-            false => self.promises.push_back((write, to, message)),
+            false => self.awaiting_sync.push_back((write, to, message)),
         }
     }
 
@@ -658,9 +659,9 @@ impl Member {
         }
         self.journal.sync(write);
         self.sync(cx);
-        while let Some((_, to, message)) = self.promises.pop_front_if(|(promised, ..)| *promised <= write) {
-            if let Some((promised, next_to, next)) = self.promises.front_mut()
-                && (*promised <= write && *next_to == to && next.includes(&message))
+        while let Some((_, to, message)) = self.awaiting_sync.pop_front_if(|(awaited, ..)| *awaited <= write) {
+            if let Some((awaited, next_to, next)) = self.awaiting_sync.front_mut()
+                && (*awaited <= write && *next_to == to && next.absorb(&message))
             {
                 continue;
             }
@@ -675,7 +676,7 @@ impl Member {
 
     /// A leader adds an entry of its own term to its log.
     fn add(&mut self, payload: Payload) {
-        self.change();
+        self.begin_write();
         self.log.push(Entry { term: self.ballot.term, payload });
     }
 
@@ -695,14 +696,14 @@ impl Member {
         if self.has(Mutant::Unflushed) {
             self.peers[self.id.index()].matched = matched;
         }
-        self.promise(cx, self.id, Body::Appended { matched });
+        self.send_after_sync(cx, self.id, Body::Appended { matched });
         for to in self.configuration().members().without(self.id).iter() {
-            self.feed(cx, to);
+            self.send_appends(cx, to);
         }
     }
 
     /// Sends a member its missing entries, as far as flow control allows.
-    fn feed(&mut self, cx: &mut Cx<'_>, to: MemberId) {
+    fn send_appends(&mut self, cx: &mut Cx<'_>, to: MemberId) {
         let last = self.log.last_index();
         loop {
             let peer = &mut self.peers[to.index()];
@@ -745,7 +746,7 @@ impl Member {
         if !self.log.contains(previous) {
             if previous.index < self.commit {
                 // The message is stale. Committed entries match on all members, so acknowledge the commit index.
-                self.promise(cx, from, Body::Appended { matched: self.commit });
+                self.send_after_sync(cx, from, Body::Appended { matched: self.commit });
             } else {
                 let hint = self.log.last_up_to(previous.index, previous.term);
                 self.send(cx, from, Body::Conflict { previous: previous.index, hint });
@@ -761,14 +762,14 @@ impl Member {
             (matched, new) = (matched + 1, rest);
         }
         if !new.is_empty() || (self.has(Mutant::OverTruncate) && !entries.is_empty()) {
-            self.change();
+            self.begin_write();
             if matched < self.log.last_index() {
                 self.truncate(matched);
             }
             new.iter().for_each(|entry| self.log.push(*entry));
         }
         let matched = previous.index + entries.len() as u64;
-        self.promise(cx, from, Body::Appended { matched });
+        self.send_after_sync(cx, from, Body::Appended { matched });
         self.commit_to(cx, commit.min(matched));
     }
 
@@ -781,17 +782,17 @@ impl Member {
     }
 
     fn appended(&mut self, cx: &mut Cx<'_>, from: MemberId, matched: Index) {
-        let is_news = self.peers[from.index()].advance(matched);
+        let advanced = self.peers[from.index()].advance(matched);
         if from != self.id {
-            self.feed(cx, from);
+            self.send_appends(cx, from);
         }
-        if is_news {
+        if advanced {
             self.advance_commit(cx);
         }
         if let Some((to, _)) = self.transfer
             && to == from
         {
-            self.ask_to_stand(cx, to);
+            self.send_timeout_now(cx, to);
         }
     }
 
@@ -812,7 +813,7 @@ impl Member {
         let is_closer = next < peer.next;
         peer.probe(next);
         if is_closer {
-            self.feed(cx, from);
+            self.send_appends(cx, from);
         }
     }
 
@@ -831,7 +832,7 @@ impl Member {
         if since <= reached && configuration.is_joint() {
             self.leave_joint(cx, &configuration);
         } else if reached == self.log.last_index() {
-            self.tell_commit(cx);
+            self.broadcast_commit(cx);
         }
         if since <= reached && !configuration.electorate().contains(self.id) {
             self.step_down(cx);
@@ -839,7 +840,7 @@ impl Member {
     }
 
     /// Sends the new commit index immediately, because no further append would carry it.
-    fn tell_commit(&mut self, cx: &mut Cx<'_>) {
+    fn broadcast_commit(&mut self, cx: &mut Cx<'_>) {
         let (previous, commit) = (self.log.last(), self.commit);
         for to in self.configuration().members().without(self.id).iter() {
             let peer = &self.peers[to.index()];
@@ -887,23 +888,23 @@ impl Member {
         self.confirm(cx);
     }
 
-    fn heard(&mut self, cx: &mut Cx<'_>, from: MemberId, round: Round) {
+    fn handle_heartbeat_response(&mut self, cx: &mut Cx<'_>, from: MemberId, round: Round) {
         let latest = self.round;
         let peer = &mut self.peers[from.index()];
         peer.round = if self.settings.has(Mutant::ReadReuse) { latest } else { peer.round.max(round) };
         match &mut peer.flow {
             // An earlier probe has had time to arrive, so another can be sent.
             Flow::Probe { waits } => *waits = false,
-            Flow::Stream => self.ask_for_arrival(cx, from),
+            Flow::Stream => self.probe_for_loss(cx, from),
             Flow::Snapshot { .. } => self.send_chunk(cx, from),
         }
-        self.feed(cx, from);
+        self.send_appends(cx, from);
         self.confirm(cx);
     }
 
     /// Detects lost appends when no further ones will follow. It sends an empty append after the last entry sent, which
     /// causes a conflict if any were lost.
-    fn ask_for_arrival(&mut self, cx: &mut Cx<'_>, to: MemberId) {
+    fn probe_for_loss(&mut self, cx: &mut Cx<'_>, to: MemberId) {
         let peer = &mut self.peers[to.index()];
         let index = peer.next - 1;
         let is_last = index == self.log.last_index() || peer.in_flight.len() >= self.settings.in_flight as usize;
@@ -921,10 +922,10 @@ impl Member {
     /// Records the latest heartbeat round that a quorum has acknowledged, and confirms the reads waiting for it.
     fn confirm(&mut self, cx: &mut Cx<'_>) {
         let heard = self.configuration().reached_by_quorum(|id| self.peers[id.index()].round);
-        self.heard = self.heard.max(heard);
+        self.quorum_round = self.quorum_round.max(heard);
         let confirmed = match self.has(Mutant::ReadQuorum) {
-            true => self.heard_by_too_few(),
-            false => self.heard.number,
+            true => self.round_below_quorum(),
+            false => self.quorum_round.number,
         };
         while let Some(PendingRead { from, read, index, .. }) = self.reads.pop_front_if(|read| read.round <= confirmed)
         {
@@ -958,7 +959,7 @@ impl Member {
 
     fn holds_lease(&self, now: Time) -> bool {
         let is_void = self.lease_is_void && !self.has(Mutant::TransferRead);
-        matches!(self.settings.reads, Reads::Lease(lease) if now < self.heard.sent + lease) && !is_void
+        matches!(self.settings.reads, Reads::Lease(lease) if now < self.quorum_round.sent + lease) && !is_void
     }
 
     /// Confirms a read, which member `from` can serve once it has applied entry `index`.
@@ -1001,14 +1002,14 @@ impl Member {
 
     // ---- Leadership transfer (dissertation 3.10)
 
-    fn hand_over(&mut self, cx: &mut Cx<'_>, to: MemberId) {
+    fn transfer_leadership(&mut self, cx: &mut Cx<'_>, to: MemberId) {
         if self.role == Role::Leader && to != self.id && self.configuration().electorate().contains(to) {
             self.transfer = Some((to, cx.now + self.settings.election_timeout.0));
-            self.ask_to_stand(cx, to);
+            self.send_timeout_now(cx, to);
         }
     }
 
-    fn ask_to_stand(&mut self, cx: &mut Cx<'_>, to: MemberId) {
+    fn send_timeout_now(&mut self, cx: &mut Cx<'_>, to: MemberId) {
         if self.peers[to.index()].matched == self.log.last_index() {
             self.lease_is_void = true;
             self.send(cx, to, Body::Stand);
@@ -1046,14 +1047,14 @@ impl Member {
     fn receive_chunk(&mut self, cx: &mut Cx<'_>, from: MemberId, snapshot: Snapshot, offset: u64, bytes: u64) {
         let index = snapshot.last.index;
         if index <= self.commit && !self.has(Mutant::SnapshotRace) {
-            self.promise(cx, from, Body::Appended { matched: self.commit });
+            self.send_after_sync(cx, from, Body::Appended { matched: self.commit });
             return;
         }
-        let there = self.incoming.filter(|(other, _)| *other == snapshot).map_or(0, |(_, there)| there);
-        let there = if offset == there { there + bytes } else { there };
-        self.incoming = Some((snapshot, there));
-        if there < snapshot.bytes {
-            self.send(cx, from, Body::Received { index, bytes: there });
+        let received = self.incoming.filter(|(other, _)| *other == snapshot).map_or(0, |(_, received)| received);
+        let received = if offset == received { received + bytes } else { received };
+        self.incoming = Some((snapshot, received));
+        if received < snapshot.bytes {
+            self.send(cx, from, Body::Received { index, bytes: received });
             return;
         }
         self.incoming = None;
@@ -1063,7 +1064,7 @@ impl Member {
         } else {
             self.install(cx, snapshot);
         }
-        self.promise(cx, from, Body::Appended { matched: index });
+        self.send_after_sync(cx, from, Body::Appended { matched: index });
     }
 
     fn install(&mut self, cx: &mut Cx<'_>, snapshot: Snapshot) {
@@ -1071,7 +1072,7 @@ impl Member {
         if self.has(Mutant::StaleMembership) {
             log.keep_configuration_of(&self.log);
         }
-        self.change().replaced = Some(Box::new(std::mem::replace(&mut self.log, log)));
+        self.begin_write().replaced = Some(Box::new(std::mem::replace(&mut self.log, log)));
         let index = snapshot.last.index;
         (self.commit, self.applied) = (index, index);
         cx.out.push(Output::Restore(snapshot));
@@ -1087,7 +1088,7 @@ impl Member {
     }
 
     /// Whether the `StaleAcks` bug makes the leader accept an acknowledgement from an earlier term.
-    fn is_taken_late(&self, body: &Body) -> bool {
+    fn accepts_stale_ack(&self, body: &Body) -> bool {
         self.has(Mutant::StaleAcks) && self.role == Role::Leader && matches!(body, Body::Appended { .. })
     }
 
@@ -1106,7 +1107,7 @@ impl Member {
     }
 
     /// The last heartbeat round acknowledged by one member fewer than a majority, for the `ReadQuorum` bug.
-    fn heard_by_too_few(&self) -> u64 {
+    fn round_below_quorum(&self) -> u64 {
         let voters = self.configuration().voters;
         let mut rounds: Vec<u64> = voters.iter().map(|id| self.peers[id.index()].round.number).collect();
         rounds.sort_unstable();

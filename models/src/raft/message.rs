@@ -110,7 +110,7 @@ pub enum Body {
 
 impl Message {
     /// Merges `earlier` into this message if both acknowledge appends in the same term. Returns whether it did.
-    pub(super) fn includes(&mut self, earlier: &Message) -> bool {
+    pub(super) fn absorb(&mut self, earlier: &Message) -> bool {
         match (&mut self.body, &earlier.body) {
             (Body::Appended { matched }, Body::Appended { matched: before }) if self.term == earlier.term => {
                 *matched = (*matched).max(*before);
@@ -128,7 +128,7 @@ impl Body {
     }
 
     /// Whether this is an append, heartbeat or snapshot chunk, which only a leader sends.
-    pub(super) const fn is_leaders(&self) -> bool {
+    pub(super) const fn is_from_leader(&self) -> bool {
         matches!(self, Body::Append { .. } | Body::Heartbeat { .. } | Body::Chunk { .. })
     }
 }

@@ -72,7 +72,7 @@ impl Progress {
     #[inline]
     pub(super) fn advance(&mut self, matched: Index) -> bool {
         // Responses can arrive out of order.
-        let is_news = matched > self.matched;
+        let advanced = matched > self.matched;
         self.matched = self.matched.max(matched);
         let matched = self.matched;
         while self.in_flight.front().is_some_and(|last| *last <= matched) {
@@ -85,6 +85,6 @@ impl Progress {
             self.next = matched + 1;
         }
         self.next = self.next.max(matched + 1);
-        is_news
+        advanced
     }
 }

@@ -1,7 +1,7 @@
 //! The caller's side of a call: passing it through its policies, sending it to a backend and handling the response.
 
 mod fork;
-mod line;
+mod pending_queue;
 mod upstream;
 
 use std::collections::VecDeque;
@@ -18,21 +18,21 @@ use crate::outcome::{ErrorDetail, Outcome};
 use crate::place::{Place, RegionId};
 use crate::policy::{Admit, CallContext, CallState, Effect, FastPathHint, Settle, To, Wake};
 use crate::requests::Requests;
+use crate::requests::attribution::{Kind, Repeat};
 use crate::requests::plan::{CallSite, Position, SitePolicy};
-use crate::requests::setback::{Kind, Repeat};
 use crate::requests::task::TaskRecord;
-use crate::requests::workload::Customer;
+use crate::requests::workload::RequestClient;
 use crate::support::slots::ListId;
 use crate::support::table::Table;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
-pub(crate) use line::Queued;
+pub(crate) use pending_queue::Queued;
 
 /// A call in flight: a client's request, or a downstream call made by a task.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CallRecord {
     pub(crate) origin: Origin,
     pub(crate) site: SiteId,
-    pub(crate) customer: Customer,
+    pub(crate) client: RequestClient,
     /// The client's region.
     pub(crate) home: RegionId,
     /// The calling replica's ID plus 1, or 0 if the caller is not a replica.
@@ -46,7 +46,7 @@ pub(crate) struct CallRecord {
     /// The seed of the client request that this call is part of. It is the same across retries at any level.
     pub(crate) request: RequestRng,
     /// The random number generator of the call's policies and balancer.
-    pub(crate) draws: RequestRng,
+    pub(crate) rng: RequestRng,
     /// The number of policy layers entered and not yet settled. For a fork, this includes the layers above it.
     pub(crate) open: u8,
     /// For a fork, the number of outer layers that belong to the parent call. Otherwise 0.
@@ -56,7 +56,7 @@ pub(crate) struct CallRecord {
     /// The index of the service's upstream that the call goes to.
     pub(crate) upstream: u16,
     /// Whether the traffic split has already assigned the call to a version.
-    pub(crate) divided: bool,
+    pub(crate) version_chosen: bool,
     /// How a release was involved in the call's attempts.
     pub(crate) blame: Blame,
     /// Attempts so far.
@@ -70,9 +70,9 @@ pub(crate) struct CallRecord {
     /// Whether the last attempt is still under way.
     pub(crate) in_flight: bool,
     /// Whether the attempt is waiting in the proxy's queue for a replica.
-    pub(crate) in_line: bool,
+    pub(crate) is_queued: bool,
     /// Whether the next attempt goes to the same backend as the last.
-    pub(crate) keeps_to: bool,
+    pub(crate) same_backend: bool,
     /// The confidence of the inference model that responds, up to `u8::MAX`, which is also the default.
     pub(crate) confidence: u8,
     /// Whether the attribution trail in this slot belongs to this call, and not to an earlier one.
@@ -123,13 +123,14 @@ impl World {
         let from = usize::from(layer);
         let states = &mut self.requests.layers[id.index() * self.requests.depth + from..];
         call.open = layer;
-        for (SitePolicy { policy, habit }, state) in site.policies[from..].iter_mut().zip(states) {
+        for (SitePolicy { policy, hint: habit }, state) in site.policies[from..].iter_mut().zip(states) {
             // Reset the layer's state, which may be left from before a retry by an outer layer.
             *state = Layer::default();
             let admitted = match *habit {
                 FastPathHint::None => {
-                    let admitted = policy.admit(cx.now, &mut passage(id, call, state, &mut self.requests.effects));
-                    follow(
+                    let admitted =
+                        policy.admit(cx.now, &mut policy_context(id, call, state, &mut self.requests.effects));
+                    apply_effects(
                         &mut self.agenda,
                         &mut self.requests.effects,
                         PolicyId { site: call.site, layer: call.open },
@@ -149,8 +150,8 @@ impl World {
                     state.timer = Some(cx.after(span, Event::Resume { call: id, layer: call.open }));
                     return self.requests.note_delay(id, Kind::Throttled, span);
                 }
-                Admit::Hold(patience) => {
-                    state.timer = patience.map(|span| cx.after(span, Event::Wake { call: id, layer: call.open }));
+                Admit::Hold(timeout) => {
+                    state.timer = timeout.map(|span| cx.after(span, Event::Wake { call: id, layer: call.open }));
                     call.open += 1;
                     return self.requests.note_wait(cx.now, id, Kind::Throttled);
                 }
@@ -171,11 +172,11 @@ impl World {
             && let Some(pod) = call.caller.checked_sub(1).and_then(|caller| self.servers[ReplicaId(caller)].pod)
             && self.cluster.refuses_egress(pod, service)
         {
-            call.keeps_to = false;
+            call.same_backend = false;
             return self.settle(cx, id, Outcome::Refused);
         }
-        if call.keeps_to {
-            return self.send_back(cx, id);
+        if call.same_backend {
+            return self.send_to_same_backend(cx, id);
         }
         if let Some(connection) = self.requests.borrowed_connection(id) {
             return self.send_pooled(cx, id, connection);
@@ -201,9 +202,9 @@ impl World {
             cx.emit(Fact::Sent { service: site.service, call: id });
             to
         } else {
-            service.asked += 1;
+            service.attempts += 1;
             let tried = self.requests.tried.get(call.tried);
-            let choice = Choice::new(call.key, call.from.region, tried, &mut call.draws).of(call.request);
+            let choice = Choice::new(call.key, call.from.region, tried, &mut call.rng).for_request(call.request);
             // A database also lists in `tried` the replicas that must not respond.
             let mut choice = choice.in_zone(call.from.zone).repeatable(service.data.is_none());
             let pool = &mut service.upstreams[usize::from(call.upstream)].pool;
@@ -214,10 +215,10 @@ impl World {
             let Some(picked) = picked else {
                 if pool.is_crowded() {
                     let waits_for = pool.waits_for();
-                    return self.line_up(cx, id, waits_for);
+                    return self.queue_attempt(cx, id, waits_for);
                 }
                 if service.settings.holds_requests() && chosen.is_none() && !pool.has_backends_in_service() {
-                    return self.line_up(cx, id, None);
+                    return self.queue_attempt(cx, id, None);
                 }
                 service.unserved += 1;
                 if service.versions.is_some() {
@@ -236,20 +237,20 @@ impl World {
 
     /// Sends an attempt to the backend of the previous one, even if the balancer would not pick it.
     #[cold]
-    fn send_back(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
+    fn send_to_same_backend(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         if self.requests.borrowed_connection(id).is_none() && self.bypasses_balancer(id) {
             // The client can choose a connection, but not the replica behind it.
-            self.requests.calls[id].keeps_to = false;
+            self.requests.calls[id].same_backend = false;
             return self.send(cx, id);
         }
         let call = &mut self.requests.calls[id];
         let service_id = self.requests.plan.sites[call.site].service;
         let service = &mut self.servers[service_id];
-        service.asked += 1;
+        service.attempts += 1;
         let backend = call.picked.expect("only who was sent is sent back").backend;
-        call.keeps_to = false;
+        call.same_backend = false;
         let Some(picked) = service.upstreams[usize::from(call.upstream)].pool.repeat(cx.now, backend) else {
-            return self.line_up(cx, id, Some(backend));
+            return self.queue_attempt(cx, id, Some(backend));
         };
         let replica = service.replica(call.upstream, backend);
         call.picked = Some(picked);
@@ -277,17 +278,17 @@ impl World {
             call = &self.requests.calls[id];
         }
         if self.chaos.links().are_disturbed() {
-            let message = Message { call: id, attempt: call.attempts, replica, route, seed, answer: None };
+            let message = Message { call: id, attempt: call.attempts, replica, route, seed, response: None };
             return self.carry(cx, message, cx.now);
         }
         let transit = self.transits[route.index()];
         let mut delay = SimDuration::ZERO;
-        if let Transit::Drawn = transit {
+        if let Transit::Random = transit {
             let Some(drawn) = self.network.delay(route, &mut seed) else {
                 // The transport gives up on the message, which the caller receives as a `Lost` reply.
                 let lost = Event::Reply { call: id, attempt: call.attempts, outcome: Outcome::Lost };
-                cx.after(self.network.patience(route), lost);
-                return self.requests.note_delay(id, Kind::Network, self.network.patience(route));
+                cx.after(self.network.transport_timeout(route), lost);
+                return self.requests.note_delay(id, Kind::Network, self.network.transport_timeout(route));
             };
             delay = drawn;
             self.note_transit(id, route, delay);
@@ -297,8 +298,8 @@ impl World {
         let task = self.requests.tasks.insert_with(|| TaskRecord::new(call, id, replica, route, start, seed));
         match transit {
             Transit::Fixed(delay) => _ = cx.after(delay, Event::Reach(task)),
-            Transit::Drawn if delay > SimDuration::ZERO => _ = cx.after(delay, Event::Reach(task)),
-            Transit::Instant | Transit::Drawn => self.reach(cx, task),
+            Transit::Random if delay > SimDuration::ZERO => _ = cx.after(delay, Event::Reach(task)),
+            Transit::Instant | Transit::Random => self.reach(cx, task),
         }
     }
 
@@ -332,7 +333,7 @@ impl World {
     fn resend_refused(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         self.end_attempt(cx, id, Outcome::Cancelled);
         self.requests.details.take(id, Outcome::Refused);
-        self.requests.note_going_on(cx.now, id);
+        self.requests.note_resumed(cx.now, id);
         self.send(cx, id);
     }
 
@@ -349,13 +350,13 @@ impl World {
         while call.open > call.floor {
             let index = usize::from(call.open) - 1;
             let state = &mut self.requests.layers[first + index];
-            let SitePolicy { policy, habit, .. } = &mut site.policies[index];
+            let SitePolicy { policy, hint: habit, .. } = &mut site.policies[index];
             let settled = match habit {
                 FastPathHint::Passes | FastPathHint::Wakes(_) if outcome.is_ok() => Settle::Deliver(outcome),
                 _ => {
-                    let context = &mut passage(id, call, state, &mut self.requests.effects);
+                    let context = &mut policy_context(id, call, state, &mut self.requests.effects);
                     let settled = crate::policy::settle(&mut **policy, cx.now, context, outcome, detail);
-                    follow(
+                    apply_effects(
                         &mut self.agenda,
                         &mut self.requests.effects,
                         PolicyId { site: call.site, layer: call.open - 1 },
@@ -374,12 +375,12 @@ impl World {
                 Settle::Retry { after, to, is_told } => {
                     let layer = call.open;
                     // A `Retry-After` header overrides the backoff.
-                    let told = if is_told && outcome.is_refusal() {
+                    let retry_after = if is_told && outcome.is_refusal() {
                         self.servers[site.service].settings.retry_after
                     } else {
                         None
                     };
-                    let after = told.unwrap_or(after);
+                    let after = retry_after.unwrap_or(after);
                     if after == SimDuration::ZERO {
                         self.agenda.push_back(Due::Admit(id, layer));
                     } else {
@@ -392,7 +393,7 @@ impl World {
                     if site.connects && to == To::Another {
                         self.requests.connections.attempts.avoid_latest(id);
                     }
-                    call.keeps_to = to == To::TheSame && call.picked.is_some();
+                    call.same_backend = to == To::TheSame && call.picked.is_some();
                     if call.forks > 0 {
                         self.end_forks(cx, id, layer);
                     }
@@ -441,7 +442,7 @@ impl World {
         match refused {
             Some(outcome) => self.settle(cx, id, outcome),
             None => {
-                self.requests.note_going_on(cx.now, id);
+                self.requests.note_resumed(cx.now, id);
                 self.admit(cx, id, layer + 1);
             }
         }
@@ -454,7 +455,7 @@ impl World {
         let state = &mut self.requests.layers[id.index() * self.requests.depth + index];
         state.timer = None;
         let policy = &mut self.requests.plan.sites[call.site].policies[index].policy;
-        match policy.wake(cx.now, &mut passage(id, call, state, &mut self.requests.effects)) {
+        match policy.wake(cx.now, &mut policy_context(id, call, state, &mut self.requests.effects)) {
             Wake::Stay => {}
             Wake::End(outcome) => {
                 self.close(cx, id, layer + 1, outcome);
@@ -474,7 +475,7 @@ impl World {
             self.requests.meter_attempt(cx.now, id, outcome);
         }
         let call = &mut self.requests.calls[id];
-        if std::mem::take(&mut call.in_line) {
+        if std::mem::take(&mut call.is_queued) {
             self.servers[self.requests.plan.sites[call.site].service].levels.waiting.fall(cx.now);
         }
         if std::mem::take(&mut call.in_flight)
@@ -488,7 +489,7 @@ impl World {
             let pool = &mut service.upstreams[usize::from(call.upstream)].pool;
             pool.settle_with(cx.now, picked, settled, || details.get(id, outcome));
             if service.settings.proxy.is_some() {
-                self.agenda.push_back(Due::ServeLine(service.replica(call.upstream, picked.backend)));
+                self.agenda.push_back(Due::ServeQueue(service.replica(call.upstream, picked.backend)));
             }
             if service.versions.is_some() {
                 self.observe(cx.now, id, picked, outcome, latency);
@@ -504,7 +505,7 @@ impl World {
             site,
             origin,
             began,
-            customer,
+            client,
             from,
             tried,
             seed,
@@ -536,7 +537,7 @@ impl World {
             Origin::Task(task, _) => self.requests.tasks.get(task).map(|task| task.call),
             _ => None,
         };
-        let asked_by = if let Origin::Workload(workload) = origin { Some((workload, from.region)) } else { None };
+        let requester = if let Origin::Workload(workload) = origin { Some((workload, from.region)) } else { None };
         cx.emit(Fact::Returned {
             site,
             service,
@@ -545,13 +546,13 @@ impl World {
             latency,
             call: id,
             parent,
-            customer: asked_by,
+            customer: requester,
             number: seed.number(),
         });
         match origin {
             Origin::Probe(..) | Origin::Mirror | Origin::Fork(..) => {}
             Origin::Component { component, number, .. } => {
-                self.ask_component(cx, component, |component, env| component.answered(env, number, outcome));
+                self.with_component(cx, component, |component, env| component.answered(env, number, outcome));
             }
             Origin::Task(task, step) => self.agenda.push_back(Due::Joined(task, step, site, (outcome, confidence))),
             Origin::Workload(workload) => {
@@ -560,9 +561,9 @@ impl World {
                 }
                 if self.requests.workloads[workload].clients().is_some() {
                     let at = picked.map(|picked| self.servers[service].replica(upstream, picked.backend));
-                    return self.connection_answered(cx, (workload, customer), (outcome, latency), at);
+                    return self.connection_answered(cx, (workload, client), (outcome, latency), at);
                 }
-                self.requests.answered(cx, workload, customer, latency, seed);
+                self.requests.answered(cx, workload, client, latency, seed);
             }
         }
     }
@@ -575,7 +576,7 @@ impl CallRecord {
         CallRecord {
             origin,
             site,
-            customer: Customer::NOBODY,
+            client: RequestClient::NONE,
             home: from.region,
             caller: 0,
             from,
@@ -584,20 +585,20 @@ impl CallRecord {
             began: now,
             seed,
             request: seed,
-            draws: seed.branch(0),
+            rng: seed.branch(0),
             open: 0,
             floor: 0,
             forks: 0,
             upstream: 0,
-            divided: false,
+            version_chosen: false,
             blame: Blame::None,
             attempts: 0,
             picked: None,
             tried: None,
             sent: now,
             in_flight: false,
-            in_line: false,
-            keeps_to: false,
+            is_queued: false,
+            same_backend: false,
             confidence: u8::MAX,
             has_trail: false,
         }
@@ -630,7 +631,7 @@ impl CallRecord {
     }
 }
 
-fn passage<'a>(
+fn policy_context<'a>(
     id: CallId,
     call: &'a mut CallRecord,
     layer: &'a mut Layer,
@@ -639,11 +640,11 @@ fn passage<'a>(
     CallContext {
         id,
         caller: call.caller,
-        priority: call.customer.priority,
-        client: call.customer.user(),
+        priority: call.client.priority,
+        client: call.client.user(),
         key: call.key,
         deadline: &mut call.deadline,
-        draws: &mut call.draws,
+        draws: &mut call.rng,
         memo: &mut layer.memo,
         effects,
     }
@@ -651,7 +652,7 @@ fn passage<'a>(
 
 /// Queues the effects of a policy's decision on other calls, if it has any.
 #[inline(always)]
-fn follow(agenda: &mut VecDeque<Due>, effects: &mut Vec<Effect>, policy: PolicyId) {
+fn apply_effects(agenda: &mut VecDeque<Due>, effects: &mut Vec<Effect>, policy: PolicyId) {
     if !effects.is_empty() {
         queue_effects(agenda, effects, policy);
     }
@@ -661,7 +662,7 @@ fn follow(agenda: &mut VecDeque<Due>, effects: &mut Vec<Effect>, policy: PolicyI
 fn queue_effects(agenda: &mut VecDeque<Due>, effects: &mut Vec<Effect>, policy: PolicyId) {
     agenda.extend(effects.drain(..).map(|effect| match effect {
         Effect::Frees(call, refused) => Due::Free(call, policy.layer, refused),
-        Effect::Turns(turn) => Due::Turned(policy, turn),
+        Effect::Turns(turn) => Due::BreakerChanged(policy, turn),
     }));
 }
 
@@ -713,7 +714,7 @@ impl CallSite {
     pub(super) fn pass_by_hints(&self, cx: &mut Cx<'_, World>, id: CallId, layers: &mut [Layer]) -> u8 {
         let mut layer = 0;
         for (policy, state) in self.policies.iter().zip(layers) {
-            let timer = match policy.habit {
+            let timer = match policy.hint {
                 FastPathHint::Wakes(after) => Some(cx.after(after, Event::Wake { call: id, layer })),
                 _ => None,
             };
@@ -733,7 +734,7 @@ pub(super) fn stop_timers(cx: &mut Cx<'_, World>, layers: &mut [Layer]) {
 impl Requests {
     /// Schedules the arrival of a request or response after `delay`.
     pub(crate) fn arrive_after(&mut self, cx: &mut Cx<'_, World>, message: Message, delay: SimDuration) {
-        let Message { call: id, attempt, replica, route, seed, answer } = message;
+        let Message { call: id, attempt, replica, route, seed, response: answer } = message;
         if let Some(outcome) = answer {
             cx.after(delay, Event::Reply { call: id, attempt, outcome });
             return;
@@ -750,7 +751,7 @@ impl Requests {
     pub(crate) fn side_of(&self, id: CallId) -> Option<Side> {
         let call = &self.calls[id];
         match call.origin {
-            Origin::Workload(workload) => Some(Side::Customer(workload, call.from.region)),
+            Origin::Workload(workload) => Some(Side::Client(workload, call.from.region)),
             Origin::Task(task, _) => self.tasks.get(task).map(|task| Side::Replica(task.replica())),
             Origin::Fork(call, _) => self.side_of(call),
             Origin::Probe(..) | Origin::Mirror | Origin::Component { .. } => None,

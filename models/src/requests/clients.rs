@@ -57,8 +57,8 @@ impl Clients {
     }
 
     /// Gives a request the key of its client, so that hashing balancers recognise the client.
-    pub(super) fn own(call: CallRecord) -> CallRecord {
-        CallRecord { key: u64::from(call.customer.user()) + 1, ..call }
+    pub(super) fn with_client_key(call: CallRecord) -> CallRecord {
+        CallRecord { key: u64::from(call.client.user()) + 1, ..call }
     }
 
     pub(super) fn count(&self) -> u32 {

@@ -23,7 +23,7 @@ use self::registry::{Action, ClientRoute};
 pub(crate) use self::runtime::Runtime;
 use super::call::CallRecord;
 use super::clients::Clients;
-use super::workload::{BREATH, Customer, Who};
+use super::workload::{ClientNumber, MIN_THINK_TIME, RequestClient};
 use crate::balance::Choice;
 use crate::connection::{
     Caller, ClientConnections, Closure, ConnectionId, ConnectionStats, GroupKey, ServerConnections,
@@ -55,7 +55,7 @@ impl World {
         seed: Seed,
     ) {
         let target = &self.servers[service];
-        let routes_requests = target.data.is_some() || target.has_places();
+        let routes_requests = target.data.is_some() || target.has_maxconn();
         assert!(!routes_requests || settings.is_balanced_per_request(), "the service routes each request");
         self.requests.connection_server(service, target.settings.identity, seed);
         let connections = &mut self.requests.connections;
@@ -71,8 +71,8 @@ impl World {
 
     /// Returns the workload of each disconnected persistent client, and the time since it lost its connection.
     pub fn clients_away(&self, now: Time) -> impl Iterator<Item = (WorkloadId, SimDuration)> {
-        self.requests.workloads().entries().flat_map(move |(workload, of)| {
-            of.clients().into_iter().flat_map(Clients::away_since).map(move |since| (workload, now.since(since)))
+        self.requests.workloads().entries().flat_map(move |(workload, state)| {
+            state.clients().into_iter().flat_map(Clients::away_since).map(move |since| (workload, now.since(since)))
         })
     }
 
@@ -98,10 +98,10 @@ impl World {
                 }
                 Action::NotifyPools(replica) => {
                     for id in self.components.ids() {
-                        self.ask_component(cx, id, |component, env| component.cut(env, replica));
+                        self.with_component(cx, id, |component, env| component.cut(env, replica));
                     }
                 }
-                Action::ServeLine(replica) => self.agenda.push_back(Due::ServeLine(replica)),
+                Action::ServePendingQueue(replica) => self.agenda.push_back(Due::ServeQueue(replica)),
             }
         }
     }
@@ -136,7 +136,7 @@ impl World {
             self.settle(cx, id, outcome);
             return true;
         }
-        self.servers[service].asked += 1;
+        self.servers[service].attempts += 1;
         self.requests.connections.record(service, |stats| stats.calls += 1);
         let call = &mut self.requests.calls[id];
         call.attempts += 1;
@@ -168,7 +168,7 @@ impl World {
             return self.settle(cx, id, Outcome::Reset);
         }
         (call.sent, call.in_flight) = (cx.now, true);
-        self.servers[connection.service].asked += 1;
+        self.servers[connection.service].attempts += 1;
         if self.connections(cx).send_pooled(id, over) {
             self.dispatch(cx, id, connection.to.replica);
         } else {
@@ -191,7 +191,7 @@ impl World {
 
     /// Lets an arriving request share the slot of its connection, if the replica has a connection limit.
     #[inline]
-    pub(super) fn enter_place(&mut self, id: TaskId) {
+    pub(super) fn share_connection_slot(&mut self, id: TaskId) {
         let task = &self.requests.tasks[id];
         let Some(found) = self.requests.connection_of(task.call) else { return };
         let connection = &self.requests.connections.table[found];
@@ -204,7 +204,7 @@ impl World {
 
     /// Returns the slot of a request that ends to its connection.
     #[inline]
-    pub(super) fn leave_place(&mut self, id: TaskId) {
+    pub(super) fn return_connection_slot(&mut self, id: TaskId) {
         if let Some(replica) = self.requests.connections.table.unshare_slot(id) {
             self.servers.count_connection(replica, true);
         }
@@ -222,9 +222,9 @@ impl World {
         for id in self.requests.workloads.ids() {
             for client in 0..self.requests.workloads[id].clients().map_or(0, Clients::count) {
                 let seed = self.requests.next_seed(id);
-                let user = Who::user(client);
+                let user = ClientNumber::user(client);
                 let call = self.requests.workloads[id].call(id, user, seed, cx.now, &mut self.requests.new_keys);
-                let call = self.requests.begin(cx, || Clients::own(call));
+                let call = self.requests.begin(cx, || Clients::with_client_key(call));
                 let replica = self.place(cx, call);
                 self.connections(cx).connect_client(id, client, replica, SimDuration::ZERO);
                 self.requests.calls.remove(call);
@@ -236,8 +236,8 @@ impl World {
     fn place(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> Option<ReplicaId> {
         let service = self.requests.target(self.requests.calls[id].site).1;
         let chosen = if self.servers[service].is_routed() { self.find_upstream(cx, id) } else { None };
-        let CallRecord { key, from, upstream, draws, .. } = &mut self.requests.calls[id];
-        let mut choice = Choice::new(*key, from.region, &[], draws).in_zone(from.zone);
+        let CallRecord { key, from, upstream, rng, .. } = &mut self.requests.calls[id];
+        let mut choice = Choice::new(*key, from.region, &[], rng).in_zone(from.zone);
         self.servers[service].place(cx.now, *upstream, chosen, &mut choice)
     }
 
@@ -245,38 +245,38 @@ impl World {
     pub(crate) fn connection_answered(
         &mut self,
         cx: &mut Cx<'_, World>,
-        (id, client): (WorkloadId, Customer),
+        (id, client): (WorkloadId, RequestClient),
         (outcome, latency): (Outcome, SimDuration),
         at: Option<ReplicaId>,
     ) {
-        let extra = if latency == SimDuration::ZERO { BREATH } else { SimDuration::ZERO };
+        let extra = if latency == SimDuration::ZERO { MIN_THINK_TIME } else { SimDuration::ZERO };
         self.connections(cx).connect_client(id, client.user(), at.filter(|_| outcome.is_ok()), extra);
     }
 
     /// Closes a replica's connections from pools and channels gracefully, as at SIGTERM. Persistent clients stay.
-    pub(crate) fn cut_connections(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) {
-        self.connections(cx).close_inbound(of, Closure::Graceful);
+    pub(crate) fn cut_connections(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId) {
+        self.connections(cx).close_inbound(replica, Closure::Graceful);
         self.run_connection_actions(cx);
     }
 
     /// Closes all connections of a replica whose process has ended. On a lost node, this happens `silently`.
-    pub(crate) fn cut_clients(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId, silently: bool) {
-        self.connections(cx).close_outbound(of);
-        self.drop_inbound(cx, of, silently);
+    pub(crate) fn cut_clients(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, silently: bool) {
+        self.connections(cx).close_outbound(replica);
+        self.drop_inbound(cx, replica, silently);
     }
 
     /// Resets all connections to a replica that keeps running.
-    pub(crate) fn disconnect(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) {
-        self.connections(cx).reset_channels(of);
-        self.drop_inbound(cx, of, false);
+    pub(crate) fn disconnect(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId) {
+        self.connections(cx).reset_channels(replica);
+        self.drop_inbound(cx, replica, false);
     }
 
-    fn drop_inbound(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId, silently: bool) {
-        self.connections(cx).close_inbound(of, if silently { Closure::Silent } else { Closure::Abrupt });
+    fn drop_inbound(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId, silently: bool) {
+        self.connections(cx).close_inbound(replica, if silently { Closure::Silent } else { Closure::Abrupt });
         self.run_connection_actions(cx);
-        if self.servers[of].connected > 0 {
-            self.connections(cx).close_persistent(of, silently);
-            self.agenda.extend(self.servers.has_line(of).then_some(Due::ServeLine(of)));
+        if self.servers[replica].connected > 0 {
+            self.connections(cx).close_persistent(replica, silently);
+            self.agenda.extend(self.servers.has_pending_queue(replica).then_some(Due::ServeQueue(replica)));
         }
     }
 }

@@ -117,7 +117,7 @@ impl Requests {
     pub(super) fn set_injected_status(&mut self, id: TaskId, servers: &Servers, chaos: &Chaos) {
         let task = &self.tasks[id];
         let Some(condition) = &servers[task.replica].condition else { return };
-        let unit = task.draws.branch(ATTRIBUTION).unit();
+        let unit = task.rng.branch(ATTRIBUTION).unit();
         let injection = cause_of_error(condition.effects(), condition.base().error_rate, unit);
         let fault = injection.and_then(|injection| chaos.fault_of(injection));
         if let Some(&(_, status)) = self.details.injected.iter().find(|(known, _)| Some(*known) == fault) {

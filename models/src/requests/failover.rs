@@ -106,7 +106,7 @@ impl Failovers {
         now: Time,
         (task, step): (TaskId, u32),
         failed: usize,
-        (key, mut draws): (u64, RequestRng),
+        (key, mut rng): (u64, RequestRng),
     ) -> Next {
         if self.progress.len() <= task.index() {
             self.progress.resize_with(task.index() + 1, Progress::default);
@@ -126,7 +126,7 @@ impl Failovers {
             }
         }
         let Some(group) = *group else { return Next::Call(failed) };
-        let mut choice = Choice::new(key, RegionId::default(), &progress.tried, &mut draws);
+        let mut choice = Choice::new(key, RegionId::default(), &progress.tried, &mut rng);
         let Some(server) = self.groups[group].1.pick(now, &mut choice) else {
             progress.error = Some(ErrorDetail::NoReplica);
             return Next::NoServer;

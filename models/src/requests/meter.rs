@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use sim_core::{SimDuration, Time};
 
 use super::Requests;
+use super::attribution::Kind;
 use super::call::Origin;
-use super::setback::Kind;
 use crate::ids::{CallId, EndpointId, ReplicaId, SiteId, TaskId};
 use crate::outcome::{ErrorDetail, Outcome};
 

@@ -6,6 +6,7 @@
 //!               └────── policies ◀────────────── network ◀─── response ◀───┘
 //! ```
 
+pub mod attribution;
 pub mod call;
 pub mod clients;
 pub(crate) mod connections;
@@ -14,19 +15,18 @@ mod failover;
 pub mod meter;
 pub mod plan;
 mod preload;
-pub mod setback;
 pub mod task;
 pub mod tokens;
 pub mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::attribution::{Cause, StateLog, Trail};
 use self::call::{CallRecord, Layer};
 use self::connections::Connections;
 use self::details::Details;
 use self::meter::RequestMeter;
 use self::plan::Plan;
-use self::setback::{Cause, StateLog, Trail};
 use self::task::TaskRecord;
 use self::workload::Workload;
 use crate::balance::{BackendId, Picked};
@@ -52,7 +52,7 @@ pub(crate) struct Requests {
     /// The forks of each call that has parallel attempts.
     forks: BTreeMap<CallId, Vec<CallId>>,
     /// The cancelled attempts, such as losing hedges, that their replica has not dropped or finished yet.
-    called_off: BTreeSet<(CallId, u32)>,
+    cancelled: BTreeSet<(CallId, u32)>,
     /// The abandoned attempts that still hold a slot at a replica with a connection limit.
     abandoned: BTreeMap<(CallId, u32), (ReplicaId, Picked)>,
     /// The number of client requests since the start of the run.
@@ -61,8 +61,8 @@ pub(crate) struct Requests {
     trails: Vec<Trail>,
     /// The number of failed attempts since the last sample of resource holders, by call site and cause.
     failures: BTreeMap<(SiteId, Cause), u64>,
-    is_troubled: bool,
-    begun_at_census: u64,
+    is_degraded: bool,
+    begun_at_last_sample: u64,
     /// The statuses and transport errors of attempts that are failing.
     pub(crate) details: Details,
     /// Why replicas did not serve, over time.
@@ -143,13 +143,13 @@ impl Requests {
             tried: Lists::default(),
             effects: Vec::new(),
             forks: BTreeMap::new(),
-            called_off: BTreeSet::new(),
+            cancelled: BTreeSet::new(),
             abandoned: BTreeMap::new(),
             begun: 0,
             trails: Vec::new(),
             failures: BTreeMap::new(),
-            is_troubled: false,
-            begun_at_census: 0,
+            is_degraded: false,
+            begun_at_last_sample: 0,
             details: Details::default(),
             states: StateLog::default(),
             new_keys: 0,
@@ -158,3 +158,6 @@ impl Requests {
         }
     }
 }
+
+#[doc(hidden)]
+pub use self::attribution as setback;

@@ -3,7 +3,7 @@
 //! An endpoint's steps can nest, as in branches. Flattening them lets a task store only its position.
 
 use sim_core::dist::Sampler;
-use sim_core::stats::answers::Skill;
+use sim_core::stats::ensemble::Skill;
 use sim_core::{KeySampler, RequestRng};
 
 pub use super::failover::Failover;
@@ -158,7 +158,7 @@ pub(crate) struct CallSite {
     /// The policies, outermost first.
     pub(crate) policies: Vec<SitePolicy>,
     /// Whether calls can take the fast path: all policies have a hint, and no connections or failover are involved.
-    pub(crate) is_plain: bool,
+    pub(crate) allows_fast_path: bool,
     /// Whether its calls can use or open connections.
     pub(super) connects: bool,
     /// Whether some pods call its service through a sidecar.
@@ -198,7 +198,7 @@ impl Asks {
 impl CallSite {
     /// Takes its calls off the fast path, because they can use or open connections.
     pub(super) fn keep_connected(&mut self) {
-        (self.connects, self.is_plain) = (true, false);
+        (self.connects, self.allows_fast_path) = (true, false);
     }
 }
 
@@ -207,16 +207,16 @@ impl CallSite {
 pub(crate) struct SitePolicy {
     pub(crate) policy: Box<dyn Policy>,
     /// How the policy treats successful calls.
-    pub(crate) habit: FastPathHint,
+    pub(crate) hint: FastPathHint,
 }
 
 impl SitePolicy {
     fn new(policy: Box<dyn Policy>) -> SitePolicy {
-        SitePolicy { habit: policy.habit(), policy }
+        SitePolicy { hint: policy.habit(), policy }
     }
 
-    fn has_habit(&self) -> bool {
-        self.habit != FastPathHint::None
+    fn has_hint(&self) -> bool {
+        self.hint != FastPathHint::None
     }
 }
 
@@ -253,12 +253,12 @@ impl Plan {
     pub fn site(&mut self, target: EndpointId, policies: Vec<Box<dyn Policy>>) -> SiteId {
         let service = self.endpoints[target].service;
         let policies: Vec<SitePolicy> = policies.into_iter().map(SitePolicy::new).collect();
-        let is_plain = policies.iter().all(SitePolicy::has_habit);
+        let allows_fast_path = policies.iter().all(SitePolicy::has_hint);
         self.sites.push(CallSite {
             target,
             service,
             policies,
-            is_plain,
+            allows_fast_path,
             connects: false,
             has_egress: false,
             asks: Asks::Own,
@@ -285,7 +285,8 @@ impl Plan {
             exchange(&mut *wrapped);
             site.policies.insert(index, SitePolicy::new(wrapped));
         }
-        site.is_plain = !site.connects && site.failover.is_none() && site.policies.iter().all(SitePolicy::has_habit);
+        site.allows_fast_path =
+            !site.connects && site.failover.is_none() && site.policies.iter().all(SitePolicy::has_hint);
     }
 
     /// Gives an endpoint its steps.
@@ -322,7 +323,7 @@ impl Plan {
             let step = self.failovers.add(failover, services.collect());
             for (site, index) in sites.iter().zip(0..) {
                 let site = &mut self.sites[*site];
-                (site.failover, site.is_plain) = (Some(FailoverCall { step, index }), false);
+                (site.failover, site.allows_fast_path) = (Some(FailoverCall { step, index }), false);
             }
         }
     }
@@ -340,15 +341,15 @@ impl Plan {
 
     /// Maps a task's start position on a replica that substitutes endpoints. `instead` pairs each original with its
     /// substitute.
-    pub(crate) fn begin_instead(&self, start: Position, instead: &[(EndpointId, EndpointId)]) -> Position {
-        let found = instead.iter().find(|(asked, _)| self.endpoints[*asked].start == start);
+    pub(crate) fn substitute_start(&self, start: Position, instead: &[(EndpointId, EndpointId)]) -> Position {
+        let found = instead.iter().find(|(original, _)| self.endpoints[*original].start == start);
         found.map_or(start, |(_, other)| self.endpoints[*other].start)
     }
 
     /// All policies.
     pub(crate) fn policies(&self) -> impl Iterator<Item = (PolicyId, &dyn Policy)> {
         self.sites.entries().flat_map(|(site, CallSite { policies, .. })| {
-            policies.iter().zip(0..).map(move |(one, layer)| (PolicyId { site, layer }, &*one.policy))
+            policies.iter().zip(0..).map(move |(entry, layer)| (PolicyId { site, layer }, &*entry.policy))
         })
     }
 

@@ -3,12 +3,12 @@
 mod calls;
 mod cpu;
 mod end;
-mod hearing;
-mod plain;
+mod fast_path;
+mod responses;
 mod steps;
 mod uses;
 
-use hearing::JoinState;
+use responses::JoinState;
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, Time};
 
@@ -18,14 +18,14 @@ use crate::kubernetes::cluster::MAIN;
 use crate::network::Route;
 use crate::outcome::Outcome;
 use crate::place::{Reachability, RegionId};
+use crate::requests::attribution::{Kind, WaitOrFailure};
 use crate::requests::call::CallRecord;
 use crate::requests::plan::Position;
-use crate::requests::setback::{Kind, WaitOrFailure};
-use crate::requests::workload::Customer;
+use crate::requests::workload::RequestClient;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, World};
 
 /// The value of `reached` for a task that has not arrived at its replica.
-const ON_THE_WAY: Time = Time::MAX;
+const IN_TRANSIT: Time = Time::MAX;
 /// The value of `use_start` for an ordinary task, which runs to the end of its endpoint.
 const ENDPOINT: Position = Position::MAX;
 /// Separates the random stream for a request's difficulty from its other streams.
@@ -45,18 +45,18 @@ pub(crate) struct TaskRecord {
     route: Route,
     at: Position,
     /// The state of the downstream calls of the current step.
-    hearing: JoinState,
+    join: JoinState,
     /// Whether the task is running on its worker's own core.
     working: bool,
     /// Whether the task is queued for a worker.
-    in_line: bool,
+    is_queued: bool,
     /// The outcome if the task completes: `Ok`, `Degraded` or `Wrong`.
     quality: Outcome,
     /// The last step that produced a wrong response, or 0 if none has.
     wrong_at: Position,
     /// For a task that runs only one component use, the start of that use. Otherwise [`ENDPOINT`].
-    errand: Position,
-    customer: Customer,
+    use_start: Position,
+    client: RequestClient,
     home: RegionId,
     pub(crate) key: u64,
     deadline: Time,
@@ -66,7 +66,7 @@ pub(crate) struct TaskRecord {
     /// The seed of the client request that the task is part of.
     request: RequestRng,
     /// The random number generator for the task's own work.
-    pub(crate) draws: RequestRng,
+    pub(crate) rng: RequestRng,
 }
 
 impl TaskRecord {
@@ -85,27 +85,27 @@ impl TaskRecord {
             replica,
             route,
             at,
-            hearing: JoinState::default(),
+            join: JoinState::default(),
             working: false,
-            in_line: false,
+            is_queued: false,
             quality: Outcome::Ok,
             wrong_at: 0,
-            errand: ENDPOINT,
-            customer: call.customer,
+            use_start: ENDPOINT,
+            client: call.client,
             home: call.home,
             key: call.key,
             deadline: call.deadline,
-            reached: ON_THE_WAY,
+            reached: IN_TRANSIT,
             seed,
             request: call.request,
-            draws: seed,
+            rng: seed,
         }
     }
 }
 
 impl TaskRecord {
     /// Lowers the task's response quality after it has used a degraded or wrong response.
-    fn lower(&mut self, to: Outcome) {
+    fn lower_quality(&mut self, to: Outcome) {
         if to == Outcome::Wrong {
             self.wrong_at = self.at;
         }
@@ -126,27 +126,27 @@ impl TaskRecord {
 
     /// The replica that it has reached.
     pub(crate) fn held_by(&self) -> Option<ReplicaId> {
-        (self.reached != ON_THE_WAY).then_some(self.replica)
+        (self.reached != IN_TRANSIT).then_some(self.replica)
     }
 
     /// Whether the task has a worker.
     pub(super) fn is_in_service(&self) -> bool {
-        self.reached != ON_THE_WAY && !self.in_line
+        self.reached != IN_TRANSIT && !self.is_queued
     }
 
     /// Whether it waits for the calls of this step.
     pub(super) fn is_at(&self, step: Position) -> bool {
-        self.at == step && self.hearing.pending > 0
+        self.at == step && self.join.pending > 0
     }
 
     /// Whether the current step has moved on to a fallback call.
     pub(super) fn has_fallen_back(&self) -> bool {
-        self.hearing.fallen > 0
+        self.join.tried > 0
     }
 
     /// The workload of the client request that the task serves.
     pub(super) fn workload(&self) -> Option<WorkloadId> {
-        self.customer.workload()
+        self.client.workload()
     }
 
     /// The position of the task's current operation.
@@ -182,7 +182,7 @@ impl World {
         if id.index() >= IN_FLIGHT_MAX {
             cx.halt();
         }
-        if self.requests.drop_called_off(id) {
+        if self.requests.drop_cancelled(id) {
             return;
         }
         if self.fast_path {
@@ -203,32 +203,32 @@ impl World {
 
     /// Records that a proxy sidecar has an attempt, which counts as delayed from `on_time`.
     pub(crate) fn hold_in_proxy(&mut self, id: TaskId, on_time: Time) {
-        self.requests.tasks[id].reached = ON_THE_WAY;
+        self.requests.tasks[id].reached = IN_TRANSIT;
         self.note(id, WaitOrFailure::Wait(Kind::Contention, on_time), None);
     }
 
     /// Starts, queues or refuses an attempt at a process that is in the state `reachability`.
     pub(crate) fn accept(&mut self, cx: &mut Cx<'_, World>, id: TaskId, reachability: Reachability) {
-        self.enter_place(id);
+        self.share_connection_slot(id);
         let task = &mut self.requests.tasks[id];
         task.reached = cx.now;
         let (replica, service) = self.servers.with_service(task.replica);
         if let Some(defects) = replica.settings.defects {
-            task.at = self.requests.plan.begin_instead(task.at, &self.cluster[defects].endpoints);
+            task.at = self.requests.plan.substitute_start(task.at, &self.cluster[defects].endpoints);
         }
         match reachability {
             Reachability::Listening => {}
-            Reachability::Refusing => return self.answer(cx, id, Outcome::Refused),
+            Reachability::Refusing => return self.send_response(cx, id, Outcome::Refused),
             Reachability::Unreachable => return self.lose(cx, id),
         }
         if task.deadline <= replica.clock(cx.now) {
-            return self.answer(cx, id, Outcome::DeadlineExceeded);
+            return self.send_response(cx, id, Outcome::DeadlineExceeded);
         }
         if replica.held_max != u32::MAX && replica.held() >= replica.held_max {
             return match service.settings.connections.is_some_and(|most| replica.connected + replica.held() >= most) {
                 true => {
                     self.note(id, WaitOrFailure::Failure(Kind::NoConnection), None);
-                    self.answer(cx, id, Outcome::Refused);
+                    self.send_response(cx, id, Outcome::Refused);
                 }
                 false => self.run_out_of_memory(cx, id),
             };
@@ -237,21 +237,21 @@ impl World {
             self.assign_worker(cx, id);
             return self.run(cx, id);
         }
-        task.in_line = true;
+        task.is_queued = true;
         // A consumer's client library buffers all the messages that it has prefetched.
         let is_message = |call: &CallRecord| call.consumer(&self.components).is_some();
-        if replica.line.len() >= replica.room() && !self.requests.calls.get(task.call).is_some_and(is_message) {
-            let least = match replica.line.make_room(task.customer.priority) {
+        if replica.wait_queue.len() >= replica.room() && !self.requests.calls.get(task.call).is_some_and(is_message) {
+            let least = match replica.wait_queue.make_room(task.client.priority) {
                 Some(least) => {
-                    replica.line.push(id, task.customer.priority);
+                    replica.wait_queue.push(id, task.client.priority);
                     self.note(id, WaitOrFailure::Wait(Kind::Queue, cx.now), None);
                     least
                 }
                 None => id,
             };
-            return self.answer(cx, least, Outcome::QueueFull);
+            return self.send_response(cx, least, Outcome::QueueFull);
         }
-        replica.line.push(id, task.customer.priority);
+        replica.wait_queue.push(id, task.client.priority);
         service.levels.waiting.rise(cx.now);
         self.note(id, WaitOrFailure::Wait(Kind::Queue, cx.now), None);
     }
@@ -260,7 +260,7 @@ impl World {
     #[inline(always)]
     fn assign_worker(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let task = &mut self.requests.tasks[id];
-        task.in_line = false;
+        task.is_queued = false;
         let (replica, service) = self.servers.with_service(task.replica);
         replica.busy += 1;
         replica.taken += 1;
@@ -285,7 +285,7 @@ impl World {
     }
 
     /// Continues a task from the agenda, unless its replica has failed in the meantime.
-    pub(crate) fn go_on(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
+    pub(crate) fn continue_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         if self.requests.tasks.get(id).is_some() {
             self.run(cx, id);
         }
@@ -300,9 +300,9 @@ impl World {
             }
             self.requests.default_status(id, outcome);
         }
-        let of = self.requests.tasks[id].replica;
-        self.answer(cx, id, outcome);
-        let replica = &mut self.servers[of];
+        let replica_id = self.requests.tasks[id].replica;
+        self.send_response(cx, id, outcome);
+        let replica = &mut self.servers[replica_id];
         // The response may have stopped the replica, as a failed probe can. Its workers are then already released.
         if replica.busy == 0 {
             return;
@@ -310,10 +310,10 @@ impl World {
         replica.busy -= 1;
         let service = replica.service;
         self.servers[service].levels.busy.fall(cx.now);
-        if !self.servers[of].line.is_empty() && self.take_up_next(cx, of) {
+        if !self.servers[replica_id].wait_queue.is_empty() && self.start_next_queued(cx, replica_id) {
             return;
         }
-        let replica = &self.servers[of];
+        let replica = &self.servers[replica_id];
         if replica.reachability == Reachability::Refusing
             && replica.busy == 0
             && let Some(pod) = replica.pod
@@ -323,23 +323,23 @@ impl World {
     }
 
     /// Starts the next queued task that is not cancelled, expired or shed. Returns false if none was started.
-    pub(crate) fn take_up_next(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) -> bool {
-        while self.servers[of].has_free_worker()
-            && let Some(next) = self.servers[of].line.pop()
+    pub(crate) fn start_next_queued(&mut self, cx: &mut Cx<'_, World>, replica_id: ReplicaId) -> bool {
+        while self.servers[replica_id].has_free_worker()
+            && let Some(next) = self.servers[replica_id].wait_queue.pop()
         {
-            let (replica, service) = self.servers.with_service(of);
+            let (replica, service) = self.servers.with_service(replica_id);
             service.levels.waiting.fall(cx.now);
-            if self.requests.drop_called_off(next) {
-                self.leave_place(next);
+            if self.requests.drop_cancelled(next) {
+                self.return_connection_slot(next);
                 continue;
             }
             let task = &self.requests.tasks[next];
             if task.deadline <= replica.clock(cx.now) {
-                self.answer(cx, next, Outcome::DeadlineExceeded);
+                self.send_response(cx, next, Outcome::DeadlineExceeded);
             } else if let Some(by) = service.settings.shedding
-                && replica.sheds(cx.now, by, cx.now.since(task.reached), task.customer.priority)
+                && replica.sheds(cx.now, by, cx.now.since(task.reached), task.client.priority)
             {
-                self.answer(cx, next, Outcome::Shed);
+                self.send_response(cx, next, Outcome::Shed);
             } else {
                 self.start_queued_task(cx, next);
                 return true;
@@ -352,7 +352,7 @@ impl World {
     pub(crate) fn sample(&mut self, cx: &mut Cx<'_, World>) {
         // Emit the counters first: they belong to the interval that the gauges close.
         self.reports().for_each(|fact| cx.emit(fact));
-        self.take_census(cx);
+        self.sample_holders(cx);
         self.servers.update_cpu_gauges(cx.now);
         self.servers.cpus.sample(cx.now);
         self.gauges(cx.now).for_each(|fact| cx.emit(fact));
@@ -360,8 +360,8 @@ impl World {
             self.servers.read_signals(cx.now, self.sample_every);
         }
         self.read_clients(cx);
-        self.survey(cx);
-        self.survey_members(cx);
+        self.sample_cluster(cx);
+        self.emit_member_status(cx);
         cx.after(self.sample_every, Event::Sample);
     }
 }

@@ -66,10 +66,10 @@ impl Lengths {
     }
 
     /// Samples the prompt and output lengths of a request.
-    pub(super) fn of(&self, request: RequestRng) -> (u32, u32) {
-        let mut draws = request.branch(TOKENS);
+    pub(super) fn for_request(&self, request: RequestRng) -> (u32, u32) {
+        let mut rng = request.branch(TOKENS);
         let mut count = |sampler: &Sampler| {
-            let tokens = (sampler.draw(&mut draws).as_nanos() + TOKEN.as_nanos() / 2) / TOKEN.as_nanos();
+            let tokens = (sampler.draw(&mut rng).as_nanos() + TOKEN.as_nanos() / 2) / TOKEN.as_nanos();
             tokens.clamp(1, u64::from(u32::MAX / 2)) as u32
         };
         (count(&self.prompt), count(&self.output))

@@ -20,7 +20,7 @@ use crate::world::{Event, Fact, World};
 
 /// The minimum think time after an instant response, such as a rejection. Without it, a user with zero think time would
 /// send requests forever at one instant.
-pub(super) const BREATH: SimDuration = SimDuration::from_millis(1);
+pub(super) const MIN_THINK_TIME: SimDuration = SimDuration::from_millis(1);
 
 /// Separates the random stream that decides whether a session continues from the request's other streams.
 const VISIT: u64 = 1 << 34;
@@ -28,47 +28,48 @@ const VISIT: u64 = 1 << 34;
 /// The random stream that drops or multiplies an arrival under a load factor, and the time over which extra arrivals
 /// are spread.
 const LOAD: u64 = (1 << 34) + 1;
-const BROUGHT_WITHIN: SimDuration = SimDuration::from_secs(1);
+const EXTRA_ARRIVAL_SPREAD: SimDuration = SimDuration::from_secs(1);
 
 /// The client that a call is made for. It propagates to all downstream calls.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Customer {
+pub(crate) struct RequestClient {
     workload: WorkloadId,
-    who: Who,
+    number: ClientNumber,
     pub(crate) priority: u8,
 }
 
 /// The number of a closed workload's user or of a recorded request, packed in one word.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Who(u32);
+pub(crate) struct ClientNumber(u32);
 
-impl Who {
+impl ClientNumber {
     /// The flag that marks the other bits as the number of a recorded request.
     const RECORDED: u32 = 1 << 31;
 
-    pub(crate) fn user(user: u32) -> Who {
-        Who(user)
+    pub(crate) fn user(user: u32) -> ClientNumber {
+        ClientNumber(user)
     }
 }
 
-impl Customer {
+impl RequestClient {
     /// No client: the call is a probe or background work.
-    pub(crate) const NOBODY: Customer = Customer { workload: WorkloadId(u16::MAX), who: Who(0), priority: 0 };
+    pub(crate) const NONE: RequestClient =
+        RequestClient { workload: WorkloadId(u16::MAX), number: ClientNumber(0), priority: 0 };
 
     /// The request's index in its workload's recording, if it has one.
     fn recorded(self) -> Option<usize> {
-        (self.who.0 & Who::RECORDED != 0).then_some((self.who.0 & !Who::RECORDED) as usize)
+        (self.number.0 & ClientNumber::RECORDED != 0).then_some((self.number.0 & !ClientNumber::RECORDED) as usize)
     }
 
     /// A user's number in a closed workload, otherwise 0.
     #[inline]
     pub(crate) fn user(self) -> u32 {
-        if self.recorded().is_none() { self.who.0 } else { 0 }
+        if self.recorded().is_none() { self.number.0 } else { 0 }
     }
 
     /// The client's workload, or `None` if there is no client.
     pub(super) fn workload(self) -> Option<WorkloadId> {
-        Some(self.workload).filter(|id| *id != Customer::NOBODY.workload)
+        Some(self.workload).filter(|id| *id != RequestClient::NONE.workload)
     }
 }
 
@@ -82,7 +83,7 @@ pub struct Workload {
     keys: Option<KeySampler>,
     priority: u8,
     /// The number of requests started.
-    asked: u64,
+    started: u64,
     /// The recorded service times and token counts of its requests, if any.
     works: Works,
     /// The prompt and output lengths of requests without recorded ones.
@@ -153,21 +154,21 @@ impl<T: Copy> Shares<T> {
     pub fn new(weighted: &[(f64, T)]) -> Option<Shares<T>> {
         let total: f64 = weighted.iter().map(|(weight, _)| weight).sum();
         let mut sum = 0.0;
-        let cumulative = weighted.iter().filter(|(weight, _)| *weight > 0.0).map(|&(weight, thing)| {
+        let cumulative = weighted.iter().filter(|(weight, _)| *weight > 0.0).map(|&(weight, value)| {
             sum += weight;
-            (sum / total, thing)
+            (sum / total, value)
         });
         (total > 0.0).then(|| Shares(cumulative.collect()))
     }
 
     /// Picks a value at random. A single value uses no random number.
     #[inline(always)]
-    pub(crate) fn pick(&self, draws: &mut RequestRng) -> T {
+    pub(crate) fn pick(&self, rng: &mut RequestRng) -> T {
         let (last, others) = self.0.split_last().expect("shares are never empty");
         if others.is_empty() {
             return last.1;
         }
-        let at = draws.unit();
+        let at = rng.unit();
         // Count instead of searching, to avoid an unpredictable branch.
         let index = others.iter().map(|(share, _)| usize::from(at >= *share)).sum::<usize>();
         self.0[index].1
@@ -185,7 +186,7 @@ impl Workload {
             targets,
             keys: None,
             priority: 0,
-            asked: 0,
+            started: 0,
             works,
             lengths: Lengths::default(),
             stays: None,
@@ -225,8 +226,8 @@ impl Workload {
     }
 
     /// The number of requests started.
-    pub(crate) fn asked(&self) -> u64 {
-        self.asked
+    pub(crate) fn started(&self) -> u64 {
+        self.started
     }
 
     /// Its clients, if they stay connected.
@@ -254,24 +255,33 @@ impl Workload {
 
     /// Builds a client's call, sampling its region, target and key. Newly created keys are counted in `new_keys`.
     #[inline(always)]
-    pub(super) fn call(&self, id: WorkloadId, who: Who, seed: RequestRng, now: Time, new_keys: &mut u64) -> CallRecord {
-        let mut draws = seed.branch(0);
-        let region = self.origins.pick(&mut draws);
-        let site = self.targets.pick(&mut draws);
+    pub(super) fn call(
+        &self,
+        id: WorkloadId,
+        number: ClientNumber,
+        seed: RequestRng,
+        now: Time,
+        new_keys: &mut u64,
+    ) -> CallRecord {
+        let mut rng = seed.branch(0);
+        let region = self.origins.pick(&mut rng);
+        let site = self.targets.pick(&mut rng);
         let key = match &self.keys {
-            Some(keys) => keys.draw(&mut draws, new_keys),
-            None => draws.next_u64(),
+            Some(keys) => keys.draw(&mut rng, new_keys),
+            None => rng.next_u64(),
         };
         // Clients share no zone or node with any replica.
         let from = Place { region, zone: ZoneId(u16::MAX), node: NodeId(u32::MAX) };
-        let customer = Customer { workload: id, who, priority: self.priority };
-        CallRecord { customer, key, draws, ..CallRecord::new(Origin::Workload(id), site, from, seed, now) }
+        let client = RequestClient { workload: id, number, priority: self.priority };
+        CallRecord { client, key, rng, ..CallRecord::new(Origin::Workload(id), site, from, seed, now) }
     }
 
     /// The number of an open workload's next request in its recording, if it has one.
     #[inline]
-    fn next_customer(&self) -> Who {
-        self.works.index(self.asked).map_or(Who::default(), |index| Who(index | Who::RECORDED))
+    fn next_client(&self) -> ClientNumber {
+        self.works
+            .index(self.started)
+            .map_or(ClientNumber::default(), |index| ClientNumber(index | ClientNumber::RECORDED))
     }
 }
 
@@ -283,20 +293,20 @@ impl World {
         if let Some(next) = workload.next_arrival() {
             cx.at(next, Event::Arrive(id));
         }
-        let (seed, who) = (RequestRng::new(workload.requests.next_u64()), workload.next_customer());
-        if workload.loads.is_empty() || self.comes_under_load(cx, id, seed) {
-            self.ask(cx, id, who, seed);
+        let (seed, number) = (RequestRng::new(workload.requests.next_u64()), workload.next_client());
+        if workload.loads.is_empty() || self.apply_load_factor(cx, id, seed) {
+            self.start_request(cx, id, number, seed);
         }
     }
 
     /// Applies the load factor to an arrival: schedules any extra requests, and returns whether this one is sent.
     #[cold]
-    fn comes_under_load(&self, cx: &mut Cx<'_, World>, workload: WorkloadId, seed: RequestRng) -> bool {
-        let mut draws = seed.branch(LOAD);
-        let coming = (self.load(workload) + draws.unit()) as u32;
+    fn apply_load_factor(&self, cx: &mut Cx<'_, World>, workload: WorkloadId, seed: RequestRng) -> bool {
+        let mut rng = seed.branch(LOAD);
+        let coming = (self.load(workload) + rng.unit()) as u32;
         for _ in 1..coming {
-            let seed = RequestRng::new(draws.next_u64());
-            cx.after(BROUGHT_WITHIN.scale(draws.unit()), Event::AskAgain { workload, seed });
+            let seed = RequestRng::new(rng.next_u64());
+            cx.after(EXTRA_ARRIVAL_SPREAD.scale(rng.unit()), Event::AskAgain { workload, seed });
         }
         coming > 0
     }
@@ -307,24 +317,30 @@ impl World {
     }
 
     /// Starts a client's request.
-    pub(crate) fn ask(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, who: Who, seed: RequestRng) {
+    pub(crate) fn start_request(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: WorkloadId,
+        number: ClientNumber,
+        seed: RequestRng,
+    ) {
         let workload = &mut self.requests.workloads[id];
-        let call = workload.call(id, who, seed, cx.now, &mut self.requests.new_keys);
-        workload.asked += 1;
+        let call = workload.call(id, number, seed, cx.now, &mut self.requests.new_keys);
+        workload.started += 1;
         self.requests.begun += 1;
-        if !(self.fast_path && self.ask_fast_path(cx, id, &call)) {
+        if !(self.fast_path && self.request_fast_path(cx, id, &call)) {
             // A copy, so that the fast path does not have to keep the record in memory.
-            self.ask_general(cx, id, CallRecord { ..call });
+            self.start_request_general(cx, id, CallRecord { ..call });
         }
     }
 
     #[inline(never)]
-    fn ask_general(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, call: CallRecord) {
-        let call = if self.requests.workloads[id].clients().is_some() { Clients::own(call) } else { call };
-        let (site, customer, number) = (call.site, Some((id, call.from.region)), call.seed.number());
+    fn start_request_general(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, call: CallRecord) {
+        let call = if self.requests.workloads[id].clients().is_some() { Clients::with_client_key(call) } else { call };
+        let (site, client, number) = (call.site, Some((id, call.from.region)), call.seed.number());
         let service = self.requests.plan.sites[site].service;
         let call = self.requests.begin(cx, || call);
-        cx.emit(Fact::Called { site, service, customer, call, parent: None, number });
+        cx.emit(Fact::Called { site, service, customer: client, call, parent: None, number });
         self.admit(cx, call, 0);
     }
 }
@@ -332,7 +348,7 @@ impl World {
 impl Requests {
     /// Adds the next workload.
     pub(crate) fn add_workload(&mut self, workload: Workload) -> WorkloadId {
-        assert!(workload.works.len() < Who::RECORDED as usize, "more than 2^31 recorded requests");
+        assert!(workload.works.len() < ClientNumber::RECORDED as usize, "more than 2^31 recorded requests");
         if workload.clients().is_some() {
             // Avoid the fast path, which does not record the replica that a client connects to.
             workload.targets.0.iter().for_each(|(_, site)| self.plan.sites[*site].keep_connected());
@@ -358,25 +374,25 @@ impl Requests {
     }
 
     /// The recorded service time of a client's request.
-    pub(crate) fn recorded_work(&self, of: Customer) -> SimDuration {
-        let work = of.recorded().and_then(|number| self.workloads[of.workload].works.get(number));
+    pub(crate) fn recorded_work(&self, client: RequestClient) -> SimDuration {
+        let work = client.recorded().and_then(|number| self.workloads[client.workload].works.get(number));
         work.expect("recorded work is asked for only where a recording brings it")
     }
 
     /// The prompt and output token counts of a client's request. A call without a client, such as a probe, has one of
     /// each.
-    pub(crate) fn tokens(&self, of: Customer, request: RequestRng) -> (u32, u32) {
-        if of.workload == Customer::NOBODY.workload {
+    pub(crate) fn tokens(&self, client: RequestClient, request: RequestRng) -> (u32, u32) {
+        if client.workload == RequestClient::NONE.workload {
             return (1, 1);
         }
-        let Workload { works, lengths, .. } = &self.workloads[of.workload];
-        of.recorded().and_then(|number| works.tokens(number)).unwrap_or_else(|| lengths.of(request))
+        let Workload { works, lengths, .. } = &self.workloads[client.workload];
+        client.recorded().and_then(|number| works.tokens(number)).unwrap_or_else(|| lengths.for_request(request))
     }
 
     /// The seed of a workload's next request.
     #[inline(always)]
-    pub(crate) fn next_seed(&mut self, of: WorkloadId) -> RequestRng {
-        RequestRng::new(self.workloads[of].requests.next_u64())
+    pub(crate) fn next_seed(&mut self, workload: WorkloadId) -> RequestRng {
+        RequestRng::new(self.workloads[workload].requests.next_u64())
     }
 
     /// Handles the response to a client's request. A user of a closed workload or session may then think and send
@@ -386,13 +402,19 @@ impl Requests {
         &mut self,
         cx: &mut Cx<'_, World>,
         id: WorkloadId,
-        customer: Customer,
+        client: RequestClient,
         latency: SimDuration,
         seed: RequestRng,
     ) {
         let workload = &self.workloads[id];
         if workload.stays.is_some() || matches!(workload.source, Source::Closed { .. }) {
-            self.stay(cx, id, customer, if latency == SimDuration::ZERO { BREATH } else { SimDuration::ZERO }, seed);
+            self.stay(
+                cx,
+                id,
+                client,
+                if latency == SimDuration::ZERO { MIN_THINK_TIME } else { SimDuration::ZERO },
+                seed,
+            );
         }
     }
 
@@ -400,12 +422,12 @@ impl Requests {
         &mut self,
         cx: &mut Cx<'_, World>,
         id: WorkloadId,
-        customer: Customer,
+        client: RequestClient,
         least: SimDuration,
         seed: RequestRng,
     ) {
         let Some((stay, think)) = &self.workloads[id].stays else {
-            return self.think(cx, id, customer.user(), least);
+            return self.think(cx, id, client.user(), least);
         };
         let mut seed = seed.branch(VISIT);
         if seed.chance(*stay) {

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::{Parameter, Role, Script, Slot};
 use crate::balance::{self, Balance, Balancer, BuildContext};
-use crate::kubernetes::scale::{self, Bounds, Limits, Need, Scale, ScaleSurroundings, Signal};
+use crate::kubernetes::scale::{self, Bounds, Limits, Need, Scale, ScaleContext, Signal};
+use crate::metric_spec::{Kind, Reading};
 use crate::policy::{self, Policy};
-use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
 /// The upper limit on `attempts`, the same as for `Retry`.
@@ -120,7 +120,7 @@ impl scale::Settings for ScriptedAutoscaler {
         of_pods.map(|(_, need)| (String::new(), need)).chain(self.measured().into_iter().map(signal)).collect()
     }
 
-    fn build(&self, _: &ScaleSurroundings) -> Box<dyn Scale> {
+    fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {
         self.script().program().autoscaler(self)
     }
 }

@@ -12,7 +12,7 @@ use super::{Replica, ReplicaSettings, Servers, ServiceSettings};
 use crate::chaos::{ClockSkew, Script};
 use crate::ids::{FaultId, InjectionId, PodId, ReplicaId, TaskId};
 use crate::kubernetes::cluster::MAIN;
-use crate::kubernetes::incident::Cause;
+use crate::kubernetes::self_healing::Cause;
 use crate::world::{Due, Event, World};
 
 /// What an injection does to a replica.
@@ -51,13 +51,13 @@ pub(crate) struct Condition {
     /// The extra time that work in progress needs because of an earlier pause.
     owed: Vec<(TaskId, SimDuration)>,
     /// The events for its tasks that are deferred until the pause ends.
-    later: Vec<Due>,
+    deferred: Vec<Due>,
 }
 
 impl Condition {
     fn new(base: ReplicaSettings) -> Condition {
-        let (effects, held, owed, later) = Default::default();
-        Condition { base, effects, disk: 1.0, memory: 0, stopped: None, held, owed, later }
+        let (effects, held, owed, deferred) = Default::default();
+        Condition { base, effects, disk: 1.0, memory: 0, stopped: None, held, owed, deferred }
     }
 
     /// The replica's settings without any faults.
@@ -80,8 +80,8 @@ impl Condition {
         self.effects.iter().map(|(injection, _)| *injection)
     }
 
-    fn product(&self, of: impl Fn(&Effect) -> Option<f64>) -> f64 {
-        self.effects.iter().filter_map(|(_, effect)| of(effect)).product()
+    fn product(&self, factor: impl Fn(&Effect) -> Option<f64>) -> f64 {
+        self.effects.iter().filter_map(|(_, effect)| factor(effect)).product()
     }
 
     /// The share of the cores that is left.
@@ -95,9 +95,9 @@ impl Condition {
         let mut clock = now;
         for (_, effect) in &self.effects {
             let Effect::Clock(skew, since) = effect else { continue };
-            let wrong = skew.offset + now.since(*since).scale(skew.drift.fraction());
-            let before = Time::from_nanos(clock.as_nanos().saturating_sub(wrong.as_nanos()));
-            clock = if skew.behind { before } else { clock + wrong };
+            let offset = skew.offset + now.since(*since).scale(skew.drift.fraction());
+            let before = Time::from_nanos(clock.as_nanos().saturating_sub(offset.as_nanos()));
+            clock = if skew.behind { before } else { clock + offset };
         }
         clock
     }
@@ -163,7 +163,7 @@ impl Replica {
         if let Some(condition) = self.condition.take() {
             self.settings = condition.base;
             self.leaked = 0;
-            self.refit(common);
+            self.update_request_limit(common);
         }
     }
 
@@ -172,7 +172,8 @@ impl Replica {
         let Some(condition) = &mut self.condition else { return true };
         let (base, left) = (condition.base, condition.cpu_left());
         let slow = condition.product(|effect| if let Effect::Slow(by) = effect { Some(*by) } else { None });
-        let right = condition.product(|effect| if let Effect::Errors(by) = effect { Some(1.0 - by) } else { None });
+        let success_rate =
+            condition.product(|effect| if let Effect::Errors(by) = effect { Some(1.0 - by) } else { None });
         condition.disk = condition.product(|effect| if let Effect::Disk(by) = effect { Some(*by) } else { None });
         let memory = |(_, effect): &(InjectionId, Effect)| if let Effect::Memory(bytes) = effect { *bytes } else { 0 };
         condition.memory = condition.effects.iter().map(memory).fold(0, u64::saturating_add);
@@ -180,11 +181,12 @@ impl Replica {
         let speed = if shares { base.speed } else { base.speed * left };
         self.settings.speed = if slow == 1.0 { speed } else { speed / slow };
         self.settings.gpu_speed = base.gpu_speed / slow;
-        self.settings.error_rate = if right == 1.0 { base.error_rate } else { 1.0 - (1.0 - base.error_rate) * right };
+        self.settings.error_rate =
+            if success_rate == 1.0 { base.error_rate } else { 1.0 - (1.0 - base.error_rate) * success_rate };
         if condition.is_over() {
             self.condition = None;
         }
-        self.refit(common);
+        self.update_request_limit(common);
         self.held() <= self.held_max
     }
 }
@@ -234,7 +236,7 @@ impl World {
         }
         self.servers.restrict_cpu(cx, id, if is_held { 0.0 } else { left });
         if was_held && !is_held {
-            self.take_up_waiting(cx, id);
+            self.start_queued(cx, id);
         }
         let (replica, service) = self.servers.with_service(id);
         let speed = replica.settings.speed;
@@ -251,7 +253,7 @@ impl World {
     fn thaw(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
         let condition = self.servers[id].condition.as_mut().expect("it stood still");
         let (since, at_work) = condition.stopped.take().expect("it stood still");
-        let (held, later) = (std::mem::take(&mut condition.held), std::mem::take(&mut condition.later));
+        let (held, deferred) = (std::mem::take(&mut condition.held), std::mem::take(&mut condition.deferred));
         let longer = cx.now.since(since);
         let is_held = |task: &TaskId| held.iter().any(|(other, _)| other == task);
         let under_way =
@@ -264,16 +266,16 @@ impl World {
                 None => owed.push((task, longer)),
             }
         }
-        self.servers.work_on(cx.now, id, at_work, 0);
+        self.servers.change_busy_cores(cx.now, id, at_work, 0);
         for (task, left) in held {
             cx.after(left, Event::Step(task));
         }
-        self.agenda.extend(later);
+        self.agenda.extend(deferred);
     }
 
     /// Starts the requests that arrived during a pause, and handles a pending SIGTERM.
-    fn take_up_waiting(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
-        while self.take_up_next(cx, id) {}
+    fn start_queued(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
+        while self.start_next_queued(cx, id) {}
         let Some(pod) = self.servers[id].pod else { return };
         if self.cluster[pod].containers[MAIN].is_signalled(cx.now) {
             self.term(cx, pod, MAIN);
@@ -290,7 +292,7 @@ impl Servers {
         condition.stopped = None;
         condition.held.clear();
         condition.owed.clear();
-        condition.later.clear();
+        condition.deferred.clear();
         let left = condition.cpu_left();
         if condition.is_over() {
             replica.condition = None;
@@ -304,11 +306,11 @@ impl Servers {
         let at_work = if replica.cgroup.is_none() { replica.working.value() } else { 0 };
         let condition = replica.condition.as_mut().expect("what stands still has a condition");
         condition.stopped = Some((now, at_work));
-        self.work_on(now, id, 0, at_work);
+        self.change_busy_cores(now, id, 0, at_work);
     }
 
     /// Changes the number of busy cores from `from` to `to`, for a replica without a control group.
-    fn work_on(&mut self, now: Time, id: ReplicaId, to: u64, from: u64) {
+    fn change_busy_cores(&mut self, now: Time, id: ReplicaId, to: u64, from: u64) {
         let replica = &mut self.replicas[id];
         if replica.cgroup.is_none() {
             replica.working.set(now, to);
@@ -319,7 +321,13 @@ impl Servers {
 
     /// Postpones a step if its replica is or has been paused. Returns whether it did.
     #[cold]
-    pub(crate) fn is_held_up(&mut self, cx: &mut Cx<'_, World>, id: TaskId, replica: ReplicaId, works: bool) -> bool {
+    pub(crate) fn postpone_if_paused(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: TaskId,
+        replica: ReplicaId,
+        works: bool,
+    ) -> bool {
         let Some(condition) = &mut self.replicas[replica].condition else { return false };
         let owed = condition.owed.iter().position(|(task, _)| *task == id);
         let owed = owed.map(|index| condition.owed.swap_remove(index).1);
@@ -343,10 +351,10 @@ impl Servers {
 
     /// Defers a task's event until its paused process resumes. Returns false if the process is not paused.
     #[cold]
-    pub(crate) fn keep_for_later(&mut self, of: ReplicaId, due: Due) -> bool {
-        match &mut self.replicas[of].condition {
+    pub(crate) fn defer_if_paused(&mut self, replica: ReplicaId, due: Due) -> bool {
+        match &mut self.replicas[replica].condition {
             Some(condition) if condition.stopped.is_some() => {
-                condition.later.push(due);
+                condition.deferred.push(due);
                 true
             }
             _ => false,

@@ -5,8 +5,8 @@
 //! the requests in service run.
 
 mod condition;
-mod line;
-mod processor;
+mod cpu;
+mod queue;
 mod servers;
 mod shed;
 mod versions;
@@ -20,12 +20,12 @@ use sim_core::{Bytes, Cores, EventHandle, SettingsError, SimDuration, Time, forw
 
 pub(crate) use condition::Condition;
 pub use condition::Effect;
-pub(crate) use line::WaitQueue;
-pub(crate) use processor::PodCpu;
+pub(crate) use cpu::PodCpu;
+pub(crate) use queue::WaitQueue;
 pub(crate) use servers::Servers;
 use shed::Shedder;
 pub use shed::Shedding;
-pub(crate) use versions::{SplitDraws, Versions};
+pub(crate) use versions::{SplitStats, Versions};
 
 use crate::balance::{BackendId, Choice, Pool, Proxy, Settled};
 use crate::cpu::{CgroupId, CpuSettings};
@@ -171,7 +171,7 @@ pub(crate) struct Service {
     /// How many replica sets run it.
     pub(crate) replica_sets: u32,
     /// Attempts to call it, and those of them that found no backend.
-    pub(crate) asked: u64,
+    pub(crate) attempts: u64,
     pub(crate) unserved: u64,
     pub(crate) levels: Levels,
 }
@@ -189,7 +189,7 @@ impl Service {
             vacant: VecDeque::new(),
             identities: 0,
             replica_sets: 0,
-            asked: 0,
+            attempts: 0,
             unserved: 0,
             levels: Levels::default(),
         }
@@ -201,7 +201,8 @@ impl Service {
     pub(crate) fn divide(&mut self, parts: u16) {
         assert!(self.all_replicas().next().is_none(), "a service is divided before it has replicas");
         let parts = usize::from(parts);
-        self.upstreams = self.upstreams.iter().flat_map(|one| std::iter::repeat_n(one.clone(), parts)).collect();
+        self.upstreams =
+            self.upstreams.iter().flat_map(|upstream| std::iter::repeat_n(upstream.clone(), parts)).collect();
     }
 
     /// Whether calls must be routed to a pool by version or shard.
@@ -212,7 +213,7 @@ impl Service {
 
     /// Whether a proxy limits the concurrent requests per replica (`maxconn`).
     #[inline]
-    pub(crate) fn has_places(&self) -> bool {
+    pub(crate) fn has_maxconn(&self) -> bool {
         self.settings.proxy.is_some_and(|proxy| proxy.maxconn.is_some())
     }
 
@@ -266,12 +267,12 @@ pub(crate) struct Upstream {
     /// The number of replicas that the balancer considers ready.
     pub(crate) ready_endpoints: u32,
     /// The attempts queued at the proxy until a replica is available.
-    pub(crate) line: VecDeque<Queued>,
+    pub(crate) pending_queue: VecDeque<Queued>,
 }
 
 impl Upstream {
     fn new(pool: Pool) -> Upstream {
-        Upstream { pool, replicas: Vec::new(), ready_endpoints: 0, line: VecDeque::new() }
+        Upstream { pool, replicas: Vec::new(), ready_endpoints: 0, pending_queue: VecDeque::new() }
     }
 }
 
@@ -306,7 +307,7 @@ pub(crate) struct Replica {
     /// Whether the balancer considers it ready.
     pub(crate) is_ready_endpoint: bool,
     /// The pending event at which the proxy's health checks detect a change in its state.
-    pub(crate) finds_out: Option<EventHandle>,
+    pub(crate) detection_timer: Option<EventHandle>,
     /// The effects of active faults, if any.
     pub(crate) condition: Option<Box<Condition>>,
     /// The pod that runs it, if a replica set does.
@@ -318,7 +319,7 @@ pub(crate) struct Replica {
     /// The bytes that its process has leaked.
     pub(crate) leaked: u64,
     pub(crate) busy: u32,
-    pub(crate) line: WaitQueue,
+    pub(crate) wait_queue: WaitQueue,
     /// The load shedding state of each priority's queue.
     shedders: BTreeMap<u8, Shedder>,
     /// Its control group. Without one, each worker has its own core.
@@ -349,7 +350,7 @@ impl Replica {
         settings: ReplicaSettings,
     ) -> Replica {
         assert!(settings.speed > 0.0, "a replica needs a speed above zero");
-        let line = match common.discipline {
+        let wait_queue = match common.discipline {
             Discipline::Fifo | Discipline::Sharing { .. } => WaitQueue::Fifo(VecDeque::new()),
             Discipline::Lifo => WaitQueue::Lifo(Vec::new()),
             Discipline::Priority => WaitQueue::Priority(BTreeMap::new()),
@@ -364,14 +365,14 @@ impl Replica {
             queue: common.queue,
             reachability: if settings.down { Reachability::Refusing } else { Reachability::Listening },
             is_ready_endpoint: false,
-            finds_out: None,
+            detection_timer: None,
             condition: None,
             pod: None,
             held_max: common.requests_max(0, 0),
             connected: 0,
             leaked: 0,
             busy: 0,
-            line,
+            wait_queue,
             shedders: BTreeMap::new(),
             cgroup: None,
             is_proxied: false,
@@ -393,7 +394,7 @@ impl Replica {
         self.resize(common.workers, common.queue);
         self.leaked = 0;
         self.scraped = self.working.integral(now);
-        self.refit(common);
+        self.update_request_limit(common);
     }
 
     /// Sets the worker and queue limits. Requests already held are kept.
@@ -418,14 +419,14 @@ impl Replica {
     }
 
     /// Recomputes the request limit from leaked memory, memory taken by faults, and open connections.
-    pub(crate) fn refit(&mut self, common: &ServiceSettings) {
+    pub(crate) fn update_request_limit(&mut self, common: &ServiceSettings) {
         let taken = self.leaked.saturating_add(self.memory_taken());
         self.held_max = common.requests_max(taken, self.connected);
     }
 
     /// Whether its requests can take the fast path: it is healthy, warm and of normal speed.
     #[inline(always)]
-    pub(crate) fn is_plain(&self) -> bool {
+    pub(crate) fn allows_fast_path(&self) -> bool {
         self.reachability == Reachability::Listening
             && self.condition.is_none()
             && self.settings.defects.is_none()
@@ -439,8 +440,8 @@ impl Replica {
 
     /// Whether to shed a request that has just left the queue after `waited`.
     pub(crate) fn sheds(&mut self, now: Time, by: Shedding, waited: SimDuration, priority: u8) -> bool {
-        let (line, is_last) = self.line.behind(priority);
-        self.shedders.entry(line).or_insert_with(|| Shedder::new(by)).drops(now, waited, is_last)
+        let (key, is_last) = self.wait_queue.sub_queue(priority);
+        self.shedders.entry(key).or_insert_with(|| Shedder::new(by)).drops(now, waited, is_last)
     }
 
     /// Whether the replica can accept another connection.
@@ -450,7 +451,7 @@ impl Replica {
 
     /// Requests in service and waiting.
     pub(crate) fn held(&self) -> u32 {
-        self.busy + self.line.len() as u32
+        self.busy + self.wait_queue.len() as u32
     }
 
     /// The mean fraction of its cores, or of its CPU limit if that is less, in use since the previous call.

@@ -28,9 +28,9 @@ impl Servers {
     }
 
     /// Replaces a service's load shedding policy, and resets the shedding state of its replicas.
-    pub(crate) fn shed(&mut self, of: ServiceId, shedding: Option<Shedding>) {
-        self.services[of].settings.shedding = shedding;
-        let replicas: Vec<ReplicaId> = self.services[of].all_replicas().collect();
+    pub(crate) fn shed(&mut self, service: ServiceId, shedding: Option<Shedding>) {
+        self.services[service].settings.shedding = shedding;
+        let replicas: Vec<ReplicaId> = self.services[service].all_replicas().collect();
         replicas.into_iter().for_each(|id| self.replicas[id].shedders.clear());
     }
 
@@ -77,14 +77,14 @@ impl Servers {
         let (replica, service) = self.with_service(to);
         replica.connected += 1;
         if service.settings.connections.is_some() {
-            replica.refit(&service.settings);
+            replica.update_request_limit(&service.settings);
         }
         service.upstreams[usize::from(replica.upstream)].pool.hold(replica.backend);
     }
 
     /// Records a closed connection. `has_slot` is false if a request currently occupies its slot.
-    pub(crate) fn disconnect(&mut self, from: ReplicaId, has_place: bool) {
-        if has_place {
+    pub(crate) fn disconnect(&mut self, from: ReplicaId, has_slot: bool) {
+        if has_slot {
             self.count_connection(from, false);
         }
         let (replica, service) = self.with_service(from);
@@ -92,10 +92,10 @@ impl Servers {
     }
 
     /// Adds or removes one connection in the count of a replica's occupied slots.
-    pub(crate) fn count_connection(&mut self, at: ReplicaId, is_there: bool) {
+    pub(crate) fn count_connection(&mut self, at: ReplicaId, is_added: bool) {
         let (replica, service) = self.with_service(at);
-        replica.connected = if is_there { replica.connected + 1 } else { replica.connected - 1 };
-        replica.refit(&service.settings);
+        replica.connected = if is_added { replica.connected + 1 } else { replica.connected - 1 };
+        replica.update_request_limit(&service.settings);
     }
 
     /// The active health checks of the proxy in front of a replica, if it has any.
@@ -104,9 +104,9 @@ impl Servers {
     }
 
     /// Whether attempts are queued at the proxy for this replica's upstream.
-    pub(crate) fn has_line(&self, id: ReplicaId) -> bool {
+    pub(crate) fn has_pending_queue(&self, id: ReplicaId) -> bool {
         let Replica { service, upstream, .. } = &self.replicas[id];
-        !self.services[*service].upstreams[usize::from(*upstream)].line.is_empty()
+        !self.services[*service].upstreams[usize::from(*upstream)].pending_queue.is_empty()
     }
 
     /// The balancer that sends calls to a replica.

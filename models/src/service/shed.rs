@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_served_has_not_waited_for_long() {
+    fn shedding_bounds_the_queueing_delay_of_served_requests() {
         let longest = |shedding| waits(shedding).into_iter().max().expect("a thousand");
         assert!(longest(None) > SimDuration::from_secs(5));
         assert!(longest(Some(Shedding::Waited(SimDuration::from_millis(50)))) <= SimDuration::from_millis(50));
@@ -190,20 +190,20 @@ mod tests {
         }
 
         /// Returns the number of packets dropped before one is served.
-        fn dequeue(&mut self, now: u64, line: &mut impl Iterator<Item = (u64, bool)>) -> Option<usize> {
+        fn dequeue(&mut self, now: u64, queue: &mut impl Iterator<Item = (u64, bool)>) -> Option<usize> {
             let mut dropped = 0;
-            let mut late = self.late(now, line.next()?);
+            let mut late = self.late(now, queue.next()?);
             if self.dropping {
                 self.dropping = late;
                 while self.dropping && now >= self.next {
                     dropped += 1;
                     self.count += 1;
-                    late = self.late(now, line.next()?);
+                    late = self.late(now, queue.next()?);
                     if late { self.next = Rfc::law(self.next, self.count) } else { self.dropping = false }
                 }
             } else if late {
                 dropped += 1;
-                self.late(now, line.next()?);
+                self.late(now, queue.next()?);
                 self.dropping = true;
                 let delta = self.count - self.last_count;
                 self.count = if delta > 1 && now.saturating_sub(self.next) < 16 * INTERVAL { delta } else { 1 };
@@ -216,7 +216,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn codel_is_that_of_the_rfc(line in proptest::collection::vec((0u64..40, 0u64..30, 0u8..20), 0..2_000)) {
+        fn codel_matches_the_rfc_8289_pseudocode(line in proptest::collection::vec((0u64..40, 0u64..30, 0u8..20), 0..2_000)) {
             let mut shedder = Shedder::new(Shedding::CoDel { target: target(), interval: interval() });
             let (mut rfc, mut now) = (Rfc::default(), 1_000_000_000);
             let mut packets = line.iter().map(|&(waited, _, last)| (waited * 1_000_000, last == 0)).peekable();

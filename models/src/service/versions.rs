@@ -27,7 +27,7 @@ pub(crate) struct Versions {
     pub(crate) slow: Option<SimDuration>,
     /// The request metrics of each version.
     pub(crate) meters: Vec<Meter>,
-    pub(crate) draws: SplitDraws,
+    pub(crate) split_stats: SplitStats,
 }
 
 /// The request metrics of one version.
@@ -45,7 +45,7 @@ pub(crate) struct Meter {
 
 /// The number of requests routed to the canary, with its expected value and variance.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct SplitDraws {
+pub(crate) struct SplitStats {
     pub(crate) canary: u64,
     pub(crate) expected: f64,
     pub(crate) variance: f64,
@@ -59,7 +59,7 @@ impl Versions {
             watched: false,
             slow: None,
             meters: vec![Meter::default()],
-            draws: SplitDraws::default(),
+            split_stats: SplitStats::default(),
         }
     }
 
@@ -73,9 +73,9 @@ impl Versions {
         let share = f64::from(canary) / f64::from(WEIGHT_MAX);
         let is_canary = seed.branch(SPLIT).chance(share);
         if !is_again {
-            self.draws.canary += u64::from(is_canary);
-            self.draws.expected += share;
-            self.draws.variance += share * (1.0 - share);
+            self.split_stats.canary += u64::from(is_canary);
+            self.split_stats.expected += share;
+            self.split_stats.variance += share * (1.0 - share);
         }
         if is_canary { 1 - self.stable } else { self.stable }
     }

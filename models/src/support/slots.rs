@@ -10,7 +10,7 @@ use std::num::NonZeroU32;
 pub struct SlotId<T> {
     index: u32,
     generation: u32,
-    of: PhantomData<fn() -> T>,
+    marker: PhantomData<fn() -> T>,
 }
 
 impl<T> SlotId<T> {
@@ -26,7 +26,7 @@ impl<T> SlotId<T> {
 
     /// Unpacks an ID from the result of `word`.
     pub(crate) fn from_word(word: u64) -> SlotId<T> {
-        SlotId { index: (word >> 32) as u32, generation: word as u32, of: PhantomData }
+        SlotId { index: (word >> 32) as u32, generation: word as u32, marker: PhantomData }
     }
 }
 
@@ -78,7 +78,7 @@ struct Slot<T> {
     /// Odd while the slot is occupied.
     generation: u32,
     next_free: u32,
-    thing: T,
+    value: T,
 }
 
 impl<T, Tag> Default for Slots<T, Tag> {
@@ -105,15 +105,15 @@ impl<T, Tag> Slots<T, Tag> {
         let (index, slot) = (self.free, &mut self.slots[self.free as usize]);
         let generation = slot.generation.wrapping_add(1);
         (self.free, slot.generation) = (slot.next_free, generation);
-        slot.thing = make();
-        (SlotId { index, generation, of: PhantomData }, &mut slot.thing)
+        slot.value = make();
+        (SlotId { index, generation, marker: PhantomData }, &mut slot.value)
     }
 
     #[cold]
-    fn insert_in_new_slot(&mut self, thing: T) -> (SlotId<Tag>, &mut T) {
+    fn insert_in_new_slot(&mut self, value: T) -> (SlotId<Tag>, &mut T) {
         let index = u32::try_from(self.slots.len()).expect("more than 2^32 things are alive at once");
-        self.slots.push(Slot { generation: 1, next_free: u32::MAX, thing });
-        (SlotId { index, generation: 1, of: PhantomData }, &mut self.slots[index as usize].thing)
+        self.slots.push(Slot { generation: 1, next_free: u32::MAX, value });
+        (SlotId { index, generation: 1, marker: PhantomData }, &mut self.slots[index as usize].value)
     }
 
     /// Whether the next insertion adds a slot.
@@ -131,14 +131,14 @@ impl<T, Tag> Slots<T, Tag> {
     #[inline(always)]
     pub(crate) fn get(&self, id: SlotId<Tag>) -> Option<&T> {
         let slot = &self.slots[id.index()];
-        (slot.generation == id.generation).then_some(&slot.thing)
+        (slot.generation == id.generation).then_some(&slot.value)
     }
 
     /// The value of `id`, unless it was removed.
     #[inline(always)]
     pub(crate) fn get_mut(&mut self, id: SlotId<Tag>) -> Option<&mut T> {
         let slot = &mut self.slots[id.index()];
-        (slot.generation == id.generation).then_some(&mut slot.thing)
+        (slot.generation == id.generation).then_some(&mut slot.value)
     }
 
     /// Removes the value of `id`. Panics if it was removed before.
@@ -157,13 +157,13 @@ impl<T, Tag> Slots<T, Tag> {
 
     /// The live values, in slot order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
-        self.slots.iter().filter(|slot| slot.generation % 2 == 1).map(|slot| &slot.thing)
+        self.slots.iter().filter(|slot| slot.generation % 2 == 1).map(|slot| &slot.value)
     }
 
     /// The IDs of the live values, in slot order.
     pub(crate) fn ids(&self) -> impl Iterator<Item = SlotId<Tag>> {
         let alive = self.slots.iter().enumerate().filter(|(_, slot)| slot.generation % 2 == 1);
-        alive.map(|(index, slot)| SlotId { index: index as u32, generation: slot.generation, of: PhantomData })
+        alive.map(|(index, slot)| SlotId { index: index as u32, generation: slot.generation, marker: PhantomData })
     }
 }
 
@@ -208,9 +208,9 @@ impl<T> Lists<T> {
     }
 
     /// Appends to the list at `id`, allocating a list first if `id` is `None`.
-    pub(crate) fn push(&mut self, id: &mut Option<ListId>, thing: T) {
+    pub(crate) fn push(&mut self, id: &mut Option<ListId>, value: T) {
         let id = *id.get_or_insert_with(|| self.free.pop().unwrap_or_else(|| self.add()));
-        self.lists[id.index()].push(thing);
+        self.lists[id.index()].push(value);
     }
 
     /// Clears the list and returns it to the pool.

@@ -14,37 +14,37 @@ pub(crate) trait Id: Copy {
 /// Items of one type, in insertion order.
 #[derive(Clone, Debug)]
 pub(crate) struct Table<I, T> {
-    things: Vec<T>,
-    of: PhantomData<fn(I)>,
+    items: Vec<T>,
+    marker: PhantomData<fn(I)>,
 }
 
 impl<I, T> Default for Table<I, T> {
     fn default() -> Table<I, T> {
-        Table { things: Vec::new(), of: PhantomData }
+        Table { items: Vec::new(), marker: PhantomData }
     }
 }
 
 impl<I: Id, T> Table<I, T> {
     /// Appends an item and returns its ID.
-    pub(crate) fn push(&mut self, thing: T) -> I {
+    pub(crate) fn push(&mut self, item: T) -> I {
         let id = self.next_id();
-        self.things.push(thing);
+        self.items.push(item);
         id
     }
 
     /// The ID that the next item will get.
     pub(crate) fn next_id(&self) -> I {
-        I::of(self.things.len())
+        I::of(self.items.len())
     }
 
     /// All ids, in order.
     pub(crate) fn ids(&self) -> impl Iterator<Item = I> + use<I, T> {
-        (0..self.things.len()).map(I::of)
+        (0..self.items.len()).map(I::of)
     }
 
     /// All items with their IDs, in order.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (I, &T)> {
-        self.things.iter().enumerate().map(|(index, thing)| (I::of(index), thing))
+        self.items.iter().enumerate().map(|(index, item)| (I::of(index), item))
     }
 }
 
@@ -53,14 +53,14 @@ impl<I: Id, T> Index<I> for Table<I, T> {
 
     #[inline]
     fn index(&self, id: I) -> &T {
-        &self.things[id.index()]
+        &self.items[id.index()]
     }
 }
 
 impl<I: Id, T> IndexMut<I> for Table<I, T> {
     #[inline]
     fn index_mut(&mut self, id: I) -> &mut T {
-        &mut self.things[id.index()]
+        &mut self.items[id.index()]
     }
 }
 
@@ -69,14 +69,14 @@ impl<I, T> Deref for Table<I, T> {
 
     #[inline]
     fn deref(&self) -> &[T] {
-        &self.things
+        &self.items
     }
 }
 
 impl<I, T> DerefMut for Table<I, T> {
     #[inline]
     fn deref_mut(&mut self) -> &mut [T] {
-        &mut self.things
+        &mut self.items
     }
 }
 
@@ -85,7 +85,7 @@ impl<'a, I, T> IntoIterator for &'a Table<I, T> {
     type IntoIter = std::slice::Iter<'a, T>;
 
     fn into_iter(self) -> Self::IntoIter {
-        self.things.iter()
+        self.items.iter()
     }
 }
 
@@ -94,7 +94,7 @@ impl<'a, I, T> IntoIterator for &'a mut Table<I, T> {
     type IntoIter = std::slice::IterMut<'a, T>;
 
     fn into_iter(self) -> Self::IntoIter {
-        self.things.iter_mut()
+        self.items.iter_mut()
     }
 }
 

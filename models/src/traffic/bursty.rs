@@ -119,13 +119,13 @@ impl Settings for Bursty {
         Ok(())
     }
 
-    forward_check!(fn check(&self, surroundings: &BuildContext));
+    forward_check!(fn check(&self, context: &BuildContext));
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
+    fn build(&self, context: &BuildContext) -> Box<dyn Arrive> {
         let scale = self.scale();
         let level =
             |phase: &Phase| Level { factor: phase.factor.fraction() * scale, mean: phase.mean.as_nanos() as f64 };
         let levels = self.phases.iter().map(level).collect();
-        Box::new(Running { clock: clock(surroundings), levels, phase: None })
+        Box::new(Running { clock: clock(context), levels, phase: None })
     }
 }

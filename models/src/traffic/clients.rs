@@ -5,11 +5,11 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::Distribution;
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, forward_check};
 
-use crate::reading::{Kind, Reading};
+use crate::metric_spec::{Kind, Reading};
 use crate::support::refuse::refuse;
 
 /// Persistent connections: each client stays connected to one replica, and reconnects if it is disconnected.
@@ -45,8 +45,13 @@ impl Clients {
     ];
 
     /// Returns the candidate changes for `gameday advise`.
-    pub fn levers(&self) -> Vec<CandidateChange> {
+    pub fn candidate_changes(&self) -> Vec<CandidateChange> {
         vec![CandidateChange::new("wait", r#"Uniform(low: "0s", high: "1min")"#, "spread reconnections over 1min")]
+    }
+
+    #[doc(hidden)]
+    pub fn levers(&self) -> Vec<CandidateChange> {
+        self.candidate_changes()
     }
 
     /// Returns an error if the settings are invalid.

@@ -195,14 +195,14 @@ impl Settings for Counts {
         Ok(())
     }
 
-    forward_check!(fn check(&self, surroundings: &BuildContext));
+    forward_check!(fn check(&self, context: &BuildContext));
 
     fn have_own_times(&self) -> bool {
         true
     }
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
-        let trace = surroundings.traces.counts(&self.file, &self.column);
+    fn build(&self, context: &BuildContext) -> Box<dyn Arrive> {
+        let trace = context.traces.counts(&self.file, &self.column);
         let trace = Arc::clone(trace.expect("a recording of counts has not been read"));
         Box::new(Running::new(trace, self.scale.fraction(), self.from.as_nanos()))
     }

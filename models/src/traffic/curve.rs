@@ -45,20 +45,20 @@ pub(super) struct Knot {
 
 /// The two limits of a function at an instant; they differ at a jump.
 #[derive(Clone, Copy, Debug)]
-struct Limits {
+struct OneSidedLimits {
     before: f64,
     after: f64,
 }
 
 impl Factor {
-    fn at(&self, now: u64) -> Limits {
+    fn at(&self, now: u64) -> OneSidedLimits {
         match self {
             Factor::Line(knots) => line_at(knots, now),
             Factor::Wave { amplitude, period, peak_at } => {
                 let phase = wave_phase(now, *period, *peak_at) as f64 / *period as f64;
                 let value = 1.0 + amplitude * libm::cos(std::f64::consts::TAU * phase);
                 // With an amplitude of 1, rounding can give a slightly negative value in the trough.
-                Limits { before: value.max(0.0), after: value.max(0.0) }
+                OneSidedLimits { before: value.max(0.0), after: value.max(0.0) }
             }
         }
     }
@@ -71,7 +71,7 @@ impl Factor {
     }
 
     /// The end of the linear segment that starts at `now`. `fine` also divides slopes into chords.
-    fn piece_end(&self, now: u64, fine: bool) -> u64 {
+    fn segment_end(&self, now: u64, fine: bool) -> u64 {
         match self {
             Factor::Line(knots) => {
                 let next = knots.partition_point(|knot| knot.at <= now);
@@ -100,20 +100,20 @@ impl Factor {
     }
 }
 
-fn line_at(knots: &[Knot], now: u64) -> Limits {
+fn line_at(knots: &[Knot], now: u64) -> OneSidedLimits {
     let next = knots.partition_point(|knot| knot.at <= now);
     if next == 0 {
         let value = knots.first().map_or(1.0, |knot| knot.before);
-        return Limits { before: value, after: value };
+        return OneSidedLimits { before: value, after: value };
     }
     let begin = knots[next - 1];
     if begin.at == now {
-        return Limits { before: begin.before, after: begin.after };
+        return OneSidedLimits { before: begin.before, after: begin.after };
     }
     let value = knots.get(next).map_or(begin.after, |end| {
         begin.after + (end.before - begin.after) * ((now - begin.at) as f64 / (end.at - begin.at) as f64)
     });
-    Limits { before: value, after: value }
+    OneSidedLimits { before: value, after: value }
 }
 
 /// Nanoseconds since the last peak.
@@ -131,21 +131,21 @@ fn next_chord(offset: u64, length: u64) -> u64 {
 }
 
 impl Term {
-    fn at(&self, now: u64) -> Limits {
-        let start = Limits { before: self.per_second, after: self.per_second };
-        self.factors.iter().map(|factor| factor.at(now)).fold(start, |product, factor| Limits {
+    fn at(&self, now: u64) -> OneSidedLimits {
+        let start = OneSidedLimits { before: self.per_second, after: self.per_second };
+        self.factors.iter().map(|factor| factor.at(now)).fold(start, |product, factor| OneSidedLimits {
             before: product.before * factor.before,
             after: product.after * factor.after,
         })
     }
 
-    fn piece_end(&self, now: u64) -> u64 {
+    fn segment_end(&self, now: u64) -> u64 {
         // While one factor is zero, the product is too, so skip the segments of the others.
         if let Some(until) = self.factors.iter().filter_map(|factor| factor.zero_until(now)).max() {
             return until;
         }
         let fine = self.factors.len() > 1;
-        self.factors.iter().map(|factor| factor.piece_end(now, fine)).min().unwrap_or(u64::MAX)
+        self.factors.iter().map(|factor| factor.segment_end(now, fine)).min().unwrap_or(u64::MAX)
     }
 }
 
@@ -155,25 +155,24 @@ impl Curve {
         self.at(now.as_nanos()).after
     }
 
-    fn at(&self, now: u64) -> Limits {
-        self.terms.iter().map(|term| term.at(now)).fold(Limits { before: 0.0, after: 0.0 }, |sum, term| Limits {
-            before: sum.before + term.before,
-            after: sum.after + term.after,
+    fn at(&self, now: u64) -> OneSidedLimits {
+        self.terms.iter().map(|term| term.at(now)).fold(OneSidedLimits { before: 0.0, after: 0.0 }, |sum, term| {
+            OneSidedLimits { before: sum.before + term.before, after: sum.after + term.after }
         })
     }
 
-    fn piece_end(&self, now: u64) -> u64 {
-        self.terms.iter().map(|term| term.piece_end(now)).min().unwrap_or(u64::MAX)
+    fn segment_end(&self, now: u64) -> u64 {
+        self.terms.iter().map(|term| term.segment_end(now)).min().unwrap_or(u64::MAX)
     }
 
     /// The linear segment from `begin` to the next bend, or to `limit` if that is earlier.
-    fn piece(&self, begin: u64, limit: u64) -> Piece {
-        let bend = self.piece_end(begin);
+    fn segment(&self, begin: u64, limit: u64) -> Segment {
+        let bend = self.segment_end(begin);
         let end = bend.min(limit);
         let rate = self.at(begin).after * 1e-9;
         // After the last bend the rate is constant, so do not evaluate it at the end of time.
         let rate_end = if bend == u64::MAX { rate } else { self.at(end).before * 1e-9 };
-        Piece { begin, end, slope: Slope::new((end - begin) as f64, rate, rate_end) }
+        Segment { begin, end, slope: Slope::new((end - begin) as f64, rate, rate_end) }
     }
 
     /// An upper bound on the rate per second.
@@ -187,9 +186,9 @@ impl Curve {
         let (mut now, end) = (begin.as_nanos(), end.as_nanos());
         let mut area = 0.0;
         while now < end {
-            let piece = self.piece(now, end);
-            area += piece.slope.area;
-            now = piece.end;
+            let segment = self.segment(now, end);
+            area += segment.slope.area;
+            now = segment.end;
         }
         area
     }
@@ -232,7 +231,7 @@ impl Slope {
 
 /// A linear segment of a curve, in nanoseconds and arrivals per nanosecond.
 #[derive(Clone, Copy, Debug)]
-struct Piece {
+struct Segment {
     begin: u64,
     end: u64,
     slope: Slope,
@@ -242,7 +241,7 @@ struct Piece {
 #[derive(Clone, Debug)]
 pub(super) struct Clock {
     curve: Curve,
-    piece: Piece,
+    segment: Segment,
     /// The integral of the rate from the start of the segment to the clock's position.
     area: f64,
     last: u64,
@@ -254,8 +253,8 @@ impl Clock {
     /// Creates a clock at time zero. It stops at the first bend at or after `end`, because otherwise a periodic curve
     /// with a very low rate could be followed almost forever.
     pub(super) fn new(curve: Curve, end: Time) -> Clock {
-        let piece = curve.piece(0, u64::MAX);
-        Clock { curve, piece, area: 0.0, last: 0, halt: u64::MAX, end: end.as_nanos() }
+        let segment = curve.segment(0, u64::MAX);
+        Clock { curve, segment, area: 0.0, last: 0, halt: u64::MAX, end: end.as_nanos() }
     }
 
     /// Advances until `area` more arrivals are expected, and returns that time, which never decreases. Returns `None`
@@ -263,44 +262,44 @@ impl Clock {
     #[inline(always)]
     pub(super) fn advance(&mut self, area: f64) -> Option<Time> {
         self.area += area;
-        if self.area >= self.piece.slope.area {
-            self.find_piece()?;
+        if self.area >= self.segment.slope.area {
+            self.find_segment()?;
         }
-        let offset = (self.piece.slope.position(self.area) + 0.5) as u64;
+        let offset = (self.segment.slope.position(self.area) + 0.5) as u64;
         // Rounding may move an instant by one nanosecond, but never before the one that preceded it.
-        self.last = self.last.max((self.piece.begin.saturating_add(offset)).min(self.piece.end));
+        self.last = self.last.max((self.segment.begin.saturating_add(offset)).min(self.segment.end));
         Some(Time::from_nanos(self.last))
     }
 
     /// Advances to the segment in which the area is reached. Returns `None` if the halt or the end comes first.
     #[cold]
-    fn find_piece(&mut self) -> Option<()> {
-        while self.area >= self.piece.slope.area {
-            self.area -= self.piece.slope.area;
-            if self.piece.end >= self.end {
+    fn find_segment(&mut self) -> Option<()> {
+        while self.area >= self.segment.slope.area {
+            self.area -= self.segment.slope.area;
+            if self.segment.end >= self.end {
                 self.area = f64::INFINITY;
                 return None;
             }
-            if self.piece.end >= self.halt {
+            if self.segment.end >= self.halt {
                 self.area = 0.0;
                 return None;
             }
-            self.piece = self.curve.piece(self.piece.end, self.halt);
+            self.segment = self.curve.segment(self.segment.end, self.halt);
         }
         Some(())
     }
 
     /// Lets the clock, which must have reached its halt or not have moved, run on to `halt`.
     pub(super) fn halt_at(&mut self, halt: u64) {
-        let begin = if self.halt == u64::MAX { self.piece.begin } else { self.piece.end };
+        let begin = if self.halt == u64::MAX { self.segment.begin } else { self.segment.end };
         self.halt = halt;
-        self.piece = self.curve.piece(begin, halt);
+        self.segment = self.curve.segment(begin, halt);
     }
 
     /// Whether no arrival will ever follow the halt.
     pub(super) fn is_spent(&self) -> bool {
-        let now = self.piece.end;
-        now >= self.end || (self.curve.piece_end(now) == u64::MAX && self.curve.at(now).after == 0.0)
+        let now = self.segment.end;
+        now >= self.end || (self.curve.segment_end(now) == u64::MAX && self.curve.at(now).after == 0.0)
     }
 
     /// The halt that was set last.

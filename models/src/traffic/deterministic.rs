@@ -24,7 +24,7 @@ impl Arrive for Running {
 }
 
 impl Settings for Deterministic {
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
-        Box::new(Running(clock(surroundings)))
+    fn build(&self, context: &BuildContext) -> Box<dyn Arrive> {
+        Box::new(Running(clock(context)))
     }
 }

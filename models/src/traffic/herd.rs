@@ -30,10 +30,10 @@ pub struct Herd {
 }
 
 impl Settings for Herd {
-    fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
+    fn validate(&self, context: &BuildContext) -> Result<(), SettingsError> {
         refuse!(self.count == 0, "count", "must be at least 1");
         refuse!(self.count > COUNT_MAX, "count", "must be at most {COUNT_MAX}, found {}", self.count);
-        let left = surroundings.end.map(|end| end.since(Time::ZERO + self.at));
+        let left = context.end.map(|end| end.since(Time::ZERO + self.at));
         refuse!(left == Some(SimDuration::ZERO), "at", "{} must be before the end of the run", self.at);
         if let (Some(left), Some(every)) = (left, self.every.filter(|every| *every > SimDuration::ZERO)) {
             let times = left.as_nanos() / every.as_nanos();
@@ -48,14 +48,14 @@ impl Settings for Herd {
         Ok(())
     }
 
-    forward_check!(fn check(&self, surroundings: &BuildContext));
+    forward_check!(fn check(&self, context: &BuildContext));
 
     fn have_own_times(&self) -> bool {
         true
     }
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
-        let end = surroundings.end.unwrap_or(Time::MAX);
+    fn build(&self, context: &BuildContext) -> Box<dyn Arrive> {
+        let end = context.end.unwrap_or(Time::MAX);
         Box::new(Running { herd: self.clone(), next: Some(Time::ZERO + self.at), end, coming: Vec::new() })
     }
 }
@@ -79,7 +79,7 @@ impl Arrive for Running {
             // Start 1 ns late, so that a burst at the start of a measurement is included in it.
             let begin = begin + SimDuration::from_nanos(1);
             self.coming.extend((0..count).map(|_| begin + within.scale(rng.unit())));
-            self.coming.sort_unstable_by(|one, other| other.cmp(one));
+            self.coming.sort_unstable_by(|left, right| right.cmp(left));
         }
         self.coming.pop()
     }

@@ -71,13 +71,13 @@ pub struct BuildContext {
 /// The settings of an arrival process: they validate themselves and build an [`Arrive`].
 pub trait Settings {
     /// Validates the settings and returns any error as `field: message`. The default accepts all settings.
-    fn check(&self, _surroundings: &BuildContext) -> Result<(), String> {
+    fn check(&self, _context: &BuildContext) -> Result<(), String> {
         Ok(())
     }
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
-    fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check(surroundings))
+    fn validate(&self, context: &BuildContext) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check(context))
     }
 
     /// Returns whether the process defines its own times. If so, the workload must have no rate; otherwise it needs
@@ -97,12 +97,12 @@ pub trait Settings {
     }
 
     /// Returns the recorded service times and token counts, in arrival order. The default is empty.
-    fn works(&self, _surroundings: &BuildContext) -> Works {
+    fn works(&self, _context: &BuildContext) -> Works {
         Works::default()
     }
 
     /// Builds the arrival process. The settings must have been validated, and their recordings loaded.
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive>;
+    fn build(&self, context: &BuildContext) -> Box<dyn Arrive>;
 }
 
 strategies! {
@@ -132,8 +132,8 @@ impl Default for Arrivals {
 
 impl Arrivals {
     /// Validates the settings together with the workload's rate, whose errors are reported under the field `rate`.
-    pub fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
-        match (self.have_own_times(), &surroundings.profile) {
+    pub fn validate(&self, context: &BuildContext) -> Result<(), SettingsError> {
+        match (self.have_own_times(), &context.profile) {
             (true, None) => {}
             (true, Some(_)) => {
                 return Err(SettingsError::at(
@@ -146,10 +146,10 @@ impl Arrivals {
             }
             (false, Some(profile)) => profile.validate().map_err(|error| error.under("rate"))?,
         }
-        (**self).validate(surroundings)
+        (**self).validate(context)
     }
 
-    forward_check!(pub fn check(&self, surroundings: &BuildContext));
+    forward_check!(pub fn check(&self, context: &BuildContext));
 }
 
 /// A closed workload: each virtual user sends a request, waits for the response, thinks, and repeats. Users also think
@@ -204,9 +204,9 @@ impl Visit {
 }
 
 /// The clock of a process that follows the workload's rate; panics if there is none, see [`Arrivals::validate`].
-fn clock(surroundings: &BuildContext) -> curve::Clock {
-    let profile = surroundings.profile.as_ref().expect("arrivals at a rate were built without one");
-    curve::Clock::new(profile.curve(), surroundings.end.unwrap_or(Time::MAX))
+fn clock(context: &BuildContext) -> curve::Clock {
+    let profile = context.profile.as_ref().expect("arrivals at a rate were built without one");
+    curve::Clock::new(profile.curve(), context.end.unwrap_or(Time::MAX))
 }
 
 #[cfg(test)]

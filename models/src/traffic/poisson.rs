@@ -27,7 +27,7 @@ impl Arrive for Running {
 }
 
 impl Settings for Poisson {
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
-        Box::new(Running(clock(surroundings)))
+    fn build(&self, context: &BuildContext) -> Box<dyn Arrive> {
+        Box::new(Running(clock(context)))
     }
 }

@@ -22,13 +22,13 @@ fn rng() -> Rng {
     Seed::new(1).stream("arrivals")
 }
 
-fn at(profile: &Profile) -> BuildContext {
+fn context_with(profile: &Profile) -> BuildContext {
     BuildContext { profile: Some(profile.clone()), ..BuildContext::default() }
 }
 
 /// Arrival times in seconds, up to `limit` of them.
-fn times(arrivals: &impl Settings, surroundings: &BuildContext, limit: usize) -> Vec<f64> {
-    let mut running = arrivals.build(surroundings);
+fn times(arrivals: &impl Settings, context: &BuildContext, limit: usize) -> Vec<f64> {
+    let mut running = arrivals.build(context);
     let mut rng = rng();
     std::iter::from_fn(|| running.next(&mut rng)).take(limit).map(Time::as_secs_f64).collect()
 }
@@ -86,7 +86,7 @@ fn kolmogorov_smirnov(mut values: Vec<f64>, cumulative: impl Fn(f64) -> f64) -> 
 }
 
 #[test]
-fn a_stretched_course_is_the_same_but_slower() {
+fn stretched_profile_reaches_the_same_rates_later() {
     let steps = Profile::Steps(vec![(SimDuration::ZERO, rate(5.0)), (span("7s"), rate(9.0))]);
     let wave = Profile::Wave { mean: rate(8.0), amplitude: percent(50.0), period: span("60s"), peak_at: span("9s") };
     let (base, peak) = (rate(1.0), rate(7.0));
@@ -102,17 +102,17 @@ fn a_stretched_course_is_the_same_but_slower() {
 }
 
 #[test]
-fn evenly_spaced_arrivals_come_where_the_integral_reaches_whole_numbers() {
+fn deterministic_arrivals_occur_when_the_rate_integral_reaches_an_integer() {
     let ramp = Profile::Ramp(vec![(SimDuration::ZERO, rate(0.0)), (span("100s"), rate(100.0))]);
-    for (index, time) in times(&Deterministic {}, &at(&ramp), 5_000).into_iter().enumerate() {
+    for (index, time) in times(&Deterministic {}, &context_with(&ramp), 5_000).into_iter().enumerate() {
         let expected = (2.0 * (index + 1) as f64).sqrt();
         assert!((time - expected).abs() < 1e-8, "arrival {index}: {time}, not {expected}");
     }
-    let even = times(&Deterministic {}, &at(&Profile::Constant(rate(3000.0))), 1_000_000);
+    let even = times(&Deterministic {}, &context_with(&Profile::Constant(rate(3000.0))), 1_000_000);
     for (index, time) in even.into_iter().enumerate() {
         assert!((time - (index + 1) as f64 / 3000.0).abs() < 2e-9, "arrival {index} at {time}");
     }
-    let busy_times = times(&Deterministic {}, &at(&busy()), 10_000);
+    let busy_times = times(&Deterministic {}, &context_with(&busy()), 10_000);
     for (index, area) in busy_areas(&busy_times).into_iter().enumerate() {
         // The piecewise linear approximation of the wave is off by a few parts in 100,000.
         let expected = (index + 1) as f64;
@@ -121,7 +121,7 @@ fn evenly_spaced_arrivals_come_where_the_integral_reaches_whole_numbers() {
 }
 
 #[test]
-fn the_rate_follows_the_formula_and_its_mean_the_integral() {
+fn profile_rate_and_mean_match_an_independent_formula() {
     for tenth in 0..1200 {
         let (now, t) = (Time::from_nanos(tenth * 100_000_000), tenth as f64 / 10.0);
         let (got, expected) = (busy().rate_at(now), busy_rate(t));
@@ -133,15 +133,15 @@ fn the_rate_follows_the_formula_and_its_mean_the_integral() {
 }
 
 #[test]
-fn poisson_gaps_are_exponential_on_the_clock_of_the_rate() {
-    let areas = busy_areas(&times(&Poisson {}, &at(&busy()), 20_000));
+fn poisson_gaps_are_exponential_after_time_rescaling() {
+    let areas = busy_areas(&times(&Poisson {}, &context_with(&busy()), 20_000));
     let gaps = areas.windows(2).map(|pair| pair[1] - pair[0]).collect();
     let distance = kolmogorov_smirnov(gaps, |gap| -libm::expm1(-gap));
     assert!(distance < 1.95, "{distance}");
 }
 
 #[test]
-fn a_sum_adds_and_a_zero_part_ends() {
+fn summed_profiles_add_up_and_arrivals_stop_at_rate_zero() {
     let night = Profile::Shaped {
         rate: rate(20.0),
         by: vec![
@@ -150,8 +150,8 @@ fn a_sum_adds_and_a_zero_part_ends() {
         ],
     };
     let bursty = Bursty { phases: vec![phase(0.0, "10ms"), phase(100.0, "10ms")] };
-    assert!((150..250).contains(&times(&Poisson {}, &at(&night), 1_000).len()));
-    assert!((100..300).contains(&times(&bursty, &at(&night), 1_000).len()));
+    assert!((150..250).contains(&times(&Poisson {}, &context_with(&night), 1_000).len()));
+    assert!((100..300).contains(&times(&bursty, &context_with(&night), 1_000).len()));
     let sum = Profile::Sum(vec![night, Profile::Constant(rate(0.0)), Profile::Constant(rate(5.0))]);
     assert!((sum.rate_mean(Time::ZERO, Time::ZERO + span("20s")) - 15.0).abs() < 1e-6);
 }
@@ -161,11 +161,11 @@ fn phase(factor: f64, mean: &str) -> Phase {
 }
 
 #[test]
-fn bursts_keep_the_mean_and_have_the_dispersion_of_theory() {
+fn bursty_arrivals_have_the_theoretical_mean_and_dispersion() {
     let bursty = Bursty { phases: vec![phase(50.0, "300ms"), phase(400.0, "100ms")] };
     let windows = 5_000;
     let mut counts = vec![0.0; windows];
-    for time in times(&bursty, &at(&Profile::Constant(rate(40.0))), 3_000_000) {
+    for time in times(&bursty, &context_with(&Profile::Constant(rate(40.0))), 3_000_000) {
         match counts.get_mut((time / 10.0) as usize) {
             Some(count) => *count += 1.0,
             None => break,
@@ -184,10 +184,10 @@ fn bursts_keep_the_mean_and_have_the_dispersion_of_theory() {
 }
 
 #[test]
-fn recorded_times_are_replayed_from_the_middle_and_faster() {
-    let mut surroundings = BuildContext::default();
+fn replay_honours_offset_and_speed() {
+    let mut context = BuildContext::default();
     let recorded = [0, 681, 681, 4_995, 9_000].map(|ms| Time::ZERO + SimDuration::from_millis(ms));
-    surroundings.traces.insert_times("a.csv", "t_ms", TimeTrace { times: recorded.to_vec() });
+    context.traces.insert_times("a.csv", "t_ms", TimeTrace { times: recorded.to_vec() });
     let settings = |from: &str, speed| Times {
         repeat: false,
         file: "a.csv".to_owned(),
@@ -197,28 +197,28 @@ fn recorded_times_are_replayed_from_the_middle_and_faster() {
         from: span(from),
         speed: percent(speed),
     };
-    assert_eq!(times(&settings("0s", 100.0), &surroundings, 9), [0.0, 0.681, 0.681, 4.995, 9.0]);
-    assert_eq!(times(&settings("681ms", 200.0), &surroundings, 9), [0.0, 0.0, 2.157, 4.1595]);
-    assert_eq!(settings("9s", 100.0).check(&surroundings), Ok(()));
-    assert!(settings("10s", 100.0).check(&surroundings).unwrap_err().starts_with("from: 10s is after"));
+    assert_eq!(times(&settings("0s", 100.0), &context, 9), [0.0, 0.681, 0.681, 4.995, 9.0]);
+    assert_eq!(times(&settings("681ms", 200.0), &context, 9), [0.0, 0.0, 2.157, 4.1595]);
+    assert_eq!(settings("9s", 100.0).check(&context), Ok(()));
+    assert!(settings("10s", 100.0).check(&context).unwrap_err().starts_with("from: 10s is after"));
     // Logs often use Unix time. If the run would end before the first request, the error suggests an offset.
-    surroundings.end = Some(Time::ZERO + SimDuration::from_secs(4));
-    assert_eq!(settings("1s", 100.0).check(&surroundings), Ok(()));
-    assert!(settings("5s", 90.0).check(&surroundings).unwrap_err().contains("write `from: \"9s\"`"));
+    context.end = Some(Time::ZERO + SimDuration::from_secs(4));
+    assert_eq!(settings("1s", 100.0).check(&context), Ok(()));
+    assert!(settings("5s", 90.0).check(&context).unwrap_err().contains("write `from: \"9s\"`"));
 }
 
 #[test]
-fn a_recording_repeats_as_fast_as_its_rate() {
-    let mut surroundings = BuildContext::default();
+fn repeated_recording_is_scaled_to_the_workload_rate() {
+    let mut context = BuildContext::default();
     let recorded = [0, 100, 100, 400].map(|ms| Time::ZERO + SimDuration::from_millis(ms));
-    surroundings.traces.insert_times("a.csv", "t_ms", TimeTrace { times: recorded.to_vec() });
-    surroundings.profile = Some(Profile::Constant(rate(2.0)));
-    surroundings.end = Some(Time::ZERO + SimDuration::from_secs(5));
+    context.traces.insert_times("a.csv", "t_ms", TimeTrace { times: recorded.to_vec() });
+    context.profile = Some(Profile::Constant(rate(2.0)));
+    context.end = Some(Time::ZERO + SimDuration::from_secs(5));
     let text = r#"(file: "a.csv", column: "t_ms", repeat: true)"#;
     let settings: Times = crate::support::settings::read(text).unwrap();
-    assert_eq!(settings.check(&surroundings), Ok(()));
+    assert_eq!(settings.check(&context), Ok(()));
     // The gaps are 100, 0 and 300 ms, and the mean gap precedes each loop. A loop of four arrivals takes 2 s.
-    let got = times(&settings, &surroundings, 9);
+    let got = times(&settings, &context, 9);
     let expected = [0.5, 0.875, 0.875, 2.0, 2.5, 2.875, 2.875, 4.0, 4.5];
     assert!(got.iter().zip(expected).all(|(got, expected)| (got - expected).abs() < 1e-6), "{got:?}");
 }
@@ -228,7 +228,7 @@ fn read(text: &str) -> Profile {
 }
 
 #[test]
-fn profiles_read_as_documented() {
+fn profiles_parse_as_documented() {
     let profile = read(
         r#"Shaped(rate: "1000/s", by: [
             Wave(amplitude: "60%", period: "1d", peak_at: "20h"),
@@ -246,7 +246,7 @@ fn profiles_read_as_documented() {
 }
 
 #[test]
-fn arrivals_read_with_defaults() {
+fn arrival_settings_parse_with_defaults() {
     let read = |text: &str| crate::support::settings::read::<Arrivals>(text).unwrap();
     assert_eq!(read("Poisson()"), Arrivals::default());
     let (file, column, from) = ("log.csv".to_owned(), "requests".to_owned(), span("7h"));
@@ -258,8 +258,8 @@ fn arrivals_read_with_defaults() {
 }
 
 #[test]
-fn mistakes_are_named_with_their_place() {
-    for (text, complaint) in [
+fn validation_errors_name_the_invalid_field() {
+    for (text, expected) in [
         (r#"Steps([])"#, "[0]: at least one point"),
         (r#"Steps([("5s", "1/s")])"#, "[0]: the first step must be at 0s, found 5s"),
         (r#"Ramp([("5s", "1/s"), ("5s", "2/s")])"#, "[1]: 5s must be later than"),
@@ -271,13 +271,15 @@ fn mistakes_are_named_with_their_place() {
         ),
         (r#"Shaped(rate: "1/s", by: [Steps([("1s", "2%")])])"#, "by[0][0]: the first step"),
     ] {
-        let wrong = read(text).check().unwrap_err();
-        assert!(wrong.starts_with(complaint), "{text}: {wrong}");
+        let error = read(text).check().unwrap_err();
+        assert!(error.starts_with(expected), "{text}: {error}");
     }
-    let wrong = Arrivals::default().check(&BuildContext::default()).unwrap_err();
-    assert_eq!(wrong, "rate: required for Poisson arrivals");
+    let error = Arrivals::default().check(&BuildContext::default()).unwrap_err();
+    assert_eq!(error, "rate: required for Poisson arrivals");
     let bursty = Arrivals::Bursty(Bursty { phases: vec![phase(0.0, "1s")] });
-    assert!(bursty.check(&at(&busy())).unwrap_err().starts_with("phases: at least one phase must have a factor"));
+    assert!(
+        bursty.check(&context_with(&busy())).unwrap_err().starts_with("phases: at least one phase must have a factor")
+    );
 }
 
 /// Profiles of every kind, zero rates and jumps included.
@@ -306,7 +308,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
-    fn arrivals_never_go_back_and_are_as_many_as_expected(profile in profiles(), seed: u64) {
+    fn arrival_times_are_monotonic_and_match_the_expected_count(profile in profiles(), seed: u64) {
         prop_assert_eq!(profile.check(), Ok(()));
         let end = Time::ZERO + SimDuration::from_secs(20);
         let expected = profile.rate_mean(Time::ZERO, end) * 20.0;
@@ -317,7 +319,7 @@ proptest! {
         ];
         for (arrivals, tolerance) in kinds {
             let mut rng = Seed::new(seed).stream("arrivals");
-            let mut running = arrivals.build(&at(&profile));
+            let mut running = arrivals.build(&context_with(&profile));
             let (mut last, mut count) = (Time::ZERO, 0.0);
             while let Some(time) = running.next(&mut rng).filter(|&time| time <= end) {
                 prop_assert!(time >= last);

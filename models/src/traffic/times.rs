@@ -65,14 +65,14 @@ impl Times {
 const UNREAD: &str = "a recording of arrivals has not been read";
 
 #[derive(Clone)]
-struct Running {
+struct Replay {
     trace: Arc<TimeTrace>,
     next: usize,
     from: Time,
     speed: f64,
 }
 
-impl Arrive for Running {
+impl Arrive for Replay {
     fn next(&mut self, _rng: &mut Rng) -> Option<Time> {
         let recorded = *self.trace.times.get(self.next)?;
         self.next += 1;
@@ -82,14 +82,14 @@ impl Arrive for Running {
 
 /// Replays the recording in a loop, with its gaps scaled to the workload's rate profile.
 #[derive(Clone)]
-struct Paced {
+struct LoopedReplay {
     trace: Arc<TimeTrace>,
     first: usize,
     next: usize,
     clock: Clock,
 }
 
-impl Arrive for Paced {
+impl Arrive for LoopedReplay {
     fn next(&mut self, _rng: &mut Rng) -> Option<Time> {
         let times = &self.trace.times[self.first..];
         let [begin, end] = [times[0], *times.last()?];
@@ -109,8 +109,8 @@ fn replayed(recorded: Time, from: Time, speed: f64) -> Time {
 }
 
 impl Settings for Times {
-    fn validate(&self, surroundings: &BuildContext) -> Result<(), SettingsError> {
-        let traces = &surroundings.traces;
+    fn validate(&self, context: &BuildContext) -> Result<(), SettingsError> {
+        let traces = &context.traces;
         refuse!(self.speed == Ratio::ZERO, "speed", "must be above 0%");
         let trace = traces.times(&self.file, &self.column);
         let unread = || SettingsError::at("file", format_args!("{:?} has not been read", self.file));
@@ -134,7 +134,7 @@ impl Settings for Times {
         let last = trace.times.last().map_or(SimDuration::ZERO, |last| last.since(Time::ZERO));
         refuse!(self.from > last, "from", "{} is after the last arrival of {:?}, at {last}", self.from, self.file);
         let first = trace.times[self.first(trace)].since(Time::ZERO);
-        if surroundings.end.is_some_and(|end| {
+        if context.end.is_some_and(|end| {
             replayed(trace.times[self.first(trace)], Time::ZERO + self.from, self.speed.fraction()) > end
         }) {
             let whole = SimDuration::from_secs(first.as_nanos() / 1_000_000_000);
@@ -149,7 +149,7 @@ impl Settings for Times {
         Ok(())
     }
 
-    forward_check!(fn check(&self, surroundings: &BuildContext));
+    forward_check!(fn check(&self, context: &BuildContext));
 
     fn have_own_times(&self) -> bool {
         !self.repeat
@@ -181,13 +181,13 @@ impl Settings for Times {
         works.skip(self.first(traces.times(&self.file, &self.column).expect(UNREAD))).repeated(self.repeat)
     }
 
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Arrive> {
-        let trace = surroundings.traces.times(&self.file, &self.column);
+    fn build(&self, context: &BuildContext) -> Box<dyn Arrive> {
+        let trace = context.traces.times(&self.file, &self.column);
         let trace = Arc::clone(trace.expect(UNREAD));
         let next = self.first(&trace);
         if self.repeat {
-            return Box::new(Paced { trace, first: next, next: 0, clock: clock(surroundings) });
+            return Box::new(LoopedReplay { trace, first: next, next: 0, clock: clock(context) });
         }
-        Box::new(Running { trace, next, from: Time::ZERO + self.from, speed: self.speed.fraction() })
+        Box::new(Replay { trace, next, from: Time::ZERO + self.from, speed: self.speed.fraction() })
     }
 }

@@ -28,7 +28,7 @@ pub struct TimeTrace {
 #[derive(Clone, Debug, Default)]
 pub struct Works {
     /// The service time of each request.
-    all: Arc<[SimDuration]>,
+    service_times: Arc<[SimDuration]>,
     /// The prompt and output token counts of each request.
     tokens: Arc<[(u32, u32)]>,
     /// The number of requests skipped at the start of the recording.
@@ -41,14 +41,14 @@ impl Works {
     /// The number of recorded requests, excluding the skipped ones.
     #[inline]
     pub(crate) fn len(&self) -> usize {
-        self.all.len().max(self.tokens.len()) - self.skipped
+        self.service_times.len().max(self.tokens.len()) - self.skipped
     }
 
     /// Maps a request's zero-based sequence number to its index. `None` after the end of the recording.
     #[inline]
-    pub(crate) fn index(&self, asked: u64) -> Option<u32> {
+    pub(crate) fn index(&self, sequence: u64) -> Option<u32> {
         let len = self.len() as u64;
-        (asked < len || self.repeats && len > 0).then(|| (asked % len) as u32)
+        (sequence < len || self.repeats && len > 0).then(|| (sequence % len) as u32)
     }
 
     /// Sets whether the recording loops.
@@ -58,7 +58,7 @@ impl Works {
 
     /// The service time of the request at `index`.
     pub(crate) fn get(&self, index: usize) -> Option<SimDuration> {
-        self.all.get(self.skipped + index).copied()
+        self.service_times.get(self.skipped + index).copied()
     }
 
     /// The prompt and output token counts of the request at `index`.
@@ -98,7 +98,8 @@ impl Traces {
 
     /// Stores the service times of `column` in `file`, one per arrival.
     pub fn insert_works(&mut self, file: &str, column: &str, works: Vec<SimDuration>) {
-        self.works.insert((file.to_owned(), column.to_owned()), Works { all: works.into(), ..Works::default() });
+        self.works
+            .insert((file.to_owned(), column.to_owned()), Works { service_times: works.into(), ..Works::default() });
     }
 
     /// Stores the prompt and output token counts of two columns of `file`, one pair per arrival.

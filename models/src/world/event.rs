@@ -101,7 +101,7 @@ pub enum Event {
 impl Hash for Event {
     #[inline(always)]
     fn hash<H: Hasher>(&self, digest: &mut H) {
-        let (kind, of, which) = match *self {
+        let (kind, qualifier, payload) = match *self {
             Event::Arrive(workload) => (0, 0, u64::from(workload.0)),
             Event::Think { workload, user } => (1, u64::from(workload.0), u64::from(user)),
             Event::AskAgain { workload, seed } => (29, u64::from(workload.0), seed.number()),
@@ -142,8 +142,8 @@ impl Hash for Event {
             Event::HandIn(command) => (28, 0, command.word()),
             Event::Component(component, number) => (24, u64::from(component.0), number),
         };
-        digest.write_u64(kind << 56 | of);
-        digest.write_u64(which);
+        digest.write_u64(kind << 56 | qualifier);
+        digest.write_u64(payload);
     }
 }
 

@@ -2,8 +2,8 @@
 
 use sim_core::SimDuration;
 
-use crate::council::Status;
-use crate::delivery::pipeline::News;
+use crate::consensus::Status;
+use crate::delivery::pipeline::PipelineEvent;
 use crate::delivery::rollout::{Phase, Reason as RolloutReason};
 use crate::ids::{
     CallId, CheckId, ComponentId, ConsensusGroupId, EndpointId, FaultId, InjectionId, PipelineId, PolicyId, PoolId,
@@ -11,15 +11,15 @@ use crate::ids::{
 };
 use crate::kubernetes::api;
 use crate::kubernetes::cluster::{ClusterGauge, Command};
-use crate::kubernetes::incident::{Affected, Recovery};
 use crate::kubernetes::pod::probe::ProbeKind;
 use crate::kubernetes::scale::Reason;
+use crate::kubernetes::self_healing::{Affected, Recovery};
 use crate::outcome::Outcome;
 use crate::place::{NodeId, RegionId};
 use crate::policy::{Report, Turn};
 use crate::raft::MemberId;
 use crate::raft::check::Rule;
-use crate::requests::setback::{DegradationCause, Holder, Lines, Repeat};
+use crate::requests::attribution::{DegradationCause, Holder, QueuedReplicas, Repeat};
 
 /// Something that happened in the simulation, as reported to observers.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -68,7 +68,7 @@ pub enum Fact {
     /// A sample of the number of requests that hold a resource that others may wait for.
     Holding { holder: Holder, count: u64 },
     /// A sample of the queues in front of a service's replicas.
-    Lined { service: ServiceId, lines: Lines },
+    Lined { service: ServiceId, lines: QueuedReplicas },
     /// A controller issued a command.
     Commanded { command: Command },
     /// The control plane has applied a command.
@@ -106,7 +106,7 @@ pub enum Fact {
     /// of the run.
     Versioned { replica_set: ReplicaSetId, ready: u32, requests: u64, errors: u64, wrong: u64 },
     /// A pipeline run made progress. A run has the number of the push that started it.
-    Pipeline { pipeline: PipelineId, run: u32, news: News },
+    Pipeline { pipeline: PipelineId, run: u32, news: PipelineEvent },
     /// An autoscaler changed the desired replica count.
     Scaled { replica_set: ReplicaSetId, from: u32, to: u32, reason: Reason },
     /// An autoscaler has predicted a load.

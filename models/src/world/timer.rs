@@ -54,7 +54,7 @@ impl World {
             Some(Subsystem::Rework) => self.push_correction(cx, token),
             Some(Subsystem::GitOps) => self.reconcile_with_git(cx, token),
             Some(Subsystem::ControlPlane) => self.wake_members(cx, token as usize),
-            None => self.ask_component(cx, id, |component, env| component.wake(env, token)),
+            None => self.with_component(cx, id, |component, env| component.wake(env, token)),
         }
     }
 }

@@ -49,21 +49,21 @@ fn samples() -> Vec<Balancer> {
         "Tiers([(split: Region, balancer: PowerOfChoices()), (split: Copies(2), balancer: JoinIdleQueue()), \
             (split: Zone, balancer: ConsistentHash()), (balancer: Geographic(inner: LeastConnections(ties: HaProxy)))])",
     ];
-    texts.iter().map(|text| file().from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"))).collect()
+    texts.iter().map(|text| ron_options().from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"))).collect()
 }
 
 /// The RON options that scenario files use.
-fn file() -> ron::Options {
+fn ron_options() -> ron::Options {
     ron::Options::default().with_default_extension(ron::extensions::Extensions::UNWRAP_VARIANT_NEWTYPES)
 }
 
-fn surroundings() -> BuildContext {
-    let far = |a: u64, b: u64| SimDuration::from_millis(10 * a.abs_diff(b));
+fn build_context() -> BuildContext {
+    let distance = |a: u64, b: u64| SimDuration::from_millis(10 * a.abs_diff(b));
     BuildContext {
         shared: None,
         health: Some(PassiveHealth::default()),
         regions: ["a", "b", "c"].map(str::to_owned).into(),
-        distances: (0..3).map(|from| (0..3).map(|to| far(from, to)).collect()).collect(),
+        distances: (0..3).map(|from| (0..3).map(|to| distance(from, to)).collect()).collect(),
     }
 }
 
@@ -103,10 +103,10 @@ impl Balance for Checked {
 
 /// A pool of backends with these weights, over three regions.
 fn pool(balancer: &Balancer, weights: &[u32]) -> Pool {
-    let surroundings = surroundings();
+    let context = build_context();
     let text = format!("{balancer:?}");
-    let are_told = text.contains("GeoDns") || text.contains("Anycast");
-    let mut pool = Pool::new(Box::new(Checked(balancer.build(&surroundings), are_told)), surroundings.health);
+    let is_externally_routed = text.contains("GeoDns") || text.contains("Anycast");
+    let mut pool = Pool::new(Box::new(Checked(balancer.build(&context), is_externally_routed)), context.health);
     for (index, &weight) in weights.iter().enumerate() {
         pool.add(weight, place(index), 1000 + index as u64);
     }
@@ -130,8 +130,8 @@ fn every_registered_balancer_is_sampled_and_round_trips() {
     }
     for sample in samples() {
         assert_eq!(sample.check(), Ok(()), "{sample:?}");
-        let text = file().to_string(&sample).unwrap();
-        assert_eq!(file().from_str::<Balancer>(&text).as_ref(), Ok(&sample), "{text}");
+        let text = ron_options().to_string(&sample).unwrap();
+        assert_eq!(ron_options().from_str::<Balancer>(&text).as_ref(), Ok(&sample), "{text}");
     }
 }
 
@@ -163,7 +163,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 /// Runs the steps, checks the contract at each one, and returns the backend picked for each call.
 fn run(balancer: &Balancer, weights: &[u32], steps: &[Step]) -> Vec<Option<BackendId>> {
     let mut pool = pool(balancer, weights);
-    let (mut now, mut draws) = (Time::ZERO, RequestRng::new(7));
+    let (mut now, mut rng) = (Time::ZERO, RequestRng::new(7));
     let (mut in_flight, mut transcript) = (Vec::new(), Vec::new());
     for step in steps {
         let len = pool.backends().len();
@@ -171,7 +171,7 @@ fn run(balancer: &Balancer, weights: &[u32], steps: &[Step]) -> Vec<Option<Backe
         match step {
             Step::Pick { key, region, tried } => {
                 let tried: Vec<BackendId> = tried.iter().map(|&index| id(index)).collect();
-                let picked = pool.pick(now, &mut Choice::new(*key, RegionId(*region), &tried, &mut draws));
+                let picked = pool.pick(now, &mut Choice::new(*key, RegionId(*region), &tried, &mut rng));
                 transcript.push(picked.map(|picked| picked.backend));
                 in_flight.extend(picked);
             }
@@ -208,25 +208,25 @@ proptest! {
 }
 
 fn parse(text: &str) -> Balancer {
-    file().from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"))
+    ron_options().from_str(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 /// A pool under test, with its clock and random number generator. Calls complete immediately unless they are held.
 struct Bench {
     pool: Pool,
     now: Time,
-    draws: RequestRng,
+    rng: RequestRng,
 }
 
 impl Bench {
     fn new(balancer: &str, weights: &[u32]) -> Bench {
-        Bench { pool: pool(&parse(balancer), weights), now: Time::ZERO, draws: RequestRng::new(11) }
+        Bench { pool: pool(&parse(balancer), weights), now: Time::ZERO, rng: RequestRng::new(11) }
     }
 
     fn hold(&mut self, region: u16, tried: &[u32]) -> Option<Picked> {
         let tried: Vec<BackendId> = tried.iter().copied().map(BackendId).collect();
-        let key = self.draws.next_u64();
-        self.pool.pick(self.now, &mut Choice::new(key, RegionId(region), &tried, &mut self.draws))
+        let key = self.rng.next_u64();
+        self.pool.pick(self.now, &mut Choice::new(key, RegionId(region), &tried, &mut self.rng))
     }
 
     fn call(&mut self, settled: Settled) -> usize {
@@ -258,13 +258,13 @@ fn ok(_: usize) -> Settled {
 }
 
 /// Whether `count` is within four standard deviations of the binomial mean.
-fn near(count: usize, chance: f64, of: usize) -> bool {
-    let (mean, of) = (chance * of as f64, of as f64);
-    (count as f64 - mean).abs() <= 4.0 * (of * chance * (1.0 - chance)).sqrt()
+fn near(count: usize, probability: f64, trials: usize) -> bool {
+    let (mean, trials) = (probability * trials as f64, trials as f64);
+    (count as f64 - mean).abs() <= 4.0 * (trials * probability * (1.0 - probability)).sqrt()
 }
 
 #[test]
-fn weights_are_turned_into_the_order_of_each_proxy() {
+fn round_robin_orders_match_the_real_proxies() {
     // Recorded from the real proxies. Envoy starts at an arbitrary point of its cycle.
     for (balancer, weights, order) in [
         ("RoundRobin()", vec![4, 2, 1], "ABCABCA"),
@@ -278,9 +278,9 @@ fn weights_are_turned_into_the_order_of_each_proxy() {
 }
 
 #[test]
-fn passive_health_shuts_out_and_tries_again() {
+fn passive_health_check_ejects_and_later_retries_a_backend() {
     let mut bench = Bench::new("RoundRobin()", &[1, 1, 1]);
-    let mut story = String::new();
+    let mut transcript = String::new();
     for (at, up) in [(0, false), (1, false), (10, false), (11, false), (12, false), (22, true), (23, true)] {
         bench.now = Time::ZERO + SimDuration::from_secs(at);
         let calls: String = (0..6)
@@ -291,10 +291,10 @@ fn passive_health_shuts_out_and_tries_again() {
                 char::from(b'A' + picked.backend.0 as u8)
             })
             .collect();
-        story += &format!("{at:>2}s B {}: {calls}\n", if up { "up  " } else { "down" });
+        transcript += &format!("{at:>2}s B {}: {calls}\n", if up { "up  " } else { "down" });
     }
     // One call tries B whenever 10 s have passed since its last failure. A success readmits it.
-    insta::assert_snapshot!(story, @r"
+    insta::assert_snapshot!(transcript, @r"
      0s B down: ABCACA
      1s B down: CACACA
     10s B down: CACACA
@@ -306,7 +306,7 @@ fn passive_health_shuts_out_and_tries_again() {
 }
 
 #[test]
-fn backends_that_were_shut_out_within_a_second_come_back_together() {
+fn backends_ejected_in_the_same_second_return_together() {
     let mut bench = Bench::new("RoundRobin()", &[1, 1, 1]);
     let at = |millis| Time::ZERO + SimDuration::from_millis(millis);
     for (id, millis) in [(0, 3_100), (1, 3_900)] {
@@ -323,7 +323,7 @@ fn backends_that_were_shut_out_within_a_second_come_back_together() {
 }
 
 #[test]
-fn one_call_at_a_time_tries_a_backend_that_was_shut_out() {
+fn ejected_backend_gets_one_trial_call_at_a_time() {
     let mut bench = Bench::new("RoundRobin()", &[1, 1]);
     let first = bench.hold(0, &[]).unwrap();
     bench.pool.settle(bench.now, first, ended(Outcome::Timeout));
@@ -337,7 +337,7 @@ fn one_call_at_a_time_tries_a_backend_that_was_shut_out() {
 }
 
 #[test]
-fn the_only_backend_is_never_shut_out() {
+fn the_only_backend_is_never_ejected() {
     let mut bench = Bench::new("RoundRobin()", &[1]);
     for _ in 0..3 {
         assert_eq!(bench.call(ended(Outcome::Refused)), 0);
@@ -345,29 +345,29 @@ fn the_only_backend_is_never_shut_out() {
 }
 
 #[test]
-fn random_choice_follows_weights_also_among_what_is_left() {
+fn random_balancer_follows_the_weights_of_untried_backends() {
     let mut bench = Bench::new("Random()", &[1, 2, 5, 0]);
     let counts = bench.shares(20_000, ok);
-    for (id, chance) in [(0, 0.125), (1, 0.25), (2, 0.625)] {
-        assert!(near(counts[id], chance, 20_000), "{counts:?}");
+    for (id, probability) in [(0, 0.125), (1, 0.25), (2, 0.625)] {
+        assert!(near(counts[id], probability, 20_000), "{counts:?}");
     }
     // The heaviest backend was already tried, so most random picks miss. The exact fallback must be fair too.
-    for (weights, chance) in [([1, 2, 1_000], 1.0 / 3.0), ([1, 1, 1], 0.5)] {
+    for (weights, probability) in [([1, 2, 1_000], 1.0 / 3.0), ([1, 1, 1], 0.5)] {
         let mut bench = Bench::new("Random()", &weights);
         let zeros = (0..20_000).filter(|_| {
             let picked = bench.hold(0, &[2]).unwrap();
             picked.backend == BackendId(0)
         });
         let zeros = zeros.count();
-        assert!(near(zeros, chance, 20_000), "{weights:?}: {zeros}");
+        assert!(near(zeros, probability, 20_000), "{weights:?}: {zeros}");
     }
 }
 
 /// Wraps a balancer and asserts that it picks a backend with the fewest connections per unit of weight.
 #[derive(Clone)]
-struct Least(Box<dyn Balance>);
+struct CheckedLeastConnections(Box<dyn Balance>);
 
-impl Balance for Least {
+impl Balance for CheckedLeastConnections {
     fn pick(&mut self, now: Time, choice: &mut Choice<'_>, backends: &Backends) -> Option<BackendId> {
         let picked = self.0.pick(now, choice, backends)?;
         let load =
@@ -395,23 +395,23 @@ impl Balance for Least {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(64) })]
     #[test]
-    fn least_connections_has_the_least(weight in 1u32..3, unequal in any::<bool>(), steps in steps()) {
+    fn least_connections_picks_the_least_loaded_backend(weight in 1u32..3, unequal in any::<bool>(), steps in steps()) {
         let weights: Vec<u32> = (0..5).map(|index| if unequal { weight + index } else { weight }).collect();
         for text in ["LeastConnections()", "LeastConnections(ties: Random)", "LeastConnections(ties: HaProxy)"] {
             // HAProxy rounds, so with unequal weights its pick is not always the exact minimum.
             if unequal && text.contains("HaProxy") {
                 continue;
             }
-            let mut pool = Pool::new(Box::new(Least(parse(text).build(&surroundings()))), None);
+            let mut pool = Pool::new(Box::new(CheckedLeastConnections(parse(text).build(&build_context()))), None);
             for (index, &weight) in weights.iter().enumerate() {
                 pool.add(weight, place(index), 0);
             }
-            let (mut held, mut draws) = (Vec::new(), RequestRng::new(3));
+            let (mut held, mut rng) = (Vec::new(), RequestRng::new(3));
             for step in &steps {
                 match step {
                     Step::Pick { tried, .. } => {
                         let tried: Vec<BackendId> = tried.iter().map(|&id| BackendId(id as u32 % 5)).collect();
-                        held.extend(pool.pick(Time::ZERO, &mut Choice::new(0, RegionId(0), &tried, &mut draws)));
+                        held.extend(pool.pick(Time::ZERO, &mut Choice::new(0, RegionId(0), &tried, &mut rng)));
                     }
                     Step::Settle { which, .. } if !held.is_empty() => {
                         pool.settle(Time::ZERO, held.swap_remove(which % held.len()), ended(Outcome::Ok));
@@ -425,7 +425,7 @@ proptest! {
 }
 
 #[test]
-fn idle_backends_come_first() {
+fn join_idle_queue_picks_idle_backends_first() {
     let mut bench = Bench::new("JoinIdleQueue()", &[1; 8]);
     let mut seen: Vec<u32> = (0..8).map(|_| bench.hold(0, &[]).unwrap().backend.0).collect();
     seen.sort_unstable();
@@ -433,7 +433,7 @@ fn idle_backends_come_first() {
 }
 
 #[test]
-fn distinct_choices_avoid_the_fullest_backend_for_sure() {
+fn distinct_sampling_never_picks_the_busiest_backend() {
     for (sampling, avoided) in [("Distinct", true), ("Repetition", false)] {
         let mut bench = Bench::new(&format!("PowerOfChoices(sampling: {sampling})"), &[1, 1, 1]);
         while bench.pool.backends().connections[1] < 1_000 {
@@ -446,13 +446,13 @@ fn distinct_choices_avoid_the_fullest_backend_for_sure() {
 }
 
 #[test]
-fn unequal_weights_are_heeded_by_power_of_choices() {
+fn power_of_choices_respects_weights() {
     let counts = Bench::new("PowerOfChoices()", &[1, 3]).shares(4_000, ok);
     assert_eq!(counts, [1_000, 3_000]);
 }
 
 #[test]
-fn a_backend_that_turns_slow_is_left_and_tried_again() {
+fn slow_backend_is_avoided_and_later_retried() {
     // The slow backend is in the callers' region, which Adaptive prefers.
     let slow = |id| after(if id == 3 { 500 } else { 5 });
     for balancer in ["PeakEwma(tau: \"1s\")", "Adaptive(tau: \"1s\", cpu: 0)"] {
@@ -466,7 +466,7 @@ fn a_backend_that_turns_slow_is_left_and_tried_again() {
 }
 
 #[test]
-fn callers_of_each_region_remember_how_long_their_own_calls_took() {
+fn latency_is_tracked_per_caller_region() {
     for balancer in ["PeakEwma()", "Adaptive()"] {
         let mut bench = Bench::new(balancer, &[1; 3]);
         let mut near = 0;
@@ -485,7 +485,7 @@ fn callers_of_each_region_remember_how_long_their_own_calls_took() {
 }
 
 #[test]
-fn peak_ewma_falls_back_as_finagle_computes() {
+fn peak_ewma_decays_like_finagle() {
     // Every pick compares both backends. A took 100 ms at 0 s, which decays to 100 e^-1 = 36.8 ms after one tau. B took
     // 40 ms at 10 s.
     let mut bench = Bench::new("PeakEwma()", &[1, 1]);
@@ -505,7 +505,7 @@ fn peak_ewma_falls_back_as_finagle_computes() {
 }
 
 #[test]
-fn adaptive_heeds_each_of_its_signals() {
+fn adaptive_balancer_reacts_to_each_signal() {
     for signal in ["cpu", "memory", "errors", "connections"] {
         let others: String = ["cpu", "memory", "latency", "errors", "connections"]
             .iter()
@@ -526,7 +526,7 @@ fn a_load_bound_holds_while_calls_pile_up_on_one_key() {
     for table in ["Ring()", "SharedRing()", "Maglev()"] {
         let mut bench = Bench::new(&format!("ConsistentHash(table: {table}, load_bound: Some(\"125%\"))"), &[1; 8]);
         for sent in 1..=200u32 {
-            let mut choice = Choice::new(42, RegionId(0), &[], &mut bench.draws);
+            let mut choice = Choice::new(42, RegionId(0), &[], &mut bench.rng);
             bench.pool.pick(bench.now, &mut choice).unwrap();
             let most = (1.25 * f64::from(sent) / 8.0).ceil() as u32;
             let fullest = *bench.pool.backends().connections.iter().max().unwrap();
@@ -540,7 +540,7 @@ fn close(bench: &mut Bench, ids: &[u32]) {
 }
 
 #[test]
-fn calls_go_to_the_nearest_region_that_is_open() {
+fn calls_go_to_the_nearest_available_region() {
     // Backends 0 and 3 are in region 0, 1 and 4 in region 1, and 2 and 5 in region 2. The regions lie on a line.
     let mut bench = Bench::new("Geographic()", &[1; 6]);
     let from = |bench: &mut Bench, region| bench.hold(region, &[]).unwrap().backend.0;
@@ -554,7 +554,7 @@ fn calls_go_to_the_nearest_region_that_is_open() {
 }
 
 #[test]
-fn regions_can_share_by_weight() {
+fn traffic_is_split_between_regions_by_weight() {
     let mut bench = Bench::new("Geographic(regions: Weights({\"b\": 3, \"c\": 1}))", &[1; 6]);
     let counts = bench.shares(8_000, ok);
     assert!(counts[0] + counts[3] == 0 && near(counts[1] + counts[4], 0.75, 8_000), "{counts:?}");
@@ -564,7 +564,7 @@ fn regions_can_share_by_weight() {
 }
 
 #[test]
-fn copies_of_a_balancer_know_only_their_own_calls() {
+fn balancer_instances_track_only_their_own_calls() {
     let tiers = |inner| format!("Tiers([(split: Copies(2), balancer: RoundRobin()), (balancer: {inner})])");
     // Two balancers side by side, each of which begins with A.
     assert_eq!(Bench::new(&tiers("RoundRobin()"), &[1, 1]).turns(8), "AABBAABB");
@@ -579,7 +579,7 @@ fn copies_of_a_balancer_know_only_their_own_calls() {
 }
 
 #[test]
-fn a_tier_sees_parts_by_their_open_weight() {
+fn tier_weights_each_group_by_its_available_backends() {
     let tiers = "Tiers([(split: Region, balancer: SmoothWeightedRoundRobin()), (balancer: RoundRobin())])";
     // The regions have the weights 1 + 3, 2 and 2. Then the backend with weight 3 goes down.
     let mut bench = Bench::new(tiers, &[1, 2, 2, 3]);
@@ -590,8 +590,8 @@ fn a_tier_sees_parts_by_their_open_weight() {
 }
 
 #[test]
-fn senseless_parameters_are_named() {
-    let complaints: String = [
+fn invalid_balancer_settings_are_rejected() {
+    let errors: String = [
         "PowerOfChoices(choices: 0)",
         "PeakEwma(tau: \"0s\")",
         "Adaptive(cpu: 0, memory: 0, latency: 0, errors: 0, connections: 0)",
@@ -612,7 +612,7 @@ fn senseless_parameters_are_named() {
     .iter()
     .map(|text| format!("{text}: {}\n", parse(text).check().expect_err(text)))
     .collect();
-    insta::assert_snapshot!(complaints, @r#"
+    insta::assert_snapshot!(errors, @r#"
     PowerOfChoices(choices: 0): choices must be from 1 to 16, found 0
     PeakEwma(tau: "0s"): tau must be longer than 0s
     Adaptive(cpu: 0, memory: 0, latency: 0, errors: 0, connections: 0): at least one weight must be greater than 0

@@ -1,10 +1,10 @@
 //! Tests that control plane members commit every command in order, exactly once, and only with a quorum.
 
 use models::balance::{Balancer, BuildContext, Pool};
-use models::chaos::people::{OperatorAction, Replace};
+use models::chaos::operator::{OperatorAction, Replace};
 use models::chaos::{At, Disk, Disruption, Fault, LoseMembers, Schedule, Settings, Target};
 use models::cluster::{ClusterSettings, Command, ControlPlane, Needs, ReplicaSetId, Template};
-use models::council::CouncilSettings;
+use models::consensus::ConsensusGroupSettings;
 use models::network::Network;
 use models::place::{Place, RegionId, ZoneId};
 use models::pod::termination::Termination;
@@ -35,13 +35,13 @@ impl Scale for Greedy {
 
 /// Records the issued commands, the applied commands and the leader changes.
 #[derive(Clone, Default)]
-struct Notes {
+struct FactLog {
     decided: Vec<Command>,
     applied: Vec<(Time, Command, SimDuration)>,
     leaders: Vec<(Time, bool)>,
 }
 
-impl Observer<World> for Notes {
+impl Observer<World> for FactLog {
     fn fact(&mut self, now: Time, fact: &Fact) {
         match *fact {
             Fact::Commanded { command } => self.decided.push(command),
@@ -53,11 +53,12 @@ impl Observer<World> for Notes {
 }
 
 /// A service in three zones that grows by one pod per second. The control plane has `members` members, one per zone.
-fn sim(members: usize, faults: Vec<Fault>) -> Sim<World, Notes> {
+fn sim(members: usize, faults: Vec<Fault>) -> Sim<World, FactLog> {
     let places = (0..members as u16).map(|zone| Place { zone: ZoneId(zone), ..Place::default() }).collect();
     let group = GroupSettings { members, voters: members, ..GroupSettings::default() };
     let distances = vec![vec![SimDuration::from_millis(1); members]; members];
-    let control_plane = ControlPlane::Agreed(Box::new(CouncilSettings { group, places, distances, checked: false }));
+    let control_plane =
+        ControlPlane::Agreed(Box::new(ConsensusGroupSettings { group, places, distances, checked: false }));
     let settings = ClusterSettings { control_plane, ..ClusterSettings::default() };
     let mut world = World::new(Network::instant(), Plan::default(), SECOND).with_cluster(settings, Seed::new(1));
     let (discipline, contention) = (Discipline::Fifo, SimDuration::ZERO);
@@ -96,14 +97,14 @@ fn sim(members: usize, faults: Vec<Fault>) -> Sim<World, Notes> {
     world.add_replica_set(ServiceId(0), 1, template);
     world.set_autoscaler(ReplicaSetId(0), Box::new(Greedy(1)), Vec::new());
     faults.into_iter().for_each(|fault| _ = world.add_fault(fault));
-    let mut sim = Sim::new(world, Notes::default());
+    let mut sim = Sim::new(world, FactLog::default());
     sim.prime(World::start);
     sim
 }
 
 /// A fault that starts at 10 s and lasts 20 s.
-fn fault(what: Disruption, target: Target) -> Fault {
-    let fault = Fault::new("", &*what, &Schedule::At(At(SECOND * 10)), &Default::default(), Seed::new(1));
+fn fault(disruption: Disruption, target: Target) -> Fault {
+    let fault = Fault::new("", &*disruption, &Schedule::At(At(SECOND * 10)), &Default::default(), Seed::new(1));
     Fault { target, lasts: Some(SECOND * 20), ..fault }
 }
 
@@ -116,74 +117,75 @@ fn seconds(from: u64, to: u64) -> std::ops::Range<Time> {
 }
 
 /// Runs for 40.5 s, so that no command is in flight at the end.
-fn run(mut sim: Sim<World, Notes>) -> Notes {
+fn run(mut sim: Sim<World, FactLog>) -> FactLog {
     for tenth in 0..=405 {
         sim.run_until(Time::ZERO + SimDuration::from_millis(100 * tenth));
         sim.world().check();
     }
-    let notes = sim.into_parts().1;
-    let applied: Vec<Command> = notes.applied.iter().map(|(_, command, _)| *command).collect();
+    let log = sim.into_parts().1;
+    let applied: Vec<Command> = log.applied.iter().map(|(_, command, _)| *command).collect();
     assert!(applied.len() >= 70, "a size and a pod each second, not {}", applied.len());
-    assert_eq!(applied, notes.decided, "each once, in the order of decisions");
-    notes
+    assert_eq!(applied, log.decided, "each once, in the order of decisions");
+    log
 }
 
-fn longest_wait(notes: &Notes) -> SimDuration {
-    notes.applied.iter().map(|(.., after)| *after).max().expect("something took effect")
+fn longest_wait(log: &FactLog) -> SimDuration {
+    log.applied.iter().map(|(.., after)| *after).max().expect("something took effect")
 }
 
 #[test]
 fn commands_take_effect_in_order_after_a_few_milliseconds() {
     for members in [1, 3, 5] {
-        let notes = run(sim(members, Vec::new()));
+        let log = run(sim(members, Vec::new()));
         let (least, most) = if members == 1 { (0, 1) } else { (2, 6) };
-        let waits = notes.applied.iter().map(|(.., after)| *after);
+        let waits = log.applied.iter().map(|(.., after)| *after);
         assert!(waits.clone().min().unwrap() >= SimDuration::from_millis(least), "{members} members");
         assert!(waits.max().unwrap() <= SimDuration::from_millis(most), "{members} members");
-        assert_eq!(notes.leaders, [(Time::ZERO, true)]);
+        assert_eq!(log.leaders, [(Time::ZERO, true)]);
     }
 }
 
 #[test]
-fn without_a_quorum_nothing_takes_effect_and_all_of_it_afterwards() {
-    let dark = fault(Disruption::LoseZone(Default::default()), Target { zone: Some(ZoneId(0)), ..Target::default() });
+fn commands_are_delayed_until_quorum_returns() {
+    let zone_loss =
+        fault(Disruption::LoseZone(Default::default()), Target { zone: Some(ZoneId(0)), ..Target::default() });
     let both = |fault: Fault| vec![fault, lose_members(1)];
-    for (members, faults) in [(1, vec![dark.clone()]), (3, vec![lose_members(2)]), (3, both(dark.clone()))] {
-        let notes = run(sim(members, faults));
+    for (members, faults) in [(1, vec![zone_loss.clone()]), (3, vec![lose_members(2)]), (3, both(zone_loss.clone()))] {
+        let log = run(sim(members, faults));
         // Commands that the leader received just before the fault may still be applied.
         let meanwhile = seconds(11, 30);
-        assert!(!notes.applied.iter().any(|(at, ..)| meanwhile.contains(at)), "{members} members");
-        let wait = longest_wait(&notes);
+        assert!(!log.applied.iter().any(|(at, ..)| meanwhile.contains(at)), "{members} members");
+        let wait = longest_wait(&log);
         assert!(SECOND * 20 <= wait && wait <= SECOND * 24, "{members} members: {wait}");
-        assert_eq!(notes.leaders.last().map(|(_, leads)| *leads), Some(true));
+        assert_eq!(log.leaders.last().map(|(_, leads)| *leads), Some(true));
     }
 }
 
 #[test]
-fn a_lost_leader_costs_an_election() {
-    let notes = run(sim(3, vec![lose_members(1)]));
-    let wait = longest_wait(&notes);
+fn leader_loss_delays_commands_by_one_election() {
+    let log = run(sim(3, vec![lose_members(1)]));
+    let wait = longest_wait(&log);
     assert!(SECOND <= wait && wait <= SECOND * 4, "{wait}");
-    let leads: Vec<bool> = notes.leaders.iter().map(|(_, leads)| *leads).collect();
+    let leads: Vec<bool> = log.leaders.iter().map(|(_, leads)| *leads).collect();
     assert_eq!(leads, [true, false, true]);
 }
 
 #[test]
-fn who_has_been_replaced_can_be_relied_on() {
-    let at = |seconds, what: &dyn Settings| {
-        Fault::new("", what, &Schedule::At(At(SECOND * seconds)), &Default::default(), Seed::new(1))
+fn replacement_member_counts_towards_quorum() {
+    let at = |seconds, disruption: &dyn Settings| {
+        Fault::new("", disruption, &Schedule::At(At(SECOND * seconds)), &Default::default(), Seed::new(1))
     };
     let lose = |disk| Disruption::LoseMembers(LoseMembers { disk });
     let replace = at(8, &*OperatorAction::Replace(Replace { boot: SECOND * 5 }));
     // The second loss would break the quorum if the first member had not been replaced.
     let (first, second) = (at(5, &*lose(Disk::Empty)), at(25, &*lose(Disk::Torn)));
-    let notes = run(sim(3, vec![first, replace, second]));
-    assert!(longest_wait(&notes) <= SECOND * 4);
-    assert_eq!(notes.leaders.last().map(|(_, leads)| *leads), Some(true));
+    let log = run(sim(3, vec![first, replace, second]));
+    assert!(longest_wait(&log) <= SECOND * 4);
+    assert_eq!(log.leaders.last().map(|(_, leads)| *leads), Some(true));
 }
 
 #[test]
-fn a_clone_goes_on_alike() {
+fn cloned_simulation_continues_identically() {
     // Clone before the loss, while there is no leader, and just after a command is issued.
     for millis in [5_000, 12_345, 35_002] {
         let mut sim = sim(3, vec![lose_members(2)]);

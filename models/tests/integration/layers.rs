@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 const RUNTIME: &str =
-    "chaos check component council cpu/mod cpu/prefetch delivery/pipeline kubernetes/cluster requests service world";
+    "chaos check component consensus cpu/mod cpu/prefetch delivery/pipeline kubernetes/cluster requests service world";
 
 #[test]
 fn only_the_runtime_imports_the_runtime() {

@@ -4,5 +4,5 @@ mod balance;
 mod chaos;
 mod control_plane;
 mod layers;
-mod mishaps;
+mod regressions;
 mod world;

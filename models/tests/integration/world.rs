@@ -64,15 +64,15 @@ fn world(plan: Plan, services: &[(ServiceSettings, ReplicaSettings)]) -> World {
 /// Evenly spaced requests from one region.
 fn requests(per_second: f64, site: SiteId) -> Workload {
     let profile = Some(Profile::Constant(Rate::per_second(per_second)));
-    let surroundings = traffic::BuildContext { profile, ..Default::default() };
-    let arrivals = Arrivals::Deterministic(Default::default()).build(&surroundings);
+    let context = traffic::BuildContext { profile, ..Default::default() };
+    let arrivals = Arrivals::Deterministic(Default::default()).build(&context);
     let stream = |name| Seed::new(1).stream(name);
-    let one = "a weight above zero";
+    let reason = "a weight above zero";
     Workload::new(
         Source::Open(Box::new(ArrivalStream::new(arrivals, stream("arrivals")))),
         stream("requests"),
-        Shares::new(&[(1.0, RegionId(0))]).expect(one),
-        Shares::new(&[(1.0, site)]).expect(one),
+        Shares::new(&[(1.0, RegionId(0))]).expect(reason),
+        Shares::new(&[(1.0, site)]).expect(reason),
     )
 }
 
@@ -105,12 +105,12 @@ fn transcript(world: World, end: SimDuration) -> String {
 }
 
 /// A world with one service and one endpoint, which clients call with these policies.
-fn single(policies: Vec<CallPolicy>, per_second: f64, of: (ServiceSettings, ReplicaSettings)) -> World {
+fn single(policies: Vec<CallPolicy>, per_second: f64, service: (ServiceSettings, ReplicaSettings)) -> World {
     let mut plan = Plan::default();
     let endpoint = plan.endpoint(ServiceId(0));
     plan.define(endpoint, vec![Step::Work(constant(WORK_MS))]);
     let site = plan.site(endpoint, policies.iter().map(|policy| policy.build()).collect());
-    let mut world = world(plan, &[of]);
+    let mut world = world(plan, &[service]);
     world.add_workload(requests(per_second, site));
     world
 }
@@ -120,7 +120,7 @@ fn retry(attempts: u32, first: SimDuration) -> CallPolicy {
 }
 
 #[test]
-fn a_full_line_refuses_and_a_worker_takes_up_the_next() {
+fn full_queue_rejects_and_free_worker_starts_the_next_request() {
     // One worker and one queue slot. A 100 ms request arrives every 40 ms.
     let world = single(vec![], 25.0, (settings(1, 1), replica(0.0, false)));
     insta::assert_snapshot!(transcript(world, SimDuration::from_millis(170)), @r#"
@@ -154,7 +154,7 @@ impl Observer<World> for Refused {
 }
 
 #[test]
-fn a_full_line_of_unimportant_requests_refuses_no_important_one() {
+fn queue_full_of_low_priority_requests_admits_high_priority_ones() {
     let mut plan = Plan::default();
     let endpoint = plan.endpoint(ServiceId(0));
     plan.define(endpoint, vec![Step::Work(constant(WORK_MS))]);
@@ -173,10 +173,10 @@ fn a_full_line_of_unimportant_requests_refuses_no_important_one() {
 }
 
 #[test]
-fn retries_around_retries_multiply() {
+fn nested_retries_multiply() {
     let policies = vec![retry(3, SimDuration::ZERO), retry(3, SimDuration::ZERO)];
-    let told = transcript(single(policies, 1.0, (settings(1, 1), replica(0.0, true))), SimDuration::from_millis(1_500));
-    assert_eq!(told.matches("sent to 0").count(), 9, "{told}");
+    let text = transcript(single(policies, 1.0, (settings(1, 1), replica(0.0, true))), SimDuration::from_millis(1_500));
+    assert_eq!(text.matches("sent to 0").count(), 9, "{text}");
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn a_timeout_inside_a_retry_leaves_the_server_working() {
 }
 
 #[test]
-fn a_deadline_drops_what_is_overdue() {
+fn requests_past_their_deadline_are_dropped() {
     let policies = vec![CallPolicy::Deadline(Deadline(SimDuration::from_millis(150)))];
     let world = single(policies, 25.0, (settings(1, 9), replica(0.0, false)));
     insta::assert_snapshot!(transcript(world, SimDuration::from_millis(330)), @r#"
@@ -248,7 +248,7 @@ fn a_deadline_drops_what_is_overdue() {
 }
 
 #[test]
-fn a_deadline_inside_a_retry_is_each_attempts_own() {
+fn deadline_inside_a_retry_applies_per_attempt() {
     let again = Retry { on: vec![Outcome::DeadlineExceeded], ..Retry::default() };
     let again = Retry { attempts: 2, first: SimDuration::from_millis(50), factor: 1.0, jitter: Jitter::None, ..again };
     let policies = vec![CallPolicy::Retry(again), CallPolicy::Deadline(Deadline(SimDuration::from_millis(60)))];
@@ -295,7 +295,7 @@ fn fan_out(need: u16, broken: usize) -> World {
 }
 
 #[test]
-fn parallel_calls_wait_for_as_many_as_they_need() {
+fn parallel_calls_wait_for_the_required_number_of_successes() {
     let answered = |need, broken| {
         let text = transcript(fan_out(need, broken), SimDuration::from_millis(1_900));
         text.lines().find(|line| line.contains("answered")).map(|line| line.trim().to_owned())
@@ -316,7 +316,7 @@ fn parallel_calls_wait_for_as_many_as_they_need() {
 #[derive(Default)]
 struct Ledger {
     open: i64,
-    passages: u64,
+    admitted: u64,
     cancelled: u64,
 }
 
@@ -328,7 +328,7 @@ impl Policy for Auditor {
     fn admit(&mut self, _now: Time, _call: &mut CallContext<'_>) -> Admit {
         let mut ledger = self.0.borrow_mut();
         ledger.open += 1;
-        ledger.passages += 1;
+        ledger.admitted += 1;
         Admit::Pass
     }
 
@@ -342,7 +342,7 @@ impl Policy for Auditor {
 }
 
 #[test]
-fn every_passage_meets_exactly_one_settle() {
+fn every_admitted_call_is_settled_exactly_once() {
     let samples = [
         CallPolicy::Timeout(Timeout(SimDuration::from_millis(170))),
         CallPolicy::Deadline(Deadline(SimDuration::from_millis(230))),
@@ -412,11 +412,12 @@ fn every_passage_meets_exactly_one_settle() {
             let most =
                 [outer, inner].into_iter().fold(in_flight, |most, policy| most * if hedges(policy) { 3 } else { 1 });
             assert!(ledgers.iter().all(|ledger| (0..=most).contains(&ledger.open)), "{pair:?}");
-            assert!(ledgers[0].passages >= 12 * 59 && ledgers[0].cancelled == 0, "{pair:?}");
+            assert!(ledgers[0].admitted >= 12 * 59 && ledgers[0].cancelled == 0, "{pair:?}");
             // A bulkhead admits so few calls that possibly none of them times out.
-            let (may, is_calm) = (cancels(outer) || cancels(inner), matches!(outer, CallPolicy::Bulkhead(_)));
-            assert!(may || ledgers[2].cancelled == 0, "{pair:?}");
-            assert!(!may || is_calm || ledgers[2].cancelled > 0, "{pair:?}");
+            let (may_cancel, has_bulkhead) =
+                (cancels(outer) || cancels(inner), matches!(outer, CallPolicy::Bulkhead(_)));
+            assert!(may_cancel || ledgers[2].cancelled == 0, "{pair:?}");
+            assert!(!may_cancel || has_bulkhead || ledgers[2].cancelled > 0, "{pair:?}");
         }
     }
 }

@@ -27,10 +27,10 @@ fn sweep(results: &StudyResults) -> String {
                 samples => samples.iter().filter(|value| !value.is_nan()).count(),
             };
             let half_width = number(estimate.half_width.unwrap_or(f64::NAN));
-            let figures = [metric.label(), metric.unit.clone(), number(estimate.mean), half_width, n.to_string()];
+            let cells = [metric.label(), metric.unit.clone(), number(estimate.mean), half_width, n.to_string()];
             let median = estimate.median.unwrap_or([f64::NAN; 3]).map(number);
             let point = std::iter::once(index.to_string()).chain(settings(results, index));
-            table.row(point.chain(figures).chain(median));
+            table.row(point.chain(cells).chain(median));
         }
     }
     table.text()
@@ -57,8 +57,12 @@ const DIFFERENCE: &str =
 /// `baseline,point,<factors or label of the point>,` and the difference, one row per comparison.
 fn differences(results: &StudyResults) -> String {
     let mut table = header(results, "baseline,point", DIFFERENCE);
-    for one in &results.comparisons {
-        table.row([one.baseline.to_string(), one.other.to_string()].into_iter().chain(difference(results, one)));
+    for comparison in &results.comparisons {
+        table.row(
+            [comparison.baseline.to_string(), comparison.other.to_string()]
+                .into_iter()
+                .chain(difference(results, comparison)),
+        );
     }
     table.text()
 }
@@ -67,25 +71,29 @@ fn differences(results: &StudyResults) -> String {
 fn winners(results: &StudyResults) -> String {
     let mut table = header(results, "winner,winner_label,rival", DIFFERENCE);
     for winner in &results.winners {
-        for one in &winner.comparisons {
+        for comparison in &winner.comparisons {
             let best = &results.points[winner.best];
-            let names = [winner.best.to_string(), best.label.clone(), one.other.to_string()];
-            table.row(names.into_iter().chain(difference(results, one)));
+            let names = [winner.best.to_string(), best.label.clone(), comparison.other.to_string()];
+            table.row(names.into_iter().chain(difference(results, comparison)));
         }
     }
     table.text()
 }
 
 /// The settings of the point that is compared, and how it differs.
-fn difference(results: &StudyResults, one: &Comparison) -> Vec<String> {
-    let metric = &results.metrics[one.metric];
-    let (low, high) = one.interval.unwrap_or((f64::NAN, f64::NAN));
-    let (relative, relative_low, relative_high) = one.relative.unwrap_or((f64::NAN, f64::NAN, f64::NAN));
-    let mut cells = settings(results, one.other);
+fn difference(results: &StudyResults, comparison: &Comparison) -> Vec<String> {
+    let metric = &results.metrics[comparison.metric];
+    let (low, high) = comparison.interval.unwrap_or((f64::NAN, f64::NAN));
+    let (relative, relative_low, relative_high) = comparison.relative.unwrap_or((f64::NAN, f64::NAN, f64::NAN));
+    let mut cells = settings(results, comparison.other);
     cells.extend([metric.label(), metric.unit.clone()]);
-    let p = one.p.unwrap_or(f64::NAN);
-    cells.extend([one.difference, low, high, relative, relative_low, relative_high, p].map(number));
-    cells.extend([one.pairs.to_string(), number(one.gain.unwrap_or(f64::NAN)), one.verdict.words().to_owned()]);
+    let p = comparison.p.unwrap_or(f64::NAN);
+    cells.extend([comparison.difference, low, high, relative, relative_low, relative_high, p].map(number));
+    cells.extend([
+        comparison.pairs.to_string(),
+        number(comparison.gain.unwrap_or(f64::NAN)),
+        comparison.verdict.as_str().to_owned(),
+    ]);
     cells
 }
 
@@ -112,7 +120,7 @@ mod tests {
     use crate::sample_study::balancers;
 
     #[test]
-    fn headers_are_a_promise() {
+    fn csv_headers_are_stable() {
         let files = study(&balancers());
         let begin = |(name, text): &(String, String)| {
             let lines: Vec<&str> = text.lines().take(2).collect();

@@ -8,20 +8,20 @@ use std::fmt;
 
 /// A parse error.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refused {
+pub struct ParseError {
     /// The line, counted from 1.
     pub line: usize,
     /// The description of the error.
     pub reason: String,
 }
 
-impl fmt::Display for Refused {
+impl fmt::Display for ParseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "line {}: {}", self.line, self.reason)
     }
 }
 
-impl std::error::Error for Refused {}
+impl std::error::Error for ParseError {}
 
 /// The parser's state for one metric family.
 #[derive(Debug, Default)]
@@ -45,15 +45,15 @@ enum Kind {
 /// # Errors
 ///
 /// The first line that it would reject.
-pub fn check(text: &str) -> Result<(), Refused> {
+pub fn check(text: &str) -> Result<(), ParseError> {
     let mut families: BTreeMap<String, Family> = BTreeMap::new();
     for (index, line) in text.split_inclusive('\n').enumerate() {
-        let refused = |reason: String| Refused { line: index + 1, reason };
+        let error = |reason: String| ParseError { line: index + 1, reason };
         // A value that a line break cuts short is reported on its own line.
         let (line, ended) = line.strip_suffix('\n').map_or((line, false), |line| (line, true));
-        statement(line, &mut families).map_err(refused)?;
+        statement(line, &mut families).map_err(error)?;
         if !ended {
-            return Err(refused("unexpected end of input".to_owned()));
+            return Err(error("unexpected end of input".to_owned()));
         }
     }
     Ok(())
@@ -83,8 +83,8 @@ fn comment(comment: &str, families: &mut BTreeMap<String, Family>) -> Result<(),
         return Ok(());
     }
     let (name, rest) = split_name(rest, ':');
-    let rest_begins_well = rest.is_empty() || rest.starts_with(BLANKS);
-    if name.is_empty() || !rest_begins_well {
+    let name_is_terminated = rest.is_empty() || rest.starts_with(BLANKS);
+    if name.is_empty() || !name_is_terminated {
         return Err("invalid metric name in comment".to_owned());
     }
     let family = families.entry(name.to_owned()).or_default();
@@ -117,7 +117,7 @@ fn split_name(text: &str, extra: char) -> (&str, &str) {
     let fits = |(at, letter): (usize, char)| {
         letter.is_ascii_alphabetic() || letter == '_' || letter == extra || (at > 0 && letter.is_ascii_digit())
     };
-    let end = text.char_indices().find(|one| !fits(*one)).map_or(text.len(), |(at, _)| at);
+    let end = text.char_indices().find(|character| !fits(*character)).map_or(text.len(), |(at, _)| at);
     text.split_at(end)
 }
 
@@ -233,12 +233,15 @@ fn float(text: &str) -> Option<f64> {
     text.parse().ok().filter(|_| !signed_nan)
 }
 
+#[doc(hidden)]
+pub use self::ParseError as Refused;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn what_is_well_formed_is_accepted() {
+    fn well_formed_text_is_accepted() {
         let text = "\n# A comment\n# HELP a b \\\\ c\\n\n# TYPE a counter\n  a{x = \"1\" , y=\"\\\"\" ,} 3.5 12\na 1e5\n\n\
                     # TYPE h histogram\nh_bucket{le=\"+Inf\"} 3\nh_sum -4\nh_count 3\nb{} NaN\n c +Inf -5\n# HELP\n# TYPE t\n";
         assert_eq!(check(text), Ok(()));
@@ -246,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn the_line_that_is_wrong_is_named() {
+    fn errors_report_the_invalid_line() {
         for (text, line) in [
             ("a 1\na 2", 2),
             ("a{l=\"\\t\"} 1\n", 1),
@@ -267,7 +270,7 @@ mod tests {
             ("# TYPE h histogram\nh_bucket{le=\"1\"} -3\n", 2),
             ("# TYPE s summary\ns{quantile=\"x\"} 3\n", 2),
         ] {
-            assert_eq!(check(text).map_err(|refused| refused.line), Err(line), "{text}");
+            assert_eq!(check(text).map_err(|error| error.line), Err(line), "{text}");
         }
     }
 }

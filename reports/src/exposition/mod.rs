@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_those_of_go() {
+    fn numbers_are_formatted_like_go() {
         let shown = [1e6, 999_999.0, 123_456.7, 1e21, 0.0001, 0.00001234, -2.5, -0.0, 5e-324, f64::MAX].map(number);
         assert_eq!(
             shown.join(" "),
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn labels_are_escaped_and_the_last_bucket_is_there_once() {
+    fn labels_are_escaped_and_the_inf_bucket_appears_once() {
         let mut text = String::new();
         sample(&mut text, "m", &[("a", "x\"\\\n"), ("b", "")], 1.0, Some("12"));
         histogram(&mut text, "h", &[("a", "x")], (&[(0.1, 1), (f64::INFINITY, 3)], 3, 2.5), None);

@@ -8,8 +8,8 @@ use sim_core::results::Results;
 
 use super::escape;
 use super::table::{Column, table, titled};
-use crate::story::monitoring::{label, tally};
-use crate::words;
+use crate::format;
+use crate::summary::monitoring::{label, tally};
 
 /// The maximum number of rows in a table.
 const RULES_MAX: usize = 400;
@@ -34,8 +34,8 @@ pub(super) fn section(page: &mut String, results: &Results) {
         table(page, &caption, &columns(open));
     }
     let mut is_cut = open.len() > RULES_MAX;
-    for group in folded.chunk_by(|one, next| one.outcome == next.outcome) {
-        let title = format!("{} {}", words::count(group.len() as f64), label(group[0].outcome));
+    for group in folded.chunk_by(|rule, next| rule.outcome == next.outcome) {
+        let title = format!("{} {}", format::count(group.len() as f64), label(group[0].outcome));
         let _ = writeln!(page, "<details>\n<summary>{title}</summary>");
         titled(page, &title, &columns(group));
         page.push_str("</details>\n");
@@ -61,16 +61,16 @@ pub(super) fn section(page: &mut String, results: &Results) {
 }
 
 fn columns(rules: &[AlertRule]) -> Vec<Column> {
-    let cells = |of: &dyn Fn(&AlertRule) -> String| {
-        let cells = rules.iter().take(RULES_MAX).map(of);
-        cells.map(|cell| if cell.is_empty() { words::NOTHING.to_owned() } else { cell }).collect::<Vec<_>>()
+    let cells = |cell_text: &dyn Fn(&AlertRule) -> String| {
+        let cells = rules.iter().take(RULES_MAX).map(cell_text);
+        cells.map(|cell| if cell.is_empty() { format::MISSING.to_owned() } else { cell }).collect::<Vec<_>>()
     };
     let columns = [
         Column::names("alert", cells(&|rule| rule.alert.clone())),
         Column::text("severity", cells(&|rule| rule.severity.clone())),
         Column::verdicts("outcome", cells(&|rule| label(rule.outcome).to_owned())),
-        Column::numbers("fired at", cells(&|rule| rule.fired_s.map(words::clock).unwrap_or_default())),
-        Column::words("reason", cells(&|rule| rule.reason.clone())),
+        Column::numbers("fired at", cells(&|rule| rule.fired_s.map(format::clock).unwrap_or_default())),
+        Column::long_text("reason", cells(&|rule| rule.reason.clone())),
     ];
-    columns.into_iter().filter(Column::tells).collect()
+    columns.into_iter().filter(Column::has_content).collect()
 }

@@ -5,8 +5,8 @@ use sim_core::results::Verdict;
 use super::frame;
 use super::table::{Column, table};
 use crate::capacity::{Curve, LoadPoint};
+use crate::format;
 use crate::plot::capacity_for_page;
-use crate::words;
 
 /// Renders the capacity of the scenario `name` as an HTML document. `command` reproduces it. All text is escaped.
 pub fn capacity(name: &str, headline: (&str, Verdict), details: &[String], curve: &Curve, command: &str) -> String {
@@ -17,7 +17,7 @@ pub fn capacity(name: &str, headline: (&str, Verdict), details: &[String], curve
     let charts = page.len();
     if !curve.points.is_empty() {
         let cells = |unit: &str, value: fn(&LoadPoint) -> Option<f64>| {
-            curve.points.iter().map(|point| words::quantity(value(point).unwrap_or(f64::NAN), unit)).collect()
+            curve.points.iter().map(|point| format::quantity(value(point).unwrap_or(f64::NAN), unit)).collect()
         };
         let columns = [
             Column::names("offered load", cells("1/s", |point| Some(point.rate))),
@@ -29,7 +29,7 @@ pub fn capacity(name: &str, headline: (&str, Verdict), details: &[String], curve
         table(&mut page, "Requests at each load", &columns);
         page.push_str("</section>\n");
     }
-    frame::again(&mut page, "Reproduce this search", command, &[]);
+    frame::reproduction(&mut page, "Reproduce this search", command, &[]);
     frame::end(&mut page);
     frame::charts(&mut page, charts, &capacity_for_page(curve), 0);
     page

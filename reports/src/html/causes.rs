@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use sim_core::results::Results;
 
 use super::table::{Column, table};
-use crate::figures::ranking::Ranking;
-use crate::words;
+use crate::format;
+use crate::metrics::ranking::Ranking;
 
 /// The most causes on the page; causes.csv has all of them.
 const CAUSES_MAX: usize = 12;
@@ -17,7 +17,7 @@ pub(super) fn section(page: &mut String, results: &Results) {
     if all.is_empty() {
         return;
     }
-    let ranking = Ranking::of(results);
+    let ranking = Ranking::new(results);
     // In reverse, so that the most important of several subjects with one name remains.
     let involved: BTreeMap<_, _> = ranking.involved().iter().rev().map(|(subject, _)| (subject.1, *subject)).collect();
     // The table is already ordered by frequency, which ties keep.
@@ -27,21 +27,21 @@ pub(super) fn section(page: &mut String, results: &Results) {
         text(at).into_iter().map(|cell| cell.parse().map_or(cell, shown)).collect()
     };
     let columns = [
-        Column::names("first cause", text(0).iter().map(|cause| words::cause(cause).to_owned()).collect()),
+        Column::names("first cause", text(0).iter().map(|cause| format::cause(cause).to_owned()).collect()),
         Column::text("location", text(1)),
         Column::text("caller", text(2)),
         Column::text("workload", text(3)),
-        Column::numbers("failed", number(4, words::count)),
-        Column::numbers("slow", number(5, words::count)),
-        Column::numbers("start", number(6, words::clock)),
-        Column::numbers("end", number(7, words::clock)),
+        Column::numbers("failed", number(4, format::count)),
+        Column::numbers("slow", number(5, format::count)),
+        Column::numbers("start", number(6, format::clock)),
+        Column::numbers("end", number(7, format::clock)),
     ];
-    let whose = if results.replications > 1 { " in the first replication" } else { "" };
+    let scope = if results.replications > 1 { " in the first replication" } else { "" };
     let more = match all.len() {
         ..=CAUSES_MAX => String::new(),
         all => format!(": {CAUSES_MAX} of {all}; causes.csv has all"),
     };
     page.push_str("<section aria-labelledby=\"causes\">\n<h2 id=\"causes\">Causes</h2>\n");
-    table(page, &format!("Failed or slow requests{whose}, by first cause{more}"), &columns);
+    table(page, &format!("Failed or slow requests{scope}, by first cause{more}"), &columns);
     page.push_str("</section>\n");
 }

@@ -4,14 +4,14 @@ use sim_core::results::{Check, Results};
 
 use super::table::{Column, table};
 use crate::checks;
-use crate::words;
+use crate::format;
 
 pub(super) fn section(page: &mut String, results: &Results) {
     if results.checks.is_empty() {
         return;
     }
     page.push_str("<section aria-labelledby=\"checks\">\n<h2 id=\"checks\">Checks</h2>\n");
-    let cells = |of: &dyn Fn(&Check) -> String| results.checks.iter().map(of).collect::<Vec<_>>();
+    let cells = |cell_text: &dyn Fn(&Check) -> String| results.checks.iter().map(cell_text).collect::<Vec<_>>();
     let mut columns = vec![
         Column::names("check", cells(&checks::name)),
         // The result is the second column, so that it is visible on a phone.
@@ -19,15 +19,15 @@ pub(super) fn section(page: &mut String, results: &Results) {
         Column::text("expected", cells(&|check| checks::target(check).to_owned())),
         Column::text("time window", cells(&|check| check.during.clone())),
         Column::numbers("observed", cells(&|check| checks::observed(results, check, true))),
-        Column::words(
+        Column::long_text(
             "reason",
             cells(&|check| match check.reason.is_empty() {
-                true => words::NOTHING.to_owned(),
+                true => format::MISSING.to_owned(),
                 false => check.reason.clone(),
             }),
         ),
     ];
-    columns.retain(Column::tells);
+    columns.retain(Column::has_content);
     table(page, "Expected and observed values", &columns);
     page.push_str("</section>\n");
 }

@@ -2,16 +2,16 @@
 
 use std::fmt::Write as _;
 
-use sim_core::figure::MetricValue;
+use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 
 use super::table::{Column, table, titled};
 use super::{SUBJECTS_MAX, escape, shown_of, unbroken};
-use crate::cluster::{self, FLEET, Fleet, Healed};
-use crate::figures::ranking::Ranking;
+use crate::cluster::{self, FLEET, Fleet, HealingOutcomes};
+use crate::format;
+use crate::metrics::ranking::Ranking;
 use crate::plot::display;
 use crate::release::{self, Release};
-use crate::words;
 
 /// The maximum number of entries shown per log. The CSV file has all of them.
 pub(super) const LOG_MAX: usize = 50;
@@ -20,11 +20,12 @@ const LOG_OPEN: usize = 12;
 
 /// Writes the section, if the results include a cluster.
 pub(super) fn section(page: &mut String, results: &Results) {
-    let (facts, mut fleets, healed) = (cluster::facts(results), cluster::fleets(results), cluster::healed(results));
+    let (facts, mut fleets, healed) =
+        (cluster::facts(results), cluster::fleets(results), cluster::healing_outcomes(results));
     // If the table is truncated, services that were scaled come first.
     let is_long = fleets.len() > SUBJECTS_MAX;
     let was_scaled = |fleet: &Fleet<'_>| is_long && cluster::changes(fleet.desired);
-    Ranking::of(results).sort(&mut fleets, |fleet| (("service", fleet.service), f64::from(was_scaled(fleet))));
+    Ranking::new(results).sort(&mut fleets, |fleet| (("service", fleet.service), f64::from(was_scaled(fleet))));
     let logs: Vec<&Log> = LOGS.iter().filter(|log| cluster::log(results, log.name).is_some()).collect();
     if facts.is_empty() && fleets.is_empty() && logs.is_empty() {
         return;
@@ -52,39 +53,39 @@ pub(super) fn section(page: &mut String, results: &Results) {
 }
 
 fn released(page: &mut String, releases: &[Release<'_>]) {
-    let column = |of: &dyn Fn(&Release<'_>) -> String| releases.iter().map(of).collect::<Vec<String>>();
+    let column = |cell_text: &dyn Fn(&Release<'_>) -> String| releases.iter().map(cell_text).collect::<Vec<String>>();
     let mut columns = vec![
-        Column::names("release", column(&|one| one.name.to_owned())),
-        Column::text("outcome", column(&|one| one.outcome())),
-        Column::text("reason", column(&|one| one.reason.clone().unwrap_or_default())),
+        Column::names("release", column(&|release| release.name.to_owned())),
+        Column::text("outcome", column(&|release| release.outcome())),
+        Column::text("reason", column(&|release| release.reason.clone().unwrap_or_default())),
     ];
-    for (at, (_, heading)) in release::FIGURES.iter().enumerate() {
-        columns.push(Column::numbers(heading, column(&|one| one.figure(at))));
+    for (at, (_, heading)) in release::METRICS.iter().enumerate() {
+        columns.push(Column::numbers(heading, column(&|release| release.metric(at))));
     }
-    columns.retain(Column::tells);
+    columns.retain(Column::has_content);
     table(page, "Release outcomes and impact", &columns);
 }
 
 fn replicas(page: &mut String, all: &[Fleet<'_>]) {
     let fleets = &all[..all.len().min(SUBJECTS_MAX)];
-    let figure = |figure: Option<&MetricValue>| figure.map_or(words::NOTHING.to_owned(), cluster::count);
+    let metric = |metric: Option<&MetricValue>| metric.map_or(format::MISSING.to_owned(), cluster::count);
     let mut columns = vec![Column::names("service", fleets.iter().map(|fleet| fleet.service.to_owned()).collect())];
     for (at, (_, heading)) in FLEET.iter().enumerate() {
-        columns.push(Column::numbers(heading, fleets.iter().map(|fleet| figure(fleet.figures[at])).collect()));
+        columns.push(Column::numbers(heading, fleets.iter().map(|fleet| metric(fleet.values[at])).collect()));
     }
-    columns.retain(Column::tells);
+    columns.retain(Column::has_content);
     table(page, &format!("Replica counts of services that were scaled or changed{}", shown_of(all.len())), &columns);
 }
 
-fn healings(page: &mut String, healed: &[Healed]) {
-    let column = |of: &dyn Fn(&Healed) -> String| healed.iter().map(of).collect::<Vec<String>>();
+fn healings(page: &mut String, healed: &[HealingOutcomes]) {
+    let column = |cell_text: &dyn Fn(&HealingOutcomes) -> String| healed.iter().map(cell_text).collect::<Vec<String>>();
     let columns = [
-        Column::names("cause", column(&|one| one.cause.clone())),
-        Column::text("action", column(&|one| cluster::spaced(&one.action))),
-        Column::numbers("succeeded", column(&|one| words::count(one.succeeded))),
-        Column::numbers("failed", column(&|one| words::count(one.failed))),
-        Column::numbers("in progress at end", column(&|one| words::count(one.unfinished))),
-        Column::numbers("mean time to recover", column(&|one| words::lasting(one.took_s))),
+        Column::names("cause", column(&|entry| entry.cause.clone())),
+        Column::text("action", column(&|entry| cluster::spaced(&entry.action))),
+        Column::numbers("succeeded", column(&|entry| format::count(entry.succeeded))),
+        Column::numbers("failed", column(&|entry| format::count(entry.failed))),
+        Column::numbers("in progress at end", column(&|entry| format::count(entry.unfinished))),
+        Column::numbers("mean time to recover", column(&|entry| format::measured_duration(entry.took_s))),
     ];
     table(page, "Self-healing, by cause and action", &columns);
 }
@@ -105,10 +106,10 @@ enum Cell {
     /// Seconds since the start.
     Instant,
     /// A duration in seconds.
-    Length,
+    Duration,
     Number,
     /// The percentage of good requests, compared with its earlier value in the named column.
-    Served(&'static str),
+    GoodRequests(&'static str),
     /// The kind of a journal entry.
     Event,
     /// The details of a journal entry, whose kind is in the named column.
@@ -192,9 +193,9 @@ const LOGS: [Log; 10] = [
             ("ended_s", "end", Cell::Instant),
             ("victims", "target count", Cell::Number),
             ("hit", "targets", Cell::Name),
-            ("detect_s", "time to detect", Cell::Length),
-            ("recover_s", "time to recover", Cell::Length),
-            ("good_during_pct", "good requests during fault", Cell::Served("good_before_pct")),
+            ("detect_s", "time to detect", Cell::Duration),
+            ("recover_s", "time to recover", Cell::Duration),
+            ("good_during_pct", "good requests during fault", Cell::GoodRequests("good_before_pct")),
         ],
     },
     Log {
@@ -240,7 +241,7 @@ const LOGS: [Log; 10] = [
             ("why", "cause", Cell::Label),
             ("action", "action", Cell::Label),
             ("success", "succeeded", Cell::Label),
-            ("took_s", "duration", Cell::Length),
+            ("took_s", "duration", Cell::Duration),
         ],
     },
 ];
@@ -252,9 +253,9 @@ impl Log {
         let columns = self.columns.iter().filter_map(|(name, heading, cell)| {
             let at = column(name)?;
             let text = |row: &Vec<String>| match cell {
-                Cell::Served(before) => {
+                Cell::GoodRequests(before) => {
                     let share = |at: usize| row.get(at).and_then(|text| text.parse().ok()).unwrap_or(f64::NAN);
-                    words::served(column(before).map_or(f64::NAN, share), share(at))
+                    format::good_rate(column(before).map_or(f64::NAN, share), share(at))
                 }
                 Cell::Details(event) => {
                     let field = |at: Option<usize>| at.and_then(|at| row.get(at)).map_or("", String::as_str);
@@ -264,14 +265,14 @@ impl Log {
             };
             let cells = log.rows.iter().take(LOG_MAX).map(text).collect();
             Some(match cell {
-                Cell::Number | Cell::Length => Column::numbers(heading, cells),
+                Cell::Number | Cell::Duration => Column::numbers(heading, cells),
                 _ => Column::text(heading, cells),
             })
         });
         let columns: Vec<Column> = columns.collect();
         let all = log.rows.len();
         let of_first = if results.replications > 1 { " (first replication)" } else { "" };
-        let title = format!("{}{of_first}: {}", self.title, words::count(all as f64));
+        let title = format!("{}{of_first}: {}", self.title, format::count(all as f64));
         let open = if all > LOG_OPEN { "" } else { " open=\"\"" };
         let _ = writeln!(page, "<details class=\"log\"{open}>\n<summary>{}</summary>", escape(&title));
         if !self.note.is_empty() {
@@ -290,10 +291,10 @@ impl Cell {
     fn shown(self, text: &str) -> String {
         let number = text.parse::<f64>().ok();
         match (self, number) {
-            (_, None) if text.is_empty() => words::NOTHING.to_owned(),
-            (Cell::Instant, Some(seconds)) => words::clock(seconds),
-            (Cell::Length, Some(seconds)) => words::lasting(seconds),
-            (Cell::Number, Some(number)) => words::count(number),
+            (_, None) if text.is_empty() => format::MISSING.to_owned(),
+            (Cell::Instant, Some(seconds)) => format::clock(seconds),
+            (Cell::Duration, Some(seconds)) => format::measured_duration(seconds),
+            (Cell::Number, Some(number)) => format::count(number),
             (Cell::Event, _) => display::event(text).to_owned(),
             (Cell::Label, _) => cluster::spaced(text),
             _ => text.to_owned(),

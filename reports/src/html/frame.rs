@@ -7,9 +7,9 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use sim_core::results::Verdict;
 
 use super::escape;
+use crate::format;
 use crate::plot::PagePlot;
 use crate::plot::style::{DARK, REGULAR, SEMI_BOLD, hex};
-use crate::words;
 
 /// The only script and style sheet that the content security policy allows.
 pub(super) const SCRIPT: &str = concat!(include_str!("chart.js"), include_str!("explore.js"));
@@ -108,7 +108,7 @@ pub(super) fn charts(page: &mut String, at: usize, plots: &[PagePlot], cut: usiz
     };
     let charts: Vec<String> = plots.iter().map(chart).take_while(fits).collect();
     let (shown, folded) = charts.split_at(charts.len().min(CHARTS_SHOWN));
-    let more = |count: usize| words::plural(count as f64, "more chart");
+    let more = |count: usize| format::plural(count as f64, "more chart");
     let mut section =
         format!("<section aria-labelledby=\"charts\">\n<h2 id=\"charts\">Charts</h2>\n{}", shown.concat());
     if !folded.is_empty() {
@@ -142,7 +142,7 @@ pub(super) fn chart(PagePlot { wide, phone, data }: &PagePlot) -> String {
 }
 
 /// Writes the section with the command that reproduces the results, and `facts` such as the seed and digest.
-pub(super) fn again(page: &mut String, title: &str, command: &str, facts: &[(&str, String)]) {
+pub(super) fn reproduction(page: &mut String, title: &str, command: &str, facts: &[(&str, String)]) {
     let _ = writeln!(page, "<section aria-labelledby=\"again\">\n<h2 id=\"again\">{title}</h2>");
     if !command.is_empty() {
         let _ = writeln!(page, "<pre tabindex=\"0\" aria-label=\"Command\"><code>{}</code></pre>", escape(command));
@@ -155,22 +155,22 @@ pub(super) fn again(page: &mut String, title: &str, command: &str, facts: &[(&st
 }
 
 /// Writes a section with the text of a file, truncated as in [`text`].
-pub(super) fn file(page: &mut String, title: &str, text: &str, most: usize, rest: &str) {
+pub(super) fn file(page: &mut String, title: &str, text: &str, max_chars: usize, suffix: &str) {
     if text.is_empty() {
         return;
     }
     let _ = writeln!(page, "<section aria-labelledby=\"file\">\n<h2 id=\"file\">{title}</h2>");
-    self::text(page, title, text, most, rest);
+    self::text(page, title, text, max_chars, suffix);
     page.push_str("</section>\n");
 }
 
 /// Writes preformatted text. Beyond `max_chars` characters it is truncated, and `suffix` is appended.
-pub(super) fn text(page: &mut String, label: &str, text: &str, most: usize, rest: &str) {
-    let kept: String = text.chars().take(most).collect();
-    let rest = if kept.len() < text.len() { rest } else { "" };
+pub(super) fn text(page: &mut String, label: &str, text: &str, max_chars: usize, suffix: &str) {
+    let kept: String = text.chars().take(max_chars).collect();
+    let suffix = if kept.len() < text.len() { suffix } else { "" };
     let _ = writeln!(
         page,
-        "<pre class=\"long\" tabindex=\"0\" aria-label=\"{label}\"><code>{}{rest}</code></pre>",
+        "<pre class=\"long\" tabindex=\"0\" aria-label=\"{label}\"><code>{}{suffix}</code></pre>",
         escape(&kept)
     );
 }

@@ -3,16 +3,16 @@
 use sim_core::results::Results;
 
 use super::table::{Column, table};
-use crate::figures::ranking::{HealthPeriod, Ranking};
+use crate::format;
+use crate::metrics::ranking::{HealthPeriod, Ranking};
 use crate::plot::display;
-use crate::words;
 
 /// The most periods on the page; health.csv has all of them.
 const PERIODS_MAX: usize = 50;
 
 /// Writes the table, if something was degraded or down.
 pub(super) fn section(page: &mut String, results: &Results) {
-    let ranking = Ranking::of(results);
+    let ranking = Ranking::new(results);
     let mut periods = ranking.health().concat();
     periods.retain(|[_, _, state, ..]| *state != "up");
     let all = periods.len();
@@ -20,16 +20,17 @@ pub(super) fn section(page: &mut String, results: &Results) {
     if periods.is_empty() {
         return;
     }
-    let column = |of: &dyn Fn(&HealthPeriod<'_>) -> String| periods.iter().map(of).collect::<Vec<String>>();
-    let clock = |text: &str| text.parse().map_or_else(|_| text.to_owned(), words::clock);
+    let column =
+        |cell_text: &dyn Fn(&HealthPeriod<'_>) -> String| periods.iter().map(cell_text).collect::<Vec<String>>();
+    let clock = |text: &str| text.parse().map_or_else(|_| text.to_owned(), format::clock);
     let name = |name: &str| if name.is_empty() { display::ALL_REQUESTS } else { name }.to_owned();
-    let mut columns = vec![Column::names("subject", column(&|one| name(one[1])))];
-    columns.extend(super::role_column(periods.iter().map(|one| ranking.role((one[0], one[1]))).collect()));
+    let mut columns = vec![Column::names("subject", column(&|period| name(period[1])))];
+    columns.extend(super::role_column(periods.iter().map(|period| ranking.role((period[0], period[1]))).collect()));
     columns.extend([
-        Column::text("state", column(&|one| one[2].to_owned())),
-        Column::numbers("start", column(&|one| clock(one[3]))),
-        Column::numbers("end", column(&|one| clock(one[4]))),
-        Column::words("worst observation", column(&|one| one[5].to_owned())),
+        Column::text("state", column(&|period| period[2].to_owned())),
+        Column::numbers("start", column(&|period| clock(period[3]))),
+        Column::numbers("end", column(&|period| clock(period[4]))),
+        Column::long_text("worst observation", column(&|period| period[5].to_owned())),
     ]);
     let cut = if all > PERIODS_MAX { format!(": {PERIODS_MAX} of {all}; health.csv has all") } else { String::new() };
     page.push_str("<section aria-labelledby=\"health\">\n<h2 id=\"health\">Service health</h2>\n");

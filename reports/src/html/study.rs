@@ -7,12 +7,12 @@ use sim_core::study::{Comparison, StudyResults, Winner};
 
 use super::frame;
 use super::table::{Column, table};
+use crate::format;
 use crate::plot::{misses_constraint, study_plots_for_page};
 use crate::study::{
-    behind, closing, difference, headline, infeasible, leaders, own, p_value, percent, place, placeholder_text,
-    point_label, relative, runs, sentence, value,
+    behind, difference, footer, group_label, headline, infeasible, label_within_group, leaders, p_value, percent,
+    placeholder_text, point_label, relative, runs, sentence, value,
 };
-use crate::words;
 
 /// The maximum number of rows in a table. The CSV files have all of them.
 const ROWS_MAX: usize = 300;
@@ -47,7 +47,7 @@ pub fn study_with_findings(
             results.winners.iter().take(SENTENCES_MAX).map(|winner| format!("{}.", sentence(results, winner))).collect()
         }
     };
-    details.push(format!("{}.", closing(results)));
+    details.push(format!("{}.", footer(results)));
     let headline = headline(results);
     let details = Vec::from_iter(verdict.map(|_| headline.clone()).into_iter().chain(findings.to_vec()).chain(details));
     let verdict = verdict.unwrap_or((&headline, Verdict::Pass));
@@ -58,7 +58,7 @@ pub fn study_with_findings(
     section(&mut page, "differences", "Differences", &[&differences(results)]);
     section(&mut page, "frontier", "Pareto frontier", &[&frontier(results)]);
     section(&mut page, "figures", "All configurations", &[&points(results)]);
-    frame::again(&mut page, "Reproduce this study", command, &facts(results));
+    frame::reproduction(&mut page, "Reproduce this study", command, &facts(results));
     frame::file(&mut page, "Study file", file, FILE_MAX, "\n… truncated");
     frame::end(&mut page);
     frame::charts(&mut page, charts, &study_plots_for_page(results, variants), 0);
@@ -66,9 +66,9 @@ pub fn study_with_findings(
 }
 
 /// A table's caption and columns, or `None` if there is nothing to show.
-type Shown = Option<(String, Vec<Column>)>;
+type OptionalTable = Option<(String, Vec<Column>)>;
 
-fn section(page: &mut String, id: &str, title: &str, tables: &[&Shown]) {
+fn section(page: &mut String, id: &str, title: &str, tables: &[&OptionalTable]) {
     if tables.iter().all(|shown| shown.is_none()) {
         return;
     }
@@ -80,41 +80,49 @@ fn section(page: &mut String, id: &str, title: &str, tables: &[&Shown]) {
 }
 
 /// One row per group of points: the best configuration or those that are tied, and the lead over the next one.
-fn winners(results: &StudyResults) -> Shown {
+fn winners(results: &StudyResults) -> OptionalTable {
     let all = &results.winners[..results.winners.len().min(ROWS_MAX)];
     let metric = &results.metrics[all.first()?.metric];
-    let column = |of: &dyn Fn(&Winner) -> Option<String>| {
-        all.iter().map(|winner| of(winner).unwrap_or_else(|| words::NOTHING.to_owned())).collect::<Vec<_>>()
+    let column = |cell_text: &dyn Fn(&Winner) -> Option<String>| {
+        all.iter().map(|winner| cell_text(winner).unwrap_or_else(|| format::MISSING.to_owned())).collect::<Vec<_>>()
     };
     let best = |winner: &Winner| {
-        let names: Vec<String> = leaders(results, winner).into_iter().map(|at| own(results, winner, at)).collect();
-        Some(format!("{}{}", if names.len() > 1 { "tie: " } else { "" }, words::list(&names, TIES_MAX)))
+        let names: Vec<String> =
+            leaders(results, winner).into_iter().map(|at| label_within_group(results, winner, at)).collect();
+        Some(format!("{}{}", if names.len() > 1 { "tie: " } else { "" }, format::list(&names, TIES_MAX)))
     };
-    let gap =
-        |one: &Comparison| placeholder_text(results, one).map_or_else(|| behind(one, &metric.unit), str::to_owned);
+    let gap = |comparison: &Comparison| {
+        placeholder_text(results, comparison).map_or_else(|| behind(comparison, &metric.unit), str::to_owned)
+    };
     let mut columns = vec![
-        Column::names("group", column(&|winner| Some(place(results, &winner.shared)).filter(|at| !at.is_empty()))),
-        Column::words("best", column(&best)),
+        Column::names(
+            "group",
+            column(&|winner| Some(group_label(results, &winner.shared)).filter(|at| !at.is_empty())),
+        ),
+        Column::long_text("best", column(&best)),
         Column::numbers(&metric.label(), column(&|winner| Some(value(results, winner.best, winner.metric)))),
-        Column::text("next best", column(&|winner| Some(own(results, winner, runner_up(results, winner)?.other)))),
+        Column::text(
+            "next best",
+            column(&|winner| Some(label_within_group(results, winner, runner_up(results, winner)?.other))),
+        ),
         Column::numbers("behind by", column(&|winner| runner_up(results, winner).map(gap))),
         Column::numbers("p-value (Holm)", column(&|winner| runner_up(results, winner)?.p.map(p_value))),
-        Column::words("constraints", column(&|winner| infeasible(results, winner))),
+        Column::long_text("constraints", column(&|winner| infeasible(results, winner))),
     ];
-    columns.retain(Column::tells);
+    columns.retain(Column::has_content);
     let ties = "A tie means that the difference is zero or not statistically significant";
-    Some((format!("Ranked by {}. {ties}.", words::spoken(&metric.label())), columns))
+    Some((format!("Ranked by {}. {ties}.", format::prose_name(&metric.label())), columns))
 }
 
 /// The comparison with the closest point that is not tied with the best.
 fn runner_up<'a>(results: &StudyResults, winner: &'a Winner) -> Option<&'a Comparison> {
     let leaders = leaders(results, winner);
-    let others = winner.comparisons.iter().filter(|one| !leaders.contains(&one.other));
+    let others = winner.comparisons.iter().filter(|comparison| !leaders.contains(&comparison.other));
     others.min_by(|a, b| a.difference.abs().total_cmp(&b.difference.abs()))
 }
 
 /// One row per comparison.
-fn differences(results: &StudyResults) -> Shown {
+fn differences(results: &StudyResults) -> OptionalTable {
     let of_winners = || results.winners.iter().flat_map(|winner| &winner.comparisons).collect::<Vec<_>>();
     let all: Vec<&Comparison> = results.comparisons.iter().collect();
     let all = if all.is_empty() { of_winners() } else { all };
@@ -122,22 +130,25 @@ fn differences(results: &StudyResults) -> Shown {
     if shown.is_empty() {
         return None;
     }
-    let column = |of: &dyn Fn(&Comparison) -> String| shown.iter().map(|one| of(one)).collect::<Vec<_>>();
-    let missing = || words::NOTHING.to_owned();
-    let share =
-        |of: fn((f64, f64, f64)) -> f64| column(&|one| relative(results, one).map(of).map_or_else(missing, percent));
+    let column = |cell_text: &dyn Fn(&Comparison) -> String| {
+        shown.iter().map(|comparison| cell_text(comparison)).collect::<Vec<_>>()
+    };
+    let missing = || format::MISSING.to_owned();
+    let share = |select: fn((f64, f64, f64)) -> f64| {
+        column(&|comparison| relative(results, comparison).map(select).map_or_else(missing, percent))
+    };
     let columns = vec![
-        Column::names("configuration", column(&|one| point_label(results, one.other))),
-        Column::text("baseline", column(&|one| point_label(results, one.baseline))),
-        Column::text("metric", column(&|one| results.metrics[one.metric].label())),
-        Column::numbers("difference", column(&|one| difference(results, one))),
+        Column::names("configuration", column(&|comparison| point_label(results, comparison.other))),
+        Column::text("baseline", column(&|comparison| point_label(results, comparison.baseline))),
+        Column::text("metric", column(&|comparison| results.metrics[comparison.metric].label())),
+        Column::numbers("difference", column(&|comparison| difference(results, comparison))),
         Column::numbers("change", share(|(change, ..)| change)),
         Column::numbers("lower bound", share(|(_, low, _)| low)),
         Column::numbers("upper bound", share(|(.., high)| high)),
-        Column::numbers("p-value (Holm)", column(&|one| one.p.map_or_else(missing, p_value))),
-        Column::text("result", column(&|one| one.verdict.words().to_owned())),
+        Column::numbers("p-value (Holm)", column(&|comparison| comparison.p.map_or_else(missing, p_value))),
+        Column::text("result", column(&|comparison| comparison.verdict.as_str().to_owned())),
     ];
-    let caption = match all.iter().any(|one| one.pairs == 0) {
+    let caption = match all.iter().any(|comparison| comparison.pairs == 0) {
         true => "Runs that stored only means are compared unpaired (Welch's t-test), with 95% confidence intervals",
         false => "Paired runs on identical traffic, with 95% confidence intervals",
     };
@@ -145,7 +156,7 @@ fn differences(results: &StudyResults) -> Shown {
 }
 
 /// One row per point on the Pareto frontier.
-fn frontier(results: &StudyResults) -> Shown {
+fn frontier(results: &StudyResults) -> OptionalTable {
     if results.frontier.is_empty() || results.points.len() < 3 {
         return None;
     }
@@ -153,17 +164,17 @@ fn frontier(results: &StudyResults) -> Shown {
     let names: Vec<String> = results.frontier_metrics.iter().map(|at| results.metrics[*at].label()).collect();
     let caption = format!(
         "Pareto-optimal configurations: no other improves one of {} without worsening another",
-        words::list(&names, names.len())
+        format::list(&names, names.len())
     );
-    Some((caption, figures(results, shown, &results.frontier_metrics)))
+    Some((caption, metric_columns(results, shown, &results.frontier_metrics)))
 }
 
 /// One row per point.
-fn points(results: &StudyResults) -> Shown {
+fn points(results: &StudyResults) -> OptionalTable {
     let shown: Vec<usize> = (0..results.points.len().min(ROWS_MAX)).collect();
     let metrics: Vec<usize> = (0..results.metrics.len()).collect();
-    let mut columns = figures(results, &shown, &metrics);
-    let runs = shown.iter().map(|at| words::count(f64::from(results.points[*at].replications)));
+    let mut columns = metric_columns(results, &shown, &metrics);
+    let runs = shown.iter().map(|at| format::count(f64::from(results.points[*at].replications)));
     columns.push(Column::numbers("replications", runs.collect()));
     Some((
         cut(
@@ -175,8 +186,8 @@ fn points(results: &StudyResults) -> Shown {
     ))
 }
 
-fn figures(results: &StudyResults, points: &[usize], metrics: &[usize]) -> Vec<Column> {
-    let cells = |of: &dyn Fn(usize) -> String| points.iter().map(|at| of(*at)).collect::<Vec<_>>();
+fn metric_columns(results: &StudyResults, points: &[usize], metrics: &[usize]) -> Vec<Column> {
+    let cells = |cell_text: &dyn Fn(usize) -> String| points.iter().map(|at| cell_text(*at)).collect::<Vec<_>>();
     let mut columns = vec![Column::names("configuration", cells(&|at| point_label(results, at)))];
     if points.iter().any(|at| misses_constraint(results, *at)) {
         let result = |at: usize| if misses_constraint(results, at) { "fail" } else { "pass" }.to_owned();
@@ -194,7 +205,10 @@ fn figures(results: &StudyResults, points: &[usize], metrics: &[usize]) -> Vec<C
 fn cut(caption: &str, rows: usize, file: &str) -> String {
     match rows > ROWS_MAX {
         true => {
-            format!("{caption}. Showing the first {ROWS_MAX} of {} rows; see {file} for all", words::count(rows as f64))
+            format!(
+                "{caption}. Showing the first {ROWS_MAX} of {} rows; see {file} for all",
+                format::count(rows as f64)
+            )
         }
         false => caption.to_owned(),
     }
@@ -203,12 +217,12 @@ fn cut(caption: &str, rows: usize, file: &str) -> String {
 fn facts(results: &StudyResults) -> Vec<(&'static str, String)> {
     let digest = Digest::combine(results.points.iter().map(|point| point.digest));
     let found = if results.warm_up_found { " (detected)" } else { "" };
-    let warm_up = format!("{}{found}", words::length(results.warm_up_seconds));
+    let warm_up = format!("{}{found}", format::duration(results.warm_up_seconds));
     let mut facts = vec![
         ("scenario", results.scenario.clone()),
         ("seed", results.seed.to_string()),
-        ("configurations", words::count(results.points.len() as f64)),
-        ("total replications", words::count(runs(results) as f64)),
+        ("configurations", format::count(results.points.len() as f64)),
+        ("total replications", format::count(runs(results) as f64)),
         ("digest", format!("{digest:016x}")),
         ("warm-up", if results.warm_up_seconds > 0.0 { warm_up } else { "none".to_owned() }),
     ];
@@ -222,7 +236,7 @@ mod tests {
     use crate::sample_study::{balancers, grown};
 
     #[test]
-    fn the_first_screen_has_the_answer_and_the_rest_follows() {
+    fn headline_comes_first_and_sections_are_in_order() {
         let results = balancers();
         let page = study(&results, None, "Study(name: \"a < b\")", "gameday sweep x.ron");
         let order = [
@@ -240,7 +254,7 @@ mod tests {
     }
 
     /// A table as text: the headings, then one line per row.
-    fn rows(shown: Shown) -> Vec<String> {
+    fn rows(shown: OptionalTable) -> Vec<String> {
         let (caption, columns) = shown.expect("a table");
         let mut html = String::new();
         table(&mut html, &caption, &columns);
@@ -282,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_that_a_study_says_becomes_markup() {
+    fn study_text_is_escaped() {
         let evil = "</code></pre><script>alert('x')</script>\"'&";
         let mut results = balancers();
         (results.study, results.description) = (evil.to_owned(), evil.to_owned());
@@ -296,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn a_great_study_still_makes_a_page_below_two_megabytes() {
+    fn page_of_a_large_study_stays_below_two_megabytes() {
         let page = study(&grown(40, 50), None, &"x".repeat(1_000_000), "gameday");
         assert!(page.len() < 2_000_000, "{}", page.len());
     }

@@ -3,24 +3,24 @@
 use std::fmt::Write as _;
 
 use super::escape;
-use crate::words;
+use crate::format;
 
 /// A table column with its heading and cells.
 pub(super) struct Column {
     heading: String,
-    look: Look,
+    kind: CellKind,
     cells: Vec<String>,
 }
 
 /// The kind of content in a column, which determines its style.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Look {
+enum CellKind {
     /// The name of the row.
     Name,
     /// Short text.
     Text,
     /// Text that may be long and wrap.
-    Words,
+    LongText,
     /// The result of a check.
     Verdict,
     Number,
@@ -28,35 +28,35 @@ enum Look {
 
 impl Column {
     pub(super) fn names(heading: &str, cells: Vec<String>) -> Column {
-        Column { heading: heading.to_owned(), look: Look::Name, cells }
+        Column { heading: heading.to_owned(), kind: CellKind::Name, cells }
     }
 
     pub(super) fn text(heading: &str, cells: Vec<String>) -> Column {
-        Column { heading: heading.to_owned(), look: Look::Text, cells }
+        Column { heading: heading.to_owned(), kind: CellKind::Text, cells }
     }
 
     pub(super) fn verdicts(heading: &str, cells: Vec<String>) -> Column {
-        Column { heading: heading.to_owned(), look: Look::Verdict, cells }
+        Column { heading: heading.to_owned(), kind: CellKind::Verdict, cells }
     }
 
-    pub(super) fn words(heading: &str, cells: Vec<String>) -> Column {
-        Column { heading: heading.to_owned(), look: Look::Words, cells }
+    pub(super) fn long_text(heading: &str, cells: Vec<String>) -> Column {
+        Column { heading: heading.to_owned(), kind: CellKind::LongText, cells }
     }
 
     pub(super) fn numbers(heading: &str, cells: Vec<String>) -> Column {
-        Column { heading: heading.to_owned(), look: Look::Number, cells }
+        Column { heading: heading.to_owned(), kind: CellKind::Number, cells }
     }
 
     /// Whether any cell has a value.
-    pub(super) fn tells(&self) -> bool {
-        self.cells.iter().any(|cell| cell != words::NOTHING)
+    pub(super) fn has_content(&self) -> bool {
+        self.cells.iter().any(|cell| cell != format::MISSING)
     }
 
     fn class(&self) -> &'static str {
-        match self.look {
-            Look::Name | Look::Text | Look::Verdict => " class=\"name\"",
-            Look::Words => " class=\"words\"",
-            Look::Number => "",
+        match self.kind {
+            CellKind::Name | CellKind::Text | CellKind::Verdict => " class=\"name\"",
+            CellKind::LongText => " class=\"words\"",
+            CellKind::Number => "",
         }
     }
 }
@@ -85,10 +85,10 @@ fn region(page: &mut String, label: &str, caption: &str, columns: &[Column]) {
     for row in 0..rows {
         page.push_str("<tr>");
         for column in columns {
-            let cell = escape(column.cells.get(row).map_or(words::NOTHING, String::as_str));
-            let _ = match column.look {
-                Look::Name => write!(page, "<th scope=\"row\"{}>{cell}</th>", column.class()),
-                Look::Verdict => write!(page, "<td class=\"name {}\">{cell}</td>", cell.replace(' ', "-")),
+            let cell = escape(column.cells.get(row).map_or(format::MISSING, String::as_str));
+            let _ = match column.kind {
+                CellKind::Name => write!(page, "<th scope=\"row\"{}>{cell}</th>", column.class()),
+                CellKind::Verdict => write!(page, "<td class=\"name {}\">{cell}</td>", cell.replace(' ', "-")),
                 _ => write!(page, "<td{}>{cell}</td>", column.class()),
             };
         }

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use plotters::coord::ranged1d::{DefaultFormatting, KeyPointHint, Ranged};
 
-use crate::words;
+use crate::format;
 
 /// A labelled position on an axis.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,7 +41,7 @@ impl Axis {
         let step = round_step((max - min) / count as f64);
         let (first, last) = ((min / step + 1e-9).floor() as i64, (max / step - 1e-9).ceil() as i64);
         let decimals = (0..9).find(|decimals| is_whole(step * power_of_ten(*decimals))).unwrap_or(9);
-        let tick = |at: i64| Tick { at: at as f64 * step, label: words::grouped(at as f64 * step, decimals as usize) };
+        let tick = |at: i64| Tick { at: at as f64 * step, label: format::grouped(at as f64 * step, decimals as usize) };
         let ticks = (first..=last).map(tick).collect();
         Axis { from: first as f64 * step, to: last as f64 * step, logarithmic: false, ticks }
     }
@@ -159,7 +159,7 @@ fn clock_step(least: f64) -> f64 {
 fn clock_label(at: f64, step: f64) -> String {
     let total = at.round() as u64;
     if step < 1.0 {
-        return format!("{} s", words::trimmed(at, 9));
+        return format!("{} s", format::trimmed(at, 9));
     }
     if step >= 86_400.0 {
         return format!("{} d", total / 86_400);
@@ -204,8 +204,8 @@ mod tests {
     fn ticks_are_round() {
         insta::assert_snapshot!(labels(&Axis::linear(14_000.0, 5)), @"0 5,000 10,000 15,000");
         insta::assert_snapshot!(labels(&Axis::linear(0.37, 5)), @"0.0 0.1 0.2 0.3 0.4");
-        insta::assert_snapshot!(labels(&Axis::logarithmic(0.8, 900.0, 5, words::plain)), @"0.5 1 2 5 10 20 50 100 200 500 1,000");
-        insta::assert_snapshot!(labels(&Axis::logarithmic(0.8, 9e6, 5, words::plain)), @"0.1 1 10 100 1,000 10,000 100,000 1,000,000 10,000,000");
+        insta::assert_snapshot!(labels(&Axis::logarithmic(0.8, 900.0, 5, format::plain)), @"0.5 1 2 5 10 20 50 100 200 500 1,000");
+        insta::assert_snapshot!(labels(&Axis::logarithmic(0.8, 9e6, 5, format::plain)), @"0.1 1 10 100 1,000 10,000 100,000 1,000,000 10,000,000");
         insta::assert_snapshot!(labels(&Axis::time(0.0, 6.0 * 3600.0, 10)), @"0:00 1:00 2:00 3:00 4:00 5:00 6:00");
         insta::assert_snapshot!(labels(&Axis::time(0.0, 1800.0, 10)), @"0:00 0:05 0:10 0:15 0:20 0:25 0:30");
         insta::assert_snapshot!(labels(&Axis::time(0.0, 90.0, 8)), @"0:00:00 0:00:15 0:00:30 0:00:45 0:01:00 0:01:15 0:01:30");
@@ -217,7 +217,7 @@ mod tests {
         #[test]
         fn every_axis_covers_its_values_with_few_ticks(min in 1e-6..1e6_f64, factor in 1.0..1e6_f64, count in 2_usize..12) {
             let max = min * factor;
-            for axis in [Axis::linear(max, count), Axis::logarithmic(min, max, count, words::plain), Axis::time(0.0, max, count)] {
+            for axis in [Axis::linear(max, count), Axis::logarithmic(min, max, count, format::plain), Axis::time(0.0, max, count)] {
                 prop_assert!(axis.to >= max * (1.0 - 1e-6), "{axis:?}");
                 prop_assert!((1..=28).contains(&axis.ticks.len()), "{axis:?}");
                 prop_assert!(axis.ticks.windows(2).all(|pair| pair[0].at < pair[1].at && pair[0].label != pair[1].label), "{axis:?}");

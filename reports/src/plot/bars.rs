@@ -4,8 +4,8 @@ use super::axis::Axis;
 use super::chart::{Bar, BarChart};
 use super::frame::{Header, small};
 use super::paint::{Area, Sheet};
-use super::style::{AXIS, Anchor, BLUE, Canvas, GRID, INK, Type};
-use crate::words;
+use super::style::{AXIS, Anchor, BLUE, Canvas, Font, GRID, INK};
+use crate::format;
 
 /// The heights of a row and of its bar, in pixels.
 const ROW: f64 = 27.0;
@@ -13,9 +13,9 @@ const BAR: f64 = 15.0;
 
 /// `chart` as an SVG.
 pub(crate) fn svg(chart: &BarChart, canvas: &Canvas) -> String {
-    let header = Header::lay(&chart.caption, canvas);
-    let face = Type { color: INK, ..small(canvas) };
-    let shown = |bar: &Bar| words::with_margin(bar.value, bar.interval, &chart.unit);
+    let header = Header::new(&chart.caption, canvas);
+    let face = Font { color: INK, ..small(canvas) };
+    let shown = |bar: &Bar| format::with_margin(bar.value, bar.interval, &chart.unit);
     let values: Vec<String> = chart.bars.iter().map(shown).collect();
     let value_width = values.iter().map(|text| face.width(text)).fold(0.0, f64::max);
     let name_width = chart.bars.iter().map(|bar| face.width(&bar.label)).fold(0.0, f64::max);
@@ -29,7 +29,7 @@ pub(crate) fn svg(chart: &BarChart, canvas: &Canvas) -> String {
     };
     let longest = chart.bars.iter().map(|bar| bar.interval.map_or(bar.value, |(_, high)| high.max(bar.value)));
     let axis = Axis::linear(longest.fold(0.0, f64::max), if canvas.width > 600.0 { 6 } else { 3 });
-    header.over(canvas, area.bottom + 6.0 + 1.6 * face.size, |sheet| {
+    header.render(canvas, area.bottom + 6.0 + 1.6 * face.size, |sheet| {
         paint_axis(sheet, &axis, area, canvas, &chart.unit);
         for (row, (bar, value)) in chart.bars.iter().zip(&values).enumerate() {
             let middle = area.top + ROW * (row as f64 + 0.5);

@@ -8,10 +8,10 @@ use plotters::style::RGBColor;
 use super::axis::Axis;
 use super::style::{AXIS, GREEN, ORANGE, VERMILION};
 use super::windows::{Window, kinds};
-use crate::words;
+use crate::format;
 
 /// The maximum number of periods, such as faults and releases, that a chart's alternative text lists.
-const LANES_TOLD: usize = 10;
+const ALT_PERIODS_MAX: usize = 10;
 
 /// The file name and headings of a chart.
 #[derive(Clone, Debug)]
@@ -38,7 +38,7 @@ pub(crate) enum Chart {
     Bars(BarChart),
     Dots(DotChart),
     Heat(HeatChart),
-    Board(BoardChart),
+    Health(HealthChart),
     Scatter(ScatterChart),
     Graph(GraphChart),
 }
@@ -47,7 +47,7 @@ pub(crate) enum Chart {
 #[derive(Clone, Debug)]
 pub(crate) struct LineChart {
     pub(crate) caption: Caption,
-    pub(crate) across: Across,
+    pub(crate) x_axis: XAxis,
     pub(crate) panels: Vec<Panel>,
     /// The periods, such as faults, that are shaded on a time axis.
     pub(crate) windows: Vec<Window>,
@@ -57,7 +57,7 @@ pub(crate) struct LineChart {
 
 /// The horizontal axis of a line chart.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Across {
+pub(crate) enum XAxis {
     /// A time range, in seconds since the start of the run.
     Time(f64, f64),
     /// Percentiles that this many observations can show.
@@ -85,7 +85,7 @@ pub(crate) struct Line {
     pub(crate) subject: Option<(String, String)>,
     pub(crate) label: String,
     pub(crate) color: RGBColor,
-    pub(crate) look: Look,
+    pub(crate) style: LineStyle,
     pub(crate) points: Vec<(f64, f64)>,
     /// The shaded bands around the line, widest first.
     pub(crate) bands: Vec<Band>,
@@ -99,7 +99,7 @@ pub(crate) struct Band {
 
 /// How a line is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Look {
+pub(crate) enum LineStyle {
     Plain,
     /// Shaded down to the axis.
     Filled,
@@ -198,25 +198,25 @@ pub(crate) enum HeatColumns {
 
 /// A health timeline with one row per subject.
 #[derive(Clone, Debug)]
-pub(crate) struct BoardChart {
+pub(crate) struct HealthChart {
     pub(crate) caption: Caption,
-    pub(crate) rows: Vec<BoardRow>,
+    pub(crate) rows: Vec<HealthRow>,
     pub(crate) from_s: f64,
     pub(crate) to_s: f64,
 }
 
 /// The health of one subject over time.
 #[derive(Clone, Debug)]
-pub(crate) struct BoardRow {
+pub(crate) struct HealthRow {
     /// The subject's kind and name.
     pub(crate) key: (String, String),
     pub(crate) name: String,
-    pub(crate) stretches: Vec<Stretch>,
+    pub(crate) periods: Vec<Period>,
 }
 
 /// A period in which a subject's health did not change, and the evidence for that state.
 #[derive(Clone, Debug)]
-pub(crate) struct Stretch {
+pub(crate) struct Period {
     pub(crate) health: Health,
     pub(crate) from_s: f64,
     pub(crate) to_s: f64,
@@ -287,7 +287,7 @@ pub(crate) struct Mark {
     /// The value and the half-width of its confidence interval, on each axis.
     pub(crate) x: (f64, f64),
     pub(crate) y: (f64, f64),
-    pub(crate) stands_out: bool,
+    pub(crate) is_highlighted: bool,
 }
 
 /// A call graph, drawn as boxes and arrows.
@@ -303,7 +303,7 @@ pub(crate) struct GraphChart {
 #[derive(Clone, Debug)]
 pub(crate) struct GraphNode {
     pub(crate) name: String,
-    pub(crate) look: NodeLook,
+    pub(crate) style: NodeStyle,
     /// The lines of text below its name.
     pub(crate) lines: Vec<String>,
     pub(crate) is_degraded: bool,
@@ -313,7 +313,7 @@ pub(crate) struct GraphNode {
 
 /// How a box of the call graph is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NodeLook {
+pub(crate) enum NodeStyle {
     Service,
     /// A workload or component.
     Other,
@@ -342,7 +342,7 @@ impl Chart {
             Chart::Bars(chart) => &chart.caption,
             Chart::Dots(chart) => &chart.caption,
             Chart::Heat(chart) => &chart.caption,
-            Chart::Board(chart) => &chart.caption,
+            Chart::Health(chart) => &chart.caption,
             Chart::Scatter(chart) => &chart.caption,
             Chart::Graph(chart) => &chart.caption,
         }
@@ -354,7 +354,7 @@ impl Chart {
         | Chart::Bars(BarChart { caption, .. })
         | Chart::Dots(DotChart { caption, .. })
         | Chart::Heat(HeatChart { caption, .. })
-        | Chart::Board(BoardChart { caption, .. })
+        | Chart::Health(HealthChart { caption, .. })
         | Chart::Scatter(ScatterChart { caption, .. })
         | Chart::Graph(GraphChart { caption, .. })) = &mut self;
         caption.key = key;
@@ -365,13 +365,13 @@ impl Chart {
     pub(crate) fn alt(&self) -> String {
         let caption = self.caption();
         let what = match self {
-            Chart::Lines(chart) => chart.described(),
-            Chart::Bars(chart) => chart.described(),
-            Chart::Dots(chart) => chart.described(),
-            Chart::Heat(chart) => chart.described(),
-            Chart::Board(chart) => chart.described(),
-            Chart::Scatter(chart) => chart.described(),
-            Chart::Graph(chart) => chart.described(),
+            Chart::Lines(chart) => chart.describe(),
+            Chart::Bars(chart) => chart.describe(),
+            Chart::Dots(chart) => chart.describe(),
+            Chart::Heat(chart) => chart.describe(),
+            Chart::Health(chart) => chart.describe(),
+            Chart::Scatter(chart) => chart.describe(),
+            Chart::Graph(chart) => chart.describe(),
         };
         format!("{}. {} {}.", caption.title, what, caption.subtitle)
     }
@@ -381,57 +381,57 @@ impl LineChart {
     /// The first and the last point of a line: "51.0 ms at 100/s, 150 ms at 180/s".
     fn ends_of(&self, line: &Line, unit: &str) -> String {
         let known = || line.points.iter().filter(|point| point.1.is_finite());
-        let place = |x: f64| match &self.across {
-            Across::Settings(names, _) => names.get(x as usize).cloned().unwrap_or_default(),
-            Across::Measured(axis, _) => {
+        let place = |x: f64| match &self.x_axis {
+            XAxis::Settings(names, _) => names.get(x as usize).cloned().unwrap_or_default(),
+            XAxis::Measured(axis, _) => {
                 let named = axis.ticks.iter().find(|tick| tick.at == x);
-                named.map_or_else(|| words::figure(x), |tick| tick.label.clone())
+                named.map_or_else(|| format::significant(x), |tick| tick.label.clone())
             }
-            _ => words::figure(x),
+            _ => format::significant(x),
         };
-        let told = |point: &(f64, f64)| format!("{} at {}", words::quantity(point.1, unit), place(point.0));
-        let ends: Vec<String> = known().next().into_iter().chain(known().next_back()).map(told).collect();
+        let describe = |point: &(f64, f64)| format!("{} at {}", format::quantity(point.1, unit), place(point.0));
+        let ends: Vec<String> = known().next().into_iter().chain(known().next_back()).map(describe).collect();
         ends.join(", ")
     }
 
-    fn described(&self) -> String {
+    fn describe(&self) -> String {
         let mut sentences = Vec::new();
         for panel in &self.panels {
             for line in &panel.lines {
                 let shown = line.points.iter().filter(|point| point.1.is_finite());
                 let Some(peak) = shown.clone().max_by(|a, b| a.1.total_cmp(&b.1)) else { continue };
-                let value = words::quantity(peak.1, &panel.unit);
+                let value = format::quantity(peak.1, &panel.unit);
                 // The panel's label distinguishes lines that have the same name.
                 let panels = self.panels.len() > 1;
-                let told = match &self.across {
-                    Across::Time(..) => format!("{}: peak {value} at {}.", line.label, words::clock(peak.0)),
-                    Across::Percentiles(_) => format!("{}: maximum {value}.", line.label),
-                    Across::Measured(..) | Across::Settings(..) => {
+                let sentence = match &self.x_axis {
+                    XAxis::Time(..) => format!("{}: peak {value} at {}.", line.label, format::clock(peak.0)),
+                    XAxis::Percentiles(_) => format!("{}: maximum {value}.", line.label),
+                    XAxis::Measured(..) | XAxis::Settings(..) => {
                         format!("{}: {}.", line.label, self.ends_of(line, &panel.unit))
                     }
                 };
-                sentences.push(if panels { format!("{}: {told}", panel.label) } else { told });
+                sentences.push(if panels { format!("{}: {sentence}", panel.label) } else { sentence });
             }
         }
         let lanes = self.windows.iter().map(|lane| match lane.to_s > lane.from_s {
-            true => format!("{} from {} to {}.", lane.name, words::clock(lane.from_s), words::clock(lane.to_s)),
-            false => format!("{} at {}.", lane.name, words::clock(lane.from_s)),
+            true => format!("{} from {} to {}.", lane.name, format::clock(lane.from_s), format::clock(lane.to_s)),
+            false => format!("{} at {}.", lane.name, format::clock(lane.from_s)),
         });
-        let more = self.windows.len().saturating_sub(LANES_TOLD);
+        let more = self.windows.len().saturating_sub(ALT_PERIODS_MAX);
         let more = (more > 0).then(|| format!("{more} more {}.", kinds(&self.windows)));
-        sentences.into_iter().chain(lanes.take(LANES_TOLD)).chain(more).collect::<Vec<_>>().join(" ")
+        sentences.into_iter().chain(lanes.take(ALT_PERIODS_MAX)).chain(more).collect::<Vec<_>>().join(" ")
     }
 }
 
 impl BarChart {
-    fn described(&self) -> String {
-        let value = |bar: &Bar| format!("{}: {}.", bar.label, words::quantity(bar.value, &self.unit));
+    fn describe(&self) -> String {
+        let value = |bar: &Bar| format!("{}: {}.", bar.label, format::quantity(bar.value, &self.unit));
         self.bars.iter().map(value).collect::<Vec<_>>().join(" ")
     }
 }
 
 impl DotChart {
-    fn described(&self) -> String {
+    fn describe(&self) -> String {
         let row = |group: &DotGroup, dot: &Dot| match group.name.is_empty() {
             true => format!("{}: {}.", dot.label, dot.note),
             false => format!("{}, {}: {}.", group.name, dot.label, dot.note),
@@ -443,60 +443,60 @@ impl DotChart {
 
 impl HeatChart {
     /// Describes the cells with the minimum and maximum values.
-    fn described(&self) -> String {
+    fn describe(&self) -> String {
         let column = |at: usize| match &self.columns {
             HeatColumns::Settings(labels, name) => format!("{name}={}", labels[at]),
-            HeatColumns::Time(ends, _) => words::clock(ends[at]),
+            HeatColumns::Time(ends, _) => format::clock(ends[at]),
         };
         let cells = self.values.iter().enumerate().flat_map(|(row, values)| {
             values.iter().enumerate().filter(|(_, value)| value.is_finite()).map(move |(at, value)| (row, at, *value))
         });
-        let told = |(row, at, value): (usize, usize, f64)| {
-            format!("{} at {}: {}", self.rows[row], column(at), words::quantity(value, &self.unit))
+        let describe = |(row, at, value): (usize, usize, f64)| {
+            format!("{} at {}: {}", self.rows[row], column(at), format::quantity(value, &self.unit))
         };
         let least = cells.clone().min_by(|a, b| a.2.total_cmp(&b.2));
         let most = cells.max_by(|a, b| a.2.total_cmp(&b.2));
         match least.zip(most) {
-            Some((least, most)) => format!("Minimum: {}. Maximum: {}.", told(least), told(most)),
+            Some((least, most)) => format!("Minimum: {}. Maximum: {}.", describe(least), describe(most)),
             None => String::new(),
         }
     }
 }
 
-impl BoardChart {
+impl HealthChart {
     /// Describes the periods in which a subject was degraded or down.
-    fn described(&self) -> String {
-        let told = |row: &BoardRow, stretch: &Stretch| {
-            let Stretch { health, from_s, to_s, evidence } = stretch;
-            let (from, to) = (words::clock(*from_s), words::clock(*to_s));
+    fn describe(&self) -> String {
+        let describe = |row: &HealthRow, period: &Period| {
+            let Period { health, from_s, to_s, evidence } = period;
+            let (from, to) = (format::clock(*from_s), format::clock(*to_s));
             format!("{} {} from {from} to {to}: {evidence}.", row.name, health.label())
         };
-        let stretches = self.rows.iter().flat_map(|row| row.stretches.iter().map(move |stretch| (row, stretch)));
-        let ill = stretches.filter(|(_, stretch)| stretch.health != Health::Up);
-        ill.take(LANES_TOLD).map(|(row, stretch)| told(row, stretch)).collect::<Vec<_>>().join(" ")
+        let periods = self.rows.iter().flat_map(|row| row.periods.iter().map(move |period| (row, period)));
+        let unhealthy = periods.filter(|(_, period)| period.health != Health::Up);
+        unhealthy.take(ALT_PERIODS_MAX).map(|(row, period)| describe(row, period)).collect::<Vec<_>>().join(" ")
     }
 }
 
 impl ScatterChart {
-    fn described(&self) -> String {
-        let told = |mark: &Mark| {
-            let (x, y) = (words::quantity(mark.x.0, &self.x.unit), words::quantity(mark.y.0, &self.y.unit));
+    fn describe(&self) -> String {
+        let describe = |mark: &Mark| {
+            let (x, y) = (format::quantity(mark.x.0, &self.x.unit), format::quantity(mark.y.0, &self.y.unit));
             format!("{}: {x}, {y}.", mark.label)
         };
-        let others = self.marks.iter().filter(|mark| !mark.stands_out).count();
-        let first = self.marks.iter().filter(|mark| mark.stands_out).map(told).collect::<Vec<_>>().join(" ");
+        let others = self.marks.iter().filter(|mark| !mark.is_highlighted).count();
+        let first = self.marks.iter().filter(|mark| mark.is_highlighted).map(describe).collect::<Vec<_>>().join(" ");
         if others == 0 {
             first
         } else {
-            format!("{first} Also plotted: {}.", words::plural(others as f64, "other configuration"))
+            format!("{first} Also plotted: {}.", format::plural(others as f64, "other configuration"))
         }
     }
 }
 
 impl GraphChart {
-    fn described(&self) -> String {
+    fn describe(&self) -> String {
         let edge = |edge: &GraphEdge| {
-            let known = edge.words().map_or(String::new(), |words| format!(": {words}"));
+            let known = edge.label().map_or(String::new(), |words| format!(": {words}"));
             format!("{} calls {}{known}.", self.nodes[edge.from].name, self.nodes[edge.to].name)
         };
         let node = |node: &GraphNode| format!("{}: {}.", node.name, node.lines.join(", "));

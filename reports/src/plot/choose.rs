@@ -4,15 +4,15 @@
 //! subjects for one chart, [`subjects`] selects them and the subtitle counts the others. Charts with no non-zero data
 //! are omitted.
 
-mod board;
 mod cluster;
+mod component_impact;
 mod files;
 mod graph;
-mod harm;
+mod health_timeline;
 mod heat;
+pub(super) mod mitigation;
 pub(super) mod overlay;
 mod release;
-pub(super) mod remedy;
 mod spread;
 mod subjects;
 mod tail;
@@ -22,15 +22,15 @@ use sim_core::metric;
 use sim_core::results::{Distribution, Group, Results, Series};
 
 use super::axis::Axis;
-use super::chart::{Across, Bar, BarChart, Caption, Chart, Line, LineChart, Look, Panel};
+use super::chart::{Bar, BarChart, Caption, Chart, Line, LineChart, LineStyle, Panel, XAxis};
 use super::display;
 use super::lanes::split;
 use super::style::{AXIS, BLUE, GREEN, LINES, SKY, VERMILION};
 use super::windows::{Window, kinds, windows};
-use crate::figures;
-use crate::figures::ranking::Ranking;
-use crate::story::total_traffic;
-use crate::words;
+use crate::format;
+use crate::metrics;
+use crate::metrics::ranking::Ranking;
+use crate::summary::total_traffic;
 
 /// The approximate number of ticks on a vertical axis.
 const TICKS: usize = 5;
@@ -124,7 +124,7 @@ struct Selection {
 fn candidates(chooser: &Chooser<'_>) -> Vec<Chart> {
     let mut charts: Vec<Chart> = chooser.overview().into_iter().collect();
     charts.extend(chooser.by_recipe(&CAUSES));
-    charts.extend(chooser.board());
+    charts.extend(chooser.health_timeline());
     charts.extend(chooser.graph());
     charts.extend(chooser.replicas());
     charts.extend(chooser.versions());
@@ -134,16 +134,16 @@ fn candidates(chooser: &Chooser<'_>) -> Vec<Chart> {
     charts.extend(chooser.spread());
     charts.extend(chooser.replications());
     charts.extend(chooser.tails());
-    charts.extend(chooser.fields());
+    charts.extend(chooser.heat_maps());
     charts.extend(RECIPES.iter().filter_map(|recipe| chooser.by_recipe(recipe)));
-    charts.extend(chooser.unforeseen());
+    charts.extend(chooser.generic_charts());
     charts.extend(["workload", "service"].into_iter().filter_map(|kind| chooser.distributions(kind)));
     charts.extend(chooser.comparisons());
     charts
 }
 
 /// Whether `chart` has a curve that is not yet in `seen`. Adds its curves to `seen`.
-fn tells_more(chart: &Chart, seen: &mut Vec<Vec<(f64, f64)>>) -> bool {
+fn has_new_curve(chart: &Chart, seen: &mut Vec<Vec<(f64, f64)>>) -> bool {
     let Chart::Lines(chart) = chart else { return true };
     let curves = chart.panels.iter().flat_map(|panel| &panel.lines).map(|line| &line.points);
     // Drop the gaps, because NaN does not compare equal to itself.
@@ -151,9 +151,9 @@ fn tells_more(chart: &Chart, seen: &mut Vec<Vec<(f64, f64)>>) -> bool {
         points.iter().copied().filter(|(_, y)| y.is_finite()).collect()
     };
     let new: Vec<_> = curves.map(key).filter(|curve| !seen.contains(curve)).collect();
-    let tells = !new.is_empty();
+    let is_new = !new.is_empty();
     seen.extend(new);
-    tells
+    is_new
 }
 
 struct Chooser<'a> {
@@ -164,13 +164,13 @@ struct Chooser<'a> {
 
 impl<'a> Chooser<'a> {
     fn new(results: &'a Results) -> Chooser<'a> {
-        Chooser { results, windows: windows(results), ranking: Ranking::of(results) }
+        Chooser { results, windows: windows(results), ranking: Ranking::new(results) }
     }
 
     fn select(&self) -> Selection {
         let mut seen = Vec::new();
         let (charts, redundant): (Vec<_>, Vec<_>) =
-            candidates(self).into_iter().partition(|chart| tells_more(chart, &mut seen));
+            candidates(self).into_iter().partition(|chart| has_new_curve(chart, &mut seen));
         let (mut shown, mut cut, mut promoted) = (Vec::new(), Vec::new(), Vec::new());
         for (at, chart) in charts.into_iter().enumerate() {
             match at {
@@ -180,7 +180,7 @@ impl<'a> Chooser<'a> {
             }
         }
         // A backlog or lost data is visible only in the charts of its component, so those follow the call graph.
-        let after = shown.iter().rposition(|chart| matches!(chart, Chart::Board(_) | Chart::Graph(_)));
+        let after = shown.iter().rposition(|chart| matches!(chart, Chart::Health(_) | Chart::Graph(_)));
         let rest = shown.split_off(after.map_or(shown.len().min(1), |at| at + 1));
         shown.extend(promoted.into_iter().chain(rest));
         Selection { shown, redundant, cut }
@@ -205,7 +205,7 @@ impl<'a> Chooser<'a> {
             notes.extend((series.groups.len() > 1).then_some(note));
             let lines = groups
                 .into_iter()
-                .filter_map(|(group, color)| line(series, group, "p99", &name(group), color, Look::Plain));
+                .filter_map(|(group, color)| line(series, group, "p99", &name(group), color, LineStyle::Plain));
             let mut panel = self.panel(series, "p99", lines.collect(), Scale::Fitting)?;
             panel.label = format!("latency of successful requests, {}", panel.label);
             Some(panel)
@@ -223,17 +223,20 @@ impl<'a> Chooser<'a> {
     fn traffic_panel(&self) -> Option<Panel> {
         let series = total_traffic(self.results)?;
         let group = series.groups.first()?;
-        let looks =
-            [("failed", VERMILION, Look::Filled), ("ok", GREEN, Look::Plain), ("offered", AXIS, Look::Backdrop)];
-        let lines = looks.into_iter().filter_map(|(name, color, look)| line(series, group, name, name, color, look));
+        let styles = [
+            ("failed", VERMILION, LineStyle::Filled),
+            ("ok", GREEN, LineStyle::Plain),
+            ("offered", AXIS, LineStyle::Backdrop),
+        ];
+        let lines = styles.into_iter().filter_map(|(name, color, style)| line(series, group, name, name, color, style));
         self.panel(series, "offered", lines.collect(), Scale::Linear)
     }
 
     /// The latency percentiles of one workload.
     fn latency_panel(&self, series: &Series, group: &Group) -> Option<Panel> {
-        let looks = [("p99", VERMILION), ("p95", BLUE), ("p50", SKY)];
-        let line = |(name, color)| line(series, group, name, name, color, Look::Plain);
-        self.panel(series, "p99", looks.into_iter().filter_map(line).collect(), Scale::Fitting)
+        let styles = [("p99", VERMILION), ("p95", BLUE), ("p50", SKY)];
+        let line = |(name, color)| line(series, group, name, name, color, LineStyle::Plain);
+        self.panel(series, "p99", styles.into_iter().filter_map(line).collect(), Scale::Fitting)
     }
 
     /// A chart of latency percentiles, with one panel per workload.
@@ -248,8 +251,8 @@ impl<'a> Chooser<'a> {
             Some(panel)
         };
         let panels = groups.iter().take(PANELS).filter_map(panel).collect();
-        let whose = if groups.len() == 1 { format!(" of {}", groups[0].subject) } else { String::new() };
-        let title = format!("Latency{whose}: p50, p95 and p99");
+        let suffix = if groups.len() == 1 { format!(" of {}", groups[0].subject) } else { String::new() };
+        let title = format!("Latency{suffix}: p50, p95 and p99");
         self.over_time("latency", &title, panels, &self.ranking.cut_note("workload", (PANELS, groups.len()), "busiest"))
     }
 
@@ -264,41 +267,41 @@ impl<'a> Chooser<'a> {
     /// A chart of one column, with one line per subject.
     fn by_subject(&self, series: &Series, column: &str, title: &str) -> Option<Chart> {
         let (shown, notes) = self.lines_of(series, column);
-        let look = |group: &Group| match group.subject.as_str() {
+        let label = |group: &Group| match group.subject.as_str() {
             "" => column.to_owned(),
             subject if series.name == CAUSES.series => display::located_cause(subject),
             subject => self.label((&series.kind, subject)),
         };
         let lines = shown
             .into_iter()
-            .filter_map(|(group, color)| line(series, group, column, &look(group), color, Look::Plain));
+            .filter_map(|(group, color)| line(series, group, column, &label(group), color, LineStyle::Plain));
         let durations = series.columns.iter().any(|known| known.name == column && known.unit == "ms");
         let scale = if durations { Scale::Fitting } else { Scale::Linear };
         let panel = self.panel(series, column, lines.collect(), scale)?;
         let name = match series.name == column {
-            true => words::slug(column),
-            false => format!("{}-{}", words::slug(&series.name), words::slug(column)),
+            true => format::slug(column),
+            false => format!("{}-{}", format::slug(&series.name), format::slug(column)),
         };
-        let name = if series.kind == "run" { name } else { format!("{name}-by-{}", words::slug(&series.kind)) };
+        let name = if series.kind == "run" { name } else { format!("{name}-by-{}", format::slug(&series.kind)) };
         self.over_time(&name, title, vec![panel], &notes)
     }
 
     /// One chart per column of every series that has no recipe.
-    fn unforeseen(&self) -> Vec<Chart> {
-        let foreseen = |name: &str| {
+    fn generic_charts(&self) -> Vec<Chart> {
+        let has_recipe = |name: &str| {
             cluster::SERIES.contains(&name)
                 || [release::SERIES, spread::SERIES, overlay::SERIES, CAUSES.series].contains(&name)
                 || RECIPES.iter().any(|recipe| recipe.series == name)
         };
         let mut charts = Vec::new();
-        for series in self.results.series.iter().filter(|series| !foreseen(&series.name)) {
+        for series in self.results.series.iter().filter(|series| !has_recipe(&series.name)) {
             for column in &series.columns {
-                let of_whom = if series.kind == "run" { String::new() } else { format!(" by {}", series.kind) };
+                let suffix = if series.kind == "run" { String::new() } else { format!(" by {}", series.kind) };
                 let what = display::series_title(&series.name)
-                    .map_or_else(|| words::capitalised(&series.name.replace('_', " ")), str::to_owned);
+                    .map_or_else(|| format::capitalised(&series.name.replace('_', " ")), str::to_owned);
                 let title = match column.name == series.name {
-                    true => format!("{what}{of_whom}"),
-                    false => format!("{what}: {}{of_whom}", column.name),
+                    true => format!("{what}{suffix}"),
+                    false => format!("{what}: {}{suffix}", column.name),
                 };
                 charts.extend(self.by_subject(series, &column.name, &title));
             }
@@ -309,13 +312,15 @@ impl<'a> Chooser<'a> {
     /// Latency by percentile, with one line per subject of `kind`.
     fn distributions(&self, kind: &'a str) -> Option<Chart> {
         let (shown, notes) = self.latencies(kind, 1);
-        let n = shown.iter().map(|one| one.histogram.count()).max()?;
-        let line = |(one, color): (&&Distribution, _)| percentiles(one, self.label((kind, &one.subject)), color);
+        let n = shown.iter().map(|distribution| distribution.histogram.count()).max()?;
+        let line = |(distribution, color): (&&Distribution, _)| {
+            percentiles(distribution, self.label((kind, &distribution.subject)), color)
+        };
         let lines: Vec<Line> = shown.iter().zip(LINES).map(line).collect();
         // The fastest 1% can be arbitrarily fast, which must not add a decade to the axis.
         let measured =
             |line: &Line| line.points.iter().filter(|(x, _)| *x > 1.01).map(|point| point.1).collect::<Vec<_>>();
-        let axis = Axis::fitting(lines.iter().flat_map(measured), TICKS, words::plain);
+        let axis = Axis::fitting(lines.iter().flat_map(measured), TICKS, format::plain);
         let panel = Panel { label: axis_label("ms", "", &axis), unit: "ms".to_owned(), axis, lines };
         Some(Chart::Lines(LineChart {
             caption: Caption::new(
@@ -323,7 +328,7 @@ impl<'a> Chooser<'a> {
                 format!("Latency percentiles by {kind}"),
                 self.subtitle(&[notes]),
             ),
-            across: Across::Percentiles(n),
+            x_axis: XAxis::Percentiles(n),
             panels: vec![panel],
             windows: Vec::new(),
             warm_up_s: 0.0,
@@ -337,34 +342,34 @@ impl<'a> Chooser<'a> {
             (metric::CPU, "CPU utilisation"),
             (metric::UTILISATION, "Worker utilisation"),
         ];
-        let kinds = figures::kinds(self.results);
-        let pairs = kinds.iter().flat_map(|kind| compared.map(|(figure, title)| (*kind, figure, title)));
-        pairs.filter_map(|(kind, figure, title)| self.comparison(kind, figure, title)).collect()
+        let kinds = metrics::kinds(self.results);
+        let pairs = kinds.iter().flat_map(|kind| compared.map(|(metric, title)| (*kind, metric, title)));
+        pairs.filter_map(|(kind, metric, title)| self.comparison(kind, metric, title)).collect()
     }
 
     fn comparison(&self, kind: &str, name: &str, title: &str) -> Option<Chart> {
-        let of_kind = self.results.of_kind(kind).filter(|figure| figure.metric.name == name);
-        let mut found: Vec<_> = of_kind.filter(|figure| figure.value.is_finite()).collect();
+        let of_kind = self.results.of_kind(kind).filter(|metric| metric.metric.name == name);
+        let mut found: Vec<_> = of_kind.filter(|metric| metric.value.is_finite()).collect();
         let unit = found.first()?.metric.unit.clone();
-        if found.len() < 2 || found.iter().all(|figure| figure.value <= 0.0) {
+        if found.len() < 2 || found.iter().all(|metric| metric.value <= 0.0) {
             return None;
         }
         let all = found.len();
         if all > BARS {
-            found.retain(|figure| figure.value > 0.0);
+            found.retain(|metric| metric.value > 0.0);
         }
         let drawable = found.len();
-        self.ranking.sort(&mut found, |&figure| ((kind, &figure.metric.subject), figure.value));
+        self.ranking.sort(&mut found, |&metric| ((kind, &metric.metric.subject), metric.value));
         found.truncate(BARS);
         let notes = subjects::joined(&[
-            self.root_note(&found.iter().map(|figure| (kind, figure.metric.subject.as_str())).collect::<Vec<_>>()),
+            self.root_note(&found.iter().map(|metric| (kind, metric.metric.subject.as_str())).collect::<Vec<_>>()),
             self.ranking.cut_note(kind, (BARS, drawable), "highest"),
             subjects::empty_note(all - drawable, kind),
         ]);
-        let bar = |figure: &&sim_core::figure::MetricValue| Bar {
-            label: self.label((kind, &figure.metric.subject)),
-            value: figure.value,
-            interval: figures::interval(figure),
+        let bar = |metric: &&sim_core::metric_value::MetricValue| Bar {
+            label: self.label((kind, &metric.metric.subject)),
+            value: metric.value,
+            interval: metrics::interval(metric),
         };
         let bars: Vec<Bar> = found.iter().map(bar).collect();
         let known = bars.iter().any(|bar| bar.interval.is_some());
@@ -372,7 +377,7 @@ impl<'a> Chooser<'a> {
             if known { "error bars: 95% confidence interval" } else { "too few replications for confidence intervals" };
         Some(Chart::Bars(BarChart {
             caption: Caption::new(
-                format!("{}-bars-by-{kind}", words::slug(name)),
+                format!("{}-bars-by-{kind}", format::slug(name)),
                 format!("{title} by {kind} (whole run)"),
                 self.subtitle(&[whiskers.to_owned(), notes]),
             ),
@@ -401,7 +406,7 @@ impl<'a> Chooser<'a> {
 
     /// A time series chart of the first replication.
     fn over_time(&self, name: &str, title: &str, panels: Vec<Panel>, notes: &str) -> Option<Chart> {
-        self.over_time_of(self.all_asked(), name, title, panels, notes)
+        self.over_time_of(self.total_sample_size(), name, title, panels, notes)
     }
 
     /// Like `over_time`, but the subtitle gives `n` as the sample size.
@@ -412,7 +417,7 @@ impl<'a> Chooser<'a> {
 
     /// A time series chart of all replications.
     fn over_all(&self, name: &str, title: &str, panels: Vec<Panel>) -> Option<Chart> {
-        self.timed(self.all_asked(), name, title, panels, ["", ""])
+        self.timed(self.total_sample_size(), name, title, panels, ["", ""])
     }
 
     fn timed(
@@ -432,20 +437,20 @@ impl<'a> Chooser<'a> {
         });
         // Each value is plotted at the end of its interval, so the axis starts one interval before the first.
         let from = (from - step.unwrap_or(from)).max(0.0);
-        let intervals = step.map_or(String::new(), |step| format!("{} intervals", words::length(step)));
+        let intervals = step.map_or(String::new(), |step| format!("{} intervals", format::duration(step)));
         let (ticks, lanes) = split(&self.windows);
         let lanes = if lanes.is_empty() { String::new() } else { format!("shaded: {}", kinds(lanes)) };
         let ticks = match ticks[..] {
             [] => String::new(),
             [first, ..] if ticks.iter().all(|tick| tick.name == first.name) => {
-                format!("ticks: {} × {}", first.name, words::count(ticks.len() as f64))
+                format!("ticks: {} × {}", first.name, format::count(ticks.len() as f64))
             }
-            _ => format!("ticks: {} {}", words::count(ticks.len() as f64), kinds(ticks)),
+            _ => format!("ticks: {} {}", format::count(ticks.len() as f64), kinds(ticks)),
         };
         let notes = [first.to_owned(), intervals, lanes, ticks, notes.to_owned()];
         Some(Chart::Lines(LineChart {
             caption: Caption::new(name.to_owned(), title.to_owned(), self.subtitled(n, &notes)),
-            across: Across::Time(if from < 0.02 * to { 0.0 } else { from }, to),
+            x_axis: XAxis::Time(if from < 0.02 * to { 0.0 } else { from }, to),
             panels,
             windows: self.windows.clone(),
             warm_up_s: self.results.warm_up_seconds,
@@ -453,22 +458,22 @@ impl<'a> Chooser<'a> {
     }
 
     /// The sample size of the whole run, as text: "10,267,055 requests".
-    fn all_asked(&self) -> String {
-        words::plural(self.results.requests as f64, "request")
+    fn total_sample_size(&self) -> String {
+        format::plural(self.results.requests as f64, "request")
     }
 
     /// The sample size of one subject across all replications, as text. `noun` is "request" or "call".
-    fn asked(&self, kind: &str, subject: &str, noun: &str) -> String {
+    fn sample_size(&self, kind: &str, subject: &str, noun: &str) -> String {
         match self.ranking.metrics.traffic((kind, subject)) {
             // The subject has no count of its own.
-            0.0 => self.all_asked(),
-            each => words::plural((each * f64::from(self.results.replications.max(1))).round(), noun),
+            0.0 => self.total_sample_size(),
+            each => format::plural((each * f64::from(self.results.replications.max(1))).round(), noun),
         }
     }
 
     /// A subtitle with the sample size, the seed and `notes`.
     fn subtitle(&self, notes: &[String]) -> String {
-        self.subtitled(self.all_asked(), notes)
+        self.subtitled(self.total_sample_size(), notes)
     }
 
     fn subtitled(&self, n: String, notes: &[String]) -> String {
@@ -499,31 +504,31 @@ impl Scale {
         let max = known().reduce(f64::max)?;
         Some(match self {
             Scale::Linear => Axis::linear(max, ticks),
-            Scale::Fitting => Axis::fitting(known(), ticks, words::plain),
-            Scale::Logarithmic => Axis::logarithmic(known().fold(max, f64::min), max, ticks, words::plain),
+            Scale::Fitting => Axis::fitting(known(), ticks, format::plain),
+            Scale::Logarithmic => Axis::logarithmic(known().fold(max, f64::min), max, ticks, format::plain),
         })
     }
 }
 
 /// One column of one subject; `None` if the series lacks the column.
-fn line(series: &Series, group: &Group, column: &str, label: &str, color: RGBColor, look: Look) -> Option<Line> {
+fn line(series: &Series, group: &Group, column: &str, label: &str, color: RGBColor, style: LineStyle) -> Option<Line> {
     let at = series.columns.iter().position(|known| known.name == column)?;
     let values = group.values.get(at)?;
     let points: Vec<(f64, f64)> = group.t_s.iter().copied().zip(values.iter().copied()).collect();
     let subject = Some((series.kind.clone(), group.subject.clone()));
-    Some(Line { subject, label: label.to_owned(), color, look, points, bands: Vec::new() })
+    Some(Line { subject, label: label.to_owned(), color, style, points, bands: Vec::new() })
 }
 
 /// The percentiles of a distribution in milliseconds, evenly spaced on the logarithmic percentile axis.
-fn percentiles(one: &Distribution, label: String, color: RGBColor) -> Line {
-    let n = one.histogram.count();
+fn percentiles(distribution: &Distribution, label: String, color: RGBColor) -> Line {
+    let n = distribution.histogram.count();
     let furthest = libm::log10((n as f64).clamp(1.0, 1e6));
     let point = |at: u32| {
         let x = libm::exp10(furthest * f64::from(at) / f64::from(PERCENTILE_POINTS));
-        (x, one.histogram.quantile((1.0 - 1.0 / x).clamp(0.01, 1.0)) as f64 / 1e6)
+        (x, distribution.histogram.quantile((1.0 - 1.0 / x).clamp(0.01, 1.0)) as f64 / 1e6)
     };
     let points = (0..=PERCENTILE_POINTS).map(point).collect();
-    Line { subject: None, label, color, look: Look::Plain, points, bands: Vec::new() }
+    Line { subject: None, label, color, style: LineStyle::Plain, points, bands: Vec::new() }
 }
 
 /// The title of a vertical axis.

@@ -5,7 +5,7 @@
 
 use serde_json::{Value, json};
 
-use super::chart::{Across, BoardChart, BoardRow, Chart, HeatChart, HeatColumns, Line, LineChart, Look, Stretch};
+use super::chart::{Chart, HealthChart, HealthRow, HeatChart, HeatColumns, Line, LineChart, LineStyle, Period, XAxis};
 use super::lanes::split;
 use super::style::{HEAT, hex};
 use super::windows::Window;
@@ -16,11 +16,11 @@ const POINTS_MAX: usize = 24_000;
 const TICKS_MAX: usize = 500;
 
 /// Serialises `chart` for the script. `None` if it has no time axis.
-pub(super) fn of(chart: &Chart) -> Option<Value> {
+pub(super) fn to_json(chart: &Chart) -> Option<Value> {
     let mut data = match chart {
         Chart::Lines(chart) => lines(chart)?,
         Chart::Heat(chart) => heat(chart)?,
-        Chart::Board(chart) => board(chart),
+        Chart::Health(chart) => health_timeline(chart),
         Chart::Bars(_) | Chart::Dots(_) | Chart::Scatter(_) | Chart::Graph(_) => return None,
     };
     data["title"] = json!(chart.caption().title);
@@ -29,8 +29,8 @@ pub(super) fn of(chart: &Chart) -> Option<Value> {
 }
 
 fn lines(chart: &LineChart) -> Option<Value> {
-    let Across::Time(from, to) = chart.across else { return None };
-    let mut samples = Samples::of(chart.panels.iter().flat_map(|panel| &panel.lines).map(columns).sum());
+    let XAxis::Time(from, to) = chart.x_axis else { return None };
+    let mut samples = Samples::new(chart.panels.iter().flat_map(|panel| &panel.lines).map(columns).sum());
     let mut panels = Vec::new();
     for panel in &chart.panels {
         let lines: Vec<Value> = panel.lines.iter().map(|line| samples.line(line)).collect();
@@ -61,7 +61,7 @@ fn marks(chart: &LineChart, length_s: f64) -> Vec<Value> {
 
 fn heat(chart: &HeatChart) -> Option<Value> {
     let HeatColumns::Time(ends, subjects) = &chart.columns else { return None };
-    let mut samples = Samples::of(chart.rows.len());
+    let mut samples = Samples::new(chart.rows.len());
     let row = |((name, values), subject): ((&String, &Vec<f64>), &(String, String))| {
         let points: Vec<(f64, f64)> = ends.iter().copied().zip(values.iter().copied()).collect();
         let (mut row, _) = samples.series(name, &points);
@@ -77,13 +77,13 @@ fn heat(chart: &HeatChart) -> Option<Value> {
     Some(json!({ "from": ends.first()?, "to": ends.last()?, "times": samples.times, "panels": [panel] }))
 }
 
-fn board(chart: &BoardChart) -> Value {
-    let stretch = |Stretch { health, from_s, to_s, .. }: &Stretch| {
+fn health_timeline(chart: &HealthChart) -> Value {
+    let period = |Period { health, from_s, to_s, .. }: &Period| {
         json!([from_s, to_s, health.label(), hex(health.color()), health.height()])
     };
-    let row = |row: &BoardRow| {
-        let stretches: Value = row.stretches.iter().map(stretch).collect();
-        json!({ "label": row.name, "subject": row.key, "stretches": stretches })
+    let row = |row: &HealthRow| {
+        let periods: Value = row.periods.iter().map(period).collect();
+        json!({ "label": row.name, "subject": row.key, "stretches": periods })
     };
     let rows: Value = chart.rows.iter().map(row).collect();
     json!({ "from": chart.from_s, "to": chart.to_s, "panels": [{ "shape": "board", "series": rows }] })
@@ -97,7 +97,7 @@ struct Samples {
 
 impl Samples {
     /// Divides the point budget among `columns` columns of values.
-    fn of(columns: usize) -> Samples {
+    fn new(columns: usize) -> Samples {
         Samples { times: Vec::new(), points_max: POINTS_MAX / columns.max(1) }
     }
 
@@ -120,9 +120,9 @@ impl Samples {
         data["bands"] = bands.collect();
         data["subject"] = json!(line.subject);
         data["color"] = json!(hex(line.color));
-        data["stepped"] = json!(matches!(line.look, Look::Steps | Look::FilledSteps));
-        data["filled"] = json!(matches!(line.look, Look::Filled | Look::FilledSteps));
-        data["backdrop"] = json!(line.look == Look::Backdrop);
+        data["stepped"] = json!(matches!(line.style, LineStyle::Steps | LineStyle::FilledSteps));
+        data["filled"] = json!(matches!(line.style, LineStyle::Filled | LineStyle::FilledSteps));
+        data["backdrop"] = json!(line.style == LineStyle::Backdrop);
         data
     }
 }
@@ -135,11 +135,11 @@ fn kept(points: &[(f64, f64)], most: usize) -> Vec<usize> {
         return all;
     }
     let mut kept = vec![0];
-    for stretch in all.chunks(all.len().div_ceil((most / 8).max(1))) {
-        let known = || stretch.iter().filter(|at| points[**at].1.is_finite());
+    for chunk in all.chunks(all.len().div_ceil((most / 8).max(1))) {
+        let known = || chunk.iter().filter(|at| points[**at].1.is_finite());
         let by_value = |a: &&usize, b: &&usize| points[**a].1.total_cmp(&points[**b].1);
-        let gap = stretch.iter().find(|at| !points[**at].1.is_finite());
-        kept.extend([known().min_by(by_value), known().max_by(by_value), stretch.last(), gap].into_iter().flatten());
+        let gap = chunk.iter().find(|at| !points[**at].1.is_finite());
+        kept.extend([known().min_by(by_value), known().max_by(by_value), chunk.last(), gap].into_iter().flatten());
     }
     kept.sort_unstable();
     kept.dedup();
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_day_in_seconds_keeps_its_peak_its_dip_and_its_gap() {
+    fn downsampling_keeps_extremes_and_gaps() {
         let mut day: Vec<(f64, f64)> = (0..86_400).map(|at| (f64::from(at), f64::from(50 + at % 7))).collect();
         (day[40_001].1, day[40_002].1, day[40_003].1) = (900.0, 0.0, f64::NAN);
         let kept = kept(&day, 1_000);

@@ -3,7 +3,7 @@
 //! The values are part of the output format and never change, so pages and charts translate them here. A value that is
 //! not listed is shown as it is. The `play` page has the same labels in `map.js` and `panels.js`.
 
-use crate::words;
+use crate::format;
 
 /// The label of the health row for the whole run, whose subject is empty.
 pub(crate) const ALL_REQUESTS: &str = "all requests";
@@ -12,7 +12,7 @@ pub(crate) const ALL_REQUESTS: &str = "all requests";
 pub(super) fn located_cause(subject: &str) -> String {
     subject
         .split_once(" at ")
-        .map_or_else(|| subject.to_owned(), |(kind, name)| format!("{} at {name}", words::cause(kind)))
+        .map_or_else(|| subject.to_owned(), |(kind, name)| format!("{} at {name}", format::cause(kind)))
 }
 
 /// The label of a value in the `what` column of journal.csv.

@@ -7,7 +7,7 @@ use super::axis::Axis;
 use super::chart::{Dot, DotChart, DotGroup};
 use super::frame::{Header, small};
 use super::paint::{Area, Sheet};
-use super::style::{AXIS, Anchor, Canvas, GRID, INK, Type};
+use super::style::{AXIS, Anchor, Canvas, Font, GRID, INK};
 
 const ROW: f64 = 25.0;
 /// The radius of a dot in pixels.
@@ -20,13 +20,13 @@ const NOTES: f64 = 0.3;
 
 /// `chart` as an SVG.
 pub(crate) fn svg(chart: &DotChart, canvas: &Canvas) -> String {
-    let layout = Layout::of(chart, canvas);
-    layout.header.over(canvas, layout.area.bottom + 6.0 + 2.7 * layout.face.size, |sheet| {
+    let layout = Layout::new(chart, canvas);
+    layout.header.render(canvas, layout.area.bottom + 6.0 + 2.7 * layout.face.size, |sheet| {
         layout.paint_labels(sheet, chart);
         let mut top = layout.area.top;
         for group in &chart.groups {
             if !group.name.is_empty() {
-                let face = Type { bold: true, ..layout.face };
+                let face = Font { bold: true, ..layout.face };
                 let name = face.fitted(&group.name, canvas.width - 2.0 * canvas.margin);
                 sheet.text(&name, face, Anchor::Start, canvas.margin, top + 0.72 * ROW);
                 top += ROW;
@@ -44,7 +44,7 @@ pub(crate) fn svg(chart: &DotChart, canvas: &Canvas) -> String {
 struct Layout<'a> {
     canvas: &'a Canvas,
     header: Header,
-    face: Type,
+    face: Font,
     area: Area,
     row: f64,
     names: f64,
@@ -52,9 +52,9 @@ struct Layout<'a> {
 }
 
 impl<'a> Layout<'a> {
-    fn of(chart: &DotChart, canvas: &'a Canvas) -> Layout<'a> {
-        let header = Header::lay(&chart.caption, canvas);
-        let face = Type { color: INK, ..small(canvas) };
+    fn new(chart: &DotChart, canvas: &'a Canvas) -> Layout<'a> {
+        let header = Header::new(&chart.caption, canvas);
+        let face = Font { color: INK, ..small(canvas) };
         let stacked = canvas.width < STACKED;
         let rows = || chart.groups.iter().flat_map(|group| &group.rows);
         let widest = |text: fn(&Dot) -> &String| rows().map(|dot| face.width(text(dot))).fold(0.0, f64::max);

@@ -9,9 +9,9 @@ const COLUMNS_MIN: usize = 32;
 
 /// Splits a line at its gaps (NaN values) and downsamples it to about `budget` points, four per pixel column.
 pub(crate) fn strokes(points: &[(f64, f64)], budget: usize) -> Vec<Vec<(f64, f64)>> {
-    let thinner = Thinner::of(points, points.len(), budget);
+    let downsampler = Downsampler::new(points, points.len(), budget);
     let strokes = points.split(|point| !point.1.is_finite()).filter(|stroke| !stroke.is_empty());
-    strokes.map(|stroke| thinner.thinned(stroke)).collect()
+    strokes.map(|stroke| downsampler.downsample(stroke)).collect()
 }
 
 /// Like [`strokes`], for a step line that holds each value until the next. Interpolating would make a drop appear
@@ -20,14 +20,14 @@ pub(crate) fn strokes(points: &[(f64, f64)], budget: usize) -> Vec<Vec<(f64, f64
 /// Repeated values use none of the budget. Corners are added after downsampling, so that steps stay vertical.
 pub(crate) fn steps(points: &[(f64, f64)], budget: usize) -> Vec<Vec<(f64, f64)>> {
     // A step is two points: where it begins and where it ends.
-    let thinner = Thinner::of(points, changes(points), budget / 2);
+    let downsampler = Downsampler::new(points, changes(points), budget / 2);
     let mut strokes = Vec::new();
     for (from, to) in runs(points) {
         let run = &points[from..to];
         let level = run.chunk_by(|a, b| a.1 == b.1).map(|level| level[0]).collect::<Vec<_>>();
         // The last value holds up to the gap after it.
         let until = points.get(to).unwrap_or(&points[to - 1]).0;
-        strokes.push(upright(&thinner.thinned(&level), until));
+        strokes.push(with_corners(&downsampler.downsample(&level), until));
     }
     strokes
 }
@@ -69,7 +69,7 @@ fn changes(points: &[(f64, f64)]) -> usize {
 }
 
 /// Adds corner points so that each value is held until the next, and the last one until `until`.
-fn upright(levels: &[(f64, f64)], until: f64) -> Vec<(f64, f64)> {
+fn with_corners(levels: &[(f64, f64)], until: f64) -> Vec<(f64, f64)> {
     let mut held: Vec<(f64, f64)> = Vec::with_capacity(2 * levels.len());
     for level in levels {
         held.extend(held.last().map(|before| (level.0, before.1)));
@@ -80,22 +80,22 @@ fn upright(levels: &[(f64, f64)], until: f64) -> Vec<(f64, f64)> {
 }
 
 /// Downsamples all segments of a line with the same pixel columns.
-struct Thinner {
+struct Downsampler {
     from: f64,
     width: f64,
     columns: usize,
     crowded: bool,
 }
 
-impl Thinner {
+impl Downsampler {
     /// Creates a downsampler for a line that would take `needed` points to draw in full.
-    fn of(points: &[(f64, f64)], worth: usize, budget: usize) -> Thinner {
+    fn new(points: &[(f64, f64)], needed: usize, budget: usize) -> Downsampler {
         let columns = (budget / 4).max(COLUMNS_MIN);
         let ends = points.first().zip(points.last()).map_or((0.0, 0.0), |(first, last)| (first.0, last.0));
-        Thinner { from: ends.0, width: ends.1 - ends.0, columns, crowded: worth > budget.max(4 * COLUMNS_MIN) }
+        Downsampler { from: ends.0, width: ends.1 - ends.0, columns, crowded: needed > budget.max(4 * COLUMNS_MIN) }
     }
 
-    fn thinned(&self, stroke: &[(f64, f64)]) -> Vec<(f64, f64)> {
+    fn downsample(&self, stroke: &[(f64, f64)]) -> Vec<(f64, f64)> {
         let column = |x: f64| match self.width > 0.0 {
             true => ((x - self.from) / self.width * self.columns as f64).floor(),
             false => 0.0,
@@ -125,7 +125,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn gaps_part_strokes_and_short_lines_are_kept() {
+    fn lines_are_split_at_gaps_and_short_ones_keep_all_points() {
         let points = [(0.0, 1.0), (1.0, f64::NAN), (2.0, 3.0), (3.0, 4.0)];
         assert_eq!(strokes(&points, 40), [vec![(0.0, 1.0)], vec![(2.0, 3.0), (3.0, 4.0)]]);
         let held = [vec![(0.0, 1.0), (1.0, 1.0)], vec![(2.0, 3.0), (3.0, 3.0), (3.0, 4.0)]];
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_rarely_changes_keeps_its_steps_however_long_it_is() {
+    fn long_line_with_few_changes_keeps_every_step() {
         // One sample per second for a day, all 0% except for two seconds at 100%.
         let share = |second: u32| if (30_000..30_002).contains(&second) { 100.0 } else { 0.0 };
         let points: Vec<(f64, f64)> = (0..86_400).map(|second| (f64::from(second), share(second))).collect();
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_line_leaves_goes_to_the_others() {
+    fn unused_point_budget_goes_to_other_lines() {
         assert_eq!(allotted(&[1_000, 10, 400, 10], 900), [480, 10, 400, 10]);
         assert_eq!(allotted(&[1_000, 1_000], 900), [450, 450]);
         assert_eq!(allotted(&[5, 6], 900), [5, 6]);

@@ -6,14 +6,14 @@
 use sim_core::order::Order;
 
 use super::axis::{Axis, Tick, clock_unit};
-use super::chart::{Across, Chart, Line, LineChart, Look, Panel};
+use super::chart::{Chart, Line, LineChart, LineStyle, Panel, XAxis};
 use super::downsample::{allotted, need, steps, strokes};
-use super::frame::{Header, levels, small};
+use super::frame::{Header, paint_y_grid, small};
 use super::labels::spread;
-use super::lanes::{LANE_MIN, Lane, Look as LaneLook, lanes, name_start};
+use super::lanes::{LANE_MIN, Lane, LaneStyle as LaneLook, lanes, name_start};
 use super::paint::{Area, Sheet};
-use super::style::{AXIS, Anchor, Canvas, FAULT_EDGE, FAULT_LANE, FAULT_TINT, INK, PAPER, QUIET_LANE, Type};
-use super::{bars, board, dots, graph, heat, scatter};
+use super::style::{AXIS, Anchor, Canvas, FAULT_EDGE, FAULT_LANE, FAULT_TINT, Font, INK, PAPER, QUIET_LANE};
+use super::{bars, dots, graph, health_timeline, heat, scatter};
 
 /// Widths of lines in pixels.
 const LINE: f64 = 2.0;
@@ -30,7 +30,7 @@ const SPACE: f64 = 5.0;
 /// The height in pixels of the tick that marks a fault when there are too many to shade.
 const TICK: f64 = 6.0;
 /// Labels a gap in a latency chart, which would otherwise look like missing data.
-const SILENCE: &str = "no successes";
+const GAP_LABEL: &str = "no successes";
 /// A line is connected to its label if it ends within this many pixels of the plot's right edge.
 const REACH: f64 = 6.0;
 
@@ -41,15 +41,15 @@ pub(crate) fn svg(chart: &Chart, canvas: &Canvas) -> String {
         Chart::Bars(chart) => bars::svg(chart, canvas),
         Chart::Dots(chart) => dots::svg(chart, canvas),
         Chart::Heat(chart) => heat::svg(chart, canvas),
-        Chart::Board(chart) => board::svg(chart, canvas),
+        Chart::Health(chart) => health_timeline::svg(chart, canvas),
         Chart::Scatter(chart) => scatter::svg(chart, canvas),
         Chart::Graph(chart) => graph::svg(chart, canvas),
     }
 }
 
 fn lines(chart: &LineChart, canvas: &Canvas) -> String {
-    let layout = Layout::of(chart, canvas);
-    layout.header.over(canvas, layout.bottom, |sheet| {
+    let layout = Layout::new(chart, canvas);
+    layout.header.render(canvas, layout.bottom, |sheet| {
         for (lane, row) in &layout.lanes {
             layout.paint_lane(sheet, lane, *row);
         }
@@ -60,13 +60,13 @@ fn lines(chart: &LineChart, canvas: &Canvas) -> String {
         for (panel, area) in chart.panels.iter().zip(&layout.panels) {
             layout.paint_axis(sheet, panel, *area);
             // A gap in a chart of a study is a placeholder or a point that was not run.
-            if matches!(chart.across, Across::Time(..)) {
-                layout.paint_silence(sheet, panel, *area);
+            if matches!(chart.x_axis, XAxis::Time(..)) {
+                layout.paint_gap_labels(sheet, panel, *area);
             }
             layout.paint_lines(sheet, panel, *area);
             layout.paint_names(sheet, panel, *area);
         }
-        layout.paint_across(sheet);
+        layout.paint_x_axis(sheet);
     })
 }
 
@@ -74,10 +74,10 @@ fn lines(chart: &LineChart, canvas: &Canvas) -> String {
 struct Layout<'a> {
     canvas: &'a Canvas,
     header: Header,
-    across: Axis,
+    x_axis: Axis,
     /// Whether the horizontal axis is categorical.
     named: bool,
-    across_label: String,
+    x_label: String,
     /// Where each panel's lines are drawn.
     panels: Vec<Area>,
     /// Lanes with the row that their name is in, if there is room for it.
@@ -88,10 +88,10 @@ struct Layout<'a> {
 }
 
 impl<'a> Layout<'a> {
-    fn of(chart: &LineChart, canvas: &'a Canvas) -> Layout<'a> {
+    fn new(chart: &LineChart, canvas: &'a Canvas) -> Layout<'a> {
         let face = small(canvas);
-        let header = Header::lay(&chart.caption, canvas);
-        let (across, across_label) = across(&chart.across, canvas);
+        let header = Header::new(&chart.caption, canvas);
+        let (x_axis, x_label) = x_axis(&chart.x_axis, canvas);
         let ticks = chart.panels.iter().flat_map(|panel| &panel.axis.ticks);
         let tick_width = ticks.map(|tick| face.width(&tick.label)).fold(0.0, f64::max);
         let names = chart.panels.iter().flat_map(|panel| &panel.lines);
@@ -100,19 +100,19 @@ impl<'a> Layout<'a> {
         let left = canvas.margin + tick_width.max(face.width("100,000")) + 8.0;
         let right = canvas.width - canvas.margin - LEADER - SWATCH - SPACE - name_width;
 
-        let lanes = lanes(chart, &across, (left, right), face);
+        let lanes = lanes(chart, &x_axis, (left, right), face);
         let rows = lanes.iter().filter_map(|(_, row)| row.map(|row| row + 1)).max().unwrap_or(0);
         let lanes_top = header.height() + 2.4 * face.size;
         let mut top = lanes_top + rows as f64 * 1.35 * face.size + 6.0;
         let mut panels = Vec::new();
         for _ in &chart.panels {
-            let bottom = top + canvas.panel_height * share(chart.panels.len());
+            let bottom = top + canvas.panel_height * height_fraction(chart.panels.len());
             panels.push(Area { left, top, right, bottom });
             top = bottom + 3.6 * face.size;
         }
         let bottom = panels.last().map_or(top, |area| area.bottom) + 3.4 * face.size;
-        let named = matches!(chart.across, Across::Settings(..));
-        Layout { canvas, header, across, named, across_label, panels, lanes, lanes_top, bottom }
+        let named = matches!(chart.x_axis, XAxis::Settings(..));
+        Layout { canvas, header, x_axis, named, x_label, panels, lanes, lanes_top, bottom }
     }
 
     /// Paints a lane in every panel, and up to its name above the first. The space between panels stays clear for their
@@ -122,7 +122,7 @@ impl<'a> Layout<'a> {
         for (index, panel) in self.panels.iter().enumerate() {
             let top = row.filter(|_| index == 0).map_or(panel.top, named_from);
             let bottom = panel.bottom;
-            if lane.look == LaneLook::Tick {
+            if lane.style == LaneLook::Tick {
                 let right = lane.right.max(lane.left + LINE);
                 sheet.rectangle(Area { left: lane.left, right, top: top - TICK, bottom: top }, FAULT_EDGE);
                 continue;
@@ -131,7 +131,7 @@ impl<'a> Layout<'a> {
                 sheet.line(&[(lane.left, top), (lane.left, bottom)], FAULT_EDGE, LINE);
                 continue;
             }
-            let tinted = lane.look == LaneLook::Tinted;
+            let tinted = lane.style == LaneLook::Tinted;
             let (color, opacity) = if tinted { (FAULT_LANE, FAULT_TINT) } else { (QUIET_LANE, 1.0) };
             sheet.tint(Area { left: lane.left, right: lane.right, top, bottom }, color, opacity);
             for edge in [lane.left, lane.right].into_iter().filter(|_| tinted) {
@@ -143,12 +143,12 @@ impl<'a> Layout<'a> {
     /// Paints a lane's name, on an opaque background if the edge of a lane would cross it.
     fn paint_lane_name(&self, sheet: &Sheet<'_>, lane: &Lane, row: Option<usize>) {
         if let (Some(row), Some(area)) = (row, self.panels.first()) {
-            let face = Type { color: INK, ..small(self.canvas) };
+            let face = Font { color: INK, ..small(self.canvas) };
             let x = name_start(lane, area.right, face);
             let (left, right) = (x - 2.0, x + face.width(&lane.name) + 2.0);
             let top = self.lanes_top + row as f64 * 1.35 * face.size;
             let crosses = |edge: f64| (left..=right).contains(&edge);
-            let edges = self.lanes.iter().filter(|(other, _)| other.look == LaneLook::Tinted);
+            let edges = self.lanes.iter().filter(|(other, _)| other.style == LaneLook::Tinted);
             if edges.into_iter().any(|(other, _)| crosses(other.left) || crosses(other.right)) {
                 sheet.rectangle(Area { left, right, top, bottom: top + 1.3 * face.size }, PAPER);
             }
@@ -158,7 +158,7 @@ impl<'a> Layout<'a> {
 
     fn paint_axis(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
         let face = small(self.canvas);
-        levels(sheet, &panel.axis, area, self.canvas, AXIS);
+        paint_y_grid(sheet, &panel.axis, area, self.canvas, AXIS);
         let first = self.panels.first().is_some_and(|first| *first == area);
         let baseline = if first { self.lanes_top - 0.6 * face.size } else { area.top - 1.2 * face.size };
         let label = face.fitted(&panel.label, self.canvas.width - 2.0 * self.canvas.margin);
@@ -166,21 +166,21 @@ impl<'a> Layout<'a> {
     }
 
     /// Labels the periods in which no request succeeded.
-    fn paint_silence(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
+    fn paint_gap_labels(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
         let face = small(self.canvas);
-        for (from, to) in silences(panel) {
-            let (left, right) = (area.x(&self.across, from), area.x(&self.across, to));
-            if face.width(SILENCE) <= right - left {
-                sheet.text(SILENCE, face, Anchor::Middle, (left + right) / 2.0, (area.top + area.bottom) / 2.0);
+        for (from, to) in latency_gaps(panel) {
+            let (left, right) = (area.x(&self.x_axis, from), area.x(&self.x_axis, to));
+            if face.width(GAP_LABEL) <= right - left {
+                sheet.text(GAP_LABEL, face, Anchor::Middle, (left + right) / 2.0, (area.top + area.bottom) / 2.0);
             }
         }
     }
 
     fn paint_lines(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
-        let plane = sheet.plane(area, &self.across, &panel.axis);
+        let plane = sheet.plane(area, &self.x_axis, &panel.axis);
         // A chart with more than three panels may exceed the point budget, or its lines would be too coarse.
         let points = self.canvas.points / self.panels.len().min(3);
-        let stepped = |line: &Line| matches!(line.look, Look::Steps | Look::FilledSteps);
+        let stepped = |line: &Line| matches!(line.style, LineStyle::Steps | LineStyle::FilledSteps);
         let needs: Vec<usize> = panel.lines.iter().map(|line| need(&line.points, stepped(line))).collect();
         // The most important line comes first and is drawn last, on top.
         for (line, points) in panel.lines.iter().zip(allotted(&needs, points)).rev() {
@@ -188,18 +188,18 @@ impl<'a> Layout<'a> {
             for band in &line.bands {
                 plane.band(&band.points, line.color, BAND);
             }
-            if line.look == Look::Dotted {
+            if line.style == LineStyle::Dotted {
                 let known = line.points.iter().filter(|point| point.1.is_finite());
-                known.map(|point| area.spot(&self.across, &panel.axis, *point)).for_each(|(x, y)| {
+                known.map(|point| area.spot(&self.x_axis, &panel.axis, *point)).for_each(|(x, y)| {
                     sheet.disc(x, y, DOT, line.color);
                 });
             }
             for stroke in shown {
-                if matches!(line.look, Look::Filled | Look::FilledSteps) {
+                if matches!(line.style, LineStyle::Filled | LineStyle::FilledSteps) {
                     plane.tint(&stroke, line.color, 0.12);
                 }
-                let (opacity, width) = if line.look == Look::Backdrop { (0.55, BACKDROP) } else { (1.0, LINE) };
-                plane.curve(&dot_as_dash(stroke, &self.across), line.color, opacity, width);
+                let (opacity, width) = if line.style == LineStyle::Backdrop { (0.55, BACKDROP) } else { (1.0, LINE) };
+                plane.curve(&dot_as_dash(stroke, &self.x_axis), line.color, opacity, width);
             }
         }
     }
@@ -207,15 +207,15 @@ impl<'a> Layout<'a> {
     /// Paints each line's label at the height of its last point, without overlaps. Lines that reach the right edge are
     /// connected to their labels.
     fn paint_names(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
-        let face = Type { color: INK, ..small(self.canvas) };
+        let face = Font { color: INK, ..small(self.canvas) };
         let mut ends: Vec<(f64, f64, &Line)> = Vec::new();
         for line in &panel.lines {
             let Some(last) = line.points.iter().rev().find(|point| point.1.is_finite()) else { continue };
-            ends.push((area.y(&panel.axis, last.1), area.x(&self.across, last.0), line));
+            ends.push((area.y(&panel.axis, last.1), area.x(&self.x_axis, last.0), line));
         }
         ends.order_by(|a, b| a.0.total_cmp(&b.0));
-        let wishes: Vec<f64> = ends.iter().map(|end| end.0).collect();
-        let places = spread(&wishes, 1.45 * face.size, area.top + 0.5 * face.size, area.bottom - 0.3 * face.size);
+        let preferred: Vec<f64> = ends.iter().map(|end| end.0).collect();
+        let places = spread(&preferred, 1.45 * face.size, area.top + 0.5 * face.size, area.bottom - 0.3 * face.size);
         let swatch = area.right + LEADER;
         for ((y, x, line), place) in ends.into_iter().zip(places) {
             // A line that ends early gets no connector, which would look like data.
@@ -229,15 +229,15 @@ impl<'a> Layout<'a> {
     }
 
     /// Paints the horizontal axis below the last panel. Of two labels that would overlap, the later is kept.
-    fn paint_across(&self, sheet: &Sheet<'_>) {
+    fn paint_x_axis(&self, sheet: &Sheet<'_>) {
         let Some(area) = self.panels.last() else { return };
         let face = small(self.canvas);
         let mut free_until = self.canvas.width - self.canvas.margin;
         // Every category needs its label, so these are truncated rather than omitted.
-        let slot = self.named.then(|| (area.right - area.left) / self.across.ticks.len().max(1) as f64 - 6.0);
-        for Tick { at, label } in self.across.ticks.iter().rev() {
+        let slot = self.named.then(|| (area.right - area.left) / self.x_axis.ticks.len().max(1) as f64 - 6.0);
+        for Tick { at, label } in self.x_axis.ticks.iter().rev() {
             let label = slot.map_or_else(|| label.clone(), |slot| face.fitted(label, slot));
-            let x = area.x(&self.across, *at);
+            let x = area.x(&self.x_axis, *at);
             let half = face.width(&label) / 2.0;
             sheet.line(&[(x, area.bottom), (x, area.bottom + 5.0)], AXIS, HAIRLINE);
             if x + half <= free_until {
@@ -246,24 +246,24 @@ impl<'a> Layout<'a> {
             }
         }
         let baseline = area.bottom + 6.0 + 2.5 * face.size;
-        let label = face.fitted(&self.across_label, self.canvas.width - 2.0 * self.canvas.margin);
+        let label = face.fitted(&self.x_label, self.canvas.width - 2.0 * self.canvas.margin);
         let right = area.right.max(self.canvas.margin + face.width(&label));
         sheet.text(&label, face, Anchor::End, right, baseline);
     }
 }
 
 /// The periods in which no line of a latency panel has a value.
-fn silences(panel: &Panel) -> Vec<(f64, f64)> {
+fn latency_gaps(panel: &Panel) -> Vec<(f64, f64)> {
     let Some(first) = panel.lines.first().filter(|_| panel.unit == "ms") else { return Vec::new() };
     // All lines of a panel are sampled at the same times.
     let known = |at: usize| panel.lines.iter().any(|line| line.points.get(at).is_some_and(|point| point.1.is_finite()));
     let instants: Vec<(f64, bool)> = first.points.iter().enumerate().map(|(at, point)| (point.0, known(at))).collect();
-    let stretches = instants.chunk_by(|a, b| a.1 == b.1).filter(|stretch| !stretch[0].1);
-    stretches.map(|stretch| (stretch[0].0, stretch[stretch.len() - 1].0)).collect()
+    let periods = instants.chunk_by(|a, b| a.1 == b.1).filter(|period| !period[0].1);
+    periods.map(|period| (period[0].0, period[period.len() - 1].0)).collect()
 }
 
 /// The height of each of `panels` stacked panels, as a fraction of the height of a single panel.
-fn share(panels: usize) -> f64 {
+fn height_fraction(panels: usize) -> f64 {
     match panels {
         0 | 1 => 1.0,
         2 => 0.6,
@@ -271,23 +271,23 @@ fn share(panels: usize) -> f64 {
     }
 }
 
-fn across(across: &Across, canvas: &Canvas) -> (Axis, String) {
-    match across {
-        Across::Time(from, to) => {
+fn x_axis(x_axis: &XAxis, canvas: &Canvas) -> (Axis, String) {
+    match x_axis {
+        XAxis::Time(from, to) => {
             let axis = Axis::time(*from, *to, (canvas.width / 100.0) as usize);
             let label = clock_unit(&axis);
             (axis, label.to_owned())
         }
-        Across::Percentiles(n) => (Axis::percentiles(*n), "percentile".to_owned()),
-        Across::Measured(axis, label) => (axis.clone(), label.clone()),
-        Across::Settings(names, label) => (Axis::named(names), label.clone()),
+        XAxis::Percentiles(n) => (Axis::percentiles(*n), "percentile".to_owned()),
+        XAxis::Measured(axis, label) => (axis.clone(), label.clone()),
+        XAxis::Settings(names, label) => (Axis::named(names), label.clone()),
     }
 }
 
 /// A lone point would be invisible: it becomes a short dash.
-fn dot_as_dash(mut stroke: Vec<(f64, f64)>, across: &Axis) -> Vec<(f64, f64)> {
+fn dot_as_dash(mut stroke: Vec<(f64, f64)>, x_axis: &Axis) -> Vec<(f64, f64)> {
     if let [(x, y)] = stroke[..] {
-        stroke.push((x + (across.to - across.from) * 0.002, y));
+        stroke.push((x + (x_axis.to - x_axis.from) * 0.002, y));
     }
     stroke
 }

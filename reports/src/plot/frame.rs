@@ -5,12 +5,12 @@ use plotters::style::RGBColor;
 use super::axis::Axis;
 use super::chart::Caption;
 use super::paint::{Area, Sheet, svg};
-use super::style::{AXIS, Anchor, Canvas, GRID, INK, MUTED, Type};
+use super::style::{AXIS, Anchor, Canvas, Font, GRID, INK, MUTED};
 
 /// A title and a subtitle, wrapped to the width of a canvas.
 pub(crate) struct Header {
-    title: (Type, Vec<String>),
-    subtitle: (Type, Vec<String>),
+    title: (Font, Vec<String>),
+    subtitle: (Font, Vec<String>),
     margin: f64,
 }
 
@@ -18,10 +18,10 @@ pub(crate) struct Header {
 const LEADING: f64 = 1.35;
 
 impl Header {
-    pub(crate) fn lay(caption: &Caption, canvas: &Canvas) -> Header {
+    pub(crate) fn new(caption: &Caption, canvas: &Canvas) -> Header {
         let width = canvas.width - 2.0 * canvas.margin;
-        let title = Type { size: canvas.title, bold: true, color: INK };
-        let subtitle = Type { size: canvas.text, bold: false, color: MUTED };
+        let title = Font { size: canvas.title, bold: true, color: INK };
+        let subtitle = Font { size: canvas.text, bold: false, color: MUTED };
         Header {
             title: (title, title.wrapped(&caption.title, width)),
             subtitle: (subtitle, subtitle.wrapped(&caption.subtitle, width)),
@@ -31,12 +31,12 @@ impl Header {
 
     /// The distance in pixels from the top of the chart to the header's lowest descender.
     pub(crate) fn height(&self) -> f64 {
-        let lines = |(face, lines): &(Type, Vec<String>)| face.size * LEADING * lines.len() as f64;
+        let lines = |(face, lines): &(Font, Vec<String>)| face.size * LEADING * lines.len() as f64;
         self.margin + lines(&self.title) + lines(&self.subtitle)
     }
 
     /// Renders this header and the chart drawn by `paint` as an SVG, which ends with a margin below `bottom`.
-    pub(crate) fn over(&self, canvas: &Canvas, bottom: f64, paint: impl FnOnce(&Sheet<'_>)) -> String {
+    pub(crate) fn render(&self, canvas: &Canvas, bottom: f64, paint: impl FnOnce(&Sheet<'_>)) -> String {
         svg(canvas.width, (bottom + canvas.margin * 0.7).ceil(), |sheet| {
             self.paint(sheet);
             paint(sheet);
@@ -55,12 +55,12 @@ impl Header {
 }
 
 /// The font of axis labels and names.
-pub(crate) fn small(canvas: &Canvas) -> Type {
-    Type { size: canvas.text - 1.0, bold: false, color: MUTED }
+pub(crate) fn small(canvas: &Canvas) -> Font {
+    Font { size: canvas.text - 1.0, bold: false, color: MUTED }
 }
 
 /// Paints the grid lines and labels of a vertical axis. The line at the start of the axis has the colour `first`.
-pub(crate) fn levels(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &Canvas, first: RGBColor) {
+pub(crate) fn paint_y_grid(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &Canvas, first: RGBColor) {
     let face = small(canvas);
     for tick in &axis.ticks {
         let y = area.y(axis, tick.at);
@@ -71,7 +71,7 @@ pub(crate) fn levels(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &Canvas
 
 /// The marks and labels of a horizontal axis below `area`. A label that would touch the one before, or leave the
 /// sheet, is left out.
-pub(crate) fn below(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &Canvas) {
+pub(crate) fn paint_x_ticks(sheet: &Sheet<'_>, axis: &Axis, area: Area, canvas: &Canvas) {
     let face = small(canvas);
     let mut free_from = f64::NEG_INFINITY;
     for tick in &axis.ticks {

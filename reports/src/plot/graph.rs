@@ -9,11 +9,11 @@ use std::collections::VecDeque;
 
 use sim_core::order::Order;
 
-use super::chart::{GraphChart, GraphEdge, GraphNode, NodeLook};
+use super::chart::{GraphChart, GraphEdge, GraphNode, NodeStyle};
 use super::frame::{Header, small};
 use super::paint::{Area, Sheet, svg as sheet};
-use super::style::{AXIS, Anchor, BLUE, Canvas, INK, PAPER, QUIET_LANE, Type, VERMILION};
-use crate::words;
+use super::style::{AXIS, Anchor, BLUE, Canvas, Font, INK, PAPER, QUIET_LANE, VERMILION};
+use crate::format;
 
 /// The error rate, in percent, from which an edge or a box is red.
 pub(super) const FAILING: f64 = 1.0;
@@ -31,9 +31,9 @@ const ABREAST: (usize, usize) = (6, 3);
 
 /// `chart` as an SVG.
 pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
-    let header = Header::lay(&chart.caption, canvas);
+    let header = Header::new(&chart.caption, canvas);
     let face = small(canvas);
-    let plan = Plan::of(chart);
+    let plan = Plan::new(chart);
     let rows = plan.rows(chart, if canvas.width > 600.0 { ABREAST.0 } else { ABREAST.1 });
     let between = 4.6 * face.size;
     let mut top = header.height() + face.size;
@@ -63,23 +63,23 @@ pub(crate) fn svg(chart: &GraphChart, canvas: &Canvas) -> String {
     sheet(canvas.width, (bottom + canvas.margin).ceil(), |sheet| {
         header.paint(sheet);
         let most = chart.edges.iter().filter_map(|edge| edge.rate).fold(0.0, f64::max);
-        let mut ways: Vec<Vec<(f64, f64)>> = plan.paths.iter().map(|path| way(path, &places)).collect();
-        for ((edge, way), path) in chart.edges.iter().zip(&mut ways).zip(&plan.paths) {
+        let mut routes: Vec<Vec<(f64, f64)>> = plan.paths.iter().map(|path| route(path, &places)).collect();
+        for ((edge, route), path) in chart.edges.iter().zip(&mut routes).zip(&plan.paths) {
             if path[0] != edge.from {
                 // An upward edge is offset, because it may run beside an edge in the opposite direction.
-                *way = way.iter().rev().map(|(x, y)| (x + GAP, *y)).collect();
+                *route = route.iter().rev().map(|(x, y)| (x + GAP, *y)).collect();
             }
             if edge.is_marked {
-                way.windows(2).for_each(|step| paint_highlight(sheet, step[0], step[1]));
+                route.windows(2).for_each(|step| paint_highlight(sheet, step[0], step[1]));
             }
         }
-        for (edge, way) in chart.edges.iter().zip(&ways) {
-            paint_edge(sheet, edge, way, most);
+        for (edge, route) in chart.edges.iter().zip(&routes) {
+            paint_edge(sheet, edge, route, most);
         }
         for ((node, area), text) in chart.nodes.iter().zip(&places).zip(&texts) {
             paint_box(sheet, node, *area, text);
         }
-        paint_labels(sheet, &chart.edges, &ways, &places[..chart.nodes.len()], canvas);
+        paint_labels(sheet, &chart.edges, &routes, &places[..chart.nodes.len()], canvas);
     })
 }
 
@@ -93,7 +93,7 @@ struct Plan {
 
 impl Plan {
     /// Places each box one layer below its lowest caller.
-    fn of(chart: &GraphChart) -> Plan {
+    fn new(chart: &GraphChart) -> Plan {
         let mut depth = vec![0_usize; chart.nodes.len()];
         let ends = downward(chart);
         // Without cycles, this settles after as many rounds as there are layers.
@@ -202,7 +202,7 @@ fn reaches(edges: &[Option<(usize, usize)>], from: usize, to: usize) -> bool {
 }
 
 /// The points of an edge, from the bottom of its caller through the intermediate layers to the top of its callee.
-fn way(path: &[usize], places: &[Area]) -> Vec<(f64, f64)> {
+fn route(path: &[usize], places: &[Area]) -> Vec<(f64, f64)> {
     let middle = |area: &Area| (area.left + area.right) / 2.0;
     // Spread the edges that meet a box by shifting each towards its other end.
     let lean = |area: &Area, towards: &Area| {
@@ -220,8 +220,8 @@ fn way(path: &[usize], places: &[Area]) -> Vec<(f64, f64)> {
     points
 }
 
-fn paint_edge(sheet: &Sheet<'_>, edge: &GraphEdge, way: &[(f64, f64)], most: f64) {
-    let [.., from, to] = way else { return };
+fn paint_edge(sheet: &Sheet<'_>, edge: &GraphEdge, route: &[(f64, f64)], most: f64) {
+    let [.., from, to] = route else { return };
     let color = if edge.failed.is_some_and(|failed| failed >= FAILING) { VERMILION } else { AXIS };
     // The width ranges from 1 to 4 pixels, with the square root of the rate relative to the busiest edge.
     let width = edge.rate.map_or(1.5, |rate| if most > 0.0 { 1.0 + 3.0 * (rate / most).sqrt() } else { 1.0 });
@@ -230,7 +230,7 @@ fn paint_edge(sheet: &Sheet<'_>, edge: &GraphEdge, way: &[(f64, f64)], most: f64
     let (ux, uy) = (dx / length, dy / length);
     let (size, spread) = (9.0, 4.0);
     let neck = (to.0 - size * ux, to.1 - size * uy);
-    let mut shaft = way.to_vec();
+    let mut shaft = route.to_vec();
     shaft.pop();
     shaft.push(neck);
     sheet.line(&shaft, color, width);
@@ -248,24 +248,24 @@ fn paint_highlight(sheet: &Sheet<'_>, from: (f64, f64), to: (f64, f64)) {
 }
 
 /// The name and the other lines of a box, wrapped to `room` pixels.
-fn box_text(node: &GraphNode, face: Type, room: f64) -> Vec<(String, Type)> {
-    let plain = Type { color: INK, ..face };
-    let bold = Type { bold: true, ..plain };
-    let mut lines = broken(node.name.split_inclusive([' ', '-', '_', '.']), bold, room);
+fn box_text(node: &GraphNode, face: Font, room: f64) -> Vec<(String, Font)> {
+    let plain = Font { color: INK, ..face };
+    let bold = Font { bold: true, ..plain };
+    let mut lines = wrap(node.name.split_inclusive([' ', '-', '_', '.']), bold, room);
     for line in &node.lines {
         if plain.width(line) <= room {
             lines.push((line.clone(), plain));
             continue;
         }
         for part in line.split(" · ").flat_map(|part| part.split(", ")) {
-            lines.extend(broken(part.split_inclusive([' ', '-']), plain, room));
+            lines.extend(wrap(part.split_inclusive([' ', '-']), plain, room));
         }
     }
     lines
 }
 
 /// Joins `pieces` into lines of at most `room` pixels. A longer piece is truncated.
-fn broken<'t>(pieces: impl Iterator<Item = &'t str>, face: Type, room: f64) -> Vec<(String, Type)> {
+fn wrap<'t>(pieces: impl Iterator<Item = &'t str>, face: Font, room: f64) -> Vec<(String, Font)> {
     let mut lines: Vec<String> = Vec::new();
     for piece in pieces {
         match lines.last_mut().filter(|line| face.width(format!("{line}{piece}").trim_end()) <= room) {
@@ -276,21 +276,21 @@ fn broken<'t>(pieces: impl Iterator<Item = &'t str>, face: Type, room: f64) -> V
     lines.iter().map(|line| (face.fitted(line.trim_end(), room), face)).collect()
 }
 
-fn paint_box(sheet: &Sheet<'_>, node: &GraphNode, area: Area, text: &[(String, Type)]) {
-    let color = match node.look {
+fn paint_box(sheet: &Sheet<'_>, node: &GraphNode, area: Area, text: &[(String, Font)]) {
+    let color = match node.style {
         _ if node.is_degraded => VERMILION,
-        NodeLook::Other => AXIS,
+        NodeStyle::Other => AXIS,
         _ => BLUE,
     };
-    if node.look == NodeLook::Group {
+    if node.style == NodeStyle::Group {
         let Area { left, right, top, bottom } = area;
         sheet.frame(Area { left: left + 4.0, right: right + 4.0, top: top + 4.0, bottom: bottom + 4.0 }, color, 1.0);
     }
-    sheet.rectangle(area, if matches!(node.look, NodeLook::Service | NodeLook::Group) { QUIET_LANE } else { PAPER });
-    if node.look == NodeLook::RootCause {
+    sheet.rectangle(area, if matches!(node.style, NodeStyle::Service | NodeStyle::Group) { QUIET_LANE } else { PAPER });
+    if node.style == NodeStyle::RootCause {
         sheet.tint(area, VERMILION, 0.18);
     }
-    sheet.frame(area, color, if node.look == NodeLook::RootCause { 3.5 } else { 1.5 });
+    sheet.frame(area, color, if node.style == NodeStyle::RootCause { 3.5 } else { 1.5 });
     let height: f64 = text.iter().map(|(_, face)| 1.4 * face.size).sum();
     let mut bottom = (area.top + area.bottom - height) / 2.0;
     for (line, face) in text {
@@ -300,21 +300,21 @@ fn paint_box(sheet: &Sheet<'_>, node: &GraphNode, area: Area, text: &[(String, T
 }
 
 /// Labels the edges for which there is room, starting with the path to the root cause.
-fn paint_labels(sheet: &Sheet<'_>, edges: &[GraphEdge], ways: &[Vec<(f64, f64)>], boxes: &[Area], canvas: &Canvas) {
-    let face = Type { color: INK, ..small(canvas) };
+fn paint_labels(sheet: &Sheet<'_>, edges: &[GraphEdge], routes: &[Vec<(f64, f64)>], boxes: &[Area], canvas: &Canvas) {
+    let face = Font { color: INK, ..small(canvas) };
     let mut taken: Vec<Area> = boxes.to_vec();
-    let (marked, others): (Vec<_>, Vec<_>) = edges.iter().zip(ways).partition(|(edge, _)| edge.is_marked);
-    for (edge, way) in marked.into_iter().chain(others) {
-        let Some(text) = edge.words() else { continue };
+    let (marked, others): (Vec<_>, Vec<_>) = edges.iter().zip(routes).partition(|(edge, _)| edge.is_marked);
+    for (edge, route) in marked.into_iter().chain(others) {
+        let Some(text) = edge.label() else { continue };
         let half = face.width(&text) / 2.0 + 2.0;
-        let spots = way.windows(2).flat_map(|step| {
+        let spots = route.windows(2).flat_map(|step| {
             [0.5, 0.35, 0.62, 0.25, 0.75]
                 .map(|share| (step[0].0 + share * (step[1].0 - step[0].0), step[0].1 + share * (step[1].1 - step[0].1)))
         });
         for (x, y) in spots {
             let x = x.clamp(canvas.margin + half, (canvas.width - canvas.margin - half).max(canvas.margin + half));
             let place = Area { left: x - half, right: x + half, top: y - 0.7 * face.size, bottom: y + 0.7 * face.size };
-            if place.right <= canvas.width && !taken.iter().any(|other| other.meets(&place)) {
+            if place.right <= canvas.width && !taken.iter().any(|other| other.overlaps(&place)) {
                 sheet.rectangle(place, PAPER);
                 sheet.text(&text, face, Anchor::Middle, x, y + 0.36 * face.size);
                 taken.push(place);
@@ -326,10 +326,10 @@ fn paint_labels(sheet: &Sheet<'_>, edges: &[GraphEdge], ways: &[Vec<(f64, f64)>]
 
 impl GraphEdge {
     /// "1,200/s, 2.30% errors"; `None` if the call rate is unknown.
-    pub(crate) fn words(&self) -> Option<String> {
-        let rate = format!("{}/s", words::figure(self.rate?));
+    pub(crate) fn label(&self) -> Option<String> {
+        let rate = format!("{}/s", format::significant(self.rate?));
         Some(match self.failed {
-            Some(failed) if failed > 0.0 => format!("{rate}, {}% errors", words::percentage(failed)),
+            Some(failed) if failed > 0.0 => format!("{rate}, {}% errors", format::percentage(failed)),
             _ => rate,
         })
     }

@@ -5,10 +5,10 @@
 
 use super::axis::{Axis, Tick, clock_unit};
 use super::chart::{HeatChart, HeatColumns};
-use super::frame::{Header, below, small};
+use super::frame::{Header, paint_x_ticks, small};
 use super::paint::{Area, Sheet};
-use super::style::{Anchor, Canvas, FRAME, HEAT, INK, ON_DARK, ON_PALE, Type};
-use crate::words;
+use super::style::{Anchor, Canvas, FRAME, Font, HEAT, INK, ON_DARK, ON_PALE};
+use crate::format;
 
 /// The height in pixels of a row with and without printed values.
 const ROW: f64 = 34.0;
@@ -16,7 +16,7 @@ const LOW_ROW: f64 = 20.0;
 /// The first colour step that is dark enough to need light text.
 const DARK_FROM: usize = 6;
 /// The maximum number of time columns, on wide and narrow charts.
-const MOMENTS: (usize, usize) = (180, 60);
+const TIME_COLUMNS_MAX: (usize, usize) = (180, 60);
 /// The smallest legible font size, in pixels.
 const LEAST_SIZE: f64 = 9.0;
 /// The maximum width of row names, as a fraction of the chart's width.
@@ -24,8 +24,8 @@ const NAMES: f64 = 0.26;
 
 /// `chart` as an SVG.
 pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
-    let header = Header::lay(&chart.caption, canvas);
-    let face = Type { color: INK, ..small(canvas) };
+    let header = Header::new(&chart.caption, canvas);
+    let face = Font { color: INK, ..small(canvas) };
     let names = chart.rows.iter().map(|name| face.width(name)).fold(0.0, f64::max).min(canvas.width * NAMES);
     let row = if matches!(chart.columns, HeatColumns::Time(..)) { LOW_ROW } else { ROW };
     let top = header.height() + 0.9 * face.size;
@@ -37,7 +37,7 @@ pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
     };
     let scale = scale(chart);
     let legend = area.bottom + 6.0 + 3.4 * face.size;
-    header.over(canvas, legend + 3.0 * face.size, |sheet| {
+    header.render(canvas, legend + 3.0 * face.size, |sheet| {
         for (at, name) in chart.rows.iter().enumerate() {
             let baseline = top + row * (at as f64 + 0.5) + 0.36 * face.size;
             sheet.text(&face.fitted_label(name, names), face, Anchor::End, area.left - 10.0, baseline);
@@ -48,11 +48,11 @@ pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
                 paint_names(sheet, &Axis::named(labels), label, area, canvas);
             }
             HeatColumns::Time(ends, _) => {
-                paint_moments(sheet, chart, ends, &scale, area, canvas);
+                paint_time_cells(sheet, chart, ends, &scale, area, canvas);
                 let from = ends.first().map_or(0.0, |first| first - ends.get(1).map_or(*first, |next| next - first));
                 let axis =
                     Axis::time(from.max(0.0), ends.last().copied().unwrap_or(1.0), (canvas.width / 100.0) as usize);
-                below(sheet, &axis, area, canvas);
+                paint_x_ticks(sheet, &axis, area, canvas);
                 let (face, unit) = (small(canvas), clock_unit(&axis));
                 sheet.text(unit, face, Anchor::End, area.right, area.bottom + 6.0 + 2.5 * face.size);
             }
@@ -67,7 +67,7 @@ pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
 pub(super) fn scale(chart: &HeatChart) -> Axis {
     let values = chart.values.iter().flatten().copied().filter(|value| value.is_finite());
     let (from, to) = values.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), value| (a.min(value), b.max(value)));
-    let is_uniform = from < to && words::quantity(from, &chart.unit) == words::quantity(to, &chart.unit);
+    let is_uniform = from < to && format::quantity(from, &chart.unit) == format::quantity(to, &chart.unit);
     let to = if is_uniform { from } else { to };
     Axis { from, to, logarithmic: chart.logarithmic && from > 0.0, ticks: Vec::new() }
 }
@@ -78,7 +78,7 @@ fn step(scale: &Axis, value: f64) -> usize {
     ((share * HEAT.len() as f64) as usize).min(HEAT.len() - 1)
 }
 
-fn paint_cells(sheet: &Sheet<'_>, chart: &HeatChart, scale: &Axis, area: Area, face: Type) {
+fn paint_cells(sheet: &Sheet<'_>, chart: &HeatChart, scale: &Axis, area: Area, face: Font) {
     let columns = chart.values.first().map_or(1, Vec::len).max(1);
     let (width, height) = ((area.right - area.left) / columns as f64, ROW);
     let cell = |row: usize, column: usize| {
@@ -86,13 +86,13 @@ fn paint_cells(sheet: &Sheet<'_>, chart: &HeatChart, scale: &Axis, area: Area, f
         Area { left, top, right: left + width, bottom: top + height }
     };
     let text = |row: usize, column: usize| {
-        let value = words::quantity(chart.values[row][column], &chart.unit);
+        let value = format::quantity(chart.values[row][column], &chart.unit);
         if chart.infeasible.contains(&(row, column)) { format!("({value})") } else { value }
     };
     let cells = chart.values.iter().enumerate().flat_map(|(row, values)| (0..values.len()).map(move |at| (row, at)));
     let texts: Vec<String> = cells.map(|(row, column)| text(row, column)).collect();
     let face = shrunk(face, texts.iter().map(String::as_str), width - 5.0);
-    let write = |text: &str, face: Type, place: Area| {
+    let write = |text: &str, face: Font, place: Area| {
         // A truncated number would read as a different number.
         if face.width(text) <= width - 4.0 {
             let baseline = place.top + height / 2.0 + 0.36 * face.size - 1.0;
@@ -107,7 +107,7 @@ fn paint_cells(sheet: &Sheet<'_>, chart: &HeatChart, scale: &Axis, area: Area, f
             let step = step(scale, *value);
             let place = cell(row, column);
             sheet.rectangle(Area { right: place.right - 2.0, bottom: place.bottom - 2.0, ..place }, HEAT[step]);
-            let face = Type { color: if step >= DARK_FROM { ON_DARK } else { ON_PALE }, ..face };
+            let face = Font { color: if step >= DARK_FROM { ON_DARK } else { ON_PALE }, ..face };
             write(&text(row, column), face, place);
         }
     }
@@ -118,14 +118,14 @@ fn paint_cells(sheet: &Sheet<'_>, chart: &HeatChart, scale: &Axis, area: Area, f
 }
 
 /// Shrinks the font until the widest of `texts` fits into `room`, but not below the smallest legible size.
-fn shrunk<'t>(face: Type, texts: impl Iterator<Item = &'t str>, room: f64) -> Type {
+fn shrunk<'t>(face: Font, texts: impl Iterator<Item = &'t str>, room: f64) -> Font {
     let widest = texts.map(|text| face.width(text)).fold(1.0, f64::max);
-    Type { size: (face.size * room / widest).clamp(LEAST_SIZE.min(face.size), face.size), ..face }
+    Font { size: (face.size * room / widest).clamp(LEAST_SIZE.min(face.size), face.size), ..face }
 }
 
 /// Paints the cells along a time axis, merging adjacent cells of the same colour.
-fn paint_moments(sheet: &Sheet<'_>, chart: &HeatChart, ends: &[f64], scale: &Axis, area: Area, canvas: &Canvas) {
-    let most = if canvas.width > 600.0 { MOMENTS.0 } else { MOMENTS.1 };
+fn paint_time_cells(sheet: &Sheet<'_>, chart: &HeatChart, ends: &[f64], scale: &Axis, area: Area, canvas: &Canvas) {
+    let most = if canvas.width > 600.0 { TIME_COLUMNS_MAX.0 } else { TIME_COLUMNS_MAX.1 };
     let together = ends.len().div_ceil(most).max(1);
     let width = (area.right - area.left) / ends.len().max(1) as f64;
     for (row, values) in chart.values.iter().enumerate() {
@@ -163,7 +163,7 @@ fn paint_names(sheet: &Sheet<'_>, axis: &Axis, label: &str, area: Area, canvas: 
 /// Paints the colour scale with its minimum and maximum values.
 fn paint_legend(sheet: &Sheet<'_>, scale: &Axis, chart: &HeatChart, place: (f64, f64), canvas: &Canvas) {
     let face = small(canvas);
-    let (from, to) = (words::quantity(scale.from, &chart.unit), words::quantity(scale.to, &chart.unit));
+    let (from, to) = (format::quantity(scale.from, &chart.unit), format::quantity(scale.to, &chart.unit));
     let (left, baseline) = (canvas.margin.max(place.0), place.1 + 1.2 * face.size);
     sheet.text(&from, face, Anchor::Start, left, baseline);
     let (mut x, top) = (left + face.width(&from) + 8.0, place.1 + 0.3 * face.size);

@@ -6,16 +6,16 @@
 
 /// Places labels of the given `height` near their `preferred` positions (ascending), without overlap and with their
 /// centres between `top` and `bottom`. If they cannot fit, they are spaced evenly.
-pub(crate) fn spread(wishes: &[f64], height: f64, top: f64, bottom: f64) -> Vec<f64> {
-    if wishes.is_empty() {
+pub(crate) fn spread(preferred: &[f64], height: f64, top: f64, bottom: f64) -> Vec<f64> {
+    if preferred.is_empty() {
         return Vec::new();
     }
-    let gaps = (wishes.len() - 1) as f64;
+    let gaps = (preferred.len() - 1) as f64;
     let height = if gaps * height > bottom - top { (bottom - top) / gaps } else { height };
     // Each block of touching labels holds the sum of their adjusted preferred positions, and their number.
     let mut blocks: Vec<(f64, usize)> = Vec::new();
-    for (at, wish) in wishes.iter().enumerate() {
-        let mut block = (wish - at as f64 * height, 1);
+    for (at, position) in preferred.iter().enumerate() {
+        let mut block = (position - at as f64 * height, 1);
         while let Some(last) = blocks.last().copied().filter(|last| last.0 / last.1 as f64 >= block.0 / block.1 as f64)
         {
             blocks.pop();
@@ -34,7 +34,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn labels_with_room_stay_and_others_part_evenly() {
+    fn only_overlapping_labels_are_moved_apart() {
         assert_eq!(spread(&[10.0, 50.0, 90.0], 15.0, 0.0, 100.0), [10.0, 50.0, 90.0]);
         assert_eq!(spread(&[50.0, 50.0, 90.0], 20.0, 0.0, 100.0), [40.0, 60.0, 90.0]);
         assert_eq!(spread(&[100.0, 100.0], 20.0, 0.0, 100.0), [80.0, 100.0]);
@@ -43,9 +43,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn labels_never_overlap_nor_leave(mut wishes in prop::collection::vec(-50.0..400.0_f64, 1..12), height in 1.0..20.0_f64) {
-            wishes.sort_by(f64::total_cmp);
-            let places = spread(&wishes, height, 10.0, 300.0);
+        fn labels_never_overlap_or_leave_the_bounds(mut preferred in prop::collection::vec(-50.0..400.0_f64, 1..12), height in 1.0..20.0_f64) {
+            preferred.sort_by(f64::total_cmp);
+            let places = spread(&preferred, height, 10.0, 300.0);
             prop_assert!(places.windows(2).all(|pair| pair[1] - pair[0] >= height - 1e-9));
             prop_assert!(places.iter().all(|place| (10.0 - 1e-9..=300.0 + 1e-9).contains(place)));
         }

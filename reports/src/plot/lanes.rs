@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use sim_core::order::Order;
 
 use super::axis::Axis;
-use super::chart::{Across, LineChart};
-use super::style::Type;
+use super::chart::{LineChart, XAxis};
+use super::style::Font;
 use super::windows::Window;
 
 /// An event that occurs at least this many times is drawn as ticks, not as lanes.
@@ -31,12 +31,12 @@ pub(crate) struct Lane {
     pub(crate) name: String,
     pub(crate) left: f64,
     pub(crate) right: f64,
-    pub(crate) look: Look,
+    pub(crate) style: LaneStyle,
 }
 
 /// How a lane is painted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Look {
+pub(crate) enum LaneStyle {
     /// Tinted, for a fault or a release.
     Tinted,
     /// A tick above each panel, for a frequent event.
@@ -54,22 +54,23 @@ pub(crate) fn split(windows: &[Window]) -> (Vec<&Window>, Vec<&Window>) {
 }
 
 /// The lanes of a chart with the rows of their names: the warm-up and all windows that the axis shows.
-pub(crate) fn lanes(chart: &LineChart, across: &Axis, plot: (f64, f64), face: Type) -> Vec<(Lane, Option<usize>)> {
-    if !matches!(chart.across, Across::Time(..)) {
+pub(crate) fn lanes(chart: &LineChart, x_axis: &Axis, plot: (f64, f64), face: Font) -> Vec<(Lane, Option<usize>)> {
+    if !matches!(chart.x_axis, XAxis::Time(..)) {
         return Vec::new();
     }
-    let lane = |name: &str, from_s: f64, to_s: f64, look: Look| {
-        let x = |at: f64| plot.0 + across.place(at) * (plot.1 - plot.0);
-        Lane { name: name.to_owned(), left: x(from_s), right: x(to_s), look }
+    let lane = |name: &str, from_s: f64, to_s: f64, style: LaneStyle| {
+        let x = |at: f64| plot.0 + x_axis.place(at) * (plot.1 - plot.0);
+        Lane { name: name.to_owned(), left: x(from_s), right: x(to_s), style }
     };
-    let seen = |window: &&Window| window.to_s >= across.from && window.from_s <= across.to;
+    let seen = |window: &&Window| window.to_s >= x_axis.from && window.from_s <= x_axis.to;
     let (ticks, lanes) = split(&chart.windows);
-    let ticks = ticks.into_iter().filter(seen).map(|tick| lane("", tick.from_s, tick.to_s, Look::Tick));
-    let lanes = lanes.into_iter().filter(seen).map(|one| lane(&one.name, one.from_s, one.to_s, Look::Tinted));
+    let ticks = ticks.into_iter().filter(seen).map(|tick| lane("", tick.from_s, tick.to_s, LaneStyle::Tick));
+    let lanes =
+        lanes.into_iter().filter(seen).map(|window| lane(&window.name, window.from_s, window.to_s, LaneStyle::Tinted));
     let mut all = joined(ticks.collect());
     all.extend(lanes);
     all.order_by(|a, b| a.left.total_cmp(&b.left));
-    let warm_up = (chart.warm_up_s > across.from).then(|| lane("warm-up", 0.0, chart.warm_up_s, Look::Pale));
+    let warm_up = (chart.warm_up_s > x_axis.from).then(|| lane("warm-up", 0.0, chart.warm_up_s, LaneStyle::Pale));
     named(warm_up.into_iter().chain(all), plot, face)
 }
 
@@ -93,15 +94,15 @@ fn joined(mut ticks: Vec<Lane>) -> Vec<Lane> {
 }
 
 /// Assigns each lane's name to the first row that has room for it.
-fn named(lanes: impl Iterator<Item = Lane>, plot: (f64, f64), face: Type) -> Vec<(Lane, Option<usize>)> {
+fn named(lanes: impl Iterator<Item = Lane>, plot: (f64, f64), face: Font) -> Vec<(Lane, Option<usize>)> {
     let mut free_from = [f64::NEG_INFINITY; LANE_ROWS];
     let mut placed = Vec::new();
     for mut lane in lanes {
         lane.name = face.fitted(&lane.name, plot.1 - plot.0);
         let start = name_start(&lane, plot.1, face);
         // A short fault that repeats is labelled only once.
-        let told = |(other, _): &(Lane, Option<usize>)| other.name == lane.name;
-        let named = lane.right - lane.left >= LANE_MIN || !placed.iter().any(told);
+        let has_same_name = |(other, _): &(Lane, Option<usize>)| other.name == lane.name;
+        let named = lane.right - lane.left >= LANE_MIN || !placed.iter().any(has_same_name);
         let row = free_from.iter().position(|free| named && !lane.name.is_empty() && *free <= start.min(lane.left));
         if let Some(row) = row {
             free_from[row] = lane.right.max(start + face.width(&lane.name) + 8.0);
@@ -112,7 +113,7 @@ fn named(lanes: impl Iterator<Item = Lane>, plot: (f64, f64), face: Type) -> Vec
 }
 
 /// The x coordinate of a lane's name: inside the lane if it fits, otherwise to its right, but always within the plot.
-pub(crate) fn name_start(lane: &Lane, plot_right: f64, face: Type) -> f64 {
+pub(crate) fn name_start(lane: &Lane, plot_right: f64, face: Font) -> f64 {
     let width = face.width(&lane.name);
     let inside = width + 8.0 <= lane.right - lane.left;
     (if inside { lane.left } else { lane.right } + 4.0).min(plot_right - width)
@@ -122,19 +123,19 @@ pub(crate) fn name_start(lane: &Lane, plot_right: f64, face: Type) -> f64 {
 mod tests {
     use super::*;
 
-    fn strike(left: f64) -> Lane {
-        Lane { name: String::new(), left, right: left, look: Look::Tick }
+    fn tick_at(left: f64) -> Lane {
+        Lane { name: String::new(), left, right: left, style: LaneStyle::Tick }
     }
 
     #[test]
-    fn neighbours_are_one_tick_and_those_apart_stay() {
-        let ticks = joined([10.0, 12.0, 15.0, 30.0, 90.0].map(strike).to_vec());
+    fn only_nearby_ticks_are_merged() {
+        let ticks = joined([10.0, 12.0, 15.0, 30.0, 90.0].map(tick_at).to_vec());
         let ticks: Vec<_> = ticks.iter().map(|tick| (tick.left, tick.right)).collect();
         assert_eq!(ticks, [(10.0, 15.0), (30.0, 30.0), (90.0, 90.0)]);
     }
 
     #[test]
-    fn what_strikes_again_and_again_is_no_lane() {
+    fn repeated_fault_is_drawn_as_ticks() {
         let window = |name: &str, at: f64| Window {
             name: name.to_owned(),
             kind: "faults",
@@ -150,9 +151,9 @@ mod tests {
     }
 
     #[test]
-    fn however_many_strike_all_are_covered_by_a_few_ticks() {
-        let lanes: Vec<Lane> = (0..5_000).map(|at| strike(f64::from(at * 37 % 5_000) * 0.2)).collect();
-        let sparse: Vec<Lane> = (0..200).map(|at| strike(f64::from(at) * 5.0)).collect();
+    fn merged_ticks_are_few_and_cover_every_injection() {
+        let lanes: Vec<Lane> = (0..5_000).map(|at| tick_at(f64::from(at * 37 % 5_000) * 0.2)).collect();
+        let sparse: Vec<Lane> = (0..200).map(|at| tick_at(f64::from(at) * 5.0)).collect();
         for lanes in [lanes, sparse] {
             let few = joined(lanes.clone());
             assert!(few.len() <= JOINED_MAX, "{}", few.len());

@@ -12,7 +12,6 @@
 
 mod axis;
 mod bars;
-mod board;
 mod capacity;
 mod chart;
 mod choose;
@@ -23,6 +22,7 @@ mod downsample;
 mod draw;
 mod frame;
 mod graph;
+mod health_timeline;
 mod heat;
 mod labels;
 mod lanes;
@@ -102,7 +102,7 @@ pub fn plots(results: &Results) -> Vec<Plot> {
 
 /// Draws an outage with and without the mitigation `change` in one small chart; `None` if there is no traffic to plot.
 pub fn remedy(bad: &Results, mitigated: &Results, change: &str) -> Option<Plot> {
-    drawn(&[choose::remedy::chart(bad, mitigated, change)?], &Canvas { width: 880.0, panel_height: 220.0, ..WIDE })
+    drawn(&[choose::mitigation::chart(bad, mitigated, change)?], &Canvas { width: 880.0, panel_height: 220.0, ..WIDE })
         .pop()
 }
 
@@ -126,7 +126,7 @@ pub(crate) fn capacity_for_page(curve: &crate::capacity::Curve) -> Vec<PagePlot>
 /// Combines the `wide` plots of `charts` with their phone versions and JSON data.
 fn for_page(charts: &[Chart], wide: Vec<Plot>) -> Vec<PagePlot> {
     let pictures = wide.into_iter().zip(drawn(charts, &PHONE));
-    pictures.zip(charts).map(|((wide, phone), chart)| PagePlot { wide, phone, data: data::of(chart) }).collect()
+    pictures.zip(charts).map(|((wide, phone), chart)| PagePlot { wide, phone, data: data::to_json(chart) }).collect()
 }
 
 fn drawn(charts: &[Chart], canvas: &Canvas) -> Vec<Plot> {

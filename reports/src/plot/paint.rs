@@ -10,8 +10,8 @@ use plotters::prelude::{
 use plotters::style::{Color, RGBColor, ShapeStyle};
 
 use super::axis::Axis;
-use super::style::{Anchor, PAPER, SCALE, Type};
-use crate::words;
+use super::style::{Anchor, Font, PAPER, SCALE};
+use crate::format;
 
 /// The height of an error bar's end caps, in pixels.
 const CAP: f64 = 8.0;
@@ -34,13 +34,14 @@ pub(crate) struct Sheet<'a> {
 pub(crate) fn svg(width: f64, height: f64, paint: impl FnOnce(&Sheet<'_>)) -> String {
     let mut text = String::new();
     {
-        let area = SVGBackend::with_string(&mut text, (whole(width) as u32, whole(height) as u32)).into_drawing_area();
+        let area =
+            SVGBackend::with_string(&mut text, (scaled(width) as u32, scaled(height) as u32)).into_drawing_area();
         let sheet = Sheet { area };
         sheet.rectangle(Area { left: 0.0, top: 0.0, right: width, bottom: height }, PAPER);
         paint(&sheet);
         sheet.area.present().expect("a string takes everything");
     }
-    let drawn = format!("<svg width=\"{}\" height=\"{}\" ", whole(width), whole(height));
+    let drawn = format!("<svg width=\"{}\" height=\"{}\" ", scaled(width), scaled(height));
     let shown = format!(
         "<svg width=\"{width}\" height=\"{height}\" stroke-linejoin=\"round\" stroke-linecap=\"round\" \
          font-variant-numeric=\"tabular-nums\" "
@@ -51,7 +52,7 @@ pub(crate) fn svg(width: f64, height: f64, paint: impl FnOnce(&Sheet<'_>)) -> St
 impl<'a> Sheet<'a> {
     /// A view of `area` that takes data coordinates on the axes `x` and `y`.
     pub(crate) fn plane(&self, area: Area, x: &Axis, y: &Axis) -> Plane<'a> {
-        let pixels = (whole(area.left)..whole(area.right), whole(area.bottom)..whole(area.top));
+        let pixels = (scaled(area.left)..scaled(area.right), scaled(area.bottom)..scaled(area.top));
         Plane { area: self.area.apply_coord_spec(Cartesian2d::new(x.clone(), y.clone(), pixels)), floor: y.from }
     }
 
@@ -61,12 +62,12 @@ impl<'a> Sheet<'a> {
 
     /// Draws a translucent rectangle.
     pub(crate) fn tint(&self, area: Area, color: RGBColor, opacity: f64) {
-        let corners = [(whole(area.left), whole(area.top)), (whole(area.right), whole(area.bottom))];
+        let corners = [(scaled(area.left), scaled(area.top)), (scaled(area.right), scaled(area.bottom))];
         self.area.draw(&Rectangle::new(corners, color.mix(opacity).filled())).expect("a string takes everything");
     }
 
     pub(crate) fn line(&self, points: &[(f64, f64)], color: RGBColor, width: f64) {
-        let points: Vec<(i32, i32)> = points.iter().map(|(x, y)| (whole(*x), whole(*y))).collect();
+        let points: Vec<(i32, i32)> = points.iter().map(|(x, y)| (scaled(*x), scaled(*y))).collect();
         self.area.draw(&PathElement::new(points, pen(color, 1.0, width))).expect("a string takes everything");
     }
 
@@ -80,7 +81,7 @@ impl<'a> Sheet<'a> {
 
     /// A disc around `(x, y)`.
     pub(crate) fn disc(&self, x: f64, y: f64, radius: f64, color: RGBColor) {
-        let disc = Circle::new((whole(x), whole(y)), whole(radius), color.filled());
+        let disc = Circle::new((scaled(x), scaled(y)), scaled(radius), color.filled());
         self.area.draw(&disc).expect("a string takes everything");
     }
 
@@ -92,16 +93,16 @@ impl<'a> Sheet<'a> {
 
     /// Draws a translucent polygon.
     pub(crate) fn shape(&self, outline: &[(f64, f64)], color: RGBColor, opacity: f64) {
-        let outline: Vec<(i32, i32)> = outline.iter().map(|(x, y)| (whole(*x), whole(*y))).collect();
+        let outline: Vec<(i32, i32)> = outline.iter().map(|(x, y)| (scaled(*x), scaled(*y))).collect();
         self.area.draw(&Polygon::new(outline, color.mix(opacity))).expect("a string takes everything");
     }
 
     /// Writes `text` with its baseline at `y`.
-    pub(crate) fn text(&self, text: &str, face: Type, anchor: Anchor, x: f64, y: f64) {
+    pub(crate) fn text(&self, text: &str, face: Font, anchor: Anchor, x: f64, y: f64) {
         // What plotters calls the top of a text is 0.76 em above its baseline.
         let top = y - 0.76 * face.size;
-        let position = (whole(x), whole(top));
-        self.area.draw_text(&words::printable(text), &face.font(anchor), position).expect("a string takes everything");
+        let position = (scaled(x), scaled(top));
+        self.area.draw_text(&format::printable(text), &face.font(anchor), position).expect("a string takes everything");
     }
 }
 
@@ -154,17 +155,17 @@ impl Area {
         (self.x(x, at.0), self.y(y, at.1))
     }
 
-    pub(crate) fn meets(&self, other: &Area) -> bool {
+    pub(crate) fn overlaps(&self, other: &Area) -> bool {
         self.left < other.right && other.left < self.right && self.top < other.bottom && other.top < self.bottom
     }
 }
 
 /// The pen that draws a line `width` pixels wide.
 fn pen(color: RGBColor, opacity: f64, width: f64) -> ShapeStyle {
-    ShapeStyle { color: color.mix(opacity), filled: false, stroke_width: whole(width) as u32 }
+    ShapeStyle { color: color.mix(opacity), filled: false, stroke_width: scaled(width) as u32 }
 }
 
 /// Converts display pixels to plotters' scaled integer coordinates.
-fn whole(pixels: f64) -> i32 {
+fn scaled(pixels: f64) -> i32 {
     (pixels * SCALE).round() as i32
 }

@@ -4,17 +4,17 @@ use sim_core::order::Order;
 
 use super::axis::Axis;
 use super::chart::{Mark, ScatterChart};
-use super::frame::{Header, below, levels, small};
+use super::frame::{Header, paint_x_ticks, paint_y_grid, small};
 use super::paint::{Area, Sheet};
-use super::style::{AXIS, Anchor, BLUE, Canvas, GRID, INK, PAPER, SKY, Type};
+use super::style::{AXIS, Anchor, BLUE, Canvas, Font, GRID, INK, PAPER, SKY};
 
 /// The radii in pixels of a highlighted point and of an ordinary one.
 const DOT: f64 = 5.0;
-const LESSER: f64 = 3.5;
+const SMALL_DOT: f64 = 3.5;
 
 /// `chart` as an SVG.
 pub(crate) fn svg(chart: &ScatterChart, canvas: &Canvas) -> String {
-    let header = Header::lay(&chart.caption, canvas);
+    let header = Header::new(&chart.caption, canvas);
     let face = small(canvas);
     let ticks = chart.y.axis.ticks.iter().map(|tick| face.width(&tick.label)).fold(0.0, f64::max);
     let top = header.height() + 2.4 * face.size + 6.0;
@@ -24,31 +24,31 @@ pub(crate) fn svg(chart: &ScatterChart, canvas: &Canvas) -> String {
         top,
         bottom: top + 1.15 * canvas.panel_height,
     };
-    header.over(canvas, area.bottom + 3.4 * face.size, |sheet| {
+    header.render(canvas, area.bottom + 3.4 * face.size, |sheet| {
         paint_axes(sheet, chart, area, canvas);
         let spot = |mark: &Mark| area.spot(&chart.x.axis, &chart.y.axis, (mark.x.0, mark.y.0));
-        let (first, others): (Vec<&Mark>, Vec<&Mark>) = chart.marks.iter().partition(|mark| mark.stands_out);
+        let (highlighted, others): (Vec<&Mark>, Vec<&Mark>) = chart.marks.iter().partition(|mark| mark.is_highlighted);
         for mark in &others {
             let (x, y) = spot(mark);
-            sheet.disc(x, y, LESSER, AXIS);
+            sheet.disc(x, y, SMALL_DOT, AXIS);
         }
         if chart.joined {
-            paint_front(sheet, &first, &spot);
+            paint_front(sheet, &highlighted, &spot);
         }
-        first.iter().for_each(|mark| paint_whiskers(sheet, mark, chart, area));
-        for mark in &first {
+        highlighted.iter().for_each(|mark| paint_whiskers(sheet, mark, chart, area));
+        for mark in &highlighted {
             let (x, y) = spot(mark);
             sheet.disc(x, y, DOT, BLUE);
         }
-        paint_labels(sheet, &first, &others, &spot, area, canvas);
+        paint_labels(sheet, &highlighted, &others, &spot, area, canvas);
     })
 }
 
 fn paint_axes(sheet: &Sheet<'_>, chart: &ScatterChart, area: Area, canvas: &Canvas) {
     let face = small(canvas);
-    levels(sheet, &chart.y.axis, area, canvas, GRID);
+    paint_y_grid(sheet, &chart.y.axis, area, canvas, GRID);
     sheet.line(&[(area.left, area.bottom), (area.right, area.bottom)], AXIS, 1.0);
-    below(sheet, &chart.x.axis, area, canvas);
+    paint_x_ticks(sheet, &chart.x.axis, area, canvas);
     let room = canvas.width - 2.0 * canvas.margin;
     sheet.text(&face.fitted(&chart.y.label, room), face, Anchor::Start, canvas.margin, area.top - 1.4 * face.size);
     let label = face.fitted(&chart.x.label, area.right - area.left);
@@ -56,8 +56,8 @@ fn paint_axes(sheet: &Sheet<'_>, chart: &ScatterChart, area: Area, canvas: &Canv
 }
 
 /// Joins the frontier's points with steps. A diagonal would suggest configurations that do not exist.
-fn paint_front(sheet: &Sheet<'_>, first: &[&Mark], spot: &dyn Fn(&Mark) -> (f64, f64)) {
-    let mut spots: Vec<(f64, f64)> = first.iter().map(|mark| spot(mark)).collect();
+fn paint_front(sheet: &Sheet<'_>, highlighted: &[&Mark], spot: &dyn Fn(&Mark) -> (f64, f64)) {
+    let mut spots: Vec<(f64, f64)> = highlighted.iter().map(|mark| spot(mark)).collect();
     spots.order_by(|a, b| a.0.total_cmp(&b.0));
     let mut stairs: Vec<(f64, f64)> = Vec::new();
     for (x, y) in spots {
@@ -85,16 +85,16 @@ fn paint_whiskers(sheet: &Sheet<'_>, mark: &Mark, chart: &ScatterChart, area: Ar
 /// named only in the table.
 fn paint_labels(
     sheet: &Sheet<'_>,
-    first: &[&Mark],
+    highlighted: &[&Mark],
     others: &[&Mark],
     spot: &dyn Fn(&Mark) -> (f64, f64),
     area: Area,
     canvas: &Canvas,
 ) {
-    let face = Type { color: INK, ..small(canvas) };
+    let face = Font { color: INK, ..small(canvas) };
     let dot = |(x, y): (f64, f64)| Area { left: x - DOT, right: x + DOT, top: y - DOT, bottom: y + DOT };
-    let mut taken: Vec<Area> = first.iter().chain(others).map(|mark| dot(spot(mark))).collect();
-    for mark in first {
+    let mut taken: Vec<Area> = highlighted.iter().chain(others).map(|mark| dot(spot(mark))).collect();
+    for mark in highlighted {
         let (x, y) = spot(mark);
         let label = face.fitted_label(&mark.label, canvas.width * 0.45);
         let width = face.width(&label);
@@ -114,7 +114,7 @@ fn paint_labels(
                 && place.right <= canvas.width - canvas.margin
                 && place.top >= area.top - 1.2 * face.size
                 && place.bottom <= area.bottom
-                && !taken.iter().any(|other| place.meets(other))
+                && !taken.iter().any(|other| place.overlaps(other))
         };
         if let Some(place) = places.iter().find(free).copied() {
             // The background keeps the label legible over error bars.

@@ -13,15 +13,15 @@ mod grid;
 #[cfg(test)]
 mod tests;
 
-use sim_core::figure::Metric;
+use sim_core::metric_value::Metric;
 use sim_core::order::Order;
 use sim_core::results::Series;
 use sim_core::study::{Factor, StudyResults, Winner};
 
 use super::axis::Axis;
-use super::chart::{Across, Caption, Chart, LineChart};
+use super::chart::{Caption, Chart, LineChart, XAxis};
 use super::choose::overlay;
-use crate::{placeholder, study, words};
+use crate::{format, placeholder, study};
 
 /// The maximum number of charts in a report, which limits its length and file size.
 const CHARTS: usize = 20;
@@ -101,22 +101,22 @@ impl Chooser<'_> {
             Some(overlay::panels(&series, |group| group.subject.clone())).filter(|panels| !panels.is_empty())?;
         let to = series.groups.iter().filter_map(|group| group.t_s.last().copied()).reduce(f64::max)?;
         let (shown, all) = (series.groups.len(), self.results.points.len());
-        let whose =
+        let scope =
             if shown < all { format!("{shown} of {all} configurations") } else { "each configuration".to_owned() };
-        let note = format!("first replication of {whose}");
+        let note = format!("first replication of {scope}");
         let caption =
             self.caption("variants", "Throughput, failures and latency by configuration".to_owned(), &[&note]);
-        let (across, warm_up_s) = (Across::Time(0.0, to), self.results.warm_up_seconds);
-        Some(Chart::Lines(LineChart { caption, across, panels, windows: Vec::new(), warm_up_s }))
+        let (x_axis, warm_up_s) = (XAxis::Time(0.0, to), self.results.warm_up_seconds);
+        Some(Chart::Lines(LineChart { caption, x_axis, panels, windows: Vec::new(), warm_up_s }))
     }
 
     fn caption(&self, name: &str, title: String, notes: &[&str]) -> Caption {
         let results = self.results;
-        let runs = words::plural(study::runs(results) as f64, "replication");
-        let mut parts = vec![format!("n = {runs} of {}", words::plural(results.points.len() as f64, "configuration"))];
+        let runs = format::plural(study::runs(results) as f64, "replication");
+        let mut parts = vec![format!("n = {runs} of {}", format::plural(results.points.len() as f64, "configuration"))];
         parts.push(format!("seed {}", results.seed));
         parts.extend(notes.iter().filter(|note| !note.is_empty()).map(|note| (*note).to_owned()));
-        Caption::new(words::slug(name), title, parts.join(" · "))
+        Caption::new(format::slug(name), title, parts.join(" · "))
     }
 
     /// The text that replaces a metric's mean over `points`, if the mean would include a [placeholder].
@@ -127,14 +127,14 @@ impl Chooser<'_> {
 
     /// Like [`study::mean_over`], but `None` if the mean would include a placeholder.
     fn measured(&self, metric: usize, points: &[usize]) -> Option<(f64, Option<f64>)> {
-        study::together(self.results, metric, points).filter(|_| self.placeholder(metric, points).is_none())
+        study::mean_over(self.results, metric, points).filter(|_| self.placeholder(metric, points).is_none())
     }
 
     /// A subtitle note on the points that a chart of `metrics` omits because of a placeholder. Empty if there are none.
     fn omitted(&self, metrics: &[usize]) -> String {
         let text = |point: usize| metrics.iter().find_map(|metric| self.placeholder(*metric, &[point]));
         let texts: Vec<&str> = (0..self.results.points.len()).filter_map(text).collect();
-        let count = words::plural(texts.len() as f64, "configuration");
+        let count = format::plural(texts.len() as f64, "configuration");
         texts.first().map_or_else(String::new, |text| format!("{text} for {count}"))
     }
 
@@ -178,16 +178,16 @@ fn fitting(values: impl Iterator<Item = f64>, count: usize) -> Option<Axis> {
     }
     Some(match min {
         min if min < 0.0 => Axis::around(min, max, count),
-        min if min > 0.0 && max > min * WIDE_SPAN => Axis::logarithmic(min, max, count, words::plain),
+        min if min > 0.0 && max > min * WIDE_SPAN => Axis::logarithmic(min, max, count, format::plain),
         min if min > HIGH * max => Axis::around(min, max, count),
         _ => Axis::linear(max, count),
     })
 }
 
 /// The horizontal axis of a numeric parameter.
-fn along(from: f64, to: f64) -> Axis {
+fn parameter_axis(from: f64, to: f64) -> Axis {
     match from > 0.0 && to > WIDE_SPAN * from {
-        true => Axis::logarithmic(from, to, TICKS, words::plain),
+        true => Axis::logarithmic(from, to, TICKS, format::plain),
         false => Axis::around(from, to, TICKS),
     }
 }
@@ -203,13 +203,13 @@ fn setting(factor: &Factor, level: usize) -> String {
 }
 
 /// A metric's name at the start of a title. A name that has no prose form keeps its case, as the user typed it.
-fn titled(of: &Metric) -> String {
-    let spoken = words::spoken(&of.label());
-    let is_percentile = spoken.strip_prefix('p').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
-    if is_percentile || spoken == of.label() { spoken } else { words::capitalised(&spoken) }
+fn titled(metric: &Metric) -> String {
+    let name = format::prose_name(&metric.label());
+    let is_percentile = name.strip_prefix('p').is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
+    if is_percentile || name == metric.label() { name } else { format::capitalised(&name) }
 }
 
 /// A metric with its unit, for an axis title.
-fn with_unit(of: &Metric) -> String {
-    if of.unit.is_empty() { of.label() } else { format!("{} ({})", of.label(), of.unit) }
+fn with_unit(metric: &Metric) -> String {
+    if metric.unit.is_empty() { metric.label() } else { format!("{} ({})", metric.label(), metric.unit) }
 }

@@ -128,7 +128,7 @@ pub(crate) const PHONE: Canvas = Canvas {
 
 /// A font size in pixels, with a weight and a colour.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Type {
+pub(crate) struct Font {
     pub(crate) size: f64,
     pub(crate) bold: bool,
     pub(crate) color: RGBColor,
@@ -142,7 +142,7 @@ pub(crate) enum Anchor {
     End,
 }
 
-impl Type {
+impl Font {
     /// The room that `text` needs in pixels, even in a browser that lacks the font.
     pub(crate) fn width(self, text: &str) -> f64 {
         let font = self.font(Anchor::Start).font;

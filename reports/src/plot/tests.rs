@@ -32,10 +32,10 @@ fn faulty(mut results: Results) -> Results {
         ("network partition between Europe and everybody else", "1700", ""),
         ("long past the end", "5000", ""),
     ])];
-    let stretches = ["run,,up,0,600,", "run,,down,600,900,100 % of requests went badly", "run,,degraded,900,1800,slow"];
+    let periods = ["run,,up,0,600,", "run,,down,600,900,100 % of requests went badly", "run,,degraded,900,1800,slow"];
     let others = ["service,a-service-with-quite-a-long-name,up,0,1800,", "pool,nodes,down,700,701,0 of 3 nodes ready"];
     let row = |text: &str| text.split(',').map(str::to_owned).collect();
-    let rows = stretches.into_iter().chain(others).map(row).collect();
+    let rows = periods.into_iter().chain(others).map(row).collect();
     results.tables.push(Table::new("health", "kind,subject,state,from_s,to_s,evidence", rows));
     results
 }
@@ -128,15 +128,15 @@ fn charts_are_chosen_by_what_the_results_hold() {
 }
 
 #[test]
-fn no_text_leaves_its_chart_nor_touches_another() {
+fn text_is_never_clipped_or_overlapping() {
     for results in [sample::outage(), sample::quiet(), sample::cluster(), sample::meshed(), crowded()] {
         for super::PagePlot { wide, phone, .. } in super::RunCharts::of(&faulty(results)).for_page().0 {
-            [wide, phone].iter().for_each(legible);
+            [wide, phone].iter().for_each(assert_legible);
         }
     }
     for results in studies() {
         for super::PagePlot { wide, phone, .. } in study_plots_for_page(&results, None) {
-            [wide, phone].iter().for_each(legible);
+            [wide, phone].iter().for_each(assert_legible);
         }
     }
 }
@@ -166,7 +166,7 @@ fn studies() -> [StudyResults; 6] {
 }
 
 #[test]
-fn what_replications_and_calls_tell_is_drawn() {
+fn spread_call_graph_and_tail_charts_are_drawn() {
     let all: Vec<Plot> = [sample::meshed(), crowded()].iter().flat_map(plots).collect();
     let described = |name: &str| all.iter().find(|plot| plot.name == name).map_or("missing", |plot| plot.alt.as_str());
     insta::assert_snapshot!(described("spread"), @"Variation across replications: median, 50% and 95% ranges. p99 latency (ms): median: peak 2.00 s at 0:15:00. failed requests per second: median: peak 300/s at 0:15:00. n = 10,267,055 requests in 5 replications · seed 42 · 10 s intervals.");
@@ -179,8 +179,8 @@ fn what_replications_and_calls_tell_is_drawn() {
 fn charts_of_studies_are_chosen_by_their_design() {
     let names =
         |results: &StudyResults| study_plots(results, None).into_iter().map(|plot| plot.name).collect::<Vec<_>>();
-    let told = studies().map(|results| names(&results).join(" "));
-    insta::assert_snapshot!(told.join("\n\n"), @r"
+    let listed = studies().map(|results| names(&results).join(" "));
+    insta::assert_snapshot!(listed.join("\n\n"), @r"
     latency-p99-by-rate-and-balancer latency-p99-heat differences-latency-p99 effects-latency-p99
 
     latency-p99-by-rate-and-balancer latency-p99-heat differences-latency-p99 frontier-cost-latency-p99 effects-latency-p99 ok-share-by-rate-and-balancer differences-ok-share effects-ok-share cost-by-rate-and-balancer differences-cost effects-cost
@@ -204,7 +204,7 @@ fn charts_of_studies_are_chosen_by_their_design() {
 }
 
 /// Asserts that all text is inside the chart and that no two texts overlap.
-pub(super) fn legible(plot: &Plot) {
+pub(super) fn assert_legible(plot: &Plot) {
     roxmltree::Document::parse(&plot.svg).expect("well-formed");
     let tree = png::tree(&plot.svg);
     let mut found = Vec::new();
@@ -350,7 +350,7 @@ fn every_version_has_its_line() {
         assert_eq!(shown.len(), charts, "{versions} versions");
         let named = |at: usize| shown.iter().any(|plot| plot.svg.contains(&format!("service-{at} v2")));
         assert!((0..versions).all(named), "{versions} versions");
-        shown.iter().for_each(|plot| legible(plot));
+        shown.iter().for_each(|plot| assert_legible(plot));
     }
     let plots = plots(&releasing(50));
     let last = plots.iter().rfind(|plot| plot.name.starts_with("versions")).expect("versions");
@@ -358,7 +358,7 @@ fn every_version_has_its_line() {
 }
 
 #[test]
-fn a_share_that_jumps_is_drawn_upright() {
+fn traffic_switch_is_drawn_as_a_vertical_step() {
     let plots = plots(&releasing(8));
     let plot = plots.iter().find(|plot| plot.name == "versions").expect("versions");
     let tree = roxmltree::Document::parse(&plot.svg).expect("well-formed");
@@ -377,9 +377,10 @@ fn a_share_that_jumps_is_drawn_upright() {
 }
 
 #[test]
-fn hundreds_of_strikes_are_ticks_and_light() {
+fn hundreds_of_injections_are_drawn_as_ticks_in_a_small_svg() {
     let mut results = sample::outage();
-    let at: Vec<String> = (0..600).map(|strike| (60 + 2 * strike).to_string()).chain(["1790".to_owned()]).collect();
+    let at: Vec<String> =
+        (0..600).map(|injection| (60 + 2 * injection).to_string()).chain(["1790".to_owned()]).collect();
     let entries: Vec<(&str, &str, &str)> = at.iter().map(|at| ("monkey", at.as_str(), at.as_str())).collect();
     results.tables = vec![sample::faults(&entries)];
     let plots = plots(&results);
@@ -393,5 +394,5 @@ fn hundreds_of_strikes_are_ticks_and_light() {
     let rightmost = lefts.fold(0.0, f64::max) / style::SCALE;
     assert!(rightmost > 800.0, "the last strike, at {rightmost}");
     assert!(plot.svg.len() < 100_000, "{}", plot.svg.len());
-    legible(plot);
+    assert_legible(plot);
 }

@@ -36,10 +36,10 @@ pub(crate) fn kinds<'a>(windows: impl IntoIterator<Item = &'a Window>) -> String
 
 /// The periods of all faults, operator actions, releases and firing alerts, ordered by start time.
 pub(crate) fn windows(results: &Results) -> Vec<Window> {
-    let mut all = stretches(results, "faults", ["fault", "begun_s", "ended_s"]);
-    all.extend(stretches(results, "actions", ["action", "done_s", "ended_s"]));
+    let mut all = periods(results, "faults", ["fault", "begun_s", "ended_s"]);
+    all.extend(periods(results, "actions", ["action", "done_s", "ended_s"]));
     // A pipeline may deploy the same release several times.
-    let deployments = stretches(results, "pushes", ["change", "deploying_s", "deployed_s"]);
+    let deployments = periods(results, "pushes", ["change", "deploying_s", "deployed_s"]);
     for release in releases(results) {
         let times = deployments.iter().filter(|deployment| deployment.name == release.name);
         let times: Vec<(f64, f64)> = times.map(|deployment| (deployment.from_s, deployment.to_s)).collect();
@@ -47,7 +47,7 @@ pub(crate) fn windows(results: &Results) -> Vec<Window> {
         all.extend(spans.into_iter().map(|(from_s, to_s)| Window { from_s, to_s, ..release.clone() }));
     }
     all.extend(alerts(results));
-    all.order_by(|one, other| one.from_s.total_cmp(&other.from_s));
+    all.order_by(|window, other| window.from_s.total_cmp(&other.from_s));
     all
 }
 
@@ -81,7 +81,7 @@ fn alerts(results: &Results) -> Vec<Window> {
         rules.iter().filter(|rule| rule.outcome == outcome).map(|rule| &rule.alert).collect()
     };
     let (by_fault, without_fault) = (with(AlertOutcome::Fired), with(AlertOutcome::FiredWithoutFault));
-    let mut fired = stretches(results, "alerts", ["alert", "firing_s", "ended_s"]);
+    let mut fired = periods(results, "alerts", ["alert", "firing_s", "ended_s"]);
     fired.retain(|alert| by_fault.contains(&alert.name) || !without_fault.contains(&alert.name));
     let mut latest: BTreeMap<String, usize> = BTreeMap::new();
     for alert in fired {
@@ -98,7 +98,7 @@ fn alerts(results: &Results) -> Vec<Window> {
 }
 
 /// Reads periods from the table `kind`. `columns` names the columns with the name, start and end.
-fn stretches(results: &Results, kind: &'static str, columns: [&str; 3]) -> Vec<Window> {
+fn periods(results: &Results, kind: &'static str, columns: [&str; 3]) -> Vec<Window> {
     let window = |[name, begun, ended]: [&str; 3]| {
         let from_s = begun.parse::<f64>().ok()?;
         let to_s = ended.parse().unwrap_or_else(|_| results.simulated_seconds.max(from_s));
@@ -115,7 +115,7 @@ mod tests {
     use crate::sample;
 
     #[test]
-    fn what_is_not_healed_lasts_and_what_strikes_is_over() {
+    fn fault_periods_end_when_cleared_or_with_the_run() {
         let mut results = sample::quiet();
         results.tables = vec![sample::faults(&[
             ("Crash 1 of shop", "60", "60"),
@@ -123,8 +123,10 @@ mod tests {
             ("LoseNodes zone 1", "120", "400"),
             ("Drain", "200", ""),
         ])];
-        let told = windows(&results).into_iter().map(|one| format!("{}: {} to {}", one.name, one.from_s, one.to_s));
-        insta::assert_snapshot!(told.collect::<Vec<_>>().join("\n"), @r"
+        let lines = windows(&results)
+            .into_iter()
+            .map(|window| format!("{}: {} to {}", window.name, window.from_s, window.to_s));
+        insta::assert_snapshot!(lines.collect::<Vec<_>>().join("\n"), @r"
         Crash 1 of shop: 60 to 60
         LoseNodes zone 1: 100 to 300
         LoseNodes zone 1: 120 to 400
@@ -134,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_and_releases_are_told_apart() {
+    fn periods_distinguish_faults_from_releases() {
         let mut results = sample::quiet();
         let row = |at: &str| [at, "shop", "v2"].map(str::to_owned).to_vec();
         results.tables = vec![Table::new("releases", "t_s,service,release", vec![row("30"), row("90"), row("150")])];

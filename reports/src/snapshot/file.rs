@@ -6,10 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::figure::{Attention, Metric};
 use sim_core::format::{self, FormatError};
 use sim_core::harm::Harm;
 use sim_core::metric;
+use sim_core::metric_value::{Attention, Metric};
 use sim_core::miss::Miss;
 use sim_core::results::Results;
 
@@ -19,8 +19,7 @@ use crate::format1;
 ///
 /// `possible` lists every metric that the scenario can report.
 pub fn file_text(results: &Results, possible: &[Metric]) -> String {
-    let reported: BTreeSet<_> =
-        results.figures.iter().map(|figure| (&figure.metric.kind, &figure.metric.name)).collect();
+    let reported: BTreeSet<_> = results.figures.iter().map(|value| (&value.metric.kind, &value.metric.name)).collect();
     let mut omitted: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for metric in possible.iter().filter(|metric| !reported.contains(&(&metric.kind, &metric.name))) {
         omitted.entry(&metric.kind).or_default().insert(&metric.name);
@@ -49,7 +48,7 @@ pub(super) struct Snapshot<'a> {
     format: u32,
     pub(super) settings: BTreeMap<&'a str, &'a str>,
     /// Section, name, value and unit, in the file's order.
-    pub(super) figures: Vec<(&'a str, &'a str, f64, &'a str)>,
+    pub(super) metrics: Vec<(&'a str, &'a str, f64, &'a str)>,
     sections: BTreeSet<&'a str>,
     /// The kind and name of each metric that the file reports or lists as omitted.
     mentioned: BTreeSet<(&'a str, &'a str)>,
@@ -67,7 +66,7 @@ impl<'a> Snapshot<'a> {
             } else if let Some(section) = section {
                 let (name, rest) = line.split_once(' ').ok_or_else(invalid)?;
                 let (value, unit) = rest.split_once(' ').unwrap_or((rest, ""));
-                snapshot.figures.push((section, name, value.parse().map_err(|_| invalid())?, unit));
+                snapshot.metrics.push((section, name, value.parse().map_err(|_| invalid())?, unit));
                 snapshot.sections.insert(section);
                 snapshot.mentioned.insert((kind_of(section), name));
             } else {

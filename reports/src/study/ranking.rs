@@ -3,8 +3,8 @@
 use sim_core::order::Order;
 use sim_core::study::{Comparison, Point, StudyResults, Verdict, Winner};
 
-use super::{ROUNDING, behind, failure_change, own, place, placeholder_text, runs, value};
-use crate::words;
+use super::{ROUNDING, behind, failure_change, group_label, label_within_group, placeholder_text, runs, value};
+use crate::format;
 
 /// The most configurations that one sentence names.
 const NAMES_MAX: usize = 4;
@@ -26,8 +26,8 @@ pub(crate) fn sentence(results: &StudyResults, winner: &Winner) -> String {
     let leaders = leaders(results, winner);
     let result = if leaders.len() > 1 { tie(results, winner, &leaders) } else { lead(results, winner) };
     let infeasible = infeasible(results, winner).map_or_else(String::new, |count| format!("; {count}"));
-    match place(results, &winner.shared) {
-        place if place.is_empty() => words::capitalised(&result) + &infeasible,
+    match group_label(results, &winner.shared) {
+        place if place.is_empty() => format::capitalised(&result) + &infeasible,
         place => format!("At {place}, {result}{infeasible}"),
     }
 }
@@ -37,10 +37,13 @@ pub(crate) fn sentence(results: &StudyResults, winner: &Winner) -> String {
 /// A tie is an equal mean or a difference that is not significant. A single replication has no significance test, so
 /// only an equal value counts there.
 pub(crate) fn leaders(results: &StudyResults, winner: &Winner) -> Vec<usize> {
-    let is_tied = |one: &&Comparison| {
-        is_equal(results, winner, one.other) || (one.p.is_some() && winner.rivals.contains(&one.other))
+    let is_tied = |comparison: &&Comparison| {
+        is_equal(results, winner, comparison.other)
+            || (comparison.p.is_some() && winner.rivals.contains(&comparison.other))
     };
-    std::iter::once(winner.best).chain(winner.comparisons.iter().filter(is_tied).map(|one| one.other)).collect()
+    std::iter::once(winner.best)
+        .chain(winner.comparisons.iter().filter(is_tied).map(|comparison| comparison.other))
+        .collect()
 }
 
 /// Whether `point` has the same mean as the winner in the deciding metric.
@@ -51,9 +54,9 @@ fn is_equal(results: &StudyResults, winner: &Winner, point: usize) -> bool {
 
 /// "no significant difference between base and pr (tied at p99 latency 5.22 ± 0.14 ms)"
 fn tie(results: &StudyResults, winner: &Winner, leaders: &[usize]) -> String {
-    let names: Vec<String> = leaders.iter().map(|point| own(results, winner, *point)).collect();
-    let names = words::list(&names, NAMES_MAX);
-    let metric = words::spoken(&results.metrics[winner.metric].label());
+    let names: Vec<String> = leaders.iter().map(|point| label_within_group(results, winner, *point)).collect();
+    let names = format::list(&names, NAMES_MAX);
+    let metric = format::prose_name(&results.metrics[winner.metric].label());
     let best = value(results, winner.best, winner.metric);
     let is_exact = leaders.iter().all(|point| is_equal(results, winner, *point));
     let is_whole_group = leaders.len() > winner.comparisons.len() + winner.excluded.len();
@@ -67,14 +70,19 @@ fn tie(results: &StudyResults, winner: &Winner, leaders: &[usize]) -> String {
 
 /// "the best is balancer=PeakEwma with p99 latency 90.0 ± 1.8 ms; next is balancer=Random, 60.0 ± 1.0 ms behind"
 fn lead(results: &StudyResults, winner: &Winner) -> String {
-    let name = |point: usize| own(results, winner, point);
+    let name = |point: usize| label_within_group(results, winner, point);
     let metric = &results.metrics[winner.metric];
     let best = value(results, winner.best, winner.metric);
     let mut text = format!("the best is {} with {}", name(winner.best), named_value(metric, &best));
     let Some(next) = nearest(winner) else { return text };
-    let far: Vec<String> = winner.comparisons.iter().filter(|one| is_far(one)).map(|one| name(one.other)).collect();
+    let far: Vec<String> = winner
+        .comparisons
+        .iter()
+        .filter(|comparison| is_far(comparison))
+        .map(|comparison| name(comparison.other))
+        .collect();
     if !far.is_empty() && far.len() < winner.comparisons.len() {
-        text.push_str(&format!(", far ahead of {}", words::list(&far, NAMES_MAX)));
+        text.push_str(&format!(", far ahead of {}", format::list(&far, NAMES_MAX)));
     }
     let gap = match (placeholder_text(results, next), failure_change(results, next)) {
         (Some(text), Some(change)) => format!("{text}, {change}"),
@@ -90,8 +98,8 @@ fn lead(results: &StudyResults, winner: &Winner) -> String {
 }
 
 /// "p99 latency 90.0 ms", or "9 replicas" if the unit already names the metric.
-fn named_value(metric: &sim_core::figure::Metric, value: &str) -> String {
-    let name = words::spoken(&metric.label());
+fn named_value(metric: &sim_core::metric_value::Metric, value: &str) -> String {
+    let name = format::prose_name(&metric.label());
     if name == metric.unit { value.to_owned() } else { format!("{name} {value}") }
 }
 
@@ -112,8 +120,8 @@ fn nearest(winner: &Winner) -> Option<&Comparison> {
 }
 
 /// Whether the other point has at least twice the winner's value, or less than half of it.
-fn is_far(one: &Comparison) -> bool {
-    one.relative.is_some_and(|(relative, ..)| !(-0.5..1.0).contains(&relative))
+fn is_far(comparison: &Comparison) -> bool {
+    comparison.relative.is_some_and(|(relative, ..)| !(-0.5..1.0).contains(&relative))
 }
 
 /// Whether the runner-up is behind significantly, and by enough to matter.
@@ -124,14 +132,14 @@ fn is_clear(winner: &Winner) -> bool {
 /// "Best by p99 latency across 5 settings of rate: balancer=PeakEwma at 3, a tie at 2. The lead is clear at 3 of 5."
 fn tally(results: &StudyResults, winners: &[Winner]) -> String {
     let best = |winner: &Winner| match leaders(results, winner)[..] {
-        [only] => own(results, winner, only),
+        [only] => label_within_group(results, winner, only),
         _ => "a tie".to_owned(),
     };
     let shared = results.factors.iter().zip(&winners[0].shared).filter(|(_, shared)| shared.is_some());
     let shared: Vec<&str> = shared.map(|(factor, _)| factor.name.as_str()).collect();
     let mut text = format!(
         "Best by {} across {all} settings of {}: {}. The lead is clear at {} of {all}.",
-        words::spoken(&results.metrics[winners[0].metric].name),
+        format::prose_name(&results.metrics[winners[0].metric].name),
         shared.join(" and "),
         counted(winners.iter().map(best).collect()),
         winners.iter().filter(|winner| is_clear(winner)).count(),
@@ -139,7 +147,11 @@ fn tally(results: &StudyResults, winners: &[Winner]) -> String {
     );
     // A configuration that collapses matters more than a narrow lead.
     let far = winners.iter().flat_map(|winner| {
-        winner.comparisons.iter().filter(|one| is_far(one)).map(move |one| own(results, winner, one.other))
+        winner
+            .comparisons
+            .iter()
+            .filter(|comparison| is_far(comparison))
+            .map(move |comparison| label_within_group(results, winner, comparison.other))
     });
     let far: Vec<String> = far.collect();
     if !far.is_empty() {
@@ -159,20 +171,21 @@ fn counted(names: Vec<String>) -> String {
     }
     counts.order_by_key(|(_, times)| std::cmp::Reverse(*times));
     let counts: Vec<String> = counts.iter().map(|(name, times)| format!("{name} at {times}")).collect();
-    words::list(&counts, NAMES_MAX)
+    format::list(&counts, NAMES_MAX)
 }
 
 /// The result of a study without a winner: "6 comparisons: 2 better, 1 worse, 3 inconclusive."
 fn verdicts(results: &StudyResults) -> String {
     let all = [Verdict::Better, Verdict::Worse, Verdict::Different, Verdict::NoDifference, Verdict::Inconclusive];
-    let count = |verdict: Verdict| results.comparisons.iter().filter(|one| one.verdict == verdict).count();
+    let count =
+        |verdict: Verdict| results.comparisons.iter().filter(|comparison| comparison.verdict == verdict).count();
     let label = |verdict: Verdict| match verdict {
         Verdict::NoDifference => "with no difference",
-        other => other.words(),
+        other => other.as_str(),
     };
     let counts = all.into_iter().map(|verdict| (count(verdict), label(verdict))).filter(|(n, _)| *n > 0);
     let counts: Vec<String> = counts.map(|(n, words)| format!("{n} {words}")).collect();
-    let configurations = words::plural(results.points.len() as f64, "configuration");
+    let configurations = format::plural(results.points.len() as f64, "configuration");
     match results.comparisons.len() {
         0 if !results.frontier.is_empty() => {
             let names: Vec<String> = results.frontier_metrics.iter().map(|at| results.metrics[*at].label()).collect();
@@ -182,7 +195,7 @@ fn verdicts(results: &StudyResults) -> String {
                 results.frontier.len()
             )
         }
-        0 => format!("{} of {configurations}.", words::plural(runs(results) as f64, "replication")),
-        n => format!("{}: {}.", words::plural(n as f64, "comparison"), counts.join(", ")),
+        0 => format!("{} of {configurations}.", format::plural(runs(results) as f64, "replication")),
+        n => format!("{}: {}.", format::plural(n as f64, "comparison"), counts.join(", ")),
     }
 }

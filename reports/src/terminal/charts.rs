@@ -4,11 +4,11 @@
 
 use sim_core::results::{Group, Results, Series};
 
-use super::{DIM, GAP, Pen, RED, cut, wide};
-use crate::figures::ranking::{Ranking, counted};
+use super::{DIM, GAP, Pen, RED, cut, display_width};
+use crate::format;
+use crate::metrics::ranking::{Ranking, counted};
 use crate::plot::windows::{KINDS, Window, windows};
-use crate::story::total_traffic;
-use crate::words;
+use crate::summary::total_traffic;
 
 /// The most columns that a sparkline takes.
 const WIDTH_MAX: usize = 72;
@@ -30,7 +30,7 @@ struct Curve<'a> {
 }
 
 impl<'a> Curve<'a> {
-    fn of(series: &'a Series, group: &'a Group, column: &str, name: String) -> Option<Curve<'a>> {
+    fn new(series: &'a Series, group: &'a Group, column: &str, name: String) -> Option<Curve<'a>> {
         let at = series.columns.iter().position(|known| known.name == column)?;
         let (unit, values) = (series.columns[at].unit.as_str(), group.values.get(at)?.as_slice());
         Some(Curve { name, unit, values, t_s: &group.t_s, alarming: column == "failed" })
@@ -45,8 +45,9 @@ impl<'a> Curve<'a> {
 pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let mut curves: Vec<Curve<'_>> = Vec::new();
     if let Some((series, group)) = total_traffic(results).and_then(|series| Some((series, series.groups.first()?))) {
-        curves
-            .extend(["offered", "failed"].iter().filter_map(|name| Curve::of(series, group, name, (*name).to_owned())));
+        curves.extend(
+            ["offered", "failed"].iter().filter_map(|name| Curve::new(series, group, name, (*name).to_owned())),
+        );
     }
     curves.extend(slowest(results));
     let fleets = fleets(results);
@@ -59,7 +60,8 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
     let of_kind = |kind| (kind, all.iter().filter(|window| window.kind == kind).cloned().collect::<Vec<_>>());
     let mut marked: Vec<(&str, Vec<Window>)> = KINDS.into_iter().map(of_kind).collect();
     marked.retain(|(_, windows)| !windows.is_empty());
-    let names = curves.iter().map(|curve| wide(&curve.name)).chain(marked.iter().map(|(name, _)| wide(name)));
+    let names =
+        curves.iter().map(|curve| display_width(&curve.name)).chain(marked.iter().map(|(name, _)| display_width(name)));
     let names = names.max().unwrap_or(0).min(LABEL_MAX).min(width / 3);
     let room = width.saturating_sub(names + 2 * GAP + PEAK_WIDTH).min(WIDTH_MAX);
     let mut lines: Vec<String> = curves.iter().map(|curve| line(curve, names, room, pen)).collect();
@@ -70,8 +72,8 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
                 .into_iter()
                 .map(|(name, windows)| format!("{:<names$}  {}", cut(name, names), marks(&windows, end, blocks))),
         );
-        let (from, to) = ("0:00:00", words::clock(end));
-        let between = blocks.saturating_sub(wide(from) + wide(&to)).max(1);
+        let (from, to) = ("0:00:00", format::clock(end));
+        let between = blocks.saturating_sub(display_width(from) + display_width(&to)).max(1);
         lines.push(pen.paint(DIM, &format!("{:names$}  {from}{:between$}{to}", "", "")));
     }
     if omitted > 0 {
@@ -84,7 +86,7 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
 /// The groups of a series: those in incidents first, then the busiest.
 fn ranked<'a>(results: &Results, series: &'a Series) -> Vec<&'a Group> {
     let mut groups: Vec<&Group> = series.groups.iter().collect();
-    Ranking::of(results).sort_by_traffic(&series.kind, &mut groups);
+    Ranking::new(results).sort_by_traffic(&series.kind, &mut groups);
     groups
 }
 
@@ -93,7 +95,7 @@ fn slowest(results: &Results) -> Option<Curve<'_>> {
     let series = results.series.iter().find(|series| series.name == "latency" && series.kind == "workload")?;
     let shown = *ranked(results, series).first()?;
     let name = if series.groups.len() > 1 { format!("p99 {}", shown.subject) } else { "p99".to_owned() };
-    Curve::of(series, shown, "p99", name)
+    Curve::new(series, shown, "p99", name)
 }
 
 /// The ready replicas of services whose replica count changed.
@@ -101,7 +103,7 @@ fn fleets(results: &Results) -> Vec<Curve<'_>> {
     let Some(series) = results.series("replicas") else { return Vec::new() };
     let curves = ranked(results, series)
         .into_iter()
-        .filter_map(|group| Curve::of(series, group, "ready", format!("replicas {}", group.subject)));
+        .filter_map(|group| Curve::new(series, group, "ready", format!("replicas {}", group.subject)));
     let changes = |curve: &Curve<'_>| curve.values.windows(2).any(|pair| pair[0] != pair[1]);
     curves.filter(changes).collect()
 }
@@ -116,7 +118,7 @@ fn line(curve: &Curve<'_>, names: usize, room: usize, pen: Pen) -> String {
         "1/s" => "req/s",
         unit => unit,
     };
-    let peak = words::quantity(if peak >= 100.0 && unit != "ms" { peak.round() } else { peak }, unit);
+    let peak = format::quantity(if peak >= 100.0 && unit != "ms" { peak.round() } else { peak }, unit);
     format!("{:<names$}  {blocks}  max {peak}", cut(&curve.name, names))
 }
 
@@ -137,7 +139,7 @@ fn blocks(values: &[f64], width: usize, peak: f64) -> String {
 fn marks(windows: &[Window], end: f64, width: usize) -> String {
     let touched = |at: usize| {
         let (from, to) = (end * at as f64 / width as f64, end * (at + 1) as f64 / width as f64);
-        let touches = |one: &Window| one.from_s < to && (one.to_s > from || one.from_s >= from);
+        let touches = |window: &Window| window.from_s < to && (window.to_s > from || window.from_s >= from);
         windows.iter().any(touches)
     };
     (0..width).map(|at| if touched(at) { '▒' } else { '·' }).collect()

@@ -4,9 +4,9 @@ use sim_core::results::Results;
 
 use super::table::{self, Column};
 use super::{BOLD, GAP, Pen, indented};
-use crate::cluster::{self, FLEET, Fleet, Healed};
-use crate::figures::ranking::Ranking;
-use crate::words;
+use crate::cluster::{self, FLEET, Fleet, HealingOutcomes};
+use crate::format;
+use crate::metrics::ranking::Ranking;
 
 /// The importance of each column of replica counts, in the order of [`FLEET`].
 const IMPORTANCE: [u8; FLEET.len()] = [7, 6, 2, 3, 5, 4, 4];
@@ -18,32 +18,32 @@ pub(super) fn sections(results: &Results, width: usize, pen: Pen) -> [Vec<String
 
 fn replicas(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let mut fleets = cluster::fleets(results);
-    Ranking::of(results).sort(&mut fleets, |fleet| (("service", fleet.service), 0.0));
+    Ranking::new(results).sort(&mut fleets, |fleet| (("service", fleet.service), 0.0));
     let names: Vec<&str> = fleets.iter().map(|fleet| fleet.service).collect();
-    let figure = |fleet: &Fleet<'_>, at: usize| fleet.figures[at].map_or(words::NOTHING.to_owned(), cluster::count);
+    let cell = |fleet: &Fleet<'_>, at: usize| fleet.values[at].map_or(format::MISSING.to_owned(), cluster::count);
     let column = |(at, (_, heading)): (usize, &(&str, &str))| {
-        Column::new(heading, IMPORTANCE[at], fleets.iter().map(|fleet| figure(fleet, at)).collect())
+        Column::new(heading, IMPORTANCE[at], fleets.iter().map(|fleet| cell(fleet, at)).collect())
     };
     table::lines("REPLICAS", &names, FLEET.iter().enumerate().map(column).collect(), width, pen)
 }
 
 fn healing(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let healed = cluster::healed(results);
-    let name = |one: &Healed| match (one.cause.as_str(), one.action.as_str()) {
+    let healed = cluster::healing_outcomes(results);
+    let name = |entry: &HealingOutcomes| match (entry.cause.as_str(), entry.action.as_str()) {
         ("drained", "drain") => "node drain".to_owned(),
         (cause, action) => format!("{cause}: {}", cluster::spaced(action)),
     };
     let names: Vec<String> = healed.iter().map(name).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let column = |heading, importance, of: &dyn Fn(&Healed) -> String| {
-        Column::new(heading, importance, healed.iter().map(of).collect())
+    let column = |heading, importance, cell_text: &dyn Fn(&HealingOutcomes) -> String| {
+        Column::new(heading, importance, healed.iter().map(cell_text).collect())
     };
-    let count = |count: f64| if count > 0.0 { words::count(count) } else { words::NOTHING.to_owned() };
+    let count = |count: f64| if count > 0.0 { format::count(count) } else { format::MISSING.to_owned() };
     let columns = vec![
-        column("succeeded", 4, &|one| words::count(one.succeeded)),
-        column("failed", 3, &|one| count(one.failed)),
-        column("in progress", 2, &|one| count(one.unfinished)),
-        column("mean duration", 1, &|one| words::lasting(one.took_s)),
+        column("succeeded", 4, &|entry| format::count(entry.succeeded)),
+        column("failed", 3, &|entry| count(entry.failed)),
+        column("in progress", 2, &|entry| count(entry.unfinished)),
+        column("mean duration", 1, &|entry| format::measured_duration(entry.took_s)),
     ];
     table::lines("SELF-HEALING", &names, columns, width, pen)
 }

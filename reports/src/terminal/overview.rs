@@ -2,10 +2,10 @@
 
 use sim_core::results::{Results, Verdict};
 
-use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, indented, wide, wrapped};
-use crate::story::incident::{self, Incident};
-use crate::story::{self, cluster, data, delivery, monitoring, requests};
-use crate::{checks, words};
+use super::{BOLD, GAP, Pen, YELLOW, color_of, cut, display_width, indented, wrapped};
+use crate::summary::incident::{self, Incident};
+use crate::summary::{self, cluster, data, delivery, monitoring, requests};
+use crate::{checks, format};
 
 /// The column at which the text beside a section heading starts.
 const INDENT: usize = 10;
@@ -13,13 +13,13 @@ const INDENT: usize = 10;
 /// The scenario's name and verdict, with the duration, seed and replications beside or below them.
 pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let (mut verdict, mut text) = verdict(results);
-    if story::is_incomplete(results) {
+    if summary::is_incomplete(results) {
         (verdict, text) = match verdict {
-            Verdict::Fail => (verdict, format!("{text}; {}", story::INCOMPLETE)),
+            Verdict::Fail => (verdict, format!("{text}; {}", summary::INCOMPLETE)),
             _ => (Verdict::Inconclusive, "INCOMPLETE (the run was stopped early)".to_owned()),
         };
     }
-    for doubt in checks::miss_count(results).into_iter().chain(story::unreliable(results).map(str::to_owned)) {
+    for doubt in checks::miss_count(results).into_iter().chain(summary::unreliable(results).map(str::to_owned)) {
         text = format!("{text}; {doubt}");
         verdict = if verdict == Verdict::Fail { verdict } else { Verdict::Inconclusive };
     }
@@ -27,11 +27,11 @@ pub(super) fn title(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let paint = |line: &str| pen.paint(BOLD, &pen.paint(color_of(verdict), line));
     let settings = format!(
         "{} simulated, seed {}, {}",
-        words::length(results.simulated_seconds),
+        format::duration(results.simulated_seconds),
         results.seed,
-        words::plural(f64::from(results.replications), "replication")
+        format::plural(f64::from(results.replications), "replication")
     );
-    if wide(&title) + 2 * GAP + wide(&settings) <= width {
+    if display_width(&title) + 2 * GAP + display_width(&settings) <= width {
         return vec![format!("{}{:2$}{settings}", paint(&title), "", 2 * GAP)];
     }
     wrapped(&title, width).iter().map(|line| paint(line)).chain(wrapped(&settings, width)).collect()
@@ -45,9 +45,9 @@ fn verdict(results: &Results) -> (Verdict, String) {
     if results.checked(Verdict::Fail) > 0 {
         return (Verdict::Fail, format!("FAILED ({})", of_all(Verdict::Fail)));
     }
-    let problems = story::problems(results);
+    let problems = summary::problems(results);
     let color = if problems.is_empty() { Verdict::Pass } else { Verdict::Inconclusive };
-    let problems = words::list(&problems, problems.len());
+    let problems = format::list(&problems, problems.len());
     let with = if problems.is_empty() { String::new() } else { format!(", with {problems}") };
     if results.checked(Verdict::Inconclusive) > 0 {
         (Verdict::Inconclusive, format!("INCONCLUSIVE ({}){with}", of_all(Verdict::Inconclusive)))
@@ -57,10 +57,10 @@ fn verdict(results: &Results) -> (Verdict, String) {
         (color, format!("DEGRADED ({problems}; no checks)"))
     } else {
         let errors = requests::error_rate(results).filter(|rate| *rate > 0.0);
-        let errors = errors.map_or_else(String::new, |rate| format!("{} error rate; ", words::percent(rate)));
+        let errors = errors.map_or_else(String::new, |rate| format!("{} error rate; ", format::percent(rate)));
         // A system that is slow from start to end has no incident, because that may be intended.
         let slow = requests::slow(results)
-            .map(|share| format!("{} slower than {}; ", words::percent(share), words::length(results.limit_s)));
+            .map(|share| format!("{} slower than {}; ", format::percent(share), format::duration(results.limit_s)));
         let color = if slow.is_some() { Verdict::Inconclusive } else { color };
         (color, format!("NO INCIDENTS ({errors}{}no checks)", slow.unwrap_or_default()))
     }
@@ -68,7 +68,8 @@ fn verdict(results: &Results) -> (Verdict, String) {
 
 /// The warnings about faults that hit nothing, about what is not simulated, and about placeholder inputs.
 pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> {
-    let warnings = checks::misses(results).into_iter().chain(story::caveats(results)).chain(story::guesses(results));
+    let warnings =
+        checks::misses(results).into_iter().chain(summary::caveats(results)).chain(summary::guesses(results));
     warnings.flat_map(|warning| wrapped(&warning, width)).map(|line| pen.paint(YELLOW, &line)).collect()
 }
 
@@ -76,7 +77,7 @@ pub(super) fn warning(results: &Results, width: usize, pen: Pen) -> Vec<String> 
 pub(super) fn incidents(results: &Results, width: usize, pen: Pen) -> Vec<Vec<String>> {
     let section = |Incident { period, impact, context, causes, alerts }| {
         let facts: Vec<_> = [("Impact", impact)].into_iter().chain(context).chain(causes).chain(alerts).collect();
-        let indent = facts.iter().map(|(label, _)| wide(label)).max().unwrap_or(0) + 2 * GAP;
+        let indent = facts.iter().map(|(label, _)| display_width(label)).max().unwrap_or(0) + 2 * GAP;
         let mut lines = pen.labelled((BOLD, "INCIDENT"), &period, INDENT, width);
         for (label, text) in facts {
             lines.extend(pen.labelled((BOLD, &format!("  {label}")), &text, indent, width));
@@ -114,7 +115,7 @@ pub(super) fn requests(results: &Results, width: usize, pen: Pen) -> Vec<String>
         requests::errors(results).map(|errors| format!("errors: {errors}")),
         Some(requests::impaired(results).join(", ")),
         requests::backlog(results),
-        story::first_causes(results),
+        summary::first_causes(results),
     ];
     lines.extend(details.iter().flatten().flat_map(|detail| indented(detail, INDENT, width)));
     if let Some(latency) = requests::latency(results) {

@@ -2,13 +2,13 @@
 
 use sim_core::results::{Mark, Results};
 
-use super::{BOLD, DIM, GAP, GREEN, Pen, RED, YELLOW, cut, indented, wide, wrapped};
-use crate::{checks, words};
+use super::{BOLD, DIM, GAP, GREEN, Pen, RED, YELLOW, cut, display_width, indented, wrapped};
+use crate::{checks, format};
 
 /// One or more lines for each principle. Empty if the run has no scorecard.
 pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> {
     let marks = results.scorecard.iter().map(|score| checks::mark(score.mark).len()).max().unwrap_or(0);
-    let names = results.scorecard.iter().map(|score| wide(&score.principle)).max().unwrap_or(0);
+    let names = results.scorecard.iter().map(|score| display_width(&score.principle)).max().unwrap_or(0);
     let indent = marks + names + 3 * GAP;
     let mut lines = Vec::from_iter((marks > 0).then(|| pen.paint(BOLD, "SCORECARD")));
     for score in &results.scorecard {
@@ -19,7 +19,7 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
             Mark::Void | Mark::Unmeasured => DIM,
         };
         let mark = pen.paint(code, &format!("{:marks$}", checks::mark(score.mark)));
-        let principle = cut(&words::capitalised(&score.principle), width - marks - 2 * GAP);
+        let principle = cut(&format::capitalised(&score.principle), width - marks - 2 * GAP);
         // In a narrow terminal the finding goes below the principle.
         if 2 * indent <= width {
             let mut finding = wrapped(&score.finding, width - indent).into_iter();
@@ -44,7 +44,7 @@ mod tests {
     use crate::sample;
 
     #[test]
-    fn each_principle_has_its_mark_what_was_found_and_what_to_try() {
+    fn each_principle_shows_its_result_finding_and_advice() {
         let lines = |width| section(&sample::scored(), width, Pen { color: false }).join("\n");
         insta::assert_snapshot!(lines(80), @r#"
         SCORECARD

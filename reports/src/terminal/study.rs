@@ -6,9 +6,9 @@ use sim_core::order::Order;
 use sim_core::study::{Comparison, StudyResults, Verdict, Winner};
 
 use super::table::{Column, Table};
-use super::{BOLD, DIM, GAP, GREEN, NAME_MAX, Pen, RED, WIDTH_MIN, cut, indented, joined, wide, wrapped};
+use super::{BOLD, DIM, GAP, GREEN, NAME_MAX, Pen, RED, WIDTH_MIN, cut, display_width, indented, joined, wrapped};
+use crate::format;
 use crate::study::{self as text, Constraint};
-use crate::words;
 
 /// The most rows of one table. The CSV files have all of them.
 const ROWS_MAX: usize = 40;
@@ -36,7 +36,7 @@ pub fn study_with_constraints(results: &StudyResults, constraints: &[Constraint]
     if !results.unmet.is_empty() {
         ranking.extend(wrapped(&text::headline(results), width));
     }
-    let closing = wrapped(&format!("{}.", text::closing(results)), width);
+    let closing = wrapped(&format!("{}.", text::footer(results)), width);
     joined(vec![
         opening,
         ranking,
@@ -61,17 +61,21 @@ fn best(results: &StudyResults, winner: &Winner, constraints: &[Constraint], wid
     leaders.order_by_key(|point| constraints.iter().any(|constraint| is_marginal(*point, constraint)));
     for point in leaders.into_iter().take(LEADERS_MAX) {
         let describe = |constraint: &Constraint| {
-            let limit = words::plain(constraint.limit);
+            let limit = format::plain(constraint.limit);
             let limit = match results.metrics[constraint.metric].unit.as_str() {
                 "%" => format!("{limit}%"),
-                unit => words::quantity(constraint.limit, unit),
+                unit => format::quantity(constraint.limit, unit),
             };
             let flag =
                 if is_marginal(point, constraint) { format!(" (interval includes {limit})") } else { String::new() };
             format!("meets {} with {}{flag}", constraint.text, text::value(results, point, constraint.metric))
         };
         let values: Vec<String> = constraints.iter().map(describe).collect();
-        lines.extend(indented(&format!("{} {}", text::own(results, winner, point), values.join("; ")), GAP, width));
+        lines.extend(indented(
+            &format!("{} {}", text::label_within_group(results, winner, point), values.join("; ")),
+            GAP,
+            width,
+        ));
     }
     lines
 }
@@ -94,7 +98,8 @@ fn table(
         levels.map(|(factor, level)| factor.levels[*level].label.as_str()).collect()
     };
     let rows: Vec<Vec<&str>> = std::iter::once(parameters.clone()).chain(points.iter().map(values)).collect();
-    let widest = |at: usize| rows.iter().filter_map(|row| row.get(at)).map(|cell| wide(cell)).max().unwrap_or(0);
+    let widest =
+        |at: usize| rows.iter().filter_map(|row| row.get(at)).map(|cell| display_width(cell)).max().unwrap_or(0);
     let widths: Vec<usize> = (0..parameters.len()).map(widest).collect();
     let aligned = |row: &Vec<&str>| {
         let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
@@ -103,7 +108,7 @@ fn table(
     let name_max = (width / 2).max(NAME_MAX.min(width - WIDTH_MIN / 2));
     let mut lines = Vec::new();
     let mut labels: Vec<String> = rows.iter().map(aligned).collect();
-    if parameters.is_empty() || wide(&labels[0]) > name_max {
+    if parameters.is_empty() || display_width(&labels[0]) > name_max {
         let own = points.iter().map(|point| results.points[*point].label.clone());
         labels = std::iter::once("configuration".to_owned()).chain(own).collect();
         if !parameters.is_empty() {
@@ -154,24 +159,26 @@ fn points(results: &StudyResults, constraints: &[Constraint], width: usize, pen:
 /// The differences from the baseline, metric by metric. Empty for a sweep that has several groups of points.
 fn differences(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
     let all = &results.comparisons;
-    let baselines: BTreeSet<usize> = all.iter().map(|one| one.baseline).collect();
+    let baselines: BTreeSet<usize> = all.iter().map(|comparison| comparison.baseline).collect();
     if baselines.is_empty() || (baselines.len() > 1 && !results.factors.is_empty()) || all.len() > ROWS_MAX {
         return Vec::new();
     }
     let column = |heading, importance, cell: &dyn Fn(&Comparison) -> Option<String>| {
-        let cells = all.iter().map(|one| cell(one).unwrap_or_else(|| words::NOTHING.to_owned()));
+        let cells = all.iter().map(|comparison| cell(comparison).unwrap_or_else(|| format::MISSING.to_owned()));
         Column::new(heading, importance, cells.collect())
     };
     let interval = |(_, low, high): (f64, f64, f64)| format!("{} to {}", text::percent(low), text::percent(high));
     let columns = vec![
-        column("metric", 6, &|one| Some(results.metrics[one.metric].label())).left_aligned(),
-        column("difference", 3, &|one| Some(text::difference(results, one))),
-        column("relative", 4, &|one| text::relative(results, one).map(|(share, ..)| text::percent(share))),
-        column("95% interval", 2, &|one| text::relative(results, one).map(interval)),
-        column("p (Holm)", 1, &|one| one.p.map(text::p_value)),
-        column("verdict", 5, &|one| Some(one.verdict.words().to_owned())),
+        column("metric", 6, &|comparison| Some(results.metrics[comparison.metric].label())).left_aligned(),
+        column("difference", 3, &|comparison| Some(text::difference(results, comparison))),
+        column("relative", 4, &|comparison| {
+            text::relative(results, comparison).map(|(share, ..)| text::percent(share))
+        }),
+        column("95% interval", 2, &|comparison| text::relative(results, comparison).map(interval)),
+        column("p (Holm)", 1, &|comparison| comparison.p.map(text::p_value)),
+        column("verdict", 5, &|comparison| Some(comparison.verdict.as_str().to_owned())),
     ];
-    let color = |one: &Comparison| match one.verdict {
+    let color = |comparison: &Comparison| match comparison.verdict {
         Verdict::Worse => Some(RED),
         Verdict::Better => Some(GREEN),
         _ => None,
@@ -180,11 +187,12 @@ fn differences(results: &StudyResults, width: usize, pen: Pen) -> Vec<String> {
         1 => format!("Compared with {}", text::point_label(results, all[0].baseline)),
         _ => "Differences".to_owned(),
     };
-    let (others, colors): (Vec<usize>, Vec<_>) = all.iter().map(|one| (one.other, color(one))).unzip();
+    let (others, colors): (Vec<usize>, Vec<_>) =
+        all.iter().map(|comparison| (comparison.other, color(comparison))).unzip();
     let mut lines = titled(&heading, table(results, &others, columns, &colors, width, pen), width, pen);
     // A placeholder hides the size of a difference, so give the change that caused it.
-    let hidden = all.iter().filter(|one| text::placeholder_text(results, one).is_some());
-    let notes = hidden.filter_map(|one| Some((one.other, text::failure_change(results, one)?)));
+    let hidden = all.iter().filter(|comparison| text::placeholder_text(results, comparison).is_some());
+    let notes = hidden.filter_map(|comparison| Some((comparison.other, text::failure_change(results, comparison)?)));
     for (point, change) in notes.collect::<BTreeSet<_>>() {
         lines.extend(wrapped(&format!("{}: {change}", text::point_label(results, point)), width));
     }
@@ -215,7 +223,7 @@ mod tests {
     use crate::sample_study::{balancers, failing, tied};
 
     #[test]
-    fn winners_come_first_with_how_sure_they_are() {
+    fn winners_come_first_with_confidence_intervals() {
         insta::assert_snapshot!(study(&balancers(), 100, false), @"
         Two balancers
         Does it matter?
@@ -237,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn no_line_is_wider_than_asked_and_colour_changes_nothing_else() {
+    fn lines_fit_the_width_and_colour_only_adds_escape_codes() {
         for width in [40, 60, 100] {
             let text = study(&balancers(), width, false);
             assert!(text.lines().all(|line| line.chars().count() <= width), "{width}:\n{text}");

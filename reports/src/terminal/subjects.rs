@@ -1,13 +1,13 @@
 //! The tables of workloads, regions and services, and the metrics of components and policies, root causes first.
 
-use sim_core::figure::MetricValue;
+use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 
 use super::table::{Column, Table};
-use super::{BOLD, DIM, GAP, NAME_MAX, Pen, RED, ROWS_MAX, WIDTH_MIN, cut, indented, wide, wrapped};
-use crate::figures::ranking::{Ranking, Subject};
-use crate::figures::{self, LOADS, PERCENTILES, Row};
-use crate::words;
+use super::{BOLD, DIM, GAP, NAME_MAX, Pen, RED, ROWS_MAX, WIDTH_MIN, cut, display_width, indented, wrapped};
+use crate::format;
+use crate::metrics::ranking::{Ranking, Subject};
+use crate::metrics::{self, LOADS, PERCENTILES, Row};
 
 /// The most columns that the name of a component or policy takes.
 const OWN_NAME_MAX: usize = 44;
@@ -20,7 +20,7 @@ const MAIN_ERROR: &str = "main error";
 
 /// The request metrics of the subjects of `kind`. Errors that the table cannot show are listed below their row.
 pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
-    let ranking = Ranking::of(results);
+    let ranking = Ranking::new(results);
     let (rows, omitted) = select(results, &ranking, kind);
     let name_max = width - VALUES_MIN;
     let names: Vec<String> = rows.iter().map(|row| label(&ranking, (kind, row.subject), NAME_MAX, name_max)).collect();
@@ -42,7 +42,7 @@ pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Ve
     let failing = omitted.iter().filter(|row| row.is_failing()).count();
     for (count, outcome) in [(failing, "also had errors"), (omitted.len() - failing, "had no errors")] {
         if count > 0 {
-            let text = format!("{} {outcome}", words::plural(count as f64, &format!("other {kind}")));
+            let text = format!("{} {outcome}", format::plural(count as f64, &format!("other {kind}")));
             lines.extend(wrapped(&text, width).iter().map(|line| pen.paint(DIM, line)));
         }
     }
@@ -52,7 +52,7 @@ pub(super) fn table(results: &Results, kind: &str, width: usize, pen: Pen) -> Ve
 /// The name of a subject in at most `name_max` columns, and in at most `width` with the mark of a root cause.
 fn label(ranking: &Ranking<'_>, subject: Subject<'_>, name_max: usize, width: usize) -> String {
     let mark = ranking.root(subject).map_or_else(String::new, |role| format!(" ({})", role.label()));
-    cut(subject.1, name_max.min(width.saturating_sub(wide(&mark)).max(NAME_MIN))) + &mark
+    cut(subject.1, name_max.min(width.saturating_sub(display_width(&mark)).max(NAME_MIN))) + &mark
 }
 
 /// The rows to show, in order, and those that are only counted.
@@ -60,11 +60,11 @@ fn label(ranking: &Ranking<'_>, subject: Subject<'_>, name_max: usize, width: us
 /// Subjects that are in no incident are ranked by error rate. If there are too many rows, those without errors are left
 /// out; if all are healthy, the busiest are kept.
 fn select<'a>(results: &'a Results, ranking: &Ranking<'_>, kind: &str) -> (Vec<Row<'a>>, Vec<Row<'a>>) {
-    let mut rows = figures::rows(results, kind);
+    let mut rows = metrics::rows(results, kind);
     let is_long = rows.len() > ROWS_MAX;
     // Both sorts are stable, so equal rows keep the scenario's order.
     if is_long {
-        ranking.sort(&mut rows, |row| ((kind, row.subject), row.requests.map_or(0.0, |figure| figure.value)));
+        ranking.sort(&mut rows, |row| ((kind, row.subject), row.requests.map_or(0.0, |metric| metric.value)));
     }
     let errors = |row: &Row<'_>| if row.is_failing() { row.error_rate().unwrap_or(0.0).max(0.0) } else { f64::NAN };
     ranking.sort(&mut rows, |row| ((kind, row.subject), errors(row)));
@@ -76,32 +76,32 @@ fn select<'a>(results: &'a Results, ranking: &Ranking<'_>, kind: &str) -> (Vec<R
 
 /// An error with the number of requests that had it: "timeout (666)".
 fn error((name, count): &(&str, f64)) -> String {
-    format!("{name} ({})", words::count(*count))
+    format!("{name} ({})", format::count(*count))
 }
 
 /// The columns for which any of `rows` has a value, including the first `loads` of [`LOADS`].
 fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
-    let figure = |figure: Option<&MetricValue>| {
-        let interval = figures::interval(figure?).filter(|_| margins);
-        figure.map(|figure| words::with_margin(figure.value, interval, &figure.metric.unit))
+    let metric = |metric: Option<&MetricValue>| {
+        let interval = metrics::interval(metric?).filter(|_| margins);
+        metric.map(|metric| format::with_margin(metric.value, interval, &metric.metric.unit))
     };
-    let count = |figure: Option<&MetricValue>| figure.map(|figure| words::count(figure.value));
+    let count = |metric: Option<&MetricValue>| metric.map(|metric| format::count(metric.value));
     let column = |heading: &str, importance, cell: &dyn Fn(&Row<'_>) -> Option<String>| {
-        let cells = rows.iter().map(|row| cell(row).unwrap_or_else(|| words::NOTHING.to_owned()));
+        let cells = rows.iter().map(|row| cell(row).unwrap_or_else(|| format::MISSING.to_owned()));
         Column::new(heading, importance, cells.collect())
     };
     let mut columns = vec![
         column("requests", 8, &|row| count(row.requests)),
-        column("errors", 9, &|row| row.error_rate().map(words::percent)),
-        column("degraded", 8, &|row| figure(row.degraded)),
-        column("accuracy", 8, &|row| figure(row.accuracy)),
+        column("errors", 9, &|row| row.error_rate().map(format::percent)),
+        column("degraded", 8, &|row| metric(row.degraded)),
+        column("accuracy", 8, &|row| metric(row.accuracy)),
         column("invalid", 7, &|row| count(row.invalid)),
     ];
     for (at, importance) in [6, 1, 7, 2].into_iter().enumerate() {
-        columns.push(column(PERCENTILES[at].1, importance, &|row| figure(row.percentiles[at])));
+        columns.push(column(PERCENTILES[at].1, importance, &|row| metric(row.percentiles[at])));
     }
     for (at, importance) in [5, 3].into_iter().take(loads).enumerate() {
-        columns.push(column(LOADS[at].1, importance, &|row| figure(row.loads[at])));
+        columns.push(column(LOADS[at].1, importance, &|row| metric(row.loads[at])));
     }
     columns.push(column(MAIN_ERROR, 4, &|row| row.failed.first().map(error)).left_aligned());
     columns.retain(Column::has_values);
@@ -110,13 +110,13 @@ fn columns(rows: &[Row<'_>], margins: bool, loads: usize) -> Vec<Column> {
 
 /// The metrics of up to [`ROWS_MAX`] subjects of a kind whose metrics differ too much to share columns.
 pub(super) fn own_metrics(results: &Results, kind: &str, width: usize, pen: Pen) -> Vec<String> {
-    let ranking = Ranking::of(results);
+    let ranking = Ranking::new(results);
     let subjects = ranking.own_metrics(kind);
     let all = subjects.len();
     let name_max = OWN_NAME_MAX.min(width - WIDTH_MIN / 2 - GAP);
     let labelled = |(name, metrics)| (label(&ranking, (kind, name), name_max, name_max), metrics);
     let subjects: Vec<(String, Vec<String>)> = subjects.into_iter().take(ROWS_MAX).map(labelled).collect();
-    let widest = subjects.iter().map(|(name, _)| wide(name)).chain([wide(kind)]).max().unwrap_or(0);
+    let widest = subjects.iter().map(|(name, _)| display_width(name)).chain([display_width(kind)]).max().unwrap_or(0);
     let names = (widest.min(OWN_NAME_MAX) + GAP).min(width - WIDTH_MIN / 2);
     let mut lines = Vec::from_iter((all > 0).then(|| pen.paint(BOLD, &kind.to_uppercase())));
     for (name, metrics) in &subjects {

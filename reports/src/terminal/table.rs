@@ -1,7 +1,7 @@
 //! Tables that fit a given width by dropping their least important columns.
 
-use super::{BOLD, DIM, GAP, NAME_MAX, Pen, cut, wide};
-use crate::words;
+use super::{BOLD, DIM, GAP, NAME_MAX, Pen, cut, display_width};
+use crate::format;
 
 /// A table column with its heading and cells.
 pub(super) struct Column {
@@ -24,11 +24,11 @@ impl Column {
 
     /// Whether any cell has a value.
     pub(super) fn has_values(&self) -> bool {
-        self.cells.iter().any(|cell| cell != words::NOTHING)
+        self.cells.iter().any(|cell| cell != format::MISSING)
     }
 
     fn width(&self) -> usize {
-        self.cells.iter().map(|cell| wide(cell)).chain([wide(&self.heading)]).max().unwrap_or(0)
+        self.cells.iter().map(|cell| display_width(cell)).chain([display_width(&self.heading)]).max().unwrap_or(0)
     }
 }
 
@@ -60,7 +60,13 @@ impl<'a> Table<'a> {
         choices: [Vec<Column>; N],
         width: usize,
     ) -> Option<Table<'a>> {
-        let name_width = names.iter().map(|name| wide(name)).chain([wide(heading)]).max().unwrap_or(0).min(name_max);
+        let name_width = names
+            .iter()
+            .map(|name| display_width(name))
+            .chain([display_width(heading)])
+            .max()
+            .unwrap_or(0)
+            .min(name_max);
         let room = width.saturating_sub(name_width);
         let fits = |columns: &[Column]| columns.iter().map(|column| column.width() + GAP).sum::<usize>() <= room;
         let mut columns = Vec::new();

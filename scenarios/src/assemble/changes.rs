@@ -3,7 +3,7 @@
 use language::layout::each_call;
 use language::schema::{InjectionSpec, Scenario};
 use models::chaos::Named;
-use models::chaos::people::{Change, Changes};
+use models::chaos::operator::{Change, Changes};
 use models::policy::CallPolicy;
 use models::requests::plan::SiteId;
 use models::service::ServiceId;
@@ -14,20 +14,20 @@ use super::Assembly;
 impl Assembly<'_> {
     /// For each list of settings that an action sets, the changes that apply it and those that revert it.
     pub(super) fn changes(&self, distances: &[Vec<SimDuration>]) -> Changes {
-        let change = |strike: InjectionSpec<'_>| {
-            let Named::Values(set) = strike.what.names() else { return None };
-            let then = self.inputs.changed(&set.values).expect("new values have been checked");
+        let change = |spec: InjectionSpec<'_>| {
+            let Named::Values(set) = spec.what.names() else { return None };
+            let after = self.inputs.changed(&set.values).expect("new values have been checked");
             let (new, old) =
-                (self.between(self.scenario, then, distances), self.between(then, self.scenario, distances));
+                (self.between(self.scenario, after, distances), self.between(after, self.scenario, distances));
             Some((set.values.clone(), new.into_iter().zip(old).map(|(new, old)| [new, old]).collect()))
         };
-        self.scenario.strikes().filter_map(change).collect()
+        self.scenario.injections().filter_map(change).collect()
     }
 
     /// The changes that turn a running system configured as `before` into one configured as `after`.
-    fn between(&self, now: &Scenario, then: &Scenario, distances: &[Vec<SimDuration>]) -> Vec<Change> {
+    fn between(&self, before: &Scenario, after: &Scenario, distances: &[Vec<SimDuration>]) -> Vec<Change> {
         let mut changes = Vec::new();
-        for (index, (old, new)) in now.services.values().zip(then.services.values()).enumerate() {
+        for (index, (old, new)) in before.services.values().zip(after.services.values()).enumerate() {
             let service = ServiceId(index as u16);
             if old.workers != new.workers {
                 changes.push(Change::Workers(service, new.workers));
@@ -49,7 +49,7 @@ impl Assembly<'_> {
                 }));
             }
         }
-        for (site, (old, new)) in policies(now).iter().zip(&policies(then)).enumerate() {
+        for (site, (old, new)) in policies(before).iter().zip(&policies(after)).enumerate() {
             let changed = old.iter().zip(new).enumerate().filter(|(_, (old, new))| old != new);
             changes
                 .extend(changed.map(|(at, (_, new))| Change::Policy(SiteId(site as u16), at, new.for_all_callers())));

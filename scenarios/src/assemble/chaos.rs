@@ -14,15 +14,15 @@ impl Assembly<'_> {
     pub(super) fn add_faults(&self, world: &mut World, distances: &[Vec<SimDuration>]) {
         self.locate_components(world);
         let changes = self.changes(distances);
-        let surroundings = BuildContext { changes, ..self.layout.chaos_surroundings(self.inputs) };
-        for (index, (strike, title)) in self.scenario.strikes().zip(&self.layout.faults).enumerate() {
+        let context = BuildContext { changes, ..self.layout.chaos_context(self.inputs) };
+        for (index, (spec, title)) in self.scenario.injections().zip(&self.layout.faults).enumerate() {
             // A fault's random stream depends on its title, not its index, so adding another fault does not change it.
-            let mut fault = chaos::Fault::new(title, strike.what, strike.when, &surroundings, self.seed);
-            (fault.target, fault.from) = (self.target(strike.target), self.target(strike.from));
-            fault.lasts = strike.lasts;
-            let fault = fault.until(strike.until, &surroundings);
-            let id = world.add_fault(match strike.people {
-                Some((act, takes)) => fault.by_people(act, takes.sampler(&self.inputs.recordings)),
+            let mut fault = chaos::Fault::new(title, spec.what, spec.when, &context, self.seed);
+            (fault.target, fault.from) = (self.target(spec.target), self.target(spec.from));
+            fault.lasts = spec.lasts;
+            let fault = fault.until(spec.until, &context);
+            let id = world.add_fault(match spec.people {
+                Some((act, takes)) => fault.by_operator(act, takes.sampler(&self.inputs.recordings)),
                 None => fault,
             });
             if let Some(status) = self.scenario.faults.get(index).and_then(|fault| fault.status) {
@@ -35,7 +35,7 @@ impl Assembly<'_> {
                     world.set_change_route(id, self.layout.service(&name), action.via.unwrap_or_default());
                 }
             }
-            if let Some(container) = &strike.target.container {
+            if let Some(container) = &spec.target.container {
                 world.set_target_container(id, container);
             }
         }

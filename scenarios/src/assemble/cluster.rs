@@ -3,14 +3,14 @@
 use language::layout::Caller;
 use language::schema::{ControlPlane, Group, Pod, PodContainer, RaftGroup, Service};
 use models::cluster::{self, ClusterSettings, Needs, ProbeCheck, ProbeTemplate, Source, Template};
-use models::council::CouncilSettings;
+use models::consensus::ConsensusGroupSettings;
 use models::cpu::CpuSettings;
 use models::place::{NodeId, Place, RegionId, ZoneId};
 use models::pod::container::ContainerTemplate;
 use models::pod::termination::Termination;
 use models::raft::group::GroupSettings;
 use models::requests::plan::SiteId;
-use models::scale::{Autoscaler, Scale, ScaleSurroundings, Signal};
+use models::scale::{Autoscaler, Scale, ScaleContext, Signal};
 use models::service::ServiceId;
 use models::world::World;
 use sim_core::{Distribution, SimDuration};
@@ -31,7 +31,7 @@ impl Assembly<'_> {
                 ControlPlane::Delay(delay) => cluster::ControlPlane::After(*delay),
                 ControlPlane::Raft(group) => {
                     // The control plane commits so few entries that checking Raft's guarantees costs almost nothing.
-                    let settings = CouncilSettings { checked: true, ..self.council(group, distances) };
+                    let settings = ConsensusGroupSettings { checked: true, ..self.consensus_group(group, distances) };
                     cluster::ControlPlane::Agreed(Box::new(settings))
                 }
             },
@@ -47,25 +47,29 @@ impl Assembly<'_> {
     /// Gives each region its own cluster, if the scenario asks for that.
     pub(super) fn split_cluster(&self, world: &mut World, distances: &[Vec<SimDuration>]) {
         if self.scenario.cluster().per_region {
-            let group =
-                |id| CouncilSettings { checked: true, ..self.council(&self.layout.consensus_group(id).1, distances) };
-            let groups: Vec<CouncilSettings> = self.layout.control_planes().into_iter().map(group).collect();
+            let group = |id| ConsensusGroupSettings {
+                checked: true,
+                ..self.consensus_group(&self.layout.consensus_group(id).1, distances)
+            };
+            let groups: Vec<ConsensusGroupSettings> = self.layout.control_planes().into_iter().map(group).collect();
             world.split_cluster_by_region(self.scenario.regions.len(), &groups);
         }
     }
 
     /// Builds the settings of a consensus group, including the locations of its members.
-    pub(super) fn council(&self, group: &RaftGroup, distances: &[Vec<SimDuration>]) -> CouncilSettings {
-        let seats = self.layout.seats(group);
+    pub(super) fn consensus_group(&self, group: &RaftGroup, distances: &[Vec<SimDuration>]) -> ConsensusGroupSettings {
+        let seats = self.layout.member_locations(group);
         let count = seats.len();
-        let distance = |one: &Option<(RegionId, ZoneId)>, other: &Option<(RegionId, ZoneId)>| match (one, other) {
-            (Some(one), Some(other)) if one != other => distances[usize::from(one.0.0)][usize::from(other.0.0)],
+        let distance = |member: &Option<(RegionId, ZoneId)>, other: &Option<(RegionId, ZoneId)>| match (member, other) {
+            (Some(member), Some(other)) if member != other => {
+                distances[usize::from(member.0.0)][usize::from(other.0.0)]
+            }
             _ => SimDuration::ZERO,
         };
         // Without regions, members are placed in a zone of their own, which never fails.
         let nowhere = (RegionId(0), ZoneId(u16::MAX));
         let places = seats.iter().map(|seat| seat.unwrap_or(nowhere));
-        CouncilSettings {
+        ConsensusGroupSettings {
             group: GroupSettings {
                 members: count,
                 voters: count,
@@ -74,7 +78,7 @@ impl Assembly<'_> {
                 ..GroupSettings::default()
             },
             places: places.map(|(region, zone)| Place { region, zone, node: NodeId(u32::MAX) }).collect(),
-            distances: seats.iter().map(|one| seats.iter().map(|other| distance(one, other)).collect()).collect(),
+            distances: seats.iter().map(|member| seats.iter().map(|other| distance(member, other)).collect()).collect(),
             checked: false,
         }
     }
@@ -174,9 +178,9 @@ impl Assembly<'_> {
         autoscaler: &Autoscaler,
     ) -> Option<(Box<dyn Scale>, Vec<Source>)> {
         autoscaler.limits()?;
-        let surroundings = ScaleSurroundings { traces: self.inputs.traces.clone() };
+        let context = ScaleContext { traces: self.inputs.traces.clone() };
         let sources = autoscaler.signals().iter().map(|signal| self.source(signal, service)).collect();
-        let (mut scale, name) = (autoscaler.build(&surroundings), self.layout.caller(Caller::Service(service)));
+        let (mut scale, name) = (autoscaler.build(&context), self.layout.caller(Caller::Service(service)));
         scale.seed(RequestRng::new(self.seed.stream(&format!("autoscaler of {name}")).next_u64()));
         Some((scale, sources))
     }

@@ -31,12 +31,12 @@ impl Assembly<'_> {
                 users: self.topology.users_of(id).to_vec(),
                 kept_by: keeper.map(|service| DataOwner {
                     service,
-                    writes: self.changing(service, name),
+                    writes: self.writing_endpoints(service, name),
                     regions: self.regions_of(self.service(service)),
                 }),
                 connects_to: component.connects_to().map(|to| self.layout.service(to)),
                 electorates: electorates.remove(name.as_str()).unwrap_or_default(),
-                council: component.group().map(|group| self.council(group, distances)),
+                council: component.group().map(|group| self.consensus_group(group, distances)),
                 guests: guests.remove(name.as_str()).unwrap_or_default().into_values().collect(),
                 seed: Seed::new(self.seed.stream(&format!("component/{name}")).next_u64()),
             };
@@ -88,8 +88,8 @@ impl Assembly<'_> {
     }
 
     /// The endpoints of a service that change the data of a component.
-    fn changing(&self, id: ServiceId, component: &str) -> Vec<EndpointId> {
-        let changes = |steps: &[Step]| self.scenario.uses(steps, component).any(|does| does > 0);
+    fn writing_endpoints(&self, id: ServiceId, component: &str) -> Vec<EndpointId> {
+        let changes = |steps: &[Step]| self.scenario.uses(steps, component).any(|operation| operation > 0);
         let endpoints = (self.first_endpoints[usize::from(id.0)]..).zip(self.service(id).endpoints.values());
         endpoints.filter(|(_, steps)| changes(steps)).map(|(endpoint, _)| EndpointId(endpoint as u16)).collect()
     }

@@ -37,7 +37,7 @@ pub fn assemble(scenario: &Scenario, inputs: &Inputs, seed: Seed) -> World {
     let counts = scenario.services.values().map(|service| service.endpoints.len());
     let first_endpoints = counts.scan(0, |next, count| Some(std::mem::replace(next, *next + count))).collect();
     let mut world =
-        Assembly { scenario, topology: Topology::of(&layout), layout, first_endpoints, inputs, seed }.world();
+        Assembly { scenario, topology: Topology::new(&layout), layout, first_endpoints, inputs, seed }.world();
     crate::monitor::instrument(&mut world, scenario, inputs);
     world
 }
@@ -133,13 +133,13 @@ impl Assembly<'_> {
             health: service.health.clone(),
             regions: self.scenario.regions.keys().cloned().collect(),
             distances: distances.to_vec(),
-            shared: self.shared_text(id),
+            shared: self.shared_prefix_ratio(id),
         })
     }
 
     /// The fraction of an average prompt that is a prefix shared by requests with the same key, if the service uses a
     /// language model with such a prefix.
-    fn shared_text(&self, service: ServiceId) -> Option<Ratio> {
+    fn shared_prefix_ratio(&self, service: ServiceId) -> Option<Ratio> {
         let prefix =
             self.topology.used_by(service).find_map(|id| match &self.scenario.components[usize::from(id.0)] {
                 Component::Llm(llm) if llm.prefix > 0 => Some(llm.prefix),
@@ -156,7 +156,7 @@ impl Assembly<'_> {
         } else {
             by_name(&workload.origins).into_iter().map(|(weight, name)| (weight, self.layout.region(name))).collect()
         };
-        let surroundings = self.inputs.surroundings(workload, self.scenario.duration);
+        let context = self.inputs.traffic_context(workload, self.scenario.duration);
         let (source, works) = match (&workload.clients, &workload.users) {
             (Some(clients), _) => {
                 let wait = clients.wait.sampler(&self.inputs.recordings);
@@ -169,8 +169,8 @@ impl Assembly<'_> {
             }
             (None, None) => {
                 let stream = self.seed.stream(&format!("workload/{name}/arrivals"));
-                let arrivals = ArrivalStream::new(workload.arrivals.build(&surroundings), stream);
-                (Source::Open(Box::new(arrivals)), workload.arrivals.works(&surroundings))
+                let arrivals = ArrivalStream::new(workload.arrivals.build(&context), stream);
+                (Source::Open(Box::new(arrivals)), workload.arrivals.works(&context))
             }
         };
         let requests = self.seed.stream(&format!("workload/{name}/requests"));

@@ -147,10 +147,10 @@ fn terms(neighbours: &[Neighbour]) -> (Vec<PodTerm>, Vec<(i64, PodTerm)>) {
     (required, preferred)
 }
 
-fn least_common_multiple(one: usize, other: usize) -> usize {
-    let (mut a, mut b) = (one, other);
+fn least_common_multiple(first: usize, second: usize) -> usize {
+    let (mut a, mut b) = (first, second);
     while b > 0 {
         (a, b) = (b, a % b);
     }
-    (one / a).saturating_mul(other)
+    (first / a).saturating_mul(second)
 }

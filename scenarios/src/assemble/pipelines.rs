@@ -39,7 +39,7 @@ impl Assembly<'_> {
 
     fn team(&self, name: &str, team: &Team) -> pipeline::Team {
         pipeline::Team {
-            schedule: team.pushes.build(&self.layout.chaos_surroundings(self.inputs)),
+            schedule: team.pushes.build(&self.layout.chaos_context(self.inputs)),
             changes: self.pushed(by_name(&team.changes)),
             times: self.seed.stream(&format!("pipeline/{name}/times")),
             rng: self.seed.stream(&format!("pipeline/{name}")),

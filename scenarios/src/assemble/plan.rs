@@ -7,7 +7,7 @@ use models::outcome::Outcome;
 use models::policy::{CallPolicy, Timeout};
 use models::requests::plan::{Asks, By, Failover, Plan, SiteId, Step as Compiled, Wanted};
 use models::service::ServiceId;
-use sim_core::stats::answers::Skill;
+use sim_core::stats::ensemble::Skill;
 
 use super::Assembly;
 use super::cluster::ProbeSites;
@@ -101,7 +101,7 @@ impl Assembly<'_> {
     }
 
     fn site(&self, plan: &mut Plan, to: &str, policies: &[CallPolicy]) -> SiteId {
-        let policies = self.scenario.opened(policies);
+        let policies = self.scenario.expand_bundles(policies);
         plan.site(self.endpoint(to), policies.iter().map(CallPolicy::for_all_callers).collect())
     }
 
@@ -149,13 +149,18 @@ impl Assembly<'_> {
             }
             Step::Use(Usage { of, to, steps }) => {
                 let uses = self.scenario.components[of].uses();
-                let does = to.as_ref().and_then(|to| uses.iter().position(|one| one.name == to)).unwrap_or(0);
+                let operation =
+                    to.as_ref().and_then(|to| uses.iter().position(|candidate| candidate.name == to)).unwrap_or(0);
                 let (component, mut steps) = (self.layout.component(of), self.steps(plan, steps));
-                steps.extend(uses[does].ends_with.map(|does| Compiled::Use { component, does, steps: Vec::new() }));
-                let used = Compiled::Use { component, does: does as u8, steps };
+                steps.extend(uses[operation].ends_with.map(|operation| Compiled::Use {
+                    component,
+                    does: operation,
+                    steps: Vec::new(),
+                }));
+                let used = Compiled::Use { component, does: operation as u8, steps };
                 match self.scenario.host(of) {
-                    Some((host, does)) => {
-                        Compiled::Use { component: self.layout.component(host), does, steps: vec![used] }
+                    Some((host, operation)) => {
+                        Compiled::Use { component: self.layout.component(host), does: operation, steps: vec![used] }
                     }
                     None => used,
                 }

@@ -25,7 +25,7 @@ impl Assembly<'_> {
             let version = if is_new {
                 known += sets;
                 let mut template = self.template(service, group, &probes[index]);
-                self.change(world, release, &mut template);
+                self.apply_version(world, release, &mut template);
                 cluster::Version::New(Box::new(template))
             } else {
                 cluster::Version::Earlier(pods)
@@ -57,7 +57,7 @@ impl Assembly<'_> {
     }
 
     /// Applies a release's version to the pod template of its service.
-    fn change(&self, world: &mut World, release: &Release, template: &mut Template) {
+    fn apply_version(&self, world: &mut World, release: &Release, template: &mut Template) {
         let version = &release.version;
         template.speed /= version.latency;
         if let Some(startup) = &version.startup {
@@ -76,7 +76,11 @@ impl Assembly<'_> {
             crash_after: version.crash_after.as_ref().map(|after| after.sampler(&self.inputs.recordings)),
             under_load: version.under_load,
             bad_keys: version.bad_keys.fraction(),
-            endpoints: version.endpoints.iter().map(|(asked, other)| (endpoint(asked), endpoint(other))).collect(),
+            endpoints: version
+                .endpoints
+                .iter()
+                .map(|(requested, other)| (endpoint(requested), endpoint(other)))
+                .collect(),
         })
     }
 }

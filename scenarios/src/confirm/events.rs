@@ -9,9 +9,9 @@ use models::chaos::{Named, Schedule, Times, Trigger};
 use sim_core::trigger::Event;
 use sim_core::{Ratio, SimDuration, Time};
 
-use crate::figures::Replication;
-use crate::figures::triggers::surges::{self, Surge};
-use crate::figures::triggers::{injection_event, pushes_event, release_event};
+use crate::metrics::Replication;
+use crate::metrics::triggers::surges::{self, Surge};
+use crate::metrics::triggers::{injection_event, pushes_event, release_event};
 
 /// An event that occurred, and how to remove it.
 pub(super) struct Removable {
@@ -40,7 +40,9 @@ impl Removable {
     pub(super) fn includes(&self, other: &Removable) -> bool {
         match (&self.removal, &other.removal) {
             (Removal::Pushes(_), Removal::Defects(_)) => true,
-            (Removal::Surge(workload, surge), Removal::Surge(of, later)) => workload == of && surge.includes(later),
+            (Removal::Surge(workload, surge), Removal::Surge(other_workload, later)) => {
+                workload == other_workload && surge.includes(later)
+            }
             _ => false,
         }
     }
@@ -58,8 +60,8 @@ pub(super) fn position(events: &[Removable], event: &Event) -> Option<usize> {
 pub(super) fn timings(scenario: &Scenario, replication: &Replication) -> Timings {
     let chaos = &replication.measure.chaos;
     let mut timings = vec![Vec::new(); scenario.faults.len() + scenario.actions.len()];
-    chaos.injections.iter().for_each(|one| timings[usize::from(one.fault.0)].push((one.begun, one.ended)));
-    chaos.deeds.iter().for_each(|one| timings[usize::from(one.action.0)].push((one.done, one.ended)));
+    chaos.injections.iter().for_each(|record| timings[usize::from(record.fault.0)].push((record.begun, record.ended)));
+    chaos.actions.iter().for_each(|record| timings[usize::from(record.action.0)].push((record.done, record.ended)));
     timings
 }
 
@@ -70,8 +72,8 @@ pub(super) fn occurred(layout: &Layout<'_>, replication: &Replication) -> Vec<Re
     let mut add = |event, removal| events.push(Removable { event, removal });
     // The log of injections is bounded. A fault that is missing from a full log may have begun after its last entry.
     let log = &measure.chaos.injections;
-    let unlogged = log.last().filter(|_| measure.chaos.struck > log.len() as u64).map(|last| last.begun);
-    for (index, (spec, times)) in scenario.strikes().zip(timings(scenario, replication)).enumerate() {
+    let unlogged = log.last().filter(|_| measure.chaos.injection_count > log.len() as u64).map(|last| last.begun);
+    for (index, (spec, times)) in scenario.injections().zip(timings(scenario, replication)).enumerate() {
         if let Some(at) = times.first().map(|(begun, _)| *begun).or(unlogged) {
             add(injection_event(layout, index, &spec, at), Removal::Injection(index));
         }
@@ -93,7 +95,7 @@ pub(super) fn occurred(layout: &Layout<'_>, replication: &Replication) -> Vec<Re
         }
     }
     for (index, workload) in scenario.workloads.values().enumerate() {
-        for surge in surges::of(workload, scenario.duration) {
+        for surge in surges::for_workload(workload, scenario.duration) {
             add(surge.event(scenario, index), Removal::Surge(index, surge));
         }
     }
@@ -143,9 +145,9 @@ fn remove_defects(version: &mut Version) {
 /// An operator action that starts on a removed event is a response to it, and disappears with it.
 fn keep_timing(scenario: &mut Scenario, original: &Scenario, timings: &Timings, removed: &[&Removable]) {
     let layout = Layout::of(original);
-    let specs: Vec<_> = original.strikes().collect();
+    let specs: Vec<_> = original.injections().collect();
     let is_removed = |trigger: &Trigger| {
-        removed.iter().any(|one| match (&one.removal, trigger) {
+        removed.iter().any(|event| match (&event.removal, trigger) {
             (Removal::Injection(index), Trigger::Begins(name) | Trigger::Ends(name)) => layout.faults[*index] == *name,
             (Removal::Injection(index), Trigger::Share(name, _) | Trigger::Phase(name, _)) => {
                 specs[*index].what.names() == Named::Release(name)

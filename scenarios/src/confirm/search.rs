@@ -7,8 +7,8 @@ use sim_core::order::Order;
 use sim_core::results::DegradedPeriod;
 use sim_core::trigger::{Attribution, Role, Status};
 
+use super::counterfactuals::{Counterfactual, Counterfactuals};
 use super::events;
-use super::trials::{Trial, Trials};
 
 /// An incident has disappeared if at most this fraction of it remains.
 const GONE: f64 = 0.1;
@@ -22,7 +22,11 @@ const REPEATS: u32 = 2;
 const RECURS: f64 = 0.5;
 
 /// Tests the events that may have caused `incident`, and returns its attribution.
-pub(super) fn conclude(trials: &mut Trials<'_>, inferred: &Attribution, incident: &DegradedPeriod) -> Attribution {
+pub(super) fn conclude(
+    trials: &mut Counterfactuals<'_>,
+    inferred: &Attribution,
+    incident: &DegradedPeriod,
+) -> Attribution {
     let end = incident.to_s.unwrap_or(f64::INFINITY);
     let candidates = (0..trials.events.len()).filter(|index| trials.events[*index].event.at_s < end).collect();
     let mut search =
@@ -32,7 +36,7 @@ pub(super) fn conclude(trials: &mut Trials<'_>, inferred: &Attribution, incident
 }
 
 struct Search<'a, 'b> {
-    trials: &'a mut Trials<'b>,
+    trials: &'a mut Counterfactuals<'b>,
     incident: usize,
     /// The events that began before the incident ended, the most likely first.
     candidates: Vec<usize>,
@@ -49,7 +53,7 @@ impl Search<'_, '_> {
             return (Status::NoEvent, Vec::new());
         }
         let all = self.candidates.clone();
-        let mut first = vec![Trial::without(&all)];
+        let mut first = vec![Counterfactual::without(&all)];
         first.extend(singles(&all[..all.len().min(SINGLES_MAX)]));
         self.trials.run(&first);
         let floor = self.remaining(&all);
@@ -81,7 +85,7 @@ impl Search<'_, '_> {
     /// The fraction of the incident that remains without `removed`, if that run has been done. A run without any of
     /// the affected traffic proves nothing.
     fn remaining(&self, removed: &[usize]) -> Option<f64> {
-        let trial = Trial::without(removed);
+        let trial = Counterfactual::without(removed);
         self.trials.remaining(&trial, self.incident).filter(|_| !self.trials.is_idle(&trial, self.incident))
     }
 
@@ -106,15 +110,16 @@ impl Search<'_, '_> {
         let events = self.most_precise(self.leaving_at_most(GONE));
         let repeats = |event: usize| {
             (1..=REPEATS).map(move |offset| {
-                let mut trial = Trial::without(&[event]);
+                let mut trial = Counterfactual::without(&[event]);
                 trial.offset = offset;
                 trial
             })
         };
         self.trials.run(&events.iter().flat_map(|event| repeats(*event)).collect::<Vec<_>>());
-        let recurs = |trial: Trial| self.trials.remaining(&trial, self.incident).is_some_and(|share| share >= RECURS);
+        let recurs =
+            |trial: Counterfactual| self.trials.remaining(&trial, self.incident).is_some_and(|share| share >= RECURS);
         let (by_chance, rest): (_, Vec<_>) = events.into_iter().partition(|event| repeats(*event).any(recurs));
-        let has_run = |trial: Trial| self.trials.remaining(&trial, self.incident).is_some();
+        let has_run = |trial: Counterfactual| self.trials.remaining(&trial, self.incident).is_some();
         let (necessary, unverified) = rest.into_iter().partition(|event| repeats(*event).all(has_run));
         (self.by_chance, self.unverified) = (by_chance, unverified);
         necessary
@@ -141,7 +146,7 @@ impl Search<'_, '_> {
     }
 
     fn suffices(&mut self, removed: &[usize], target: f64) -> Option<bool> {
-        self.trials.run(&[Trial::without(removed)]);
+        self.trials.run(&[Counterfactual::without(removed)]);
         Some(self.remaining(removed)? <= target)
     }
 
@@ -162,7 +167,7 @@ impl Search<'_, '_> {
             event.description = suspect.filter(|_| is_suspect).unwrap_or(&event).description.clone();
             let remaining = self.remaining(&[*index]);
             let is_broader = causes.iter().any(|cause| all[*index].includes(&all[*cause]));
-            let is_idle = self.trials.is_idle(&Trial::without(&[*index]), self.incident);
+            let is_idle = self.trials.is_idle(&Counterfactual::without(&[*index]), self.incident);
             let has_effect = remaining.is_some_and(|remaining| remaining <= SHRUNK);
             event.reduction = remaining.map(|remaining| 1.0 - remaining);
             event.role = match remaining {
@@ -189,6 +194,6 @@ impl Search<'_, '_> {
     }
 }
 
-fn singles(events: &[usize]) -> Vec<Trial> {
-    events.iter().map(|event| Trial::without(&[*event])).collect()
+fn singles(events: &[usize]) -> Vec<Counterfactual> {
+    events.iter().map(|event| Counterfactual::without(&[*event])).collect()
 }

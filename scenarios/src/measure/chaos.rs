@@ -16,7 +16,7 @@ use language::schema::{LIMIT_DEFAULT, Scenario};
 use language::validate::RECORDED_INJECTIONS_MAX;
 use models::chaos::{CheckId, FaultId, InjectionId};
 use models::cluster::Command;
-use models::incident::Affected;
+use models::self_healing::Affected;
 use models::world::Fact;
 use sim_core::{SimDuration, Time};
 
@@ -42,10 +42,10 @@ pub(crate) struct ChaosMeter {
     pub(crate) injections: Vec<InjectionRecord>,
     /// The index of the first injection whose detection or recovery may still be recorded.
     open: usize,
-    pub(crate) struck: u64,
+    pub(crate) injection_count: u64,
     /// The number of faults. Ids from this number on belong to operator actions.
     faults: usize,
-    pub(crate) deeds: Vec<DeedRecord>,
+    pub(crate) actions: Vec<ActionRecord>,
     /// The log of checks that started to fail or passed again.
     pub(crate) steady: Log<(CheckId, bool)>,
     /// The violations of each check.
@@ -55,7 +55,7 @@ pub(crate) struct ChaosMeter {
 
 /// An executed operator action, and when it was reverted.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct DeedRecord {
+pub(crate) struct ActionRecord {
     pub(crate) action: FaultId,
     injection: InjectionId,
     pub(crate) done: Time,
@@ -108,7 +108,7 @@ fn second(time: Time) -> u32 {
 
 impl ChaosMeter {
     /// Creates a meter for a scenario's faults and steady-state checks.
-    pub(crate) fn of(scenario: &Scenario) -> ChaosMeter {
+    pub(crate) fn new(scenario: &Scenario) -> ChaosMeter {
         let Scenario { faults, steady_state, workloads, .. } = scenario;
         ChaosMeter {
             on: !(faults.is_empty() && steady_state.is_empty()),
@@ -128,14 +128,14 @@ impl ChaosMeter {
 
     /// Counts a workload's request that has ended. Call it only if the meter [is on](ChaosMeter::is_on).
     #[inline]
-    pub(super) fn answered(&mut self, now: Time, workload: usize, ok: bool, latency: SimDuration) {
+    pub(super) fn record_response(&mut self, now: Time, workload: usize, ok: bool, latency: SimDuration) {
         self.count(now, ok && latency <= self.within[workload]);
     }
 
     /// Counts as bad a request that started at `sent` and has no response when the run ends.
-    pub(super) fn never_answered(&mut self, asked: Time) {
+    pub(super) fn record_unfinished(&mut self, sent: Time) {
         if self.on {
-            self.count(asked, false);
+            self.count(sent, false);
         }
     }
 
@@ -144,42 +144,43 @@ impl ChaosMeter {
         // The bucket is usually the last one.
         let at = match self.seconds.last() {
             Some((last, ..)) if *last == second => self.seconds.len() - 1,
-            Some((last, ..)) if *last > second => self.seconds.partition_point(|(one, ..)| *one < second),
+            Some((last, ..)) if *last > second => self.seconds.partition_point(|(bucket, ..)| *bucket < second),
             _ => self.seconds.len(),
         };
-        if self.seconds.get(at).is_none_or(|(one, ..)| *one != second) {
+        if self.seconds.get(at).is_none_or(|(bucket, ..)| *bucket != second) {
             self.seconds.insert(at, (second, 0, 0));
         }
-        let (_, well, all) = &mut self.seconds[at];
-        (*well, *all) = (*well + u32::from(good), *all + 1);
+        let (_, good_count, all) = &mut self.seconds[at];
+        (*good_count, *all) = (*good_count + u32::from(good), *all + 1);
     }
 
     /// The percentage of good requests that ended between two times, at a resolution of one second.
     pub(crate) fn good(&self, from: Time, to: Time) -> Option<f64> {
-        let place = |time: Time| self.seconds.partition_point(|(one, ..)| *one < second(time));
+        let place = |time: Time| self.seconds.partition_point(|(bucket, ..)| *bucket < second(time));
         let (from, to) = (place(from), place(to).max(place(from)));
-        let sum = |(well, all), one: &(u32, u32, u32)| (well + u64::from(one.1), all + u64::from(one.2));
-        let (well, all) = self.seconds[from..to].iter().fold((0, 0), sum);
-        (all > 0).then(|| 100.0 * well as f64 / all as f64)
+        let sum =
+            |(good_count, all), bucket: &(u32, u32, u32)| (good_count + u64::from(bucket.1), all + u64::from(bucket.2));
+        let (good_count, all) = self.seconds[from..to].iter().fold((0, 0), sum);
+        (all > 0).then(|| 100.0 * good_count as f64 / all as f64)
     }
 
     /// Whether there were more injections or actions than are recorded.
     pub(crate) fn is_truncated(&self) -> bool {
-        self.injections.len().max(self.deeds.len()) >= RECORDED_INJECTIONS_MAX
+        self.injections.len().max(self.actions.len()) >= RECORDED_INJECTIONS_MAX
     }
 
     /// Records a fact about faults, actions or their detection.
     pub(super) fn fact(&mut self, now: Time, fact: &Fact) {
         match *fact {
             Fact::Injected { fault, injection, victims, at_once } if usize::from(fault.0) >= self.faults => {
-                self.act(DeedRecord { action: fault, injection, done: now, victims, ended: at_once.then_some(now) });
+                self.act(ActionRecord { action: fault, injection, done: now, victims, ended: at_once.then_some(now) });
             }
             Fact::Reverted { fault, injection } if usize::from(fault.0) >= self.faults => {
-                let deed = self.deeds.iter_mut().find(|deed| deed.injection == injection);
-                deed.into_iter().for_each(|deed| deed.ended = Some(now));
+                let action = self.actions.iter_mut().find(|action| action.injection == injection);
+                action.into_iter().for_each(|action| action.ended = Some(now));
             }
             Fact::Injected { fault, injection, victims, at_once } => {
-                self.struck += 1;
+                self.injection_count += 1;
                 if self.injections.len() < RECORDED_INJECTIONS_MAX {
                     let ended = at_once.then_some(now);
                     let (hit, detected, recovered) = (Vec::new(), None, None);
@@ -214,9 +215,9 @@ impl ChaosMeter {
         }
     }
 
-    fn act(&mut self, deed: DeedRecord) {
-        if self.deeds.len() < RECORDED_INJECTIONS_MAX {
-            self.deeds.push(deed);
+    fn act(&mut self, action: ActionRecord) {
+        if self.actions.len() < RECORDED_INJECTIONS_MAX {
+            self.actions.push(action);
         }
     }
 
@@ -225,7 +226,7 @@ impl ChaosMeter {
         let record = &mut self.checks[usize::from(check.0)];
         if !holds {
             (record.since, record.breaks) = (Some(now), record.breaks + 1);
-            self.notice(now);
+            self.mark_detected(now);
             return;
         }
         if let Some(since) = record.since.take() {
@@ -240,12 +241,12 @@ impl ChaosMeter {
     /// Records a sign of failure, such as a failed probe or a lost node. Without checks, this counts as detection.
     fn alarm(&mut self, now: Time) {
         if !self.checked && self.open < self.injections.len() {
-            self.notice(now);
+            self.mark_detected(now);
         }
     }
 
     /// Marks the active injections as detected or, if there are none, the one that was injected last.
-    fn notice(&mut self, now: Time) {
+    fn mark_detected(&mut self, now: Time) {
         // Skip injections that ended too long ago to be detected.
         while self.injections.get(self.open).is_some_and(|record| !record.may_cause(now) && record.ended.is_some()) {
             let checked = self.checked;

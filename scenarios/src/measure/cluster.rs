@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use models::api;
 use models::chaos::FaultId;
 use models::cluster::{ClusterGauge, Command, DelayedCommand, RefusedEvictions, ReplicaSetId, Unready};
-use models::council::{ConsensusGroupId, Status};
+use models::consensus::{ConsensusGroupId, Status};
 use models::gitops::Reverted;
-use models::incident::{Action, Affected, Cause, Recovery};
 use models::pipeline::Reworked;
 use models::pod::probe::ProbeKind;
 use models::raft::check::Rule;
 use models::raft::{MemberId, Role, Term};
 use models::scale::Reason;
+use models::self_healing::{Action, Affected, Cause, Recovery};
 use models::service::ServiceId;
-use models::stateful::Holdup;
+use models::stateful::Stall;
 use models::world::{Fact, World};
 use sim_core::stats::Welford;
 use sim_core::{SimDuration, Time};
@@ -28,9 +28,9 @@ pub(crate) struct ClusterMeter {
     /// Indexed by replica set.
     pub(crate) replica_sets: Vec<ReplicaSetMeter>,
     /// The value of each cluster gauge at each sample.
-    pub(crate) census: Vec<(Time, [u64; ClusterGauge::ALL.len()])>,
+    pub(crate) gauges: Vec<(Time, [u64; ClusterGauge::ALL.len()])>,
     pub(crate) recoveries: Log<(Recovery, RecoveryEnd)>,
-    pub(crate) healed: BTreeMap<(Cause, Action), Healed>,
+    pub(crate) healed: BTreeMap<(Cause, Action), RecoveryStats>,
     pub(crate) scalings: Log<Scaling>,
     pub(crate) commands: u64,
     /// The longest time from a decision to its effect, including decisions still pending at the end of the run.
@@ -46,15 +46,15 @@ pub(crate) struct ClusterMeter {
     /// Replicas that were elected to lead their service.
     pub(crate) elected: Log<Affected>,
     /// The times when DNS stopped (false) or resumed (true) receiving updates from the API server.
-    pub(crate) names: Log<bool>,
+    pub(crate) dns_updates: Log<bool>,
     /// The leaders that could not renew their lease.
     pub(crate) stepped_down: Log<Affected>,
     /// The consensus group members that replaced other members.
     pub(crate) replaced: Log<(ConsensusGroupId, MemberId)>,
     /// The safety guarantees that consensus groups violated.
-    pub(crate) broken: Log<(ConsensusGroupId, Rule)>,
+    pub(crate) violations: Log<(ConsensusGroupId, Rule)>,
     /// Pods that could not start, each with the unavailable service that it depends on.
-    pub(crate) lacked: Log<(Affected, ServiceId)>,
+    pub(crate) missing_dependencies: Log<(Affected, ServiceId)>,
     /// Attempts to place a pod that found no node.
     pub(crate) unschedulable: u64,
     /// The number of requested nodes for which the provider had no capacity.
@@ -66,7 +66,7 @@ pub(crate) struct ClusterMeter {
     /// The replica set of each pod that is not ready at the end of the run, with the reason.
     pub(crate) unready: Vec<(ReplicaSetId, Unready)>,
     /// The periods in which pods of StatefulSets could not run.
-    pub(crate) holdups: Vec<Holdup>,
+    pub(crate) stalls: Vec<Stall>,
     /// The pushes that corrected an earlier one.
     pub(crate) reworked: Vec<Reworked>,
     /// The changes that GitOps controllers reverted.
@@ -95,7 +95,7 @@ pub(crate) struct LeaderMeter {
 }
 
 impl LeaderMeter {
-    fn lead(&mut self, now: Time, leader: Option<MemberId>) {
+    fn set_leader(&mut self, now: Time, leader: Option<MemberId>) {
         self.log.push(now, leader);
         self.changes += u64::from(leader.is_some() && now > Time::ZERO);
         if let Some(since) = self.missing_since.take() {
@@ -135,13 +135,13 @@ impl MemberLog {
         MemberLog { every, ..MemberLog::default() }
     }
 
-    fn push(&mut self, now: Time, of: ConsensusGroupId, member: MemberId, status: Status) {
-        let known = self.known.insert((of, member), (status.role, status.term));
+    fn push(&mut self, now: Time, group: ConsensusGroupId, member: MemberId, status: Status) {
+        let known = self.known.insert((group, member), (status.role, status.term));
         if self.written.is_none_or(|written| now >= written + self.every) {
             self.written = Some(now);
         }
         if self.written == Some(now) || known != Some((status.role, status.term)) {
-            self.rows.push((now, of, member, status));
+            self.rows.push((now, group, member, status));
         }
     }
 }
@@ -170,7 +170,7 @@ pub(crate) enum RecoveryEnd {
 
 /// Statistics of the self-healing attempts with the same cause and action.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Healed {
+pub(crate) struct RecoveryStats {
     pub(crate) succeeded: u64,
     pub(crate) failed: u64,
     /// The attempts still in progress at the end of the run.
@@ -219,22 +219,22 @@ impl ClusterMeter {
     pub(crate) fn fact(&mut self, now: Time, fact: &Fact, measured: bool) {
         match *fact {
             Fact::Commanded { .. } => self.commands += 1,
-            Fact::Applied { after, .. } => self.wait_for_effect(after),
-            Fact::Led { of, leader } => self.leaders.entry(of).or_default().lead(now, leader),
+            Fact::Applied { after, .. } => self.record_decision_wait(after),
+            Fact::Led { of, leader } => self.leaders.entry(of).or_default().set_leader(now, leader),
             Fact::Asked { of, member, status } => self.members.push(now, of, member, status),
             Fact::Elected { leader } => self.elected.push(now, leader),
             Fact::SteppedDown { leader } => self.stepped_down.push(now, leader),
             Fact::Replaced { of, member } => self.replaced.push(now, (of, member)),
-            Fact::Broken { of, rule } => self.broken.push(now, (of, rule)),
-            Fact::NamesRenewed(renewed) => self.names.push(now, renewed),
+            Fact::Broken { of, rule } => self.violations.push(now, (of, rule)),
+            Fact::NamesRenewed(renewed) => self.dns_updates.push(now, renewed),
             Fact::ApiRead(reading) if measured => self.api.push((now, reading)),
             Fact::SoldOut { count } => self.sold_out += u64::from(count),
             Fact::Launched { after } => self.launch_wait_max = self.launch_wait_max.max(after),
-            Fact::Lacked { pod, service } => self.lacked.push(now, (pod, service)),
+            Fact::Lacked { pod, service } => self.missing_dependencies.push(now, (pod, service)),
             Fact::Unschedulable { .. } => self.unschedulable += 1,
             Fact::Recovered(recovery) => {
                 let end = if recovery.success { RecoveryEnd::Succeeded } else { RecoveryEnd::Failed };
-                self.heal(now, recovery, end);
+                self.record_recovery(now, recovery, end);
             }
             Fact::Counted { replica_set, desired, ready, .. } if measured || now == Time::ZERO => {
                 self.replica_set(replica_set).counts.push((now, desired, ready));
@@ -245,10 +245,10 @@ impl ClusterMeter {
                 self.pools[pool].push((now, nodes, ready));
             }
             Fact::Surveyed { gauge, value } if measured => {
-                if self.census.last().is_none_or(|(at, _)| *at < now) {
-                    self.census.push((now, [0; ClusterGauge::ALL.len()]));
+                if self.gauges.last().is_none_or(|(at, _)| *at < now) {
+                    self.gauges.push((now, [0; ClusterGauge::ALL.len()]));
                 }
-                let (_, values) = self.census.last_mut().expect("just added");
+                let (_, values) = self.gauges.last_mut().expect("just added");
                 values[gauge as usize] = value;
             }
             Fact::Scaled { replica_set, from, to, reason } => {
@@ -270,7 +270,7 @@ impl ClusterMeter {
     /// Reads what holds up drains and rollouts at the end of the run.
     pub(super) fn finish(&mut self, world: &World, now: Time) {
         self.refusals = world.refused_evictions().to_vec();
-        self.holdups = world.holdups().to_vec();
+        self.stalls = world.stalls().to_vec();
         self.reworked = world.reworked_pushes().to_vec();
         self.reverted = world.gitops_reverts().to_vec();
         self.pending_reverts = world.pending_gitops_reverts().collect();
@@ -281,12 +281,12 @@ impl ClusterMeter {
     }
 
     /// Records how long a decision waited before it took effect.
-    pub(crate) fn wait_for_effect(&mut self, waited: SimDuration) {
+    pub(crate) fn record_decision_wait(&mut self, waited: SimDuration) {
         self.decision_wait_max = self.decision_wait_max.max(waited);
     }
 
     /// Records a self-healing action that has finished, or that the end of the run interrupted.
-    pub(crate) fn heal(&mut self, now: Time, recovery: Recovery, end: RecoveryEnd) {
+    pub(crate) fn record_recovery(&mut self, now: Time, recovery: Recovery, end: RecoveryEnd) {
         self.recoveries.push(now, (recovery, end));
         let kind = self.healed.entry((recovery.incident.cause, recovery.incident.action)).or_default();
         match end {

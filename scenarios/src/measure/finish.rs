@@ -1,7 +1,7 @@
 //! Accounts for slow requests and for those still in flight, and completes the meters when a replication ends.
 
 use models::place::RegionId;
-use models::requests::setback::DegradationCause;
+use models::requests::attribution::DegradationCause;
 use models::requests::workload::WorkloadId;
 use models::world::World;
 use sim_core::{SimDuration, Time};
@@ -72,7 +72,7 @@ impl Measure {
     pub(super) fn count_open_requests(&mut self, world: &World, now: Time) {
         let slowest: Vec<u64> = self.workloads.iter().map(|meter| meter.total().latency.max()).collect();
         let counted_from = self.counted_from;
-        let open = world.open_requests().zip(world.open_setbacks(now));
+        let open = world.open_requests().zip(world.open_request_causes(now));
         for ((id, origin, began), cause) in open.filter(|((.., began), _)| *began >= counted_from) {
             let (workload, waited) = (usize::from(id.0), now.since(began));
             let (limit, section) = (self.limits[workload], self.section(self.measured_from.unwrap_or(began), began));
@@ -81,7 +81,7 @@ impl Measure {
             }
             self.windows.end(Stream::clients(id, origin), Request { began, until: now, outcome: None, limit });
             if waited > limit {
-                self.chaos.never_answered(began + limit);
+                self.chaos.record_unfinished(began + limit);
             }
             if waited > self.slow[workload].objective.threshold {
                 self.slow_request((id, origin), cause, now, waited, open_ending(waited, slowest[workload]));
@@ -118,7 +118,7 @@ impl Measure {
             for &Placed { slow, count, step, .. } in &placed {
                 let has_failed = slow.ending == Ending::Failed;
                 if let Some((step, (region, cause))) = step.or(has_failed.then_some(slow.ended)).zip(slow.client) {
-                    let bad = self.setbacks[step].bad.entry((cause, (workload, region))).or_default();
+                    let bad = self.causes[step].bad.entry((cause, (workload, region))).or_default();
                     *(if has_failed { &mut bad.failed } else { &mut bad.late }) += count;
                 }
             }

@@ -9,17 +9,17 @@
 //! total. Time series count a request in the step in which it ends. Incidents and their causes count a slow one in the
 //! step in which it passes its threshold (`slow`).
 
+pub(crate) mod causes;
 pub(crate) mod chaos;
 pub(crate) mod cluster;
+pub(crate) mod component_metrics;
 mod connections;
 mod containers;
 mod cpu;
 mod finish;
 pub(crate) mod objective;
 pub(crate) mod pipeline;
-pub(crate) mod reading;
 pub(crate) mod release;
-pub(crate) mod setbacks;
 pub(crate) mod slow;
 pub(crate) mod subject;
 pub(crate) mod windows;
@@ -29,12 +29,12 @@ use std::collections::BTreeMap;
 
 use language::layout::{Layout, each_call};
 use language::schema::{LIMIT_DEFAULT, Scenario, Workload};
-use models::incident::Recovery;
 use models::outcome::Outcome;
 use models::place::RegionId;
 use models::policy::Turn;
 use models::requests::plan::{PolicyId, SiteId};
 use models::requests::workload::WorkloadId;
+use models::self_healing::Recovery;
 use models::service::ServiceId;
 use models::traffic::Clients;
 use models::world::{Fact, Gauge, World};
@@ -42,13 +42,13 @@ use sim_core::sim::{self, Observer};
 use sim_core::stats::Histogram;
 use sim_core::{SimDuration, Time};
 
+use self::causes::{Attempts, StepCauses};
 use self::chaos::ChaosMeter;
 use self::cluster::{ClusterMeter, Log, MemberLog, RecoveryEnd};
+use self::component_metrics::{PolicyMeter, ReadingMeter};
 use self::objective::Objective;
 use self::pipeline::Pushes;
-use self::reading::{PolicyMeter, ReadingMeter};
 use self::release::ReleasesMeter;
-use self::setbacks::{Attempts, SetbackStep};
 use self::slow::{Ending, Outcomes, SlowLog};
 use self::windows::{Request, Stream, Windows};
 
@@ -93,12 +93,12 @@ pub struct Measure {
     /// The metrics of each workload's persistently connected clients. Empty for a workload without such clients.
     pub(crate) clients: Vec<Vec<ReadingMeter>>,
     /// Circuit breaker transitions to open, half-open or closed.
-    pub(crate) turns: Log<(PolicyId, Turn)>,
+    pub(crate) breaker_transitions: Log<(PolicyId, Turn)>,
     /// The meters of the call policies that report metrics.
     pub(crate) policies: BTreeMap<PolicyId, PolicyMeter>,
     /// The root cause data of each completed step. `current_causes` holds that of the current step.
-    pub(crate) setbacks: Vec<SetbackStep>,
-    setbacks_now: SetbackStep,
+    pub(crate) causes: Vec<StepCauses>,
+    current_causes: StepCauses,
     cpu: cpu::CpuHistory,
     connections: connections::ConnectionHistory,
     containers: containers::ContainerHistory,
@@ -107,7 +107,7 @@ pub struct Measure {
 /// Counts and latencies of one stream of requests, cut into steps and sections.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Meter {
-    pub(crate) steps: Vec<StepFigures>,
+    pub(crate) steps: Vec<StepMetrics>,
     pub(crate) sections: Vec<Tally>,
     /// The request outcomes of each step. This field and `threshold` are set when the run ends.
     pub(crate) outcomes: Vec<Outcomes>,
@@ -141,7 +141,7 @@ pub(crate) struct Tally {
 
 /// The request metrics of one step of the time series.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct StepFigures {
+pub(crate) struct StepMetrics {
     pub(crate) end: Time,
     pub(crate) length: SimDuration,
     pub(crate) begun: u64,
@@ -200,7 +200,7 @@ impl ServiceMeter {
     }
 }
 
-impl StepFigures {
+impl StepMetrics {
     pub(crate) fn start(&self) -> Time {
         Time::from_nanos(self.end.as_nanos() - self.length.as_nanos())
     }
@@ -216,11 +216,14 @@ impl Calls {
 
 impl Tally {
     pub(crate) fn ok(&self) -> u64 {
-        self.of(Outcome::Ok) + self.of(Outcome::Degraded) + self.of(Outcome::Invalid) + self.of(Outcome::Wrong)
+        self.count(Outcome::Ok)
+            + self.count(Outcome::Degraded)
+            + self.count(Outcome::Invalid)
+            + self.count(Outcome::Wrong)
     }
 
     /// The number of requests that ended with `outcome`.
-    pub(crate) fn of(&self, outcome: Outcome) -> u64 {
+    pub(crate) fn count(&self, outcome: Outcome) -> u64 {
         self.ended[outcome as usize]
     }
 
@@ -248,33 +251,33 @@ impl Tally {
     ///
     /// A request in flight counts as bad once it has waited longer than the threshold, or else longer than any
     /// successful request took. So does one that hung until the end of its window.
-    pub(crate) fn served(&self, within: Option<SimDuration>) -> Option<f64> {
+    pub(crate) fn success_ratio(&self, within: Option<SimDuration>) -> Option<f64> {
         let late = match within {
             Some(within) => self.ok() as f64 * self.latency.fraction_above(within.as_nanos()),
             None => self.hung as f64,
         };
-        let patience = within.map_or_else(|| self.latency.max(), SimDuration::as_nanos);
-        let in_vain = self.waiting.count() as f64 * self.waiting.fraction_above(patience);
-        let all = self.ended() as f64 + in_vain;
+        let threshold = within.map_or_else(|| self.latency.max(), SimDuration::as_nanos);
+        let overdue = self.waiting.count() as f64 * self.waiting.fraction_above(threshold);
+        let all = self.ended() as f64 + overdue;
         (all > 0.0).then(|| (self.ok() as f64 - late) / all)
     }
 
     /// The fraction of client requests that succeeded within their workload's latency threshold. A request in flight
     /// counts as bad once it has waited longer than the threshold, or longer than any successful request took.
     pub(crate) fn good(&self) -> Option<f64> {
-        let in_vain = self.waiting.count() as f64 * self.waiting.fraction_above(self.latency.max());
-        let all = self.ended() as f64 + in_vain.max(self.overdue as f64);
+        let overdue = self.waiting.count() as f64 * self.waiting.fraction_above(self.latency.max());
+        let all = self.ended() as f64 + overdue.max(self.overdue as f64);
         (all > 0.0).then(|| (self.ok() - self.late) as f64 / all)
     }
 
     /// The `q` quantile of the latency of all requests. Failed and overdue requests rank as the slowest, and count as
     /// taking at least `failure_latency`.
-    pub(crate) fn latency_of_all(&self, q: f64, endless: SimDuration) -> Option<SimDuration> {
+    pub(crate) fn latency_of_all(&self, q: f64, failure_latency: SimDuration) -> Option<SimDuration> {
         let all = self.ended() + self.overdue;
-        let of_answered = q * all as f64 / self.ok() as f64;
-        (all > 0).then(|| match of_answered <= 1.0 {
-            true => SimDuration::from_nanos(self.latency.quantile(of_answered)),
-            false => endless.max(SimDuration::from_nanos(self.latency.max())),
+        let success_quantile = q * all as f64 / self.ok() as f64;
+        (all > 0).then(|| match success_quantile <= 1.0 {
+            true => SimDuration::from_nanos(self.latency.quantile(success_quantile)),
+            false => failure_latency.max(SimDuration::from_nanos(self.latency.max())),
         })
     }
 
@@ -318,13 +321,13 @@ impl Tally {
 impl Meter {
     fn close_step(&mut self, step: &Step, tally: &Tally) {
         let &Step { end, length, section } = step;
-        self.steps.push(StepFigures {
+        self.steps.push(StepMetrics {
             end,
             length,
             begun: tally.begun,
             ok: tally.ok(),
             failed: tally.failed(),
-            degraded: tally.of(Outcome::Degraded),
+            degraded: tally.count(Outcome::Degraded),
             quantiles: (tally.ok() > 0).then(|| tally.latency.quantiles([0.5, 0.95, 0.99])),
         });
         if self.sections.len() <= section {
@@ -378,13 +381,13 @@ fn policies(layout: &Layout<'_>) -> BTreeMap<PolicyId, PolicyMeter> {
     let (mut meters, mut site) = (BTreeMap::<PolicyId, PolicyMeter>::new(), 0);
     let mut names = BTreeMap::<String, usize>::new();
     each_call(layout.scenario, &mut |caller, to, policies| {
-        let telling = policies.iter().zip(0..).filter(|(policy, _)| !policy.readings().is_empty());
-        for (policy, layer) in telling {
+        let reporting = policies.iter().zip(0..).filter(|(policy, _)| !policy.readings().is_empty());
+        for (policy, layer) in reporting {
             let name = format!("{} from {} to {to}", policy.name(), layout.caller(caller));
-            let alike = names.range(name.clone()..).take_while(|(other, _)| other.starts_with(&name));
-            let alike: usize = alike.map(|(_, count)| count).sum();
+            let duplicates = names.range(name.clone()..).take_while(|(other, _)| other.starts_with(&name));
+            let duplicates: usize = duplicates.map(|(_, count)| count).sum();
             *names.entry(name.clone()).or_default() += 1;
-            let name = if alike == 0 { name } else { format!("{name} ({})", alike + 1) };
+            let name = if duplicates == 0 { name } else { format!("{name} ({})", duplicates + 1) };
             meters.insert(PolicyId { site: SiteId(site), layer }, PolicyMeter::new(name, policy.readings()));
         }
         site += 1;
@@ -418,21 +421,21 @@ impl Measure {
             services: Objective::of_services(layout, &objectives).into_iter().map(ServiceMeter::new).collect(),
             sites: vec![Calls::default(); layout.sites.len()],
             cluster: ClusterMeter { members: MemberLog::new(duration / 100), ..ClusterMeter::default() },
-            windows: Windows::of(scenario),
+            windows: Windows::new(scenario),
             releases: ReleasesMeter::default(),
             pushes: Pushes::default(),
-            chaos: ChaosMeter::of(scenario),
+            chaos: ChaosMeter::new(scenario),
             components: scenario
                 .components
                 .keys()
-                .map(|component| scenario.readings(component).map(ReadingMeter::new).collect())
+                .map(|component| scenario.metric_specs(component).map(ReadingMeter::new).collect())
                 .collect(),
             shards: scenario.components.keys().map(|component| shards(scenario, component)).collect(),
             clients: scenario.workloads.values().map(clients).collect(),
-            turns: Log::default(),
+            breaker_transitions: Log::default(),
             policies: policies(layout),
-            setbacks: Vec::new(),
-            setbacks_now: SetbackStep::default(),
+            causes: Vec::new(),
+            current_causes: StepCauses::default(),
             cpu: Vec::new(),
             connections: Vec::new(),
             containers: containers::ContainerHistory::new(),
@@ -443,10 +446,10 @@ impl Measure {
     pub fn finish(&mut self, world: &World, now: Time) {
         for incident in world.incidents() {
             let recovery = Recovery { incident, success: false, took: now.since(incident.since) };
-            self.cluster.heal(now, recovery, RecoveryEnd::Unfinished);
+            self.cluster.record_recovery(now, recovery, RecoveryEnd::Unfinished);
         }
         self.cluster.finish(world, now);
-        world.undecided().for_each(|decided| self.cluster.wait_for_effect(now.since(decided)));
+        world.undecided().for_each(|decided| self.cluster.record_decision_wait(now.since(decided)));
         if now > self.stepped {
             for fact in world.reports() {
                 self.fact(now, &fact);
@@ -462,10 +465,10 @@ impl Measure {
         self.connections = connections::by_service(world);
         self.containers = containers::by_container(world, now);
         for (component, reading, taken) in world.unfinished(now) {
-            self.components[usize::from(component.0)][usize::from(reading)].conclude(taken);
+            self.components[usize::from(component.0)][usize::from(reading)].record_unfinished(taken);
         }
         for (workload, away) in world.clients_away(now) {
-            self.clients[usize::from(workload.0)].iter_mut().for_each(|meter| meter.conclude(away));
+            self.clients[usize::from(workload.0)].iter_mut().for_each(|meter| meter.record_unfinished(away));
         }
         self.count_open_requests(world, now);
         self.count_open_calls(world, now);
@@ -499,17 +502,17 @@ impl Measure {
                 service.waits.clear();
             }),
         }
-        self.setbacks_now = SetbackStep::default();
+        self.current_causes = StepCauses::default();
         let is_measured = self.measured_from.is_some();
-        let told_by_policies = self.policies.values_mut().flat_map(|policy| &mut policy.meters);
-        let told = self
+        let policy_meters = self.policies.values_mut().flat_map(|policy| &mut policy.meters);
+        let meters = self
             .components
             .iter_mut()
             .chain(&mut self.clients)
             .chain(self.shards.iter_mut().flatten())
             .flatten()
-            .chain(told_by_policies);
-        told.for_each(|reading| reading.end_step(now, is_measured));
+            .chain(policy_meters);
+        meters.for_each(|reading| reading.end_step(now, is_measured));
         let services = self.services.iter_mut().map(|service| &mut service.now);
         self.cells.iter_mut().chain(services).for_each(Tally::clear);
         self.stepped = now;
@@ -538,10 +541,10 @@ impl Measure {
         }
         let attempts =
             |service: &ServiceMeter| Attempts { sent: service.attempts, started: service.waits.count(), busy: 0 };
-        self.setbacks.push(SetbackStep {
+        self.causes.push(StepCauses {
             calls: self.sites.iter().map(|calls| calls.begun).collect(),
             services: self.services.iter().map(attempts).collect(),
-            ..std::mem::take(&mut self.setbacks_now)
+            ..std::mem::take(&mut self.current_causes)
         });
     }
 
@@ -574,19 +577,19 @@ impl Measure {
         &mut self,
         now: Time,
         (site, service): (SiteId, ServiceId),
-        customer: Option<(WorkloadId, RegionId)>,
+        client: Option<(WorkloadId, RegionId)>,
         (outcome, latency): (Outcome, SimDuration),
     ) {
-        if let Some((workload, _)) = customer.filter(|_| self.chaos.is_on()) {
+        if let Some((workload, _)) = client.filter(|_| self.chaos.is_on()) {
             let workload = usize::from(workload.0);
             let overdue = latency.saturating_sub(self.limits[workload]);
             let decided = Time::from_nanos(now.as_nanos() - overdue.as_nanos());
-            self.chaos.answered(decided, workload, outcome.is_served(), latency);
+            self.chaos.record_response(decided, workload, outcome.is_served(), latency);
         }
         if !self.counts(now, latency) {
             return;
         }
-        if let Some((workload, region)) = customer {
+        if let Some((workload, region)) = client {
             self.cell(workload, region).end(outcome, latency);
         }
         let calls = &mut self.sites[usize::from(site.0)];
@@ -599,13 +602,13 @@ impl Measure {
             self.slow_call(usize::from(service.0), now, latency, ending);
         }
         if self.windows.are_wanted() {
-            self.end_in_windows(now, service, customer, (outcome, latency));
+            self.end_in_windows(now, service, client, (outcome, latency));
         }
     }
 
     #[inline(never)]
-    fn begin_in_windows(&mut self, now: Time, service: ServiceId, customer: Option<(WorkloadId, RegionId)>) {
-        if let Some((workload, region)) = customer {
+    fn begin_in_windows(&mut self, now: Time, service: ServiceId, client: Option<(WorkloadId, RegionId)>) {
+        if let Some((workload, region)) = client {
             self.windows.begin(now, Stream::clients(workload, region));
         }
         self.windows.begin(now, Stream::Service(usize::from(service.0)));
@@ -616,12 +619,12 @@ impl Measure {
         &mut self,
         now: Time,
         service: ServiceId,
-        customer: Option<(WorkloadId, RegionId)>,
+        client: Option<(WorkloadId, RegionId)>,
         (outcome, latency): (Outcome, SimDuration),
     ) {
         let (service, began) = (usize::from(service.0), Time::from_nanos(now.as_nanos() - latency.as_nanos()));
         let request = |limit| Request { began, until: now, outcome: Some(outcome), limit };
-        if let Some((workload, region)) = customer {
+        if let Some((workload, region)) = client {
             self.windows.end(Stream::clients(workload, region), request(self.limits[usize::from(workload.0)]));
         }
         self.windows.end(Stream::Service(service), request(self.services[service].slow.objective.threshold));
@@ -632,15 +635,15 @@ impl Observer<World> for Measure {
     #[inline(always)]
     fn fact(&mut self, now: Time, fact: &<World as sim::World>::Fact) {
         match *fact {
-            Fact::Called { site, service, customer, .. } => {
+            Fact::Called { site, service, customer: client, .. } => {
                 if self.counts(now, SimDuration::ZERO) {
-                    if let Some((workload, region)) = customer {
+                    if let Some((workload, region)) = client {
                         self.cell(workload, region).begun += 1;
                     }
                     self.sites[usize::from(site.0)].begun += 1;
                     self.services[usize::from(service.0)].now.begun += 1;
                     if self.windows.are_wanted() {
-                        self.begin_in_windows(now, service, customer);
+                        self.begin_in_windows(now, service, client);
                     }
                 }
             }
@@ -653,13 +656,13 @@ impl Observer<World> for Measure {
                 }
             }
             // With a constant outcome, the checks for failures are left out.
-            Fact::Returned { site, service, customer, outcome: Outcome::Ok, latency, .. } => {
-                self.returned(now, (site, service), customer, (Outcome::Ok, latency));
+            Fact::Returned { site, service, customer: client, outcome: Outcome::Ok, latency, .. } => {
+                self.returned(now, (site, service), client, (Outcome::Ok, latency));
             }
-            Fact::Returned { site, service, customer, outcome, latency, .. } => {
-                self.returned(now, (site, service), customer, (outcome, latency));
+            Fact::Returned { site, service, customer: client, outcome, latency, .. } => {
+                self.returned(now, (site, service), client, (outcome, latency));
             }
-            _ => self.rarer(now, fact),
+            _ => self.record_rare_fact(now, fact),
         }
     }
 }
@@ -674,48 +677,48 @@ fn shards(scenario: &Scenario, name: &str) -> Vec<Vec<ReadingMeter>> {
 impl Measure {
     /// Handles facts that do not occur for every request. It is separate to keep the hot path small.
     #[inline(never)]
-    fn rarer(&mut self, now: Time, fact: &Fact) {
+    fn record_rare_fact(&mut self, now: Time, fact: &Fact) {
         match *fact {
             Fact::Sampled { service, gauge, value, integral } => {
                 self.read(now, service, gauge, integral);
-                if let Some(step) = self.setbacks.last_mut().filter(|_| gauge == Gauge::Busy) {
+                if let Some(step) = self.causes.last_mut().filter(|_| gauge == Gauge::Busy) {
                     step.services[usize::from(service.0)].busy = value;
                 }
             }
-            Fact::ServedBadly { customer, failed, latency, setback } => {
+            Fact::ServedBadly { customer: client, failed, latency, setback } => {
                 if !self.counts(now, latency) {
                     return;
                 }
-                if latency > self.slow[usize::from(customer.0.0)].objective.threshold {
+                if latency > self.slow[usize::from(client.0.0)].objective.threshold {
                     let ending = if failed { Ending::Failed } else { Ending::Succeeded };
-                    self.slow_request(customer, setback, now, latency, ending);
+                    self.slow_request(client, setback, now, latency, ending);
                 } else if failed {
-                    self.setbacks_now.count(customer, setback, failed);
+                    self.current_causes.count(client, setback, failed);
                 }
             }
-            Fact::Repeated { site, by } => *self.setbacks_now.repeats.entry((site, by)).or_default() += 1,
-            Fact::Holding { holder, count } => self.setbacks_now.holders.push((holder, count)),
-            Fact::Lined { service, lines } => self.setbacks_now.lines.push((service, lines)),
+            Fact::Repeated { site, by } => *self.current_causes.repeats.entry((site, by)).or_default() += 1,
+            Fact::Holding { holder, count } => self.current_causes.holders.push((holder, count)),
+            Fact::Lined { service, lines } => self.current_causes.queues.push((service, lines)),
             Fact::Injected { .. } | Fact::Reverted { .. } => {
                 self.windows.fact(now, fact);
                 self.chaos.fact(now, fact);
             }
-            Fact::Turned { policy, turn } => self.turns.push(now, (policy, turn)),
+            Fact::Turned { policy, turn } => self.breaker_transitions.push(now, (policy, turn)),
             Fact::Policy { policy, ref report } => {
                 if let Some(meter) = self.policies.get_mut(&policy) {
-                    meter.tell(now, report);
+                    meter.record(now, report);
                 }
             }
             Fact::Component { component, reading, value } => {
-                self.components[usize::from(component.0)][usize::from(reading)].tell(now, value);
+                self.components[usize::from(component.0)][usize::from(reading)].record(now, value);
             }
             Fact::Shard { component, shard, reading, value } => {
-                self.shards[usize::from(component.0)][usize::from(shard)][usize::from(reading)].tell(now, value);
+                self.shards[usize::from(component.0)][usize::from(shard)][usize::from(reading)].record(now, value);
             }
             Fact::Client { workload, reading, value } => {
-                self.clients[usize::from(workload.0)][usize::from(reading)].tell(now, value);
+                self.clients[usize::from(workload.0)][usize::from(reading)].record(now, value);
             }
-            Fact::Pipeline { pipeline, run, news } => pipeline::tell(&mut self.pushes, now, pipeline, run, news),
+            Fact::Pipeline { pipeline, run, news } => pipeline::record(&mut self.pushes, now, pipeline, run, news),
             Fact::Released { .. } | Fact::Harmed { .. } | Fact::Versioned { .. } => self.releases.fact(now, fact),
             _ => {
                 self.cluster.fact(now, fact, self.measured_from.is_some_and(|from| now > from));

@@ -11,7 +11,7 @@ use language::schema::{Bound, Expect, LIMIT_DEFAULT, Scenario, Workload, split_r
 use sim_core::{SimDuration, metric};
 
 use super::subject::possible_names;
-use crate::derived::{AVAILABILITY, ERROR_RATE};
+use crate::derived_metrics::{AVAILABILITY, ERROR_RATE};
 
 /// The latency percentiles whose checks set a threshold, each with the fraction of requests that may exceed it.
 const TAILS: [(&str, f64); 3] = [("p95", 0.05), ("p99", 0.01), ("p999", 0.001)];

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use models::cluster::ReleaseId;
-use models::pipeline::{Conclusion, JobId, News, PipelineId};
+use models::pipeline::{Conclusion, JobId, PipelineEvent, PipelineId};
 use sim_core::Time;
 
 /// The pushes of a replication, by pipeline and number.
@@ -30,8 +30,8 @@ pub(crate) struct Push {
 }
 
 /// Records a pipeline event.
-pub(crate) fn tell(pushes: &mut Pushes, now: Time, pipeline: PipelineId, run: u32, news: News) {
-    if let News::Pushed(team, release) = news {
+pub(crate) fn record(pushes: &mut Pushes, now: Time, pipeline: PipelineId, run: u32, event: PipelineEvent) {
+    if let PipelineEvent::Pushed(team, release) = event {
         let (ended, stopped_by) = (None, None);
         let [deploying, deployed, failed, restored, delivered] = [None; 5];
         let push = Push { at: now, team, release, ended, stopped_by, deploying, deployed, failed, restored, delivered };
@@ -39,15 +39,17 @@ pub(crate) fn tell(pushes: &mut Pushes, now: Time, pipeline: PipelineId, run: u3
         return;
     }
     let push = pushes.get_mut(&(pipeline, run)).expect("a push is told of first");
-    match news {
-        News::Ended(job, Conclusion::Failure | Conclusion::Cancelled) => _ = push.stopped_by.get_or_insert(job),
-        News::Finished(conclusion) => push.ended = Some(conclusion),
-        News::Deploying => push.deploying = Some(now),
+    match event {
+        PipelineEvent::Ended(job, Conclusion::Failure | Conclusion::Cancelled) => {
+            _ = push.stopped_by.get_or_insert(job)
+        }
+        PipelineEvent::Finished(conclusion) => push.ended = Some(conclusion),
+        PipelineEvent::Deploying => push.deploying = Some(now),
         // An operator can deploy the release again, so keep the first time.
-        News::Deployed => _ = push.deployed.get_or_insert(now),
-        News::Failed => push.failed = Some(now),
-        News::Restored => push.restored = Some(now),
-        News::Delivered => push.delivered = Some(now),
-        News::Pushed(..) | News::Ended(..) => {}
+        PipelineEvent::Deployed => _ = push.deployed.get_or_insert(now),
+        PipelineEvent::Failed => push.failed = Some(now),
+        PipelineEvent::Restored => push.restored = Some(now),
+        PipelineEvent::Delivered => push.delivered = Some(now),
+        PipelineEvent::Pushed(..) | PipelineEvent::Ended(..) => {}
     }
 }

@@ -10,10 +10,10 @@
 use std::collections::BTreeMap;
 
 use models::place::RegionId;
-use models::requests::setback::{DegradationCause, Kind};
+use models::requests::attribution::{DegradationCause, Kind};
 use sim_core::SimDuration;
 
-use super::StepFigures;
+use super::StepMetrics;
 use super::objective::{Objective, SlowBudget};
 
 /// A request that takes 2³ times its threshold is severely slow.
@@ -139,7 +139,7 @@ impl SlowLog {
     }
 
     /// All groups but those that ended in the last instant of the run, after its last step.
-    fn counted(&self, steps: &[StepFigures]) -> impl DoubleEndedIterator<Item = (&Slow, &u64)> {
+    fn counted(&self, steps: &[StepMetrics]) -> impl DoubleEndedIterator<Item = (&Slow, &u64)> {
         let steps = steps.len();
         let is_open = |slow: &Slow| matches!(slow.ending, Ending::Unfinished | Ending::Hanging);
         let counted = self.groups.iter().filter(move |(slow, _)| slow.ended < steps || is_open(slow));
@@ -147,7 +147,7 @@ impl SlowLog {
     }
 
     /// The threshold that applies to the stream, judging by these steps.
-    pub(crate) fn threshold(&self, steps: &[StepFigures]) -> SimDuration {
+    pub(crate) fn threshold(&self, steps: &[StepMetrics]) -> SimDuration {
         let base = self.objective.threshold;
         let is_stated = self.objective.slow_budget != SlowBudget::Unstated;
         if is_stated || steps.is_empty() || self.groups.is_empty() || backlog_grows(steps, base) {
@@ -157,7 +157,7 @@ impl SlowLog {
     }
 
     /// Assigns a step to each group that ended in step `first` or later, given a [threshold](SlowLog::threshold).
-    pub(super) fn place(&self, steps: &[StepFigures], threshold: SimDuration, first: usize) -> Vec<Placed> {
+    pub(super) fn place(&self, steps: &[StepMetrics], threshold: SimDuration, first: usize) -> Vec<Placed> {
         let Some(length) = steps.first().map(|step| step.length) else { return Vec::new() };
         let base = self.objective.threshold;
         let doublings = (threshold.as_nanos() / base.as_nanos()).ilog2();
@@ -172,11 +172,11 @@ impl SlowLog {
     }
 
     /// How often the threshold must be doubled until the stream usually meets it.
-    fn usual_doublings(&self, steps: &[StepFigures]) -> u32 {
+    fn usual_doublings(&self, steps: &[StepMetrics]) -> u32 {
         let (last, quarter) = (steps.len() - 1, steps.len() / 4);
         let step_of = |slow: &Slow| slow.passed.min(last);
         let spans = |is_in: &dyn Fn(usize) -> bool| self.groups.keys().any(|slow| is_in(step_of(slow)));
-        let total = |of: fn(&StepFigures) -> u64| steps.iter().map(of).sum::<u64>() as f64;
+        let total = |of: fn(&StepMetrics) -> u64| steps.iter().map(of).sum::<u64>() as f64;
         let overflows = total(|step| step.failed) >= OVERFLOWING * total(|step| step.begun);
         let is_steady = !overflows && spans(&|step| step <= quarter) && spans(&|step| step >= last - quarter);
         // Long processing always counts as normal, a faulty replica never does, and waiting does only if it is steady.
@@ -230,9 +230,9 @@ fn is_usually_met(slow: &[u64], all: &[u64]) -> bool {
 }
 
 /// Whether the time to work off the requests in flight rises throughout the run, to more than `threshold`.
-fn backlog_grows(steps: &[StepFigures], threshold: SimDuration) -> bool {
+fn backlog_grows(steps: &[StepMetrics], threshold: SimDuration) -> bool {
     let backlog = |until: usize| {
-        let sum = |of: &dyn Fn(&StepFigures) -> u64| steps[..until].iter().map(of).sum::<u64>();
+        let sum = |of: &dyn Fn(&StepMetrics) -> u64| steps[..until].iter().map(of).sum::<u64>();
         sum(&|step| step.begun).saturating_sub(sum(&|step| step.ok + step.failed))
     };
     // Little's law, so that a backlog that only follows rising traffic does not count.
@@ -252,8 +252,8 @@ fn backlog_grows(steps: &[StepFigures], threshold: SimDuration) -> bool {
 }
 
 /// The outcomes of each step of a stream whose slow requests are `placed`.
-pub(super) fn outcomes(steps: &[StepFigures], placed: &mut dyn Iterator<Item = &Placed>) -> Vec<Outcomes> {
-    let ended = |step: &StepFigures| Outcomes { good: step.ok, failed: step.failed, ..Outcomes::default() };
+pub(super) fn outcomes(steps: &[StepMetrics], placed: &mut dyn Iterator<Item = &Placed>) -> Vec<Outcomes> {
+    let ended = |step: &StepMetrics| Outcomes { good: step.ok, failed: step.failed, ..Outcomes::default() };
     let mut outcomes: Vec<Outcomes> = steps.iter().map(ended).collect();
     let mut released = vec![0; steps.len() + 1];
     for &Placed { slow, count, step, is_severe } in placed {

@@ -20,7 +20,7 @@ use models::world::Fact;
 use sim_core::{SimDuration, Time};
 
 use super::subject::Subject;
-use super::{StepFigures, Tally};
+use super::{StepMetrics, Tally};
 
 /// The maximum number of batches per window. When it is reached, adjacent batches are merged in pairs.
 const BATCHES_MAX: usize = 20;
@@ -68,7 +68,7 @@ impl Stream {
 
 /// The requests of one subject in a window.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Stretches {
+pub(crate) struct WindowRequests {
     /// Batches of equal length, whose variance gives the confidence interval.
     pub(crate) tallies: Vec<Tally>,
     /// The successful responses that arrived within the window, whenever their requests started.
@@ -103,7 +103,7 @@ struct Window {
     /// The measured subjects, sorted.
     subjects: Vec<Subject>,
     /// The requests of each subject, parallel to `subjects`.
-    requests: Vec<Stretches>,
+    requests: Vec<WindowRequests>,
     /// The longest latency of a successful request that did not outlast a span: by subject, which only services use,
     /// and then by workload and region.
     slowest: Vec<SimDuration>,
@@ -112,7 +112,7 @@ struct Window {
 
 impl Windows {
     /// The windows of the checks of `scenario`.
-    pub(super) fn of(scenario: &Scenario) -> Windows {
+    pub(super) fn new(scenario: &Scenario) -> Windows {
         let (start, step) = (crate::run::measured_from(scenario), scenario.step());
         let mut named: Vec<(During, BTreeSet<Subject>)> = Vec::new();
         for check in scenario.expect.iter().filter(|check| check.during != During::Whole) {
@@ -161,7 +161,7 @@ impl Windows {
     }
 
     /// The requests of a subject in the window `during`, if that measures it.
-    pub(crate) fn requests(&self, during: During, subject: Subject) -> Option<&Stretches> {
+    pub(crate) fn requests(&self, during: During, subject: Subject) -> Option<&WindowRequests> {
         let window = self.find(during)?;
         Some(&window.requests[window.position(subject)?])
     }
@@ -227,7 +227,7 @@ impl Windows {
     }
 
     /// Determines the extent of each window, when the run has ended after these steps.
-    pub(super) fn finish(&mut self, steps: &[StepFigures]) {
+    pub(super) fn finish(&mut self, steps: &[StepMetrics]) {
         let end = steps.last().map_or(Time::ZERO, |step| step.end);
         for window in &mut self.windows {
             let ends = |is_inside: &dyn Fn(Time, Time, Span) -> bool| -> Vec<Time> {
@@ -261,7 +261,7 @@ impl Window {
             during,
             spans: Vec::new(),
             batch_length: step,
-            requests: vec![Stretches::default(); subjects.len()],
+            requests: vec![WindowRequests::default(); subjects.len()],
             slowest: vec![SimDuration::ZERO; subjects.len() + client_streams],
             subjects,
             covered: Covered::default(),
@@ -291,7 +291,7 @@ impl Window {
 
     /// Discards what was counted, and starts again at `from` if that is known.
     fn restart(&mut self, from: Option<Time>, step: SimDuration) {
-        self.requests.fill_with(Stretches::default);
+        self.requests.fill_with(WindowRequests::default);
         self.spans.clear();
         self.batch_length = step;
         from.into_iter().for_each(|from| self.extend(from, Time::MAX));
@@ -320,7 +320,7 @@ impl Window {
             self.slowest[stream] = self.slowest[stream].max(latency);
         }
         let Some(span) = span else { return };
-        let (patience, is_cut_off) = (self.slowest[stream].max(limit), self.during == During::BeforeFaults);
+        let (hang_threshold, is_cut_off) = (self.slowest[stream].max(limit), self.during == During::BeforeFaults);
         let batch = self.batch(subject, span, from.max(span.from));
         match (outcome, outlasted) {
             (_, Some(waited)) if is_cut_off => batch.wait(waited, limit),
@@ -328,7 +328,7 @@ impl Window {
             (Some(outcome), _) => {
                 batch.end(outcome, latency);
                 batch.late += u64::from(is_served && latency > limit);
-                batch.hung += u64::from(is_served && outlasted.is_some_and(|waited| waited > patience));
+                batch.hung += u64::from(is_served && outlasted.is_some_and(|waited| waited > hang_threshold));
             }
         }
     }
@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn batches_join_and_lose_nothing() {
+    fn merging_batches_preserves_request_counts() {
         let mut windows = windows(During::BeforeFaults);
         for step in 0..100 {
             (0..=step).for_each(|_| windows.begin(time(10 * step), Stream::Clients { workload: 0, region: 0 }));

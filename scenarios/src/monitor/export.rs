@@ -66,6 +66,6 @@ pub fn scraped_series(scenario: &Scenario, inputs: &Inputs, stop: &AtomicBool) -
             all.push(ScrapedSeries { metric: metric.to_owned(), labels, samples });
         }
     }
-    all.order_by(|one, other| one.metric.cmp(&other.metric));
+    all.order_by(|left, right| left.metric.cmp(&right.metric));
     Some(all)
 }

@@ -6,8 +6,8 @@ use language::layout::Layout;
 use language::schema::{HttpMetrics, Monitoring};
 use language::series::{Demand, Source};
 use models::component::Component;
+use models::metric_spec::{Kind, Reading};
 use models::place::Place;
-use models::reading::{Kind, Reading};
 use models::world::{Fact, World};
 use sim_core::rng::hash_name;
 use sim_core::{Draw, RequestRng, Seed, Time};
@@ -26,7 +26,7 @@ use super::workloads::Workloads;
 /// Decides which scrapes are lost.
 #[derive(Clone, Copy)]
 pub(super) struct Losses {
-    draws: RequestRng,
+    rng: RequestRng,
     probability: f64,
     /// The time of the scrape.
     now: Time,
@@ -39,7 +39,7 @@ impl Losses {
     }
 
     pub(super) fn responds(&self, target: &str) -> bool {
-        !self.draws.branch(hash_name(target)).branch(self.now.as_nanos()).chance(self.probability)
+        !self.rng.branch(hash_name(target)).branch(self.now.as_nanos()).chance(self.probability)
     }
 }
 
@@ -65,13 +65,13 @@ impl Exporters {
     pub(super) fn new(layout: &Layout<'_>, settings: &Monitoring, demand: Arc<Demand>, seed: Seed) -> Exporters {
         let budgets = settings.slos.iter().map(|(name, slo)| Budget::new(name, slo));
         let readings = |component: &Component| component.readings().iter().map(|reading| (*reading, 0)).collect();
-        let draws = RequestRng::new(seed.stream("scrapes").next_u64());
+        let rng = RequestRng::new(seed.stream("scrapes").next_u64());
         let mut budgets_of = vec![Vec::new(); layout.scenario.services.len()];
         for (index, (name, slo)) in settings.slos.iter().enumerate() {
             budgets_of[usize::from(layout.service(slo.service(name)).0)].push(index);
         }
         Exporters {
-            losses: Losses { draws, probability: settings.scrapes_lost.fraction(), now: Time::ZERO },
+            losses: Losses { rng, probability: settings.scrapes_lost.fraction(), now: Time::ZERO },
             http_metrics: settings.http_metrics,
             proxy: Proxy::new(layout, requests::meter(&demand)),
             requests: Requests::new(layout),
@@ -81,7 +81,12 @@ impl Exporters {
             releases: Releases::new(layout),
             budgets: budgets.collect(),
             budgets_of,
-            components: layout.scenario.components.iter().map(|(name, one)| (name.clone(), readings(one))).collect(),
+            components: layout
+                .scenario
+                .components
+                .iter()
+                .map(|(name, component)| (name.clone(), readings(component)))
+                .collect(),
             demand,
         }
     }

@@ -13,13 +13,13 @@ mod budget;
 mod export;
 mod exporters;
 mod nodes;
-mod pace;
 mod pods;
 mod prometheus;
 mod proxy;
 mod registry;
 mod releases;
 mod requests;
+mod run_loop;
 mod samples;
 mod scrape;
 mod workloads;
@@ -44,11 +44,11 @@ use sim_core::{Seed, SimDuration, Time};
 pub(crate) use self::budget::Budget;
 pub use self::export::{ScrapedSeries, scraped_series};
 use self::exporters::Exporters;
-pub(crate) use self::pace::run_watched;
 use self::prometheus::Prometheus;
 pub(crate) use self::requests::code;
+pub(crate) use self::run_loop::run_watched;
 use self::scrape::Scrape;
-use crate::telemetry::{Left, Telemetry};
+use crate::telemetry::{Telemetry, TelemetryStats};
 
 /// The monitoring of one replication.
 #[derive(Clone)]
@@ -96,7 +96,7 @@ pub(crate) struct Alerts {
     /// The error budget of each SLO, in the scenario's order.
     pub(crate) budgets: Vec<Budget>,
     /// Problems and caveats, each with the name of its rule, or "alertmanager".
-    pub(crate) flaws: Vec<(String, String)>,
+    pub(crate) warnings: Vec<(String, String)>,
 }
 
 /// The series that the rules of `watch` ask for.
@@ -116,7 +116,7 @@ impl Monitor {
     /// Creates the monitoring of a replication. Traces and logs that begin before `from` are not counted.
     pub(crate) fn new(layout: &Layout<'_>, watch: Watch, settings: &Monitoring, seed: Seed, from: Time) -> Monitor {
         let demand = Arc::new(demand(layout.scenario, &watch, false));
-        let mut triggers = layout.scenario.strikes().flat_map(|spec| [spec.when.trigger(), spec.until]).flatten();
+        let mut triggers = layout.scenario.injections().flat_map(|spec| [spec.when.trigger(), spec.until]).flatten();
         Monitor {
             exporters: Exporters::new(layout, settings, Arc::clone(&demand), seed),
             is_awaited: triggers.any(|trigger| matches!(trigger, Trigger::Alert(_))),
@@ -142,7 +142,7 @@ impl Monitor {
     }
 
     /// Scrapes, if that is due. If alerts are awaited, evaluates the rules and returns the alerts that start firing.
-    fn look(&mut self, now: Time, world: &World) -> Vec<AlertId> {
+    fn poll(&mut self, now: Time, world: &World) -> Vec<AlertId> {
         let server = self.server.as_mut().expect("the simulation is paused");
         if self.scrape_next <= now {
             server.prometheus.ingest(now, self.exporters.scrape(now, world, &mut server.scrape));
@@ -160,9 +160,9 @@ impl Monitor {
     }
 
     /// Ends the replication, and returns its alerts, traces and logs.
-    pub(crate) fn finish(self, now: Time) -> (Alerts, Left) {
+    pub(crate) fn finish(self, now: Time) -> (Alerts, TelemetryStats) {
         let (watch, caveats) = self.server.expect("the simulation has ended").prometheus.finish(now);
-        let left = self.telemetry.map(Telemetry::finish).unwrap_or_default();
+        let telemetry = self.telemetry.map(Telemetry::finish).unwrap_or_default();
         let mut names = self.alerts;
         names.order_by(Ord::cmp);
         names.dedup();
@@ -172,10 +172,10 @@ impl Monitor {
             first_change: self.first_change,
             all: watch.alerts().cloned().collect(),
             notifications: watch.notifications().to_vec(),
-            flaws: [watch.flaws(), caveats].concat(),
+            warnings: [watch.flaws(), caveats].concat(),
             budgets: self.exporters.into_budgets(),
         };
-        (alerts, left)
+        (alerts, telemetry)
     }
 }
 

@@ -87,7 +87,8 @@ impl Nodes {
             ("ToBeDeletedByClusterAutoscaler", Effect::NoSchedule, object.is_leaving),
         ];
         let added = added.into_iter().filter(|(.., is_set)| *is_set).map(|(key, effect, _)| (key, "", effect));
-        let declared = pool.iter().flat_map(|pool| &pool.taints).map(|one| (&*one.key, &*one.value, one.effect));
+        let declared =
+            pool.iter().flat_map(|pool| &pool.taints).map(|taint| (&*taint.key, &*taint.value, taint.effect));
         for (key, value, effect) in declared.chain(added) {
             let effect = match effect {
                 Effect::NoSchedule => "NoSchedule",

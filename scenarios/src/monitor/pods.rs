@@ -7,10 +7,10 @@ use language::layout::Layout;
 use language::schema::{PodContainer, Service};
 use language::series::{ServiceNames, Source};
 use models::cluster::{ContainerObject, ContainerState, PodObject};
-use models::incident::Cause;
 use models::place::Place;
 use models::pod::Phase;
 use models::pod::container::ContainerKind;
+use models::self_healing::Cause;
 use models::service::ReplicaId;
 use models::world::World;
 use sim_core::{Bytes, Cores, Time};
@@ -91,9 +91,13 @@ impl Spec {
     fn all(service: &Service) -> Vec<Spec> {
         let pod = service.filled_pod();
         let main = Spec::new(false, [pod.cpu, pod.cpu_limit], [pod.memory, service.memory.map(|memory| memory.limit)]);
-        let other = |one: &PodContainer| {
-            let is_init = one.kind != ContainerKind::Sidecar;
-            Spec::new(is_init, [one.cpu_request(), one.cpu_limit], [one.memory_request(), one.memory_limit])
+        let other = |container: &PodContainer| {
+            let is_init = container.kind != ContainerKind::Sidecar;
+            Spec::new(
+                is_init,
+                [container.cpu_request(), container.cpu_limit],
+                [container.memory_request(), container.memory_limit],
+            )
         };
         std::iter::once(main).chain(pod.containers.iter().map(other)).collect()
     }

@@ -113,9 +113,9 @@ impl Prometheus {
             }
         }
         if let Some(rules) = &mut self.without_proxy {
-            rules.watch.look(now);
+            rules.watch.evaluate(now);
         }
-        self.rules.watch.look(now)
+        self.rules.watch.evaluate(now)
     }
 
     /// Ends the run. Returns the rules with their alerts, and a caveat for each alert that depends on the proxy.

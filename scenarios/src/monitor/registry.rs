@@ -14,16 +14,17 @@ use super::scrape::Subject;
 
 /// The name of a metric followed by the names and values of its labels, in one allocation.
 #[derive(Clone, PartialEq, Eq, Hash)]
-struct Words {
+struct PackedNames {
     text: String,
     /// Where each word ends.
     ends: Vec<u32>,
 }
 
-impl Words {
-    fn new(metric: &str, labels: &[(&str, &str)]) -> Words {
+impl PackedNames {
+    fn new(metric: &str, labels: &[(&str, &str)]) -> PackedNames {
         let length = metric.len() + labels.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
-        let mut words = Words { text: String::with_capacity(length), ends: Vec::with_capacity(2 * labels.len() + 1) };
+        let mut words =
+            PackedNames { text: String::with_capacity(length), ends: Vec::with_capacity(2 * labels.len() + 1) };
         for word in std::iter::once(metric).chain(labels.iter().flat_map(|(name, value)| [*name, *value])) {
             words.text.push_str(word);
             words.ends.push(u32::try_from(words.text.len()).expect("a scenario file is far smaller than 4 GiB"));
@@ -56,7 +57,7 @@ pub(super) struct Registry {
     /// The labeller for each output and service.
     labellers: IndexMap<(usize, Option<usize>), Option<Labeller>, Mixed>,
     /// The groups by number. One with several bounds has the index of its first target.
-    groups: IndexMap<Words, Option<usize>, Mixed>,
+    groups: IndexMap<PackedNames, Option<usize>, Mixed>,
     pub(super) targets: Vec<Target>,
     /// For each output, whether its buckets form one group. They do not if mappings give another family its name.
     is_grouped: Vec<bool>,
@@ -65,9 +66,9 @@ pub(super) struct Registry {
 impl Registry {
     pub(super) fn new(demand: Arc<Demand>) -> Registry {
         let outputs = demand.outputs();
-        let is_grouped = outputs.iter().map(|one| {
-            one.part == Part::Buckets
-                && outputs.iter().all(|other| other.name != one.name || other.family == one.family)
+        let is_grouped = outputs.iter().map(|output| {
+            output.part == Part::Buckets
+                && outputs.iter().all(|other| other.name != output.name || other.family == output.family)
         });
         let (labellers, groups, targets) = Default::default();
         Registry { is_grouped: is_grouped.collect(), demand, labellers, groups, targets }
@@ -79,7 +80,7 @@ impl Registry {
     }
 
     pub(super) fn names(&self, group: usize) -> Names<'_> {
-        let (Words { text, ends }, target) = self.groups.get_index(group).expect("groups are never removed");
+        let (PackedNames { text, ends }, target) = self.groups.get_index(group).expect("groups are never removed");
         let word = |at: usize| &text[ends[at - 1] as usize..ends[at] as usize];
         let bounds = target.map(|target| &self.targets[target]).map_or_else(Vec::new, |target| {
             let bounds = &self.demand.outputs()[target.output].bounds;
@@ -104,7 +105,7 @@ impl Registry {
             let labels = labeller.labels(subject.fields);
             let wanted = labeller.wanted(&labels);
             let mut add = |labels: &[(&str, &str)], buckets: &[usize]| {
-                let entry = groups.entry(Words::new(&output.name, labels));
+                let entry = groups.entry(PackedNames::new(&output.name, labels));
                 let group = entry.index();
                 entry.or_insert(is_grouped[index].then_some(targets.len()));
                 targets.push(Target { group, output: index, buckets: buckets.into() });

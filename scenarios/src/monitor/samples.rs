@@ -124,7 +124,7 @@ mod tests {
             collector.add(group, is_proxy, [value, -value].into_iter());
         }
         let samples = collector.finish();
-        let found: Vec<_> = samples.iter().map(|one| (one.group, one.values, one.without_proxy)).collect();
+        let found: Vec<_> = samples.iter().map(|sample| (sample.group, sample.values, sample.without_proxy)).collect();
         let [first, third] = [[16.0, -16.0], [33.0, -33.0]];
         type Case<'a> = (usize, &'a [f64], Option<&'a [f64]>);
         let expected: [Case; 3] =

@@ -31,7 +31,7 @@ struct Replicas {
 }
 
 impl Replicas {
-    fn of(workloads: &[WorkloadObject]) -> Replicas {
+    fn from_workloads(workloads: &[WorkloadObject]) -> Replicas {
         let sets = || workloads.iter().flat_map(|workload| &workload.sets);
         Replicas {
             desired: workloads.iter().map(|workload| workload.desired).sum(),
@@ -63,12 +63,12 @@ impl Workloads {
 
     pub(super) fn scrape(&self, scrape: &mut Scrape, workloads: &[WorkloadObject], names: &[ServiceNames]) {
         let owner = |workload: &WorkloadObject| self.owners[usize::from(workload.sets[0].id.0)];
-        for groups in workloads.chunk_by(|one, other| owner(one) == owner(other)) {
+        for groups in workloads.chunk_by(|left, right| owner(left) == owner(right)) {
             let service = owner(&groups[0]);
             let (names, subject) = (&names[service], Subject::new(Source::State, Some(service), &[]));
             match names.kind {
                 ControllerKind::Deployment => deployment(scrape, subject, groups, &self.rollouts[service]),
-                ControllerKind::DaemonSet => daemon_set(scrape, subject, &Replicas::of(groups)),
+                ControllerKind::DaemonSet => daemon_set(scrape, subject, &Replicas::from_workloads(groups)),
                 _ => {}
             }
             for workload in groups {
@@ -103,7 +103,7 @@ fn gauges(scrape: &mut Scrape, subject: Subject<'_>, prefix: &str, counts: &[(&s
 }
 
 fn deployment(scrape: &mut Scrape, subject: Subject<'_>, groups: &[WorkloadObject], rollout: &Rollout) {
-    let Replicas { desired, current, ready, updated, generation } = Replicas::of(groups);
+    let Replicas { desired, current, ready, updated, generation } = Replicas::from_workloads(groups);
     let counts = [
         ("labels", 1),
         ("spec_replicas", desired),
@@ -158,7 +158,7 @@ fn replica_set(scrape: &mut Scrape, subject: Subject<'_>, set: &ReplicaSetObject
 }
 
 fn stateful_set(scrape: &mut Scrape, subject: Subject<'_>, workload: &WorkloadObject, names: &ServiceNames) {
-    let Replicas { desired, ready, updated, generation, .. } = Replicas::of(std::slice::from_ref(workload));
+    let Replicas { desired, ready, updated, generation, .. } = Replicas::from_workloads(std::slice::from_ref(workload));
     let counts = [
         ("replicas", desired),
         ("status_replicas", workload.sets.iter().map(|set| set.pods).sum()),

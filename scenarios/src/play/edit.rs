@@ -5,7 +5,7 @@ use language::text::{Code, Diagnostic, Source};
 use serde::Deserialize;
 use sim_core::Time;
 
-use super::Future;
+use super::Branch;
 
 /// One of a scenario's lists of timed events.
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -47,9 +47,9 @@ impl Change {
 
 /// Returns the scenario text of a branch with an added fault, action or release at time `at`.
 #[inline]
-pub(super) fn act(future: &Future, list: List, name: &str, fields: &str, at: Time) -> Result<Source, Diagnostic> {
+pub(super) fn act(branch: &Branch, list: List, name: &str, fields: &str, at: Time) -> Result<Source, Diagnostic> {
     // Random streams are keyed by name, so reusing another entry's name would change that entry's past results.
-    let taken = Layout::of(&future.loaded.scenario).faults;
+    let taken = Layout::of(&branch.loaded.scenario).faults;
     let mut names = std::iter::once(name.to_owned()).chain((2..).map(|count: u32| format!("{name} ({count})")));
     let name = format!("name: {:?}, ", names.find(|name| !taken.contains(name)).unwrap_or_default());
     let (list, name) = match list {
@@ -57,7 +57,7 @@ pub(super) fn act(future: &Future, list: List, name: &str, fields: &str, at: Tim
         List::Actions => ("actions", name.as_str()),
         List::Releases => ("releases", ""),
     };
-    let (source, entry) = (&future.source, format!("({name}{fields}, when: At(\"{}\"))", at.since(Time::ZERO)));
+    let (source, entry) = (&branch.source, format!("({name}{fields}, when: At(\"{}\"))", at.since(Time::ZERO)));
     let in_new_list = || source.push("", &format!("{list}: []"))?.push(list, &entry);
     source.push(list, &entry).or_else(in_new_list).ok_or_else(|| missing(source, list))
 }

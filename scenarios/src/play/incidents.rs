@@ -8,11 +8,11 @@ use language::text::key;
 use serde_json::{Value, json};
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;
-use sim_core::why::Cause;
+use sim_core::root_cause::Cause;
 use sim_core::{SimDuration, Time};
 
 use super::Session;
-use crate::figures::{self, Replication};
+use crate::metrics::{self, Replication};
 
 impl Session {
     /// The incidents of the displayed branch so far, worst first, as if the run ended now.
@@ -22,7 +22,7 @@ impl Session {
     pub fn incidents(&self) -> Value {
         let (sim, end) = (&self.shown.sim, self.shown.now());
         // A session also measures the warm-up. Incidents that end within it are dropped, as a run does not see them.
-        let scenario = Scenario { warm_up: SimDuration::ZERO, ..self.future().loaded.scenario.clone() };
+        let scenario = Scenario { warm_up: SimDuration::ZERO, ..self.branch().loaded.scenario.clone() };
         let layout = Layout::of(&scenario);
         let mut measure = sim.observer().0.clone();
         measure.finish(sim.world(), end);
@@ -35,11 +35,12 @@ impl Session {
             warm: (Time::ZERO, Vec::new()),
             unplaced: Vec::new(),
             alerts: None,
-            left: Default::default(),
+            telemetry: Default::default(),
             incidents: Default::default(),
         };
-        let incidents = figures::explain(&layout, &replication, figures::troubles(&layout, &replication).to_vec());
-        let warm_up_s = self.future().loaded.scenario.warm_up.as_secs_f64();
+        let incidents =
+            metrics::explain(&layout, &replication, metrics::detect_incidents(&layout, &replication).to_vec());
+        let warm_up_s = self.branch().loaded.scenario.warm_up.as_secs_f64();
         let is_reported = |incident: &&DegradedPeriod| incident.to_s.unwrap_or(end.as_secs_f64()) > warm_up_s;
         incidents.iter().filter(is_reported).map(|incident| describe(&layout, incident)).collect()
     }

@@ -12,7 +12,7 @@
 
 mod edit;
 mod incidents;
-mod pulse;
+mod live_metrics;
 mod replay;
 mod view;
 
@@ -29,7 +29,7 @@ pub use edit::{Change, List};
 use replay::{Replay, Sample};
 
 /// Interactive actions happen at a multiple of this duration.
-const GRAIN: SimDuration = SimDuration::from_millis(1);
+const TIME_RESOLUTION: SimDuration = SimDuration::from_millis(1);
 
 /// A command for a [`Session`].
 #[derive(Clone, Debug, Deserialize)]
@@ -60,7 +60,7 @@ pub enum Command {
 }
 
 /// A branch of the session: one version of the scenario and its results so far.
-struct Future {
+struct Branch {
     /// The change that created the branch.
     name: String,
     source: Source,
@@ -70,10 +70,10 @@ struct Future {
     samples: Vec<Sample>,
 }
 
-impl Future {
+impl Branch {
     #[inline]
-    fn new(name: String, source: Source, loaded: Loaded) -> Future {
-        Future { name, source, loaded, reached: Time::ZERO, samples: Vec::new() }
+    fn new(name: String, source: Source, loaded: Loaded) -> Branch {
+        Branch { name, source, loaded, reached: Time::ZERO, samples: Vec::new() }
     }
 
     #[inline]
@@ -88,12 +88,12 @@ pub struct Session {
     /// The files that the scenario referenced when it was opened. Edits cannot read any others.
     files: BTreeSet<String>,
     /// The branches. The first is the original scenario.
-    futures: Vec<Future>,
+    branches: Vec<Branch>,
     shown: Replay,
     compared: Option<Replay>,
     present: Time,
     /// Incremented whenever the displayed scenario text changes.
-    edition: u64,
+    revision: u64,
 }
 
 impl Session {
@@ -107,14 +107,14 @@ impl Session {
         let (source, folder) = (crate::built_in::read(path)?.set_all(overrides)?, crate::folder_of(path).to_owned());
         let loaded = crate::parse(&source, &folder)?;
         let (files, shown) = (loaded.inputs.files.clone(), Replay::new(0, &loaded));
-        let futures = vec![Future::new("original scenario".to_owned(), source, loaded)];
-        Ok(Session { folder, files, futures, shown, compared: None, present: Time::ZERO, edition: 0 })
+        let branches = vec![Branch::new("original scenario".to_owned(), source, loaded)];
+        Ok(Session { folder, files, branches, shown, compared: None, present: Time::ZERO, revision: 0 })
     }
 
     /// The scenario text with which `gameday run` reproduces the displayed branch, as a single replication.
     #[inline]
     pub fn text(&self) -> String {
-        let Future { source, loaded, .. } = self.future();
+        let Branch { source, loaded, .. } = self.branch();
         let once = source.set("replications=1").ok().filter(|_| loaded.scenario.replications > 1);
         once.as_ref().unwrap_or(source).text().to_owned()
     }
@@ -126,7 +126,7 @@ impl Session {
     /// The diagnostics, if the text is not a valid scenario.
     #[inline]
     pub fn check(&self, text: &str) -> Result<Diagnostics, Diagnostics> {
-        let source = Source::new(self.future().source.name(), text);
+        let source = Source::new(self.branch().source.name(), text);
         Ok(crate::warnings_of(&self.load(&source)?, &source))
     }
 
@@ -136,49 +136,56 @@ impl Session {
     ///
     /// The diagnostics, if the command would make the scenario invalid. The session is then unchanged.
     #[inline]
-    pub fn obey(&mut self, command: Command, enough: &dyn Fn() -> bool) -> Result<(), Diagnostics> {
+    pub fn apply(&mut self, command: Command, should_yield: &dyn Fn() -> bool) -> Result<(), Diagnostics> {
         match command {
             Command::Advance(seconds) => {
-                if self.catch_up(enough) {
-                    let to = self.moment(self.present.as_secs_f64() + seconds.max(0.0)).max(self.present);
-                    self.shown.seek(&mut self.futures, to, enough);
-                    self.present = Time::from_nanos(self.shown.now().as_nanos().next_multiple_of(GRAIN.as_nanos()));
+                if self.catch_up(should_yield) {
+                    let to = self.nearest_time(self.present.as_secs_f64() + seconds.max(0.0)).max(self.present);
+                    self.shown.seek(&mut self.branches, to, should_yield);
+                    self.present =
+                        Time::from_nanos(self.shown.now().as_nanos().next_multiple_of(TIME_RESOLUTION.as_nanos()));
                 }
             }
-            Command::GoTo(seconds) => self.present = self.moment(seconds),
-            Command::Switch(future) => self.switch(future),
+            Command::GoTo(seconds) => self.present = self.nearest_time(seconds),
+            Command::Switch(branch) => self.switch(branch),
             Command::Act { list, name, fields } => {
-                let source = edit::act(self.future(), list, &name, &fields, self.present)?;
-                let is_news = self.shown.future > 0 && self.present >= self.future().reached;
-                self.adopt(source, (!is_news).then_some(name))?;
+                let source = edit::act(self.branch(), list, &name, &fields, self.present)?;
+                let extends_branch = self.shown.branch > 0 && self.present >= self.branch().reached;
+                self.adopt(source, (!extends_branch).then_some(name))?;
             }
             Command::Rewrite { name, changes } => {
-                let source = changes.iter().try_fold(self.future().source.clone(), |source, one| one.apply(&source))?;
+                let source =
+                    changes.iter().try_fold(self.branch().source.clone(), |source, change| change.apply(&source))?;
                 self.adopt(source, Some(name))?;
             }
         }
-        self.catch_up(enough);
+        self.catch_up(should_yield);
         Ok(())
+    }
+
+    #[doc(hidden)]
+    pub fn obey(&mut self, command: Command, should_yield: &dyn Fn() -> bool) -> Result<(), Diagnostics> {
+        self.apply(command, should_yield)
     }
 
     /// Returns to time zero after a script has failed, which leaves its world in the middle of an event.
     #[inline]
     pub fn restart(&mut self) {
-        (self.shown, self.compared) = (Replay::new(self.shown.future, &self.future().loaded), None);
+        (self.shown, self.compared) = (Replay::new(self.shown.branch, &self.branch().loaded), None);
         self.present = Time::ZERO;
-        self.edition += 1;
+        self.revision += 1;
     }
 
     #[inline]
-    fn future(&self) -> &Future {
-        &self.futures[self.shown.future]
+    fn branch(&self) -> &Branch {
+        &self.branches[self.shown.branch]
     }
 
     /// Rounds `seconds` to the nearest valid time within the run.
     #[inline]
-    fn moment(&self, seconds: f64) -> Time {
-        let grains = (seconds / GRAIN.as_secs_f64()).round() as u64;
-        Time::from_nanos(grains.saturating_mul(GRAIN.as_nanos())).min(self.future().end())
+    fn nearest_time(&self, seconds: f64) -> Time {
+        let ticks = (seconds / TIME_RESOLUTION.as_secs_f64()).round() as u64;
+        Time::from_nanos(ticks.saturating_mul(TIME_RESOLUTION.as_nanos())).min(self.branch().end())
     }
 
     #[inline]
@@ -199,37 +206,37 @@ impl Session {
     fn adopt(&mut self, source: Source, branch: Option<String>) -> Result<(), Diagnostics> {
         let loaded = self.load(&source)?;
         if let Some(name) = branch {
-            self.futures.push(Future::new(name, source, loaded));
-            self.switch(self.futures.len() - 1);
+            self.branches.push(Branch::new(name, source, loaded));
+            self.switch(self.branches.len() - 1);
         } else {
-            self.shown = Replay::new(self.shown.future, &loaded);
-            self.futures[self.shown.future] = Future::new(self.future().name.clone(), source, loaded);
-            self.edition += 1;
+            self.shown = Replay::new(self.shown.branch, &loaded);
+            self.branches[self.shown.branch] = Branch::new(self.branch().name.clone(), source, loaded);
+            self.revision += 1;
         }
         Ok(())
     }
 
     #[inline]
     fn switch(&mut self, number: usize) {
-        let Some(future) = self.futures.get(number).filter(|_| number != self.shown.future) else { return };
-        let kept = self.compared.take().filter(|replay| replay.future == number);
-        let replay = kept.unwrap_or_else(|| Replay::new(number, &future.loaded));
+        let Some(branch) = self.branches.get(number).filter(|_| number != self.shown.branch) else { return };
+        let kept = self.compared.take().filter(|replay| replay.branch == number);
+        let replay = kept.unwrap_or_else(|| Replay::new(number, &branch.loaded));
         self.compared = Some(std::mem::replace(&mut self.shown, replay));
-        self.edition += 1;
+        self.revision += 1;
     }
 
     /// Advances the displayed and compared branches. Returns whether both have reached the current time.
     #[inline]
-    fn catch_up(&mut self, enough: &dyn Fn() -> bool) -> bool {
-        self.present = self.present.min(self.future().end());
-        if !self.shown.seek(&mut self.futures, self.present, enough) {
+    fn catch_up(&mut self, should_yield: &dyn Fn() -> bool) -> bool {
+        self.present = self.present.min(self.branch().end());
+        if !self.shown.seek(&mut self.branches, self.present, should_yield) {
             return false;
         }
         // A halted simulation cannot advance, so the current time stops with it.
         self.present = self.shown.now();
         self.compared.as_mut().is_none_or(|other| {
-            let to = self.present.min(self.futures[other.future].end());
-            self.futures[other.future].reached >= to || other.seek(&mut self.futures, to, enough)
+            let to = self.present.min(self.branches[other.branch].end());
+            self.branches[other.branch].reached >= to || other.seek(&mut self.branches, to, should_yield)
         })
     }
 }

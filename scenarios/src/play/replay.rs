@@ -13,12 +13,12 @@ use serde::Serialize;
 use sim_core::sim::Sim;
 use sim_core::{Seed, SimDuration, Time};
 
-use super::Future;
-use super::pulse::Pulse;
+use super::Branch;
+use super::live_metrics::LiveMetrics;
 use crate::assemble::assemble;
 use crate::measure::Measure;
 use crate::monitor::run_watched;
-use crate::run::{Watched, monitor};
+use crate::run::{MonitoredSim, monitor};
 
 /// The minimum and maximum number of checkpoints per run, in addition to the one at time zero.
 const CHECKPOINTS: (usize, usize) = (4, 16);
@@ -40,22 +40,22 @@ pub(super) struct Sample {
 
 pub(super) struct Replay {
     /// The index of the branch that is replayed.
-    pub(super) future: usize,
-    pub(super) sim: Watched<Pulse>,
-    checkpoints: Vec<Watched<Pulse>>,
+    pub(super) branch: usize,
+    pub(super) sim: MonitoredSim<LiveMetrics>,
+    checkpoints: Vec<MonitoredSim<LiveMetrics>>,
 }
 
 impl Replay {
     #[inline]
-    pub(super) fn new(future: usize, Loaded { scenario, inputs, .. }: &Loaded) -> Replay {
+    pub(super) fn new(branch: usize, Loaded { scenario, inputs, .. }: &Loaded) -> Replay {
         let (seed, layout) = (Seed::new(scenario.seed).replication(0), Layout::of(scenario));
         // An interactive session also shows the warm-up.
         let measure = Measure::new(&Layout::of(&Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() }));
-        let pulse = Pulse::new(&layout, &measure);
-        let observers = (measure, monitor(&layout, inputs, seed), pulse);
+        let live_metrics = LiveMetrics::new(&layout, &measure);
+        let observers = (measure, monitor(&layout, inputs, seed), live_metrics);
         let mut sim = Sim::new(assemble(scenario, inputs, seed), observers);
         sim.prime(World::start);
-        Replay { future, checkpoints: vec![sim.clone()], sim }
+        Replay { branch, checkpoints: vec![sim.clone()], sim }
     }
 
     pub(super) fn now(&self) -> Time {
@@ -65,20 +65,20 @@ impl Replay {
     /// Simulates towards `to` until `should_yield` returns true, always making some progress. Returns true if `to` was
     /// reached or the simulation has halted.
     #[inline]
-    pub(super) fn seek(&mut self, futures: &mut [Future], to: Time, enough: &dyn Fn() -> bool) -> bool {
-        let future = &mut futures[self.future];
+    pub(super) fn seek(&mut self, branches: &mut [Branch], to: Time, should_yield: &dyn Fn() -> bool) -> bool {
+        let branch = &mut branches[self.branch];
         let nearest = self.checkpoints.iter().rfind(|clone| clone.now() <= to).expect("one is of the beginning");
         if !(nearest.now()..=to).contains(&self.now()) {
             self.sim = nearest.clone();
         }
-        let (scenario, stop) = (&future.loaded.scenario, AtomicBool::new(false));
+        let (scenario, stop) = (&branch.loaded.scenario, AtomicBool::new(false));
         let checkpoints = (CLONED_SERVICES / scenario.services.len().max(1)).clamp(CHECKPOINTS.0, CHECKPOINTS.1) as u64;
-        let is_there = loop {
+        let is_reached = loop {
             // Stopping at the end of each step makes the samples and thresholds independent of earlier seeks.
             let step_end = (self.now().as_nanos() + 1).next_multiple_of(scenario.step().as_nanos());
             let next = to.min(Time::from_nanos(step_end));
-            let has_arrived = self.advance(next, &stop, enough);
-            self.follow_steps(scenario, &mut future.samples);
+            let has_arrived = self.advance(next, &stop, should_yield);
+            self.follow_steps(scenario, &mut branch.samples);
             if !has_arrived {
                 break self.sim.is_halted();
             }
@@ -88,26 +88,26 @@ impl Replay {
             {
                 self.checkpoints.push(self.sim.clone());
             }
-            if next == to || enough() {
+            if next == to || should_yield() {
                 break next == to;
             }
         };
-        future.reached = future.reached.max(self.now());
-        is_there
+        branch.reached = branch.reached.max(self.now());
+        is_reached
     }
 
     /// Not inline, so that the event loop is optimised with this crate.
     #[inline(never)]
-    fn advance(&mut self, to: Time, stop: &AtomicBool, enough: &dyn Fn() -> bool) -> bool {
-        run_watched(&mut self.sim, to, stop, &|_| stop.store(enough(), Ordering::Relaxed))
+    fn advance(&mut self, to: Time, stop: &AtomicBool, should_yield: &dyn Fn() -> bool) -> bool {
+        run_watched(&mut self.sim, to, stop, &|_| stop.store(should_yield(), Ordering::Relaxed))
     }
 
     /// Adds a sample for each step that has newly ended.
     fn follow_steps(&mut self, scenario: &Scenario, samples: &mut Vec<Sample>) {
-        let (world, (measure, _, pulse)) = self.sim.look();
-        pulse.update_thresholds(scenario, measure);
+        let (world, (measure, _, live_metrics)) = self.sim.look();
+        live_metrics.update_thresholds(scenario, measure);
         let first = samples.len();
-        let bad = measure.bad_requests(world, &pulse.workloads, first);
+        let bad = measure.bad_requests(world, &live_metrics.workloads, first);
         samples.extend((first..).zip(bad).map(|(index, bad)| self.sample(index, bad)));
     }
 
@@ -115,7 +115,8 @@ impl Replay {
         let (measure, ..) = self.sim.observer();
         let step = &measure.run.steps[index];
         let rate = |count: u64| count as f64 / step.length.as_secs_f64();
-        let running = measure.services.iter().filter_map(|one| one.gauges[Gauge::Running as usize].steps.get(index));
+        let running =
+            measure.services.iter().filter_map(|service| service.gauges[Gauge::Running as usize].steps.get(index));
         Sample {
             time: step.end.as_secs_f64(),
             offered: rate(step.begun),

@@ -9,15 +9,15 @@ use std::collections::BTreeMap;
 use language::layout::{Caller, Layout};
 use language::schema::{Scenario, Service, Step, walk};
 use language::text::{Outline, key};
-use models::requests::setback::Part;
+use models::requests::attribution::Part;
 use models::world::World;
 use serde_json::{Value, json};
 use sim_core::digest::Digest;
 use sim_core::{SimDuration, Time};
 
-use super::{Future, Session};
+use super::{Branch, Session};
 use crate::measure::{Calls, Measure};
-use crate::{figures, run};
+use crate::{metrics, run};
 
 /// The number of most recent fault log entries that are shown.
 const JOURNAL_MAX: usize = 200;
@@ -27,22 +27,22 @@ impl Session {
     /// omitted. During a seek, only the progress (`replayed` and `of`) is returned.
     #[inline]
     pub fn view(&self, seen: &Value) -> Value {
-        let (future, present) = (self.future(), self.present.as_secs_f64());
+        let (branch, present) = (self.branch(), self.present.as_secs_f64());
         if self.shown.now() != self.present {
             return json!({ "replayed": self.shown.now().as_secs_f64(), "of": present });
         }
-        let layout = Layout::of(&future.loaded.scenario);
-        let other = self.compared.as_ref().map(|other| &self.futures[other.future]);
+        let layout = Layout::of(&branch.loaded.scenario);
+        let other = self.compared.as_ref().map(|other| &self.branches[other.branch]);
         let is_behind = other.is_some_and(|other| other.reached < self.present.min(other.end()))
             && self.compared.as_ref().is_some_and(|other| !other.sim.is_halted());
-        let stamps = json!([self.edition, future.samples.len(), other.map(|other| other.samples.len())]);
+        let stamps = json!([self.revision, branch.samples.len(), other.map(|other| other.samples.len())]);
         json!({
             "plan": (stamps[0] != seen[0]).then(|| self.plan(&layout)),
-            "charts": (stamps != *seen).then(|| (&future.samples, other.map(|other| &other.samples))),
+            "charts": (stamps != *seen).then(|| (&branch.samples, other.map(|other| &other.samples))),
             "stamps": stamps,
-            "reached": future.reached.as_secs_f64(),
+            "reached": branch.reached.as_secs_f64(),
             "behind": is_behind,
-            "moment": self.moment_shown(&layout),
+            "moment": self.current_state(&layout),
         })
     }
 
@@ -52,22 +52,22 @@ impl Session {
         json!({
             "name": scenario.name,
             "duration": scenario.duration.as_secs_f64(),
-            "text": self.future().source.text(),
-            "futures": self.futures.iter().map(|future| &future.name).collect::<Vec<_>>(),
-            "shown": self.shown.future,
-            "compared": self.compared.as_ref().map(|other| other.future),
+            "text": self.branch().source.text(),
+            "futures": self.branches.iter().map(|branch| &branch.name).collect::<Vec<_>>(),
+            "shown": self.shown.branch,
+            "compared": self.compared.as_ref().map(|other| other.branch),
             "regions": scenario.regions.iter().map(|(name, region)| (name, region.zones)).collect::<Vec<_>>(),
             "parts": parts(layout),
-            "script": script(self.future(), layout),
+            "script": script(self.branch(), layout),
         })
     }
 
     #[inline]
-    fn moment_shown(&self, layout: &Layout<'_>) -> Value {
+    fn current_state(&self, layout: &Layout<'_>) -> Value {
         let (sim, scenario) = (&self.shown.sim, layout.scenario);
-        let (measure, monitor, pulse) = sim.observer();
-        let (recent, length) = pulse.recent(sim.world(), self.present);
-        let rate = |count: u64| count as f64 / length.max(super::GRAIN).as_secs_f64();
+        let (measure, monitor, live_metrics) = sim.observer();
+        let (recent, length) = live_metrics.recent(sim.world(), self.present);
+        let rate = |count: u64| count as f64 / length.max(super::TIME_RESOLUTION).as_secs_f64();
         let [repeats, late] = [&recent.repeats, &recent.late].map(|calls| links(layout, calls).into_values());
         let links = links(layout, &recent.sites).into_iter().zip(repeats.zip(late));
         let links = links.map(|(((from, to), calls), (repeats, late))| {
@@ -77,24 +77,24 @@ impl Session {
                 "late": rate(late.begun),
             })
         });
-        let setbacks = recent.setbacks.iter().map(|(&(kind, at, failed), &count)| {
+        let causes = recent.causes.iter().map(|(&(kind, at, failed), &count)| {
             json!({ "kind": kind.label(), "at": path_of(layout, at), "failed": failed, "rate": rate(count) })
         });
         let loads = scenario.workloads.keys().map(|name| (name, sim.world().load(layout.workload(name))));
-        let journal = figures::journal(layout, measure).rows;
+        let journal = metrics::journal(layout, measure).rows;
         json!({
             "now": self.present.as_secs_f64(),
             "links": links.collect::<Value>(),
-            "setbacks": setbacks.collect::<Value>(),
-            "overdue": overdue(layout, &pulse.workloads, sim.world(), self.present),
+            "setbacks": causes.collect::<Value>(),
+            "overdue": overdue(layout, &live_metrics.workloads, sim.world(), self.present),
             "p99": (recent.latency.count() > 0).then(|| recent.latency.quantile(0.99) as f64 / 1e6),
             "loads": loads.collect::<BTreeMap<_, _>>(),
             "pods": pods(layout, sim.world()),
-            "strikes": strikes(layout, measure),
+            "strikes": injections(layout, measure),
             "alerts": monitor.as_ref().map(|monitor| monitor.firing()).unwrap_or_default(),
             "journal": journal[journal.len().saturating_sub(JOURNAL_MAX)..],
             "halted": sim.is_halted().then(|| run::overload(scenario, sim)),
-            "digest": (self.present == self.future().end()).then(|| format!("{:016x}", Digest::combine([sim.digest()]))),
+            "digest": (self.present == self.branch().end()).then(|| format!("{:016x}", Digest::combine([sim.digest()]))),
         })
     }
 }
@@ -116,23 +116,23 @@ fn path_of(layout: &Layout<'_>, part: Part) -> String {
 #[inline]
 fn parts(layout: &Layout<'_>) -> Value {
     let Scenario { workloads, services, components, .. } = layout.scenario;
-    let workloads = workloads.iter().map(|(name, one)| {
+    let workloads = workloads.iter().map(|(name, workload)| {
         json!({
             "kind": "workload", "name": name, "path": path("workloads", name),
-            "dial": one.takes_load(), "mix": one.targets(), "field": if one.to.is_some() { "to" } else { "mix" },
+            "dial": workload.takes_load(), "mix": workload.targets(), "field": if workload.to.is_some() { "to" } else { "mix" },
         })
     });
-    let services = services.iter().map(|(name, one)| {
+    let services = services.iter().map(|(name, service)| {
         let versions = layout.pods_of(layout.service(name)).map(|set| layout.pods[usize::from(set.0)].version);
-        let endpoints = one.endpoints.keys().map(|endpoint| (endpoint, path("endpoints", endpoint)));
+        let endpoints = service.endpoints.keys().map(|endpoint| (endpoint, path("endpoints", endpoint)));
         json!({
             "kind": "service", "name": name, "path": path("services", name),
-            "balancer": one.balancer.name(), "queue": one.queue, "workers": one.workers, "scaled": layout.scenario.is_scaled(one),
-            "versions": versions.collect::<Value>(), "endpoints": endpoints.collect::<Vec<_>>(), "steps": steps(name, one),
+            "balancer": service.balancer.name(), "queue": service.queue, "workers": service.workers, "scaled": layout.scenario.is_scaled(service),
+            "versions": versions.collect::<Value>(), "endpoints": endpoints.collect::<Vec<_>>(), "steps": steps(name, service),
         })
     });
-    let components = components.iter().map(|(name, one)| {
-        json!({ "kind": "component", "name": name, "path": path("components", name), "type": one.name() })
+    let components = components.iter().map(|(name, component)| {
+        json!({ "kind": "component", "name": name, "path": path("components", name), "type": component.name() })
     });
     workloads.chain(services).chain(components).collect()
 }
@@ -158,13 +158,14 @@ fn steps(name: &str, service: &Service) -> Vec<Value> {
 
 /// Describes the faults, operator actions and releases.
 #[inline]
-fn script(future: &Future, layout: &Layout<'_>) -> Value {
-    let (scenario, text) = (layout.scenario, future.source.text());
+fn script(branch: &Branch, layout: &Layout<'_>) -> Value {
+    let (scenario, text) = (layout.scenario, branch.source.text());
     let outline = Outline::parse(text).ok();
-    let faults = scenario.faults.iter().map(|one| json!(one));
-    let settings = faults.chain(scenario.actions.iter().map(|one| json!(one))).chain(std::iter::repeat(Value::Null));
+    let faults = scenario.faults.iter().map(|fault| json!(fault));
+    let settings =
+        faults.chain(scenario.actions.iter().map(|action| json!(action))).chain(std::iter::repeat(Value::Null));
     let releases = (0..scenario.releases.len()).map(|index| format!("releases[{index}]"));
-    let paths = scenario.strikes().map(|strike| strike.path).chain(releases);
+    let paths = scenario.injections().map(|injection| injection.path).chain(releases);
     let entry = |((path, name), settings): ((String, &String), Value)| {
         let when = outline.as_ref().and_then(|outline| outline.span(&format!("{path}.when")));
         json!({ "name": name, "path": path, "when": when.map(|span| &text[span]), "settings": settings })
@@ -213,9 +214,9 @@ fn pods(layout: &Layout<'_>, world: &World) -> Value {
 #[inline]
 fn overdue(layout: &Layout<'_>, thresholds: &[SimDuration], world: &World, now: Time) -> Value {
     let mut counts = BTreeMap::<_, u64>::new();
-    for ((workload, _, began), met) in world.open_requests().zip(world.open_setbacks(now)) {
+    for ((workload, _, began), cause) in world.open_requests().zip(world.open_request_causes(now)) {
         if now.since(began) > thresholds[usize::from(workload.0)] {
-            *counts.entry((met.kind.label(), met.at)).or_default() += 1;
+            *counts.entry((cause.kind.label(), cause.at)).or_default() += 1;
         }
     }
     counts
@@ -226,9 +227,9 @@ fn overdue(layout: &Layout<'_>, thresholds: &[SimDuration], world: &World, now: 
 
 /// The faults and operator actions so far, with their start and end times.
 #[inline]
-fn strikes(layout: &Layout<'_>, measure: &Measure) -> Value {
-    let faults = measure.chaos.injections.iter().map(|one| (one.fault, one.begun, one.ended));
-    let all = faults.chain(measure.chaos.deeds.iter().map(|one| (one.action, one.done, one.ended)));
+fn injections(layout: &Layout<'_>, measure: &Measure) -> Value {
+    let faults = measure.chaos.injections.iter().map(|injection| (injection.fault, injection.begun, injection.ended));
+    let all = faults.chain(measure.chaos.actions.iter().map(|action| (action.action, action.done, action.ended)));
     all.map(|(id, from, to)| {
         json!({ "name": layout.faults[usize::from(id.0)], "from": from.as_secs_f64(), "to": to.map(Time::as_secs_f64) })
     })

@@ -5,21 +5,21 @@ use language::schema::{Scenario, Step, split_reference, walk};
 use language::text::key;
 use models::policy::CallPolicy;
 
-use super::reading::name;
+use super::goodput::name;
 
 /// A call site in the scenario file: its path and its policies.
-type Place<'a> = (String, &'a [CallPolicy]);
+type CallSite<'a> = (String, &'a [CallPolicy]);
 
 /// The first call site from `caller` to `service` whose policies match the predicate `lack`.
 #[inline]
-fn place<'a>(
+fn find_call_site<'a>(
     scenario: &'a Scenario,
     caller: Caller,
     service: usize,
     lack: impl Fn(&[CallPolicy]) -> bool,
-) -> Option<Place<'a>> {
+) -> Option<CallSite<'a>> {
     let to = name(scenario, service);
-    let mut found: Vec<Place<'a>> = Vec::new();
+    let mut found: Vec<CallSite<'a>> = Vec::new();
     match caller {
         Caller::Service(id) => {
             let (caller, service) = scenario.services.get_index(usize::from(id.0))?;
@@ -36,7 +36,7 @@ fn place<'a>(
         }
         Caller::Probes | Caller::Component(_) => {}
     }
-    found.into_iter().find(|(_, policies)| lack(&scenario.opened(policies)))
+    found.into_iter().find(|(_, policies)| lack(&scenario.expand_bundles(policies)))
 }
 
 /// Suggests a timeout for calls from `caller` to `service`.
@@ -47,7 +47,7 @@ pub(super) fn timeout(scenario: &Scenario, caller: Caller, service: usize) -> St
             matches!(policy, CallPolicy::Timeout(_) | CallPolicy::Deadline(_) | CallPolicy::AdaptiveTimeout(_))
         })
     };
-    match place(scenario, caller, service, lacks) {
+    match find_call_site(scenario, caller, service, lacks) {
         Some((path, [])) => set(&format!("{path}.policies=[Timeout(\"1s\")]")),
         Some((path, policies)) => set(&format!("{path}.policies[{}]=Timeout(\"1s\")", policies.len())),
         None => format!("a shorter timeout on calls to {}", name(scenario, service)),
@@ -57,7 +57,7 @@ pub(super) fn timeout(scenario: &Scenario, caller: Caller, service: usize) -> St
 /// Suggests `policy` as the outermost policy on calls from `caller` to `service`.
 #[inline]
 pub(super) fn outermost(scenario: &Scenario, caller: Caller, service: usize, policy: &str) -> String {
-    match place(scenario, caller, service, <[CallPolicy]>::is_empty) {
+    match find_call_site(scenario, caller, service, <[CallPolicy]>::is_empty) {
         Some((path, _)) => set(&format!("{path}.policies=[{policy}]")),
         None => format!("{policy} as the first policy on calls to {}", name(scenario, service)),
     }
@@ -73,7 +73,7 @@ pub(super) fn retries(scenario: &Scenario, service: usize, setting: &str) -> Str
     let workloads = workloads.map(|(id, _)| Caller::Workload(models::requests::workload::WorkloadId(id as u16)));
     let is_retry = |policy: &CallPolicy| matches!(policy, CallPolicy::Retry(_));
     let retrying = services.chain(workloads).find_map(|caller| {
-        let (path, policies) = place(scenario, caller, service, |policies| policies.iter().any(is_retry))?;
+        let (path, policies) = find_call_site(scenario, caller, service, |policies| policies.iter().any(is_retry))?;
         Some(format!("{path}.policies[{}].{setting}", policies.iter().position(is_retry)?))
     });
     retrying.map_or_else(|| format!("a Retry policy with {setting}"), |path| set(&path))

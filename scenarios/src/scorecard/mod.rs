@@ -8,29 +8,29 @@
 //! Not tested: simultaneous faults, traffic peaks later in the scenario, and services other than the six busiest.
 
 mod advice;
+mod goodput;
+mod observer;
 mod principles;
-mod reading;
 mod trial;
-mod watch;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use language::Loaded;
 use language::schema::During;
 use rayon::iter::{IndexedParallelIterator, IntoParallelIterator, ParallelIterator};
-use sim_core::figure::MetricValue;
+use sim_core::metric_value::MetricValue;
 use sim_core::results::{Check, Results, Score, Verdict};
 use sim_core::{Ratio, metric};
 
+use self::observer::TrialStats;
 use self::trial::{TrialFault, Trials, sites};
-use self::watch::Seen;
 use crate::run::observe;
 use crate::study::Progress;
 
 /// The maximum number of services to test. The busiest are chosen.
 const SERVICES: u64 = 6;
 /// The maximum number of trials per service.
-const OF_SERVICE: u64 = 3;
+const TRIALS_PER_SERVICE: u64 = 3;
 /// The event budget for all trials: a few minutes on two cores.
 const EVENTS: u64 = 1_000_000_000;
 
@@ -39,13 +39,13 @@ const EVENTS: u64 = 1_000_000_000;
 #[inline]
 pub fn score(loaded: &Loaded, run: &Results, progress: &dyn Progress, stop: &AtomicBool) -> Option<Vec<Score>> {
     progress.planned(1);
-    let calm = attempt(&TrialFault::Nothing, loaded, progress, stop)?;
-    let most = (EVENTS / calm.events.max(1) / OF_SERVICE).clamp(1, SERVICES) as usize;
-    let blows = TrialFault::all(&loaded.scenario, &calm.attempts, most);
-    progress.planned(blows.len());
-    let tried = |blow: TrialFault| attempt(&blow, loaded, progress, stop).map(|seen| (blow, seen));
-    let others: Vec<(TrialFault, Seen)> = blows.into_par_iter().with_max_len(1).filter_map(tried).collect();
-    let trials = Trials { scenario: &loaded.scenario, sites: sites(&loaded.scenario), calm, others };
+    let baseline = run_trial(&TrialFault::Baseline, loaded, progress, stop)?;
+    let most = (EVENTS / baseline.events.max(1) / TRIALS_PER_SERVICE).clamp(1, SERVICES) as usize;
+    let faults = TrialFault::all(&loaded.scenario, &baseline.attempts, most);
+    progress.planned(faults.len());
+    let tried = |fault: TrialFault| run_trial(&fault, loaded, progress, stop).map(|stats| (fault, stats));
+    let others: Vec<(TrialFault, TrialStats)> = faults.into_par_iter().with_max_len(1).filter_map(tried).collect();
+    let trials = Trials { scenario: &loaded.scenario, sites: sites(&loaded.scenario), baseline, others };
     (!stop.load(Ordering::Relaxed)).then(|| principles::scores(&trials, run))
 }
 
@@ -54,9 +54,9 @@ pub fn score(loaded: &Loaded, run: &Results, progress: &dyn Progress, stop: &Ato
 pub fn attach(loaded: &Loaded, results: &mut Results, scores: Vec<Score>) {
     let score = Score::overall(&scores);
     if let Some(score) = score {
-        let position = results.figures.iter().position(|figure| figure.metric.kind != "run");
-        let figure = MetricValue::new("run", "", metric::RESILIENCE_SCORE, "%", score).higher();
-        results.figures.insert(position.unwrap_or(results.figures.len()), figure);
+        let position = results.figures.iter().position(|value| value.metric.kind != "run");
+        let value = MetricValue::new("run", "", metric::RESILIENCE_SCORE, "%", score).higher();
+        results.figures.insert(position.unwrap_or(results.figures.len()), value);
     }
     results.checks.extend(loaded.scenario.min_resilience_score.map(|least| check(least, score)));
     results.scorecard = scores;
@@ -86,10 +86,11 @@ pub fn check(least: Ratio, score: Option<f64>) -> Check {
 /// Runs one trial. Returns `None` if its fault does not apply to the scenario, or if it was stopped or exceeded the
 /// simulator's size limit.
 #[inline]
-fn attempt(blow: &TrialFault, loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Option<Seen> {
-    let seen = blow.variant(loaded).and_then(|(variant, strike)| {
-        observe(&variant, &loaded.inputs, blow.watch(&variant, strike), stop).map(watch::Watch::finish)
+fn run_trial(fault: &TrialFault, loaded: &Loaded, progress: &dyn Progress, stop: &AtomicBool) -> Option<TrialStats> {
+    let stats = fault.variant(loaded).and_then(|(variant, injected_at)| {
+        observe(&variant, &loaded.inputs, fault.observer(&variant, injected_at), stop)
+            .map(observer::TrialObserver::finish)
     });
-    progress.advanced(1.0, seen.as_ref().map_or(0, |seen| seen.events));
-    seen
+    progress.advanced(1.0, stats.as_ref().map_or(0, |stats| stats.events));
+    stats
 }

@@ -9,9 +9,9 @@ use sim_core::metric;
 use sim_core::results::{Mark, Results, Score};
 
 use super::advice;
-use super::reading::share;
-use super::trial::{FLOOD, TrialFault, Trials, pods};
-use super::watch::{Seen, Stretch};
+use super::goodput::share;
+use super::observer::{TrialPhase, TrialStats};
+use super::trial::{OVERLOAD_FACTOR, TrialFault, Trials, pods};
 
 /// An impact on less than this percentage of requests is negligible.
 const FEW: f64 = 1.0;
@@ -19,7 +19,7 @@ const FEW: f64 = 1.0;
 const MOST: f64 = 50.0;
 /// Response time limits in seconds: users keep their flow of thought up to the first, and give up after the second
 /// (Nielsen, Usability Engineering, 1993).
-const PATIENCE: [f64; 2] = [1.0, 10.0];
+const WAIT_LIMITS: [f64; 2] = [1.0, 10.0];
 /// The fraction of the expected goodput that counts as all of it. Under high load, some requests are always slower.
 const ALL_SERVED: f64 = 0.95;
 /// Limits on load amplification relative to the baseline: what a 20% retry budget allows, and one retry per request.
@@ -27,16 +27,16 @@ const AMPLIFIED: [f64; 2] = [1.25, 2.0];
 /// A shorter mean gap between two attempts, in seconds, counts as no backoff.
 const NO_WAIT: f64 = 0.01;
 /// Retry delays with a lower coefficient of variation count as having no jitter, so the retries stay synchronised.
-const SCATTER: f64 = 0.1;
+const JITTER_MIN: f64 = 0.1;
 
 /// The result for one principle.
-struct Line {
+struct PrincipleResult {
     mark: Mark,
     finding: String,
     advice: String,
 }
 
-type Judge = fn(&Trials<'_>, &Results) -> Line;
+type Judge = fn(&Trials<'_>, &Results) -> PrincipleResult;
 
 const PRINCIPLES: [(&str, Judge); 15] = [
     ("no single point of failure", single_point),
@@ -59,15 +59,18 @@ const PRINCIPLES: [(&str, Judge); 15] = [
 /// Scores every principle.
 #[inline]
 pub(super) fn scores(trials: &Trials<'_>, run: &Results) -> Vec<Score> {
-    let good_in_calm = |site: usize| trials.calm.of(site, Stretch::Late);
-    let is_broken = trials.customers().map(good_in_calm).any(|calls| 100.0 * share(calls.good, calls.begun) < MOST);
+    let baseline_calls = |site: usize| trials.baseline.calls_at(site, TrialPhase::Late);
+    let is_broken =
+        trials.client_sites().map(baseline_calls).any(|calls| 100.0 * share(calls.good, calls.begun) < MOST);
     let score = |(principle, judge): (&str, Judge)| {
-        let Line { mark, mut finding, advice } = match judge(trials, run) {
+        let PrincipleResult { mark, mut finding, advice } = match judge(trials, run) {
             // A fault cannot do much more harm to such a system, which is no sign of resilience.
-            Line { mark: Mark::Kept | Mark::InPart, .. } if is_broken => {
-                Line::new(Mark::Unmeasured, "most requests of a workload are failed or late even without a fault", "")
-            }
-            line => line,
+            PrincipleResult { mark: Mark::Kept | Mark::InPart, .. } if is_broken => PrincipleResult::new(
+                Mark::Unmeasured,
+                "most requests of a workload are failed or late even without a fault",
+                "",
+            ),
+            result => result,
         };
         // Every finding starts with an English word, never with a name from the scenario.
         finding[..1].make_ascii_uppercase();
@@ -77,16 +80,16 @@ pub(super) fn scores(trials: &Trials<'_>, run: &Results) -> Vec<Score> {
     PRINCIPLES.into_iter().map(score).collect()
 }
 
-impl Line {
+impl PrincipleResult {
     #[inline]
-    fn new(mark: Mark, finding: impl Into<String>, advice: impl Into<String>) -> Line {
-        Line { mark, finding: finding.into(), advice: advice.into() }
+    fn new(mark: Mark, finding: impl Into<String>, advice: impl Into<String>) -> PrincipleResult {
+        PrincipleResult { mark, finding: finding.into(), advice: advice.into() }
     }
 
     /// The result for a principle that does not apply to the system.
     #[inline]
-    fn void(why: &str) -> Line {
-        Line::new(Mark::Void, why, "")
+    fn not_applicable(why: &str) -> PrincipleResult {
+        PrincipleResult::new(Mark::Void, why, "")
     }
 }
 
@@ -129,102 +132,108 @@ fn plural(count: u64, what: &str) -> String {
 
 /// Whether the fault hits something other than the service that `site` calls directly, which no client can do without.
 #[inline]
-fn is_dependency(trials: &Trials<'_>, blow: &TrialFault, site: usize) -> bool {
-    !matches!(blow, TrialFault::Away(service) | TrialFault::Frozen(service) if *service == trials.called(site))
+fn is_dependency(trials: &Trials<'_>, fault: &TrialFault, site: usize) -> bool {
+    !matches!(fault, TrialFault::Down(service) | TrialFault::Paused(service) if *service == trials.called(site))
 }
 
 #[inline]
-fn single_point(trials: &Trials<'_>, _: &Results) -> Line {
-    let is_single = |blow: &TrialFault, site| match blow {
-        TrialFault::Away(_) => is_dependency(trials, blow, site),
-        TrialFault::Frozen(service) => pods(trials.scenario, *service) == 1,
-        TrialFault::OneFrozen(_) | TrialFault::Zone | TrialFault::Component(_) => true,
-        TrialFault::Flood | TrialFault::Nothing => false,
+fn single_point(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
+    let is_single = |fault: &TrialFault, site| match fault {
+        TrialFault::Down(_) => is_dependency(trials, fault, site),
+        TrialFault::Paused(service) => pods(trials.scenario, *service) == 1,
+        TrialFault::OnePaused(_) | TrialFault::Zone | TrialFault::Component(_) => true,
+        TrialFault::Overload | TrialFault::Baseline => false,
     };
-    let Some(worst) = trials.worst(Stretch::Late, is_single) else { return Line::void("too few requests to measure") };
+    let Some(worst) = trials.worst(TrialPhase::Late, is_single) else {
+        return PrincipleResult::not_applicable("too few requests to measure");
+    };
     if worst.share < FEW {
         let most = percent(worst.share);
-        return Line::new(Mark::Kept, format!("the worst single failure reduces goodput by {most}"), "");
+        return PrincipleResult::new(Mark::Kept, format!("the worst single failure reduces goodput by {most}"), "");
     }
-    let (what, who) = (worst.blow.words(trials.scenario), trials.who(worst.site));
-    let advice = match *worst.blow {
-        TrialFault::Frozen(service) => advice::set(&format!("services.{}.replicas=2", key(trials.name(service)))),
-        TrialFault::Away(service) => format!("a Fallback on calls to {}", trials.name(service)),
-        TrialFault::OneFrozen(service) => advice::health(trials.scenario, service),
+    let (what, client) = (worst.fault.describe(trials.scenario), trials.client_label(worst.site));
+    let advice = match *worst.fault {
+        TrialFault::Paused(service) => advice::set(&format!("services.{}.replicas=2", key(trials.name(service)))),
+        TrialFault::Down(service) => format!("a Fallback on calls to {}", trials.name(service)),
+        TrialFault::OnePaused(service) => advice::health(trials.scenario, service),
         _ => "more replicas in other zones".to_owned(),
     };
-    Line::new(
+    PrincipleResult::new(
         below(worst.share, [FEW, MOST]),
-        format!("{what}, goodput of {who} falls by {}", percent(worst.share)),
+        format!("{what}, goodput of {client} falls by {}", percent(worst.share)),
         advice,
     )
 }
 
 #[inline]
-fn fail_fast(trials: &Trials<'_>, _: &Results) -> Line {
+fn fail_fast(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
     let mut worst: Option<(f64, &TrialFault, usize)> = None;
-    for (_, blow, seen) in trials.of(frozen) {
-        for site in trials.customers().filter(|site| trials.harm(seen, *site, Stretch::Late) >= FEW) {
-            let mean = mean_wait(seen, site);
+    for (_, fault, stats) in trials.select(paused_service) {
+        for site in trials.client_sites().filter(|site| trials.harm(stats, *site, TrialPhase::Late) >= FEW) {
+            let mean = mean_wait(stats, site);
             if worst.is_none_or(|(longest, ..)| mean > longest) {
-                worst = Some((mean, blow, site));
+                worst = Some((mean, fault, site));
             }
         }
     }
-    let Some((mean, blow, site)) = worst else { return Line::void("no paused service caused failed or slow requests") };
+    let Some((mean, fault, site)) = worst else {
+        return PrincipleResult::not_applicable("no paused service caused failed or slow requests");
+    };
     let finding = format!(
         "{}, failed or slow requests from {} take {mean:.1} s on average",
-        blow.words(trials.scenario),
-        trials.who(site)
+        fault.describe(trials.scenario),
+        trials.client_label(site)
     );
-    let service = blow.service().expect("a service is frozen");
+    let service = fault.service().expect("a service is frozen");
     let caller = callers(trials, service).into_iter().next().unwrap_or(trials.sites[site].0);
-    Line::new(below(mean, PATIENCE), finding, advice::timeout(trials.scenario, caller, service))
+    PrincipleResult::new(below(mean, WAIT_LIMITS), finding, advice::timeout(trials.scenario, caller, service))
 }
 
 /// The mean latency in seconds of failed and slow requests during the fault.
 #[inline]
-fn mean_wait(seen: &Seen, site: usize) -> f64 {
-    let (mut waited, mut badly) = (0.0, 0);
-    for calls in [Stretch::Early, Stretch::Late].map(|stretch| seen.of(site, stretch)) {
+fn mean_wait(stats: &TrialStats, site: usize) -> f64 {
+    let (mut waited, mut bad) = (0.0, 0);
+    for calls in [TrialPhase::Early, TrialPhase::Late].map(|phase| stats.calls_at(site, phase)) {
         // A request still in flight at the end of the trial has waited for more than a minute.
         waited += calls.waited.as_secs_f64() + 60.0 * calls.begun.saturating_sub(calls.ended) as f64;
-        badly += calls.begun.saturating_sub(calls.good);
+        bad += calls.begun.saturating_sub(calls.good);
     }
-    waited / badly.max(1) as f64
+    waited / bad.max(1) as f64
 }
 
 #[inline]
-fn degradation(trials: &Trials<'_>, _: &Results) -> Line {
+fn degradation(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
     let mut worst: Option<(f64, usize, &TrialFault)> = None;
-    for (service, blow, seen) in trials.of(away) {
-        let sites: Vec<usize> = trials.customers().filter(|site| is_dependency(trials, blow, *site)).collect();
+    for (service, fault, stats) in trials.select(down_service) {
+        let sites: Vec<usize> = trials.client_sites().filter(|site| is_dependency(trials, fault, *site)).collect();
         let (answered, begun) = sites
             .iter()
-            .map(|site| seen.of(*site, Stretch::Late))
-            .fold((0, 0), |sum, calls| (sum.0 + calls.answered, sum.1 + calls.begun));
+            .map(|site| stats.calls_at(*site, TrialPhase::Late))
+            .fold((0, 0), |sum, calls| (sum.0 + calls.succeeded, sum.1 + calls.begun));
         let needed = sites.iter().any(|site| trials.needed(*site).contains(&service));
         let share = share(answered, begun);
         if needed && begun > 0 && worst.is_none_or(|(least, ..)| share < least) {
-            worst = Some((share, service, blow));
+            worst = Some((share, service, fault));
         }
     }
-    let Some((share, service, blow)) = worst else { return Line::void("no service depends on another") };
+    let Some((share, service, fault)) = worst else {
+        return PrincipleResult::not_applicable("no service depends on another");
+    };
     let finding =
-        format!("{}, {} of requests to other services still succeed", blow.words(trials.scenario), percent(share));
+        format!("{}, {} of requests to other services still succeed", fault.describe(trials.scenario), percent(share));
     let advice =
         format!("removing non-essential calls to {}, or a Fallback with or_default: true", trials.name(service));
-    Line::new(below(100.0 - share, [FEW, MOST]), finding, advice)
+    PrincipleResult::new(below(100.0 - share, [FEW, MOST]), finding, advice)
 }
 
 #[inline]
-fn away(blow: &TrialFault) -> Option<usize> {
-    if let TrialFault::Away(service) = blow { Some(*service) } else { None }
+fn down_service(fault: &TrialFault) -> Option<usize> {
+    if let TrialFault::Down(service) = fault { Some(*service) } else { None }
 }
 
 #[inline]
-fn frozen(blow: &TrialFault) -> Option<usize> {
-    if let TrialFault::Frozen(service) = blow { Some(*service) } else { None }
+fn paused_service(fault: &TrialFault) -> Option<usize> {
+    if let TrialFault::Paused(service) = fault { Some(*service) } else { None }
 }
 
 /// Services that call `service`, each once.
@@ -246,22 +255,22 @@ fn pair(trials: &Trials<'_>, caller: Caller, service: usize) -> String {
 }
 
 #[inline]
-fn breaker(trials: &Trials<'_>, _: &Results) -> Line {
+fn breaker(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
     let mut pairs: Vec<(f64, Caller, usize)> = Vec::new();
-    for (service, _, seen) in trials.of(away) {
+    for (service, _, stats) in trials.select(down_service) {
         for caller in callers(trials, service) {
             let sites = (0..trials.sites.len())
                 .filter(|site| trials.sites[*site].0 == caller && trials.called(*site) == service);
-            let (spared, ended) = sites
-                .map(|site| seen.of(site, Stretch::Late))
-                .fold((0, 0), |sum, calls| (sum.0 + calls.spared, sum.1 + calls.ended));
+            let (short_circuited, ended) = sites
+                .map(|site| stats.calls_at(site, TrialPhase::Late))
+                .fold((0, 0), |sum, calls| (sum.0 + calls.short_circuited, sum.1 + calls.ended));
             if ended > 0 {
-                pairs.push((share(spared, ended), caller, service));
+                pairs.push((share(short_circuited, ended), caller, service));
             }
         }
     }
     let Some(&(least, caller, service)) = pairs.iter().min_by(|a, b| a.0.total_cmp(&b.0)) else {
-        return Line::void("no service calls another");
+        return PrincipleResult::not_applicable("no service calls another");
     };
     let kept = pairs.iter().filter(|(share, ..)| *share >= MOST).count();
     let finding = format!(
@@ -271,70 +280,73 @@ fn breaker(trials: &Trials<'_>, _: &Results) -> Line {
         pair(trials, caller, service)
     );
     let advice = advice::outermost(trials.scenario, caller, service, "CircuitBreaker()");
-    Line::new(of_places(kept, pairs.len()), finding, advice)
+    PrincipleResult::new(of_places(kept, pairs.len()), finding, advice)
 }
 
 #[inline]
-fn bulkhead(trials: &Trials<'_>, _: &Results) -> Line {
+fn bulkhead(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
     let is_bystander =
-        |blow: &TrialFault, site| frozen(blow).is_some_and(|service| !trials.needed(site).contains(&service));
-    let Some(worst) = trials.worst(Stretch::Late, is_bystander) else {
-        return Line::void("every workload depends on every tested service");
+        |fault: &TrialFault, site| paused_service(fault).is_some_and(|service| !trials.needed(site).contains(&service));
+    let Some(worst) = trials.worst(TrialPhase::Late, is_bystander) else {
+        return PrincipleResult::not_applicable("every workload depends on every tested service");
     };
     let finding = format!(
         "{}, goodput of {}, which does not depend on it, falls by {}",
-        worst.blow.words(trials.scenario),
-        trials.who(worst.site),
+        worst.fault.describe(trials.scenario),
+        trials.client_label(worst.site),
         percent(worst.share)
     );
-    let service = worst.blow.service().expect("a service is frozen");
+    let service = worst.fault.service().expect("a service is frozen");
     let caller = callers(trials, service).into_iter().next();
     let advice = caller.map(|caller| advice::outermost(trials.scenario, caller, service, "Bulkhead(at_once: 10)"));
-    Line::new(below(worst.share, [FEW, MOST]), finding, advice.unwrap_or_default())
+    PrincipleResult::new(below(worst.share, [FEW, MOST]), finding, advice.unwrap_or_default())
 }
 
 #[inline]
-fn backoff(trials: &Trials<'_>, _: &Results) -> Line {
+fn backoff(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
     let mut worst: Option<(Mark, String, usize)> = None;
-    for (service, _, seen) in trials.of(away).filter(|(.., seen)| seen.gaps.len() > 1) {
-        let all = seen.gaps.len() as f64;
-        let mean = seen.gaps.iter().sum::<f64>() / all;
-        let scatter = (seen.gaps.iter().map(|gap| (gap - mean) * (gap - mean)).sum::<f64>() / all).sqrt() / mean;
-        let (mark, how) = match (mean < NO_WAIT, scatter < SCATTER) {
+    for (service, _, stats) in trials.select(down_service).filter(|(.., stats)| stats.gaps.len() > 1) {
+        let all = stats.gaps.len() as f64;
+        let mean = stats.gaps.iter().sum::<f64>() / all;
+        let scatter = (stats.gaps.iter().map(|gap| (gap - mean) * (gap - mean)).sum::<f64>() / all).sqrt() / mean;
+        let (mark, how) = match (mean < NO_WAIT, scatter < JITTER_MIN) {
             (true, _) => (Mark::Not, "without backoff"),
             (_, true) => (Mark::InPart, "without jitter"),
             _ => (Mark::Kept, "with jitter"),
         };
-        let told = format!("calls rejected by {} are retried after {:.0} ms, {how}", trials.name(service), 1e3 * mean);
+        let finding =
+            format!("calls rejected by {} are retried after {:.0} ms, {how}", trials.name(service), 1e3 * mean);
         if worst.as_ref().is_none_or(|(before, ..)| mark as u8 > *before as u8) {
-            worst = Some((mark, told, service));
+            worst = Some((mark, finding, service));
         }
     }
-    let Some((mark, finding, service)) = worst else { return Line::void("no rejected request was retried") };
+    let Some((mark, finding, service)) = worst else {
+        return PrincipleResult::not_applicable("no rejected request was retried");
+    };
     let setting = if mark == Mark::Not { "first=100ms" } else { "jitter=Full" };
-    Line::new(mark, finding, advice::retries(trials.scenario, service, setting))
+    PrincipleResult::new(mark, finding, advice::retries(trials.scenario, service, setting))
 }
 
 #[inline]
-fn timeouts(trials: &Trials<'_>, _: &Results) -> Line {
+fn timeouts(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
     let (mut all, mut hung) = (BTreeSet::new(), BTreeSet::new());
-    for (service, _, seen) in trials.of(frozen) {
+    for (service, _, stats) in trials.select(paused_service) {
         for site in (0..trials.sites.len()).filter(|site| trials.called(*site) == service) {
-            let (caller, calls) = (trials.sites[site].0, seen.of(site, Stretch::Early));
-            let calm = trials.calm.of(site, Stretch::Early);
+            let (caller, calls) = (trials.sites[site].0, stats.calls_at(site, TrialPhase::Early));
+            let baseline = trials.baseline.calls_at(site, TrialPhase::Early);
             if calls.begun == 0 || !matches!(caller, Caller::Service(_) | Caller::Workload(_)) {
                 continue;
             }
             all.insert((caller, service));
-            if calls.hung > calm.hung || calls.begun - calls.ended > calm.begun - calm.ended {
+            if calls.hung > baseline.hung || calls.begun - calls.ended > baseline.begun - baseline.ended {
                 hung.insert((caller, service));
             }
         }
     }
     let Some(&(caller, service)) = hung.first() else {
         return match all.len() {
-            0 => Line::void("no call reached a paused service"),
-            _ => Line::new(Mark::Kept, "no call to a paused service waits longer than 30 s", ""),
+            0 => PrincipleResult::not_applicable("no call reached a paused service"),
+            _ => PrincipleResult::new(Mark::Kept, "no call to a paused service waits longer than 30 s", ""),
         };
     };
     let more = if hung.len() > 1 {
@@ -344,195 +356,222 @@ fn timeouts(trials: &Trials<'_>, _: &Results) -> Line {
     };
     let finding =
         format!("calls from {} hang for over 30 s when the callee is paused{more}", pair(trials, caller, service));
-    Line::new(of_places(all.len() - hung.len(), all.len()), finding, advice::timeout(trials.scenario, caller, service))
+    PrincipleResult::new(
+        of_places(all.len() - hung.len(), all.len()),
+        finding,
+        advice::timeout(trials.scenario, caller, service),
+    )
 }
 
 #[inline]
-fn health_checks(trials: &Trials<'_>, _: &Results) -> Line {
-    let is_one = |blow: &TrialFault, _| matches!(blow, TrialFault::OneFrozen(_));
-    let Some(late) = trials.worst(Stretch::Late, is_one) else {
-        return Line::void("no tested service has more than one replica");
+fn health_checks(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
+    let is_one = |fault: &TrialFault, _| matches!(fault, TrialFault::OnePaused(_));
+    let Some(late) = trials.worst(TrialPhase::Late, is_one) else {
+        return PrincipleResult::not_applicable("no tested service has more than one replica");
     };
-    let early = trials.worst(Stretch::Early, |blow, site| blow == late.blow && site == late.site);
+    let early = trials.worst(TrialPhase::Early, |fault, site| fault == late.fault && site == late.site);
     let early = early.map_or(0.0, |early| early.share);
     let finding = format!(
         "{}, goodput of {} is down by {} in the first 20 s and by {} afterwards",
-        late.blow.words(trials.scenario),
-        trials.who(late.site),
+        late.fault.describe(trials.scenario),
+        trials.client_label(late.site),
         percent(early),
         percent(late.share)
     );
-    let service = late.blow.service().expect("a pod of a service is frozen");
+    let service = late.fault.service().expect("a pod of a service is frozen");
     let mark = below(late.share, [FEW / 10.0, early / 2.0]);
-    Line::new(mark, finding, advice::health(trials.scenario, service))
+    PrincipleResult::new(mark, finding, advice::health(trials.scenario, service))
 }
 
 #[inline]
-fn idempotency(trials: &Trials<'_>, _: &Results) -> Line {
-    let sum = |of: &dyn Fn(&Seen) -> u64| trials.others.iter().map(|(_, seen)| of(seen)).sum::<u64>();
-    let (again, avoided) = (sum(&|seen| seen.done_again), sum(&|seen| seen.avoided));
-    let careless = trials.scenario.components.iter().find(|(_, component)| {
+fn idempotency(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
+    let sum = |of: &dyn Fn(&TrialStats) -> u64| trials.others.iter().map(|(_, stats)| of(stats)).sum::<u64>();
+    let (again, avoided) = (sum(&|stats| stats.done_again), sum(&|stats| stats.avoided));
+    let non_idempotent = trials.scenario.components.iter().find(|(_, component)| {
         component.readings().iter().any(|reading| reading.name == metric::DONE_AGAIN) && !component.levers().is_empty()
     });
     if again > 0 {
-        let advice = careless.map(|(name, _)| advice::set(&format!("components.{}.once=true", key(name))));
-        return Line::new(
+        let advice = non_idempotent.map(|(name, _)| advice::set(&format!("components.{}.once=true", key(name))));
+        return PrincipleResult::new(
             Mark::Not,
             format!("repeated calls duplicated {}", plural(again, "operation")),
             advice.unwrap_or_default(),
         );
     }
     if avoided > 0 {
-        return Line::new(
+        return PrincipleResult::new(
             Mark::Kept,
             format!("deduplication caught {}, and none was applied twice", plural(avoided, "repeated operation")),
             "",
         );
     }
-    let repeated = trials.of(frozen).max_by_key(|(.., seen)| seen.taken_again);
-    match repeated.filter(|(.., seen)| seen.taken_again > 0) {
-        Some((service, _, seen)) => {
+    let repeated = trials.select(paused_service).max_by_key(|(.., stats)| stats.taken_again);
+    match repeated.filter(|(.., stats)| stats.taken_again > 0) {
+        Some((service, _, stats)) => {
             let name = trials.name(service);
             let finding = format!(
                 "after a timeout, {name} processed {} again without deduplication",
-                plural(seen.taken_again, "call")
+                plural(stats.taken_again, "call")
             );
-            Line::new(Mark::Not, finding, format!("a Ledger() around the steps of {name} that must not run twice"))
+            PrincipleResult::new(
+                Mark::Not,
+                finding,
+                format!("a Ledger() around the steps of {name} that must not run twice"),
+            )
         }
-        None => Line::void("no call was processed again after a timeout"),
+        None => PrincipleResult::not_applicable("no call was processed again after a timeout"),
     }
 }
 
 #[inline]
-fn retry_budget(trials: &Trials<'_>, _: &Results) -> Line {
-    let customers = |seen: &Seen| trials.customers().map(|site| seen.of(site, Stretch::Late).begun).sum::<u64>();
-    let each =
-        |seen: &Seen, service: usize| seen.sent[service][Stretch::Late as usize] as f64 / customers(seen).max(1) as f64;
-    let retried = trials.of(away).filter(|(.., seen)| !seen.gaps.is_empty());
-    let amplified = retried.map(|(service, _, seen)| (each(seen, service) / each(&trials.calm, service), service));
+fn retry_budget(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
+    let client_requests = |stats: &TrialStats| {
+        trials.client_sites().map(|site| stats.calls_at(site, TrialPhase::Late).begun).sum::<u64>()
+    };
+    let each = |stats: &TrialStats, service: usize| {
+        stats.sent[service][TrialPhase::Late as usize] as f64 / client_requests(stats).max(1) as f64
+    };
+    let retried = trials.select(down_service).filter(|(.., stats)| !stats.gaps.is_empty());
+    let amplified =
+        retried.map(|(service, _, stats)| (each(stats, service) / each(&trials.baseline, service), service));
     let Some((times, service)) = amplified.max_by(|a, b| a.0.total_cmp(&b.0)) else {
-        return Line::void("no rejected request was retried");
+        return PrincipleResult::not_applicable("no rejected request was retried");
     };
     let finding = format!("with {} down, retries amplify its load {times:.1}x", trials.name(service));
-    Line::new(below(times, AMPLIFIED), finding, advice::retries(trials.scenario, service, "budget=Share(\"20%\")"))
+    PrincipleResult::new(
+        below(times, AMPLIFIED),
+        finding,
+        advice::retries(trials.scenario, service, "budget=Share(\"20%\")"),
+    )
 }
 
 #[inline]
-fn fallback(trials: &Trials<'_>, _: &Results) -> Line {
-    let (mut covered, mut bare) = (0, Vec::new());
-    for (service, blow, seen) in trials.of(away) {
-        let dependent = trials.customers().filter(|site| is_dependency(trials, blow, *site));
+fn fallback(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
+    let (mut covered, mut uncovered) = (0, Vec::new());
+    for (service, fault, stats) in trials.select(down_service) {
+        let dependent = trials.client_sites().filter(|site| is_dependency(trials, fault, *site));
         let (mut degraded, mut failed) = (0.0_f64, 0.0_f64);
         for site in dependent {
-            let [now, calm] = [seen, &trials.calm].map(|seen| *seen.of(site, Stretch::Late));
-            degraded = degraded.max(share(now.degraded, now.begun) - share(calm.degraded, calm.begun));
-            failed = failed.max(share(calm.answered, calm.begun) - share(now.answered, now.begun));
+            let [now, baseline] = [stats, &trials.baseline].map(|stats| *stats.calls_at(site, TrialPhase::Late));
+            degraded = degraded.max(share(now.degraded, now.begun) - share(baseline.degraded, baseline.begun));
+            failed = failed.max(share(baseline.succeeded, baseline.begun) - share(now.succeeded, now.begun));
         }
         match (failed >= FEW, degraded >= FEW) {
-            (true, _) => bare.push(service),
+            (true, _) => uncovered.push(service),
             (false, true) => covered += 1,
             (false, false) => {}
         }
     }
-    let all = covered + bare.len();
-    let Some(&service) = bare.first() else {
+    let all = covered + uncovered.len();
+    let Some(&service) = uncovered.first() else {
         return match all {
-            0 => Line::void("no service outage affected requests to other services"),
-            _ => Line::new(Mark::Kept, format!("fallbacks cover {all} of {all} required dependencies"), ""),
+            0 => PrincipleResult::not_applicable("no service outage affected requests to other services"),
+            _ => PrincipleResult::new(Mark::Kept, format!("fallbacks cover {all} of {all} required dependencies"), ""),
         };
     };
     let finding = format!("fallbacks cover {covered} of {all} required dependencies");
-    Line::new(of_places(covered, all), finding, format!("a Fallback on calls to {}", trials.name(service)))
+    PrincipleResult::new(of_places(covered, all), finding, format!("a Fallback on calls to {}", trials.name(service)))
 }
 
 #[inline]
-fn chaos(trials: &Trials<'_>, run: &Results) -> Line {
-    let strikes = run.entries("faults", ["fault"]).len();
+fn chaos(trials: &Trials<'_>, run: &Results) -> PrincipleResult {
+    let injections = run.entries("faults", ["fault"]).len();
     let is_judged = !run.checks.is_empty() || !trials.scenario.steady_state.is_empty();
     let (name, _) = trials.scenario.workloads.get_index(0).expect("somebody asks");
     let objective = format!("expect=[(slo: \"{name}\", good: \"99%\", within: \"1s\")]");
     let service = trials.name(0);
     let fault =
         format!("faults=[(what: Crash, target: (service: \"{service}\", count: 1), when: Every(interval: \"1min\"))]");
-    let injected = plural(strikes as u64, "fault");
-    match (strikes, is_judged) {
-        (0, _) => Line::new(Mark::Not, "the scenario injected no faults", advice::set(&fault)),
+    let injected = plural(injections as u64, "fault");
+    match (injections, is_judged) {
+        (0, _) => PrincipleResult::new(Mark::Not, "the scenario injected no faults", advice::set(&fault)),
         (_, false) => {
             let finding = format!("the scenario injected {injected} but has no checks");
-            Line::new(Mark::InPart, finding, advice::set(&objective))
+            PrincipleResult::new(Mark::InPart, finding, advice::set(&objective))
         }
-        _ => Line::new(Mark::Kept, format!("the scenario injected {injected} and checked the outcome"), ""),
+        _ => PrincipleResult::new(Mark::Kept, format!("the scenario injected {injected} and checked the outcome"), ""),
     }
 }
 
 #[inline]
-fn rate_limiting(trials: &Trials<'_>, _: &Results) -> Line {
-    let good = |seen: &Seen| trials.customers().map(|site| seen.of(site, Stretch::Late).good).sum::<u64>();
-    let flood = trials.of(|blow| (*blow == TrialFault::Flood).then_some(())).next();
-    let Some((_, blow, seen)) = flood else {
-        return Line::new(
+fn rate_limiting(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
+    let good =
+        |stats: &TrialStats| trials.client_sites().map(|site| stats.calls_at(site, TrialPhase::Late).good).sum::<u64>();
+    let flood = trials.select(|fault| (*fault == TrialFault::Overload).then_some(())).next();
+    let Some((_, fault, stats)) = flood else {
+        return PrincipleResult::new(
             Mark::Unmeasured,
-            format!("the trial at {FLOOD}x load exceeded the simulator's size limit"),
+            format!("the trial at {OVERLOAD_FACTOR}x load exceeded the simulator's size limit"),
             "",
         );
     };
     // The extra load consists of copies of these workloads, so they have the same goodput.
-    let served = FLOOD as f64 * good(seen) as f64 / good(&trials.calm).max(1) as f64;
-    if served >= ALL_SERVED * FLOOD as f64 {
-        return Line::void(&format!("{}, the system is not overloaded", blow.words(trials.scenario)));
+    let served = OVERLOAD_FACTOR as f64 * good(stats) as f64 / good(&trials.baseline).max(1) as f64;
+    if served >= ALL_SERVED * OVERLOAD_FACTOR as f64 {
+        return PrincipleResult::not_applicable(&format!(
+            "{}, the system is not overloaded",
+            fault.describe(trials.scenario)
+        ));
     }
-    let finding = format!("{}, goodput is {served:.1}x of baseline", blow.words(trials.scenario));
-    let service = trials.customers().next().map_or(0, |site| trials.called(site));
+    let finding = format!("{}, goodput is {served:.1}x of baseline", fault.describe(trials.scenario));
+    let service = trials.client_sites().next().map_or(0, |site| trials.called(site));
     let advice = advice::set(&format!("services.{}.shedding=CoDel()", key(trials.name(service))));
     let mark = match served {
         served if served >= ALL_SERVED => Mark::Kept,
         served if served >= MOST / 100.0 => Mark::InPart,
         _ => Mark::Not,
     };
-    Line::new(mark, finding, advice)
+    PrincipleResult::new(mark, finding, advice)
 }
 
 #[inline]
-fn observability(trials: &Trials<'_>, _: &Results) -> Line {
-    if trials.calm.noticed.is_some() {
-        return Line::new(Mark::Unmeasured, "probes or steady-state checks fail even without faults", "");
+fn observability(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
+    if trials.baseline.detected_after.is_some() {
+        return PrincipleResult::new(Mark::Unmeasured, "probes or steady-state checks fail even without faults", "");
     }
-    let is_harmful = |seen: &Seen| {
+    let is_harmful = |stats: &TrialStats| {
         let harmed =
-            |site| [Stretch::Early, Stretch::Late].iter().any(|stretch| trials.harm(seen, site, *stretch) >= FEW);
-        trials.customers().any(harmed)
+            |site| [TrialPhase::Early, TrialPhase::Late].iter().any(|phase| trials.harm(stats, site, *phase) >= FEW);
+        trials.client_sites().any(harmed)
     };
-    let broken = trials.of(|blow| (*blow != TrialFault::Flood).then_some(())).filter(|(.., seen)| is_harmful(seen));
-    let noticed: Vec<Option<SimDuration>> = broken.map(|(.., seen)| seen.noticed).collect();
-    let (all, told) = (noticed.len(), noticed.iter().flatten().count());
+    let broken =
+        trials.select(|fault| (*fault != TrialFault::Overload).then_some(())).filter(|(.., stats)| is_harmful(stats));
+    let noticed: Vec<Option<SimDuration>> = broken.map(|(.., stats)| stats.detected_after).collect();
+    let (all, detected) = (noticed.len(), noticed.iter().flatten().count());
     if all == 0 {
-        return Line::void("no injected fault affected requests");
+        return PrincipleResult::not_applicable("no injected fault affected requests");
     }
     let latest = noticed
         .iter()
         .flatten()
         .max()
         .map_or(String::new(), |latest| format!(", the slowest after {:.0} s", latest.as_secs_f64()));
-    let finding = format!("probes and steady-state checks detected {told} of {all} incidents{latest}");
+    let finding = format!("probes and steady-state checks detected {detected} of {all} incidents{latest}");
     let (name, _) = trials.scenario.workloads.get_index(0).expect("somebody asks");
     let check = format!("steady_state={{{name:?}: (workload: {name:?}, good: \"99%\", within: \"1s\")}}");
-    Line::new(of_places(told, all), finding, advice::set(&check))
+    PrincipleResult::new(of_places(detected, all), finding, advice::set(&check))
 }
 
 #[inline]
-fn recovery(trials: &Trials<'_>, _: &Results) -> Line {
-    let Some(worst) = trials.worst(Stretch::Settled, |blow, _| *blow != TrialFault::Flood) else {
-        return Line::void("too few requests to measure");
+fn recovery(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
+    let Some(worst) = trials.worst(TrialPhase::Settled, |fault, _| *fault != TrialFault::Overload) else {
+        return PrincipleResult::not_applicable("too few requests to measure");
     };
-    let all = trials.of(|blow| (*blow != TrialFault::Flood).then_some(())).count();
+    let all = trials.select(|fault| (*fault != TrialFault::Overload).then_some(())).count();
     if worst.share < FEW {
-        return Line::new(Mark::Kept, format!("goodput is back at baseline 30 s after each of {all} faults ends"), "");
+        return PrincipleResult::new(
+            Mark::Kept,
+            format!("goodput is back at baseline 30 s after each of {all} faults ends"),
+            "",
+        );
     }
-    let (what, who) = (worst.blow.words(trials.scenario), trials.who(worst.site));
-    let finding =
-        format!("after 1 min {what} and 30 s of recovery, goodput of {who} is still down by {}", percent(worst.share));
+    let (what, client) = (worst.fault.describe(trials.scenario), trials.client_label(worst.site));
+    let finding = format!(
+        "after 1 min {what} and 30 s of recovery, goodput of {client} is still down by {}",
+        percent(worst.share)
+    );
     let service = trials.name(trials.called(worst.site));
-    Line::new(
+    PrincipleResult::new(
         below(worst.share, [FEW, MOST]),
         finding,
         advice::set(&format!("services.{}.shedding=CoDel()", key(service))),

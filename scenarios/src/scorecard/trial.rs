@@ -11,28 +11,28 @@ use models::service::ServiceId;
 use sim_core::SimDuration;
 use sim_core::order::Order;
 
-use super::watch::{LASTS, Seen, WATCHED, Watch};
+use super::observer::{FAULT_DURATION, OBSERVED_DURATION, TrialObserver, TrialStats};
 
 /// The longest warm-up of a trial. The system is assumed to be steady by then, whatever the scenario specifies.
 const WARM_UP_MAX: SimDuration = SimDuration::from_secs(300);
 /// The extra time between the warm-up and the fault, in which start-up effects can settle.
-const CALM: SimDuration = SimDuration::from_secs(30);
+const SETTLE_TIME: SimDuration = SimDuration::from_secs(30);
 /// The load multiplier of the overload trial.
-pub(super) const FLOOD: usize = 5;
+pub(super) const OVERLOAD_FACTOR: usize = 5;
 
 /// The fault that a trial injects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum TrialFault {
     /// No fault: the baseline for all other trials.
-    Nothing,
+    Baseline,
     /// Five times the normal load.
-    Flood,
+    Overload,
     /// A service rejects all requests.
-    Away(usize),
+    Down(usize),
     /// All pods of a service are paused.
-    Frozen(usize),
+    Paused(usize),
     /// One of a service's pods is paused.
-    OneFrozen(usize),
+    OnePaused(usize),
     /// One zone is down.
     Zone,
     /// A replicated store loses its leader, or another component is flushed.
@@ -44,28 +44,28 @@ pub(super) struct Trials<'a> {
     pub(super) scenario: &'a Scenario,
     /// The caller and the target endpoint of each call site.
     pub(super) sites: Vec<(Caller, String)>,
-    pub(super) calm: Seen,
-    pub(super) others: Vec<(TrialFault, Seen)>,
+    pub(super) baseline: TrialStats,
+    pub(super) others: Vec<(TrialFault, TrialStats)>,
 }
 
 impl TrialFault {
     /// The service that the fault targets.
     pub(super) fn service(&self) -> Option<usize> {
         match *self {
-            TrialFault::Away(service) | TrialFault::Frozen(service) | TrialFault::OneFrozen(service) => Some(service),
-            TrialFault::Nothing | TrialFault::Flood | TrialFault::Zone | TrialFault::Component(_) => None,
+            TrialFault::Down(service) | TrialFault::Paused(service) | TrialFault::OnePaused(service) => Some(service),
+            TrialFault::Baseline | TrialFault::Overload | TrialFault::Zone | TrialFault::Component(_) => None,
         }
     }
 
     /// The condition as an opening phrase: "with payment down".
-    pub(super) fn words(&self, scenario: &Scenario) -> String {
+    pub(super) fn describe(&self, scenario: &Scenario) -> String {
         let name = |index: usize| scenario.services.get_index(index).map_or("", |(name, _)| name);
         match *self {
-            TrialFault::Nothing => "without faults".to_owned(),
-            TrialFault::Flood => format!("at {FLOOD}x load"),
-            TrialFault::Away(service) => format!("with {} down", name(service)),
-            TrialFault::Frozen(service) => format!("with {} paused", name(service)),
-            TrialFault::OneFrozen(service) => format!("with one replica of {} paused", name(service)),
+            TrialFault::Baseline => "without faults".to_owned(),
+            TrialFault::Overload => format!("at {OVERLOAD_FACTOR}x load"),
+            TrialFault::Down(service) => format!("with {} down", name(service)),
+            TrialFault::Paused(service) => format!("with {} paused", name(service)),
+            TrialFault::OnePaused(service) => format!("with one replica of {} paused", name(service)),
             TrialFault::Zone => "with one zone down".to_owned(),
             TrialFault::Component(index) => {
                 let (name, component) = scenario.components.get_index(index).expect("a component of the scenario");
@@ -85,12 +85,12 @@ impl TrialFault {
             Target { service, count, ..Target::default() }
         };
         Some(match *self {
-            TrialFault::Nothing | TrialFault::Flood => return None,
-            TrialFault::Away(service) => {
+            TrialFault::Baseline | TrialFault::Overload => return None,
+            TrialFault::Down(service) => {
                 (Disruption::ExpiredCertificate(ExpiredCertificate::default()), of_service(service, None))
             }
-            TrialFault::Frozen(service) => (Disruption::Pause(Pause::default()), of_service(service, None)),
-            TrialFault::OneFrozen(service) => (Disruption::Pause(Pause::default()), of_service(service, Some(1))),
+            TrialFault::Paused(service) => (Disruption::Pause(Pause::default()), of_service(service, None)),
+            TrialFault::OnePaused(service) => (Disruption::Pause(Pause::default()), of_service(service, Some(1))),
             TrialFault::Zone => (Disruption::LoseZone(LoseZone::default()), Target::default()),
             TrialFault::Component(index) => {
                 let (name, component) = scenario.components.get_index(index)?;
@@ -109,21 +109,22 @@ impl TrialFault {
     /// invalid for the scenario.
     pub(super) fn variant(&self, loaded: &Loaded) -> Option<(Scenario, SimDuration)> {
         let mut scenario = loaded.scenario.uneventful();
-        let strike = scenario.warm_up.min(WARM_UP_MAX) + CALM;
-        (scenario.warm_up, scenario.duration, scenario.guard) = (SimDuration::ZERO, strike + WATCHED, false);
+        let injected_at = scenario.warm_up.min(WARM_UP_MAX) + SETTLE_TIME;
+        (scenario.warm_up, scenario.duration, scenario.guard) =
+            (SimDuration::ZERO, injected_at + OBSERVED_DURATION, false);
         // Keep the SLOs, because they define the latency threshold of a good request.
         scenario.expect.retain(|expect| expect.slo.is_some());
         scenario.expect.iter_mut().for_each(|expect| expect.during = During::Whole);
-        if *self == TrialFault::Flood {
+        if *self == TrialFault::Overload {
             for (name, workload) in &loaded.scenario.workloads {
-                for copy in 1..FLOOD {
+                for copy in 1..OVERLOAD_FACTOR {
                     scenario.workloads.insert(format!("{name} (flood {copy})"), workload.clone());
                 }
             }
         }
         if let Some((what, target)) = self.fault(&loaded.scenario) {
-            let lasts = (!matches!(what, Disruption::Flush(_))).then_some(LASTS);
-            let when = Schedule::At(At(strike));
+            let lasts = (!matches!(what, Disruption::Flush(_))).then_some(FAULT_DURATION);
+            let when = Schedule::At(At(injected_at));
             scenario.faults.push(Fault {
                 name: None,
                 what,
@@ -136,12 +137,12 @@ impl TrialFault {
             });
         }
         let problems = validate::validate(&scenario, &loaded.inputs);
-        (!problems.iter().any(|problem| problem.path.starts_with("faults"))).then_some((scenario, strike))
+        (!problems.iter().any(|problem| problem.path.starts_with("faults"))).then_some((scenario, injected_at))
     }
 
     /// Creates the observer for a trial of this fault on `variant`.
-    pub(super) fn watch<'a>(&self, variant: &'a Scenario, strike: SimDuration) -> Watch<'a> {
-        Watch::new(variant, strike, self.service().map(|index| ServiceId(index as u16)))
+    pub(super) fn observer<'a>(&self, variant: &'a Scenario, injected_at: SimDuration) -> TrialObserver<'a> {
+        TrialObserver::new(variant, injected_at, self.service().map(|index| ServiceId(index as u16)))
     }
 
     /// Lists the faults to test. Service faults are limited to the `most` services with the most `attempts` in the
@@ -150,22 +151,22 @@ impl TrialFault {
         let mut busiest: Vec<usize> = (0..attempts.len()).filter(|service| attempts[*service] > 0).collect();
         busiest.order_by_key(|service| std::cmp::Reverse(attempts[*service]));
         busiest.truncate(most);
-        let mut blows = vec![TrialFault::Flood];
+        let mut faults = vec![TrialFault::Overload];
         if scenario.regions.values().map(|region| region.zones).sum::<u16>() > 1 {
-            blows.push(TrialFault::Zone);
+            faults.push(TrialFault::Zone);
         }
         for service in busiest {
-            blows.extend([TrialFault::Away(service), TrialFault::Frozen(service)]);
+            faults.extend([TrialFault::Down(service), TrialFault::Paused(service)]);
             if pods(scenario, service) > 1 {
-                blows.push(TrialFault::OneFrozen(service));
+                faults.push(TrialFault::OnePaused(service));
             }
         }
         // Flush only components that refill through use. Dropping a database's tables is not a realistic test.
-        let comes_back = |component: &Component| component.has_contents() && component.divides(1).is_none();
+        let refills = |component: &Component| component.has_contents() && component.divides(1).is_none();
         let fragile = scenario.components.values().enumerate();
-        let fragile = fragile.filter(|(_, component)| component.group().is_some() || comes_back(component));
-        blows.extend(fragile.take(most).map(|(index, _)| TrialFault::Component(index)));
-        blows
+        let fragile = fragile.filter(|(_, component)| component.group().is_some() || refills(component));
+        faults.extend(fragile.take(most).map(|(index, _)| TrialFault::Component(index)));
+        faults
     }
 }
 

@@ -10,9 +10,9 @@
 //!
 //! Not tested: more than three changes at once, and most pairs in which neither change helps alone.
 
-mod bench;
 mod candidates;
 mod checks;
+mod configurations;
 mod criteria;
 mod evasion;
 mod goal;
@@ -20,7 +20,7 @@ mod order;
 mod ranking;
 mod report;
 mod rollouts;
-mod roster;
+mod runner;
 mod screen;
 mod suspects;
 mod trial;
@@ -34,7 +34,6 @@ use language::schema::Scenario;
 use language::text::Diagnostics;
 use sim_core::results::Results;
 
-use self::bench::Bench;
 pub use self::candidates::Candidates;
 use self::candidates::State;
 pub(super) use self::checks::{CHECK, check_values};
@@ -43,7 +42,8 @@ use self::ranking::Ranking;
 pub use self::report::{
     Advice, CheckResult, ExtraCost, Mitigation, Outcome, Reason, Recommendation, Rejection, Shift, Standing,
 };
-use self::trial::Trial;
+use self::runner::Runner;
+use self::trial::CandidateSearch;
 use super::execute::Work;
 use super::factor::Factor;
 use super::prepare::{Prepared, Study};
@@ -67,7 +67,7 @@ impl Request {
     pub fn advisable(&mut self, own: &[Factor], stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
         let mut candidates = self.candidates(own, stop)?;
         candidates.load_all(stop);
-        Ok(Study { plan: candidates.roster.plan, configurations: candidates.roster.configurations }.into())
+        Ok(Study { plan: candidates.configs.plan, configurations: candidates.configs.configurations }.into())
     }
 
     /// As [`recommend`](Request::recommend), but asks for the budget of `runs` once and returns only the ranking.
@@ -99,25 +99,25 @@ impl Request {
         work: &Work<'_>,
         runs: &dyn Fn(u64, u64) -> u64,
     ) -> io::Result<Option<Recommendation>> {
-        let Candidates { mut roster, offers } = candidates;
-        let base = roster.baseline.clone();
+        let Candidates { mut configs, offers } = candidates;
+        let base = configs.baseline.clone();
         let Some(first) = simulate(&base, 1, work.stop) else { return Ok(None) };
         let points = 1 + offers.all.len() as u64;
         let default = (EVENTS / first.results.events.max(1)).max(3 * points);
         let planned = runs(default, 0);
         let each = (planned / (6 * points)).clamp(1, FIRST_MAX) as u32;
 
-        let reported = roster.plan.metrics.len();
-        let mut criteria = Criteria::new(&mut roster.plan, &base.scenario, &first.results);
-        let mut bench = Bench::new(roster, work);
+        let reported = configs.plan.metrics.len();
+        let mut criteria = Criteria::new(&mut configs.plan, &base.scenario, &first.results);
+        let mut runner = Runner::new(configs, work);
         let own = base.scenario.replications;
-        bench.extend(&[0], each.max(own.min((planned / 4).try_into().unwrap_or(u32::MAX))))?;
+        runner.extend(&[0], each.max(own.min((planned / 4).try_into().unwrap_or(u32::MAX))))?;
         // Harm that occurs in only some of the scenario's own replications must not be missed, whatever the budget.
-        let extra = if criteria.first_incident(&bench).is_none() { bench.missing(&[0], own) } else { 0 };
-        if extra > 0 && !bench.extend(&[0], own)? {
+        let extra = if criteria.first_incident(&runner).is_none() { runner.missing(&[0], own) } else { 0 };
+        if extra > 0 && !runner.extend(&[0], own)? {
             return Ok(None);
         }
-        let needed = criteria.first_incident(&bench).map_or(own, |replication| replication + 1);
+        let needed = criteria.first_incident(&runner).map_or(own, |replication| replication + 1);
         let diagnosis = if needed > 1 { simulate(&base, needed, work.stop) } else { Some(first) };
         let Some(Run { results: mut baseline, overload, .. }) = diagnosis else { return Ok(None) };
         if overload.is_none() {
@@ -125,21 +125,21 @@ impl Request {
             crate::confirm::confirm(&base.scenario, &base.inputs, &mut baseline, work.progress, work.stop);
         }
         let is_default = self.goal.as_deref() == Some(goal::DEFAULT);
-        let standing = if is_default { goal::choose(&mut bench, &criteria, &baseline) } else { Standing::Curable };
-        criteria.aim(&bench, is_default);
+        let standing = if is_default { goal::choose(&mut runner, &criteria, &baseline) } else { Standing::Curable };
+        criteria.set_targets(&runner, is_default);
 
         let budget = |spent: u64| runs(default, spent).saturating_add(extra);
-        let mut trial = Trial::new(offers, bench, criteria, &budget);
+        let mut trial = CandidateSearch::new(offers, runner, criteria, &budget);
         let mut probability = None;
-        if standing != Standing::Well && overload.is_none() && !trial.bench.is_stopped() {
-            probability = trial.search(order::by_cause(&trial.offers.all, &trial.bench.roster, &baseline), each)?;
+        if standing != Standing::Well && overload.is_none() && !trial.runner.is_stopped() {
+            probability = trial.search(order::by_cause(&trial.offers.all, &trial.runner.configs, &baseline), each)?;
         }
         let ranking = trial.rank(&baseline, reported)?;
         Ok(Some(trial.conclude(ranking, (baseline, overload), standing, probability)))
     }
 }
 
-impl Trial<'_> {
+impl CandidateSearch<'_> {
     #[inline]
     fn conclude(
         self,
@@ -149,9 +149,10 @@ impl Trial<'_> {
         probability: Option<f64>,
     ) -> Recommendation {
         let states = || self.offers.all.iter().map(|offer| offer.state);
-        let is_tested = |state: &State| matches!(state, State::Loaded(point) if !self.bench.samples[*point].is_empty());
+        let is_tested =
+            |state: &State| matches!(state, State::Loaded(point) if !self.runner.samples[*point].is_empty());
         let tried = (states().filter(is_tested).count(), states().filter(|state| *state != State::Dropped).count());
-        let base = self.bench.roster.base();
+        let base = self.runner.configs.base();
         let advice = Advice {
             metric: ranking.metric,
             results: ranking.results,
@@ -173,8 +174,8 @@ impl Trial<'_> {
             without_change: ranking.without_change,
             outcomes: ranking.outcomes,
             rejected: self.rejections().into_iter().chain(self.offers.rejected.iter().cloned()).collect(),
-            was_stopped: self.bench.is_stopped(),
-            plan: self.bench.roster.plan,
+            was_stopped: self.runner.is_stopped(),
+            plan: self.runner.configs.plan,
         }
     }
 }

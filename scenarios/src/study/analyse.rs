@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sim_core::digest::Digest;
-use sim_core::figure::{Better, Metric};
 use sim_core::metric;
+use sim_core::metric_value::{Better, Metric};
 use sim_core::order::Order;
 use sim_core::stats::{Interval, Welford, holm, student_p_value};
 use sim_core::study::{Comparison, Estimate, Factor, Point, StudyResults, Verdict, Winner};
@@ -13,8 +13,8 @@ use super::execute::Sample;
 use super::factor::Level;
 use super::plan::Plan;
 use super::summary::{LEVEL, Summary, unpaired};
-use crate::figures::names::Catalogue;
-use crate::figures::{CHANCE, over_replications};
+use crate::metrics::names::Catalogue;
+use crate::metrics::{PROBABILITY, over_replications};
 
 /// The smallest difference between two percentages that matters, in percentage points.
 const SHARE_MARGIN: f64 = 0.1;
@@ -46,18 +46,18 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     let mut points: Vec<Point> = (0..samples.len()).map(|index| point(plan, &levels, index, &samples[index])).collect();
     summaries.iter().for_each(|(index, summary)| summary.fill(&mut points[*index]));
     let metrics = plan.metrics.clone();
-    let judge = Judge { points: &points, metrics: &metrics, margin: plan.margin };
+    let comparator = Comparator { points: &points, metrics: &metrics, margin: plan.margin };
     let mut comparisons = Vec::new();
     for group in plan.groups.iter().filter(|_| plan.compares) {
         for metric in 0..metrics.len() {
             let pairs: Vec<_> = group[1..].iter().map(|other| (group[0], *other)).collect();
-            comparisons.extend(judge.family(metric, &pairs));
+            comparisons.extend(comparator.family(metric, &pairs));
         }
     }
     let goal = plan.goal.as_ref().map(|goal| (plan.index_of(&goal.metric), goal.least));
-    let winners = match goal.or_else(|| judge.usual_goal(&plan.groups)) {
+    let winners = match goal.or_else(|| comparator.default_goal(&plan.groups)) {
         Some((metric, least)) => {
-            let best = |group: &Vec<usize>| judge.winner(metric, least, &keeping(plan, &points, group), group);
+            let best = |group: &Vec<usize>| comparator.winner(metric, least, &feasible(plan, &points, group), group);
             // A group of one has a winner only if there is a goal.
             plan.groups.iter().filter(|group| goal.is_some() || group.len() > 1).filter_map(best).collect()
         }
@@ -65,7 +65,7 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
     };
     // Between groups, such as loads, there is no choice.
     let frontier_metrics = if plan.groups.len() <= 1 { frontier_metrics(plan) } else { Vec::new() };
-    let is_infeasible = |group: &Vec<usize>| keeping(plan, &points, group).is_empty();
+    let is_infeasible = |group: &Vec<usize>| feasible(plan, &points, group).is_empty();
     let is_unmet = winners.is_empty() && (plan.goal.is_some() || plan.groups.iter().all(is_infeasible));
     StudyResults {
         study: plan.name.clone(),
@@ -87,12 +87,12 @@ pub fn analyse_with_summaries(plan: &Plan, samples: &[Vec<Sample>], summaries: &
 
 /// Compares the point `best` with each of `others` on the metric at index `metric`.
 pub(super) fn against(plan: &Plan, results: &StudyResults, metric: usize, best: usize, others: &[usize]) -> Winner {
-    let judge = Judge { points: &results.points, metrics: &results.metrics, margin: plan.margin };
-    judge.over(metric, best, others, vec![None; results.factors.len()])
+    let comparator = Comparator { points: &results.points, metrics: &results.metrics, margin: plan.margin };
+    comparator.over(metric, best, others, vec![None; results.factors.len()])
 }
 
 /// The points of `group` whose means meet the plan's limits.
-fn keeping(plan: &Plan, points: &[Point], group: &[usize]) -> Vec<usize> {
+fn feasible(plan: &Plan, points: &[Point], group: &[usize]) -> Vec<usize> {
     let keeps = |point: &usize| {
         plan.limits.iter().all(|limit| limit.excess(points[*point].estimates[plan.index_of(&limit.metric)].mean) <= 0.0)
     };
@@ -164,8 +164,8 @@ pub fn across_metrics(
     if pairs.is_empty() {
         return Err(format!("no other sweep has a configuration in common with {name}"));
     }
-    let judge = Judge { points: &points, metrics: &metrics, margin };
-    let comparisons = (0..metrics.len()).flat_map(|metric| judge.family(metric, &pairs)).collect();
+    let comparator = Comparator { points: &points, metrics: &metrics, margin };
+    let comparisons = (0..metrics.len()).flat_map(|metric| comparator.family(metric, &pairs)).collect();
     Ok(StudyResults {
         study: format!("{} since {name}", base.study),
         factors: Vec::new(),
@@ -220,33 +220,33 @@ fn estimate(samples: Vec<f64>, unit: &str) -> Estimate {
     let mean = if values.is_empty() { f64::NAN } else { values.iter().sum::<f64>() / values.len() as f64 };
     Estimate {
         mean,
-        half_width: over_replications(&values, unit).map(|one| match unit {
+        half_width: over_replications(&values, unit).map(|interval| match unit {
             // Wilson's interval is asymmetric. Only one half-width is reported, so use the wider side.
-            CHANCE => (one.high - mean).max(mean - one.low),
-            _ => one.half_width(),
+            PROBABILITY => (interval.high - mean).max(mean - interval.low),
+            _ => interval.half_width(),
         }),
         median: Interval::median(&values, LEVEL).map(|median| [median.value, median.low, median.high]),
         samples,
     }
 }
 
-struct Judge<'a> {
+struct Comparator<'a> {
     points: &'a [Point],
     metrics: &'a [Metric],
     margin: f64,
 }
 
-impl Judge<'_> {
+impl Comparator<'_> {
     /// Compares the second point of each pair with the first, with Holm's correction for multiple comparisons.
     fn family(&self, metric: usize, pairs: &[(usize, usize)]) -> Vec<Comparison> {
         let pair = |&(baseline, other): &(usize, usize)| self.pair(metric, baseline, other);
         let mut all: Vec<Comparison> = pairs.iter().filter_map(pair).collect();
-        let raw: Vec<f64> = all.iter().filter_map(|one| one.p).collect();
+        let raw: Vec<f64> = all.iter().filter_map(|comparison| comparison.p).collect();
         let mut corrected = holm(&raw).into_iter();
-        for one in all.iter_mut().filter(|one| one.p.is_some()) {
-            one.p = corrected.next();
+        for comparison in all.iter_mut().filter(|comparison| comparison.p.is_some()) {
+            comparison.p = corrected.next();
         }
-        all.iter_mut().for_each(|one| one.verdict = self.verdict(one));
+        all.iter_mut().for_each(|comparison| comparison.verdict = self.verdict(comparison));
         all
     }
 
@@ -283,14 +283,17 @@ impl Judge<'_> {
 
     /// The default goal: the percentage of good requests. If that does not differ between points, it is the success
     /// rate, and then the p99 latency of all requests.
-    fn usual_goal(&self, groups: &[Vec<usize>]) -> Option<(usize, bool)> {
+    fn default_goal(&self, groups: &[Vec<usize>]) -> Option<(usize, bool)> {
         let of_run = |name: &str| self.metrics.iter().position(|metric| metric.kind == "run" && metric.name == name);
         let differs = |metric: usize| {
             let pairs = groups.iter().flat_map(|group| group[1..].iter().map(|other| (group[0], *other)));
             let all = self.family(metric, &pairs.collect::<Vec<_>>());
             // A single replication allows no significance test, so the observed difference decides.
-            let is_told = |one: &Comparison| one.p.is_none() && one.difference.abs() >= SHARE_MARGIN;
-            all.iter().any(|one| matches!(one.verdict, Verdict::Better | Verdict::Worse) || is_told(one))
+            let is_large =
+                |comparison: &Comparison| comparison.p.is_none() && comparison.difference.abs() >= SHARE_MARGIN;
+            all.iter().any(|comparison| {
+                matches!(comparison.verdict, Verdict::Better | Verdict::Worse) || is_large(comparison)
+            })
         };
         let shares: Vec<usize> = [metric::GOOD_SHARE, metric::OK_SHARE].into_iter().filter_map(of_run).collect();
         let (first, slowest) = (*shares.first()?, of_run(metric::LATENCY_ALL_P99));
@@ -298,27 +301,27 @@ impl Judge<'_> {
         Some(deciding.map(|share| (share, false)).or(slowest.map(|slowest| (slowest, true))).unwrap_or((first, false)))
     }
 
-    fn verdict(&self, one: &Comparison) -> Verdict {
+    fn verdict(&self, comparison: &Comparison) -> Verdict {
         // Percentages are compared by absolute difference, because one request in 1,000 matters. Other metrics are
         // compared by ratio.
-        let is_share = self.metrics[one.metric].unit == "%";
+        let is_share = self.metrics[comparison.metric].unit == "%";
         let matters = |difference: f64, relative: f64| match is_share {
             true => difference.abs() >= SHARE_MARGIN,
             false => relative.abs() > self.margin,
         };
-        let relative = one.relative.unwrap_or((f64::INFINITY, f64::INFINITY, f64::INFINITY));
-        if one.p.is_some_and(|p| p < 1.0 - LEVEL) {
-            if !matters(one.difference, relative.0) {
+        let relative = comparison.relative.unwrap_or((f64::INFINITY, f64::INFINITY, f64::INFINITY));
+        if comparison.p.is_some_and(|p| p < 1.0 - LEVEL) {
+            if !matters(comparison.difference, relative.0) {
                 return Verdict::NoDifference;
             }
-            return match self.metrics[one.metric].better {
-                Better::Lower if one.difference < 0.0 => Verdict::Better,
-                Better::Higher if one.difference > 0.0 => Verdict::Better,
+            return match self.metrics[comparison.metric].better {
+                Better::Lower if comparison.difference < 0.0 => Verdict::Better,
+                Better::Higher if comparison.difference > 0.0 => Verdict::Better,
                 Better::Neither => Verdict::Different,
                 _ => Verdict::Worse,
             };
         }
-        match one.interval {
+        match comparison.interval {
             Some((0.0, 0.0)) => Verdict::NoDifference,
             Some((low, high)) if !matters(low, relative.1) && !matters(high, relative.2) => Verdict::NoDifference,
             _ => Verdict::Inconclusive,
@@ -328,9 +331,9 @@ impl Judge<'_> {
     /// The best of `candidates`, and those that are not significantly worse. `None` if none of them has a value.
     fn winner(&self, metric: usize, least: bool, candidates: &[usize], group: &[usize]) -> Option<Winner> {
         let mean = |point: usize| self.points[point].estimates[metric].mean;
-        let worth = |point: &usize| if least { -mean(*point) } else { mean(*point) };
+        let score = |point: &usize| if least { -mean(*point) } else { mean(*point) };
         let measured = candidates.iter().copied().filter(|point| !mean(*point).is_nan());
-        let best = measured.reduce(|best, next| if worth(&next) > worth(&best) { next } else { best })?;
+        let best = measured.reduce(|best, next| if score(&next) > score(&best) { next } else { best })?;
         let others: Vec<usize> = candidates.iter().copied().filter(|point| *point != best).collect();
         let level = |factor: usize| {
             let mut all = group.iter().map(|point| self.points[*point].levels[factor]);
@@ -346,8 +349,8 @@ impl Judge<'_> {
     fn over(&self, metric: usize, best: usize, others: &[usize], shared: Vec<Option<usize>>) -> Winner {
         let pairs: Vec<_> = others.iter().map(|other| (best, *other)).collect();
         let comparisons = self.family(metric, &pairs);
-        let as_good = |one: &&Comparison| one.p.is_none_or(|p| p >= 1.0 - LEVEL);
-        let rivals = comparisons.iter().filter(as_good).map(|one| one.other).collect();
+        let as_good = |comparison: &&Comparison| comparison.p.is_none_or(|p| p >= 1.0 - LEVEL);
+        let rivals = comparisons.iter().filter(as_good).map(|comparison| comparison.other).collect();
         Winner { metric, shared, best, rivals, excluded: Vec::new(), comparisons }
     }
 }
@@ -380,7 +383,7 @@ fn frontier(points: &[Point], metrics: &[Metric], over: &[usize]) -> Vec<usize> 
 
 #[cfg(test)]
 mod tests {
-    use sim_core::figure::MetricValue;
+    use sim_core::metric_value::MetricValue;
     use sim_core::{Draw, RequestRng};
 
     use super::*;
@@ -396,9 +399,9 @@ mod tests {
     }
 
     /// Twenty samples: noise that all points share, multiplied by `factor`, plus independent noise of width `scatter`.
-    fn days(factor: f64, scatter: f64, seed: u64) -> Vec<f64> {
-        let (mut luck, mut own) = (RequestRng::new(1), RequestRng::new(seed));
-        (0..20).map(|_| factor * (10.0 + 5.0 * luck.unit()) + scatter * (own.unit() - 0.5)).collect()
+    fn paired_samples(factor: f64, scatter: f64, seed: u64) -> Vec<f64> {
+        let (mut shared, mut own) = (RequestRng::new(1), RequestRng::new(seed));
+        (0..20).map(|_| factor * (10.0 + 5.0 * shared.unit()) + scatter * (own.unit() - 0.5)).collect()
     }
 
     #[test]
@@ -406,13 +409,13 @@ mod tests {
         let points: Vec<Point> = [(1.0, 0.1), (1.0, 0.1), (1.2, 0.1), (0.8, 0.1), (1.02, 40.0)]
             .iter()
             .zip(2..)
-            .map(|(&(factor, scatter), seed)| point(&[days(factor, scatter, seed)]))
+            .map(|(&(factor, scatter), seed)| point(&[paired_samples(factor, scatter, seed)]))
             .collect();
         let verdicts = |better| {
             let metrics = [metric("latency.p99", better)];
-            let judge = Judge { points: &points, metrics: &metrics, margin: 0.05 };
-            let all = judge.family(0, &[(0, 1), (0, 2), (0, 3), (0, 4), (0, 0)]);
-            all.iter().map(|one| one.verdict).collect::<Vec<_>>()
+            let comparator = Comparator { points: &points, metrics: &metrics, margin: 0.05 };
+            let all = comparator.family(0, &[(0, 1), (0, 2), (0, 3), (0, 4), (0, 0)]);
+            all.iter().map(|comparison| comparison.verdict).collect::<Vec<_>>()
         };
         use Verdict::{Different, Inconclusive, NoDifference, Worse};
         let won = Verdict::Better;
@@ -422,29 +425,37 @@ mod tests {
     }
 
     #[test]
-    fn pairing_is_worth_what_the_days_share() {
-        let points = [point(&[days(1.0, 0.5, 2)]), point(&[days(1.0, 0.5, 3)]), point(&[vec![f64::NAN; 20]])];
+    fn pairing_removes_the_variance_that_points_share() {
+        let points = [
+            point(&[paired_samples(1.0, 0.5, 2)]),
+            point(&[paired_samples(1.0, 0.5, 3)]),
+            point(&[vec![f64::NAN; 20]]),
+        ];
         let metrics = [metric("latency.p99", Better::Lower)];
-        let judge = Judge { points: &points, metrics: &metrics, margin: 0.05 };
+        let comparator = Comparator { points: &points, metrics: &metrics, margin: 0.05 };
         // The shared noise has variance 25 / 12 and the independent noise 0.25 / 12, so pairing gains about 100 times.
-        let gain = judge.pair(0, 0, 1).and_then(|one| one.gain).unwrap();
+        let gain = comparator.pair(0, 0, 1).and_then(|comparison| comparison.gain).unwrap();
         assert!((30.0..300.0).contains(&gain), "{gain}");
-        assert_eq!(judge.pair(0, 0, 2), None, "a figure that makes no sense is not compared");
+        assert_eq!(comparator.pair(0, 0, 2), None, "a figure that makes no sense is not compared");
     }
 
     #[test]
-    fn winners_name_whom_they_cannot_be_told_from() {
-        let points = [point(&[days(1.0, 3.0, 2)]), point(&[days(1.0, 3.0, 3)]), point(&[days(1.5, 3.0, 4)])];
+    fn the_winner_lists_points_that_are_not_significantly_worse() {
+        let points = [
+            point(&[paired_samples(1.0, 3.0, 2)]),
+            point(&[paired_samples(1.0, 3.0, 3)]),
+            point(&[paired_samples(1.5, 3.0, 4)]),
+        ];
         let metrics = [metric("latency.p99", Better::Lower)];
-        let judge = Judge { points: &points, metrics: &metrics, margin: 0.05 };
-        let winner = judge.winner(0, true, &[0, 1, 2], &[0, 1, 2]).unwrap();
+        let comparator = Comparator { points: &points, metrics: &metrics, margin: 0.05 };
+        let winner = comparator.winner(0, true, &[0, 1, 2], &[0, 1, 2]).unwrap();
         assert_eq!(winner.rivals, [1 - winner.best]);
-        assert_eq!(judge.winner(0, false, &[0, 1, 2], &[0, 1, 2]).unwrap().best, 2);
-        assert_eq!(judge.winner(0, true, &[], &[0, 1, 2]), None, "none keeps the limits");
+        assert_eq!(comparator.winner(0, false, &[0, 1, 2], &[0, 1, 2]).unwrap().best, 2);
+        assert_eq!(comparator.winner(0, true, &[], &[0, 1, 2]), None, "none keeps the limits");
     }
 
     #[test]
-    fn the_frontier_is_beaten_by_nobody() {
+    fn the_pareto_frontier_excludes_dominated_points() {
         let at = |cost: f64, share: f64| point(&[vec![cost; 3], vec![share; 3]]);
         let points = [at(1.0, 90.0), at(2.0, 99.0), at(3.0, 98.0), at(2.0, 95.0), at(5.0, 99.9)];
         let metrics = [metric("cost", Better::Lower), metric("ok_share", Better::Higher)];

@@ -8,14 +8,14 @@ use std::fmt::{self, Write as _};
 
 use language::schema::Scenario;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::{Metric, MetricValue};
 use sim_core::metric;
+use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::rng::mix;
 
-use super::store::Piece;
-use crate::figures::timeline::{self, Step};
+use super::store::Record;
+use crate::metrics::timeline::{self, Step};
 use crate::run::Finished;
-use crate::{Loaded, derived};
+use crate::{Loaded, derived_metrics};
 
 /// The results of one replication at one point of a study.
 #[derive(Clone, Debug, PartialEq)]
@@ -72,13 +72,13 @@ const STEP: &str = "step";
 
 impl Cell {
     /// Creates the cell of a finished replication from its metrics.
-    pub(crate) fn of(figures: Vec<MetricValue>, run: &Finished, replication: u32) -> Cell {
-        let told = |MetricValue { metric: Metric { kind, subject, name, .. }, value, .. }: MetricValue| {
+    pub(crate) fn new(metrics: Vec<MetricValue>, run: &Finished, replication: u32) -> Cell {
+        let to_row = |MetricValue { metric: Metric { kind, subject, name, .. }, value, .. }: MetricValue| {
             (kind != "server" && !value.is_nan()).then_some(([kind, subject, name], value))
         };
-        let figures = figures.into_iter().filter_map(told).collect();
-        let timeline = if replication == 0 { timeline::of(&run.replication) } else { Vec::new() };
-        Cell { figures, digest: run.digest, events: run.events, requests: run.requests, timeline }
+        let metrics = metrics.into_iter().filter_map(to_row).collect();
+        let timeline = if replication == 0 { timeline::from_replication(&run.replication) } else { Vec::new() };
+        Cell { figures: metrics, digest: run.digest, events: run.events, requests: run.requests, timeline }
     }
 
     /// Reads a cell in format 1, which has a unit on each line and no timeline. `None` if it is damaged.
@@ -93,12 +93,12 @@ impl Cell {
             let [kind, subject, name, _, value] = fields(line)?;
             Some(format!("{kind}\t{subject}\t{name}\t{value}\n"))
         };
-        Cell::parse(&sealed(body.lines().map(without_unit).collect::<Option<String>>()? + end))
+        Cell::parse(&with_checksum(body.lines().map(without_unit).collect::<Option<String>>()? + end))
     }
 
     /// The value of a stored or [derived] metric. NaN if it is undefined in this replication.
     pub fn value(&self, metric: &Metric) -> f64 {
-        derived::value(metric, &self.figures)
+        derived_metrics::value(metric, &self.figures)
     }
 
     /// The [`value`](Cell::value) of each of `metrics`, in one pass over the cell.
@@ -111,13 +111,14 @@ impl Cell {
         for ([kind, subject, name], value) in self.figures.iter().rev() {
             stored.entry([name, subject, kind]).and_modify(|found| *found = *value);
         }
-        let value = |metric| if derived::is_derived(metric) { self.value(metric) } else { stored[&key(metric)] };
+        let value =
+            |metric| if derived_metrics::is_derived(metric) { self.value(metric) } else { stored[&key(metric)] };
         metrics.iter().map(value).collect()
     }
 
     /// Adds the replica metrics that a scenario without a cluster does not report. Returns whether any was missing.
     pub(super) fn add_fixed_replicas(&mut self, scenario: &Scenario) -> bool {
-        let mut missing = derived::fixed_replicas(scenario);
+        let mut missing = derived_metrics::fixed_replicas(scenario);
         let known = self.figures.iter().map(|(key, _)| key);
         let known: BTreeSet<_> = known.filter(|key| REPLICA_METRICS.contains(&key[2].as_str())).collect();
         // A replication that exceeded the simulator's limits has no metrics, and must not get any.
@@ -128,12 +129,12 @@ impl Cell {
     }
 }
 
-impl Piece for Cell {
+impl Record for Cell {
     /// Writes each number in the shortest form that parses back to the same value.
     fn text(&self) -> String {
         let mut text = String::new();
-        for (figure, value) in &self.figures {
-            let [kind, subject, name] = figure.each_ref().map(|part| escape(part));
+        for (metric, value) in &self.figures {
+            let [kind, subject, name] = metric.each_ref().map(|part| escape(part));
             // Writing to a String cannot fail.
             let _ = writeln!(text, "{kind}\t{subject}\t{name}\t{value}");
         }
@@ -142,14 +143,14 @@ impl Piece for Cell {
             let _ = writeln!(text, "{STEP}\t{end_s}\t{ok}\t{failed}\t{p99_ms}");
         }
         let _ = write!(text, "{END}\t{:016x}\t{}\t{}", self.digest, self.events, self.requests);
-        sealed(text)
+        with_checksum(text)
     }
 
     fn parse(text: &str) -> Option<Cell> {
-        let whole = unsealed(text)?;
+        let whole = strip_checksum(text)?;
         let (body, end) = whole.split_at(whole.rfind('\n').map_or(0, |newline| newline + 1));
         let [END, digest, events, requests] = fields(end)? else { return None };
-        let figure = |line: &str| {
+        let metric = |line: &str| {
             let [kind, subject, name, value] = fields(line)?;
             Some(([kind, subject, name].map(unescape), value.parse().ok()?))
         };
@@ -157,11 +158,11 @@ impl Piece for Cell {
             let [_, end_s, ok, failed, p99_ms] = fields(line)?.map(|field| field.parse().ok());
             Some(Step { end_s: end_s?, ok: ok?, failed: failed?, p99_ms })
         };
-        let (steps, figures): (Vec<_>, Vec<_>) =
+        let (steps, metrics): (Vec<_>, Vec<_>) =
             body.lines().partition(|line| matches!(fields(line), Some([STEP, _, _, _, _])));
         Some(Cell {
             timeline: steps.into_iter().map(step).collect::<Option<_>>()?,
-            figures: figures.into_iter().map(figure).collect::<Option<_>>()?,
+            figures: metrics.into_iter().map(metric).collect::<Option<_>>()?,
             digest: u64::from_str_radix(digest, 16).ok()?,
             events: events.parse().ok()?,
             requests: requests.parse().ok()?,
@@ -170,14 +171,14 @@ impl Piece for Cell {
 }
 
 /// Appends a checksum to `text`.
-pub(super) fn sealed(text: String) -> String {
+pub(super) fn with_checksum(text: String) -> String {
     format!("{text}\t{:016x}\n", hash(0, &text))
 }
 
 /// Removes the checksum from `text`. Returns `None` if it does not match.
-pub(super) fn unsealed(text: &str) -> Option<&str> {
-    let (whole, told) = text.strip_suffix('\n')?.rsplit_once('\t')?;
-    (told == format!("{:016x}", hash(0, whole))).then_some(whole)
+pub(super) fn strip_checksum(text: &str) -> Option<&str> {
+    let (whole, checksum) = text.strip_suffix('\n')?.rsplit_once('\t')?;
+    (checksum == format!("{:016x}", hash(0, whole))).then_some(whole)
 }
 
 fn fields<const N: usize>(line: &str) -> Option<[&str; N]> {
@@ -211,10 +212,10 @@ mod tests {
     use super::*;
 
     fn cell() -> Cell {
-        let figure = |subject: &str, value| (["service", subject, "latency.p99"].map(str::to_owned), value);
+        let metric = |subject: &str, value| (["service", subject, "latency.p99"].map(str::to_owned), value);
         let timeline = [Some(0.3), None].map(|p99_ms| Step { end_s: 0.5, ok: 2.0, failed: 0.0, p99_ms }).to_vec();
         Cell {
-            figures: vec![figure("a\tb\\n\n", 0.1 + 0.2), figure("", 1e300)],
+            figures: vec![metric("a\tb\\n\n", 0.1 + 0.2), metric("", 1e300)],
             digest: 7,
             events: 8,
             requests: 9,
@@ -223,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_reads_back_and_a_torn_one_does_not() {
+    fn a_cell_round_trips_and_truncated_or_corrupt_text_is_rejected() {
         let text = cell().text();
         assert_eq!(Cell::parse(&text), Some(cell()));
         for end in 0..text.len() {

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arithmetic_and_names_are_understood() {
+    fn constraints_evaluate_arithmetic_and_compare_names() {
         let factors: Vec<Factor> = ["replicas=1..9:3", "timeout=100ms,1s", "balancer=Random,RoundRobin"]
             .iter()
             .map(|text| Factor::parse(text).unwrap())

@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn grids_are_whole_or_a_cross() {
+    fn full_and_one_at_a_time_designs_list_the_expected_points() {
         let factors = factors(&["a=x,y", "b=1..3:3"]);
         let full = points(&Design::Full, &factors, 1).unwrap();
         assert_eq!(labels(&full), ["x 1", "x 2", "x 3", "y 1", "y 2", "y 3"]);
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_latin_hypercube_meets_every_slice_once() {
+    fn a_latin_hypercube_samples_every_slice_once() {
         for row in 0..4 {
             let mut slices: Vec<usize> =
                 latin_hypercube(4, 50, 9).iter().map(|shares| (shares[row] * 50.0) as usize).collect();
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_a_grid_says_so() {
+    fn invalid_designs_are_rejected_and_random_ones_are_reproducible() {
         let (path, why) = points(&Design::Full, &factors(&["a.b=1..3"]), 1).unwrap_err();
         assert_eq!((path.as_str(), why.contains("STEPS")), ("factors.\"a.b\"", true));
         assert_eq!(points(&Design::Random { points: 0 }, &factors(&["a=1,2"]), 1).unwrap_err().0, "design");

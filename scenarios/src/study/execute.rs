@@ -12,11 +12,11 @@ use sim_core::order::Order;
 use sim_core::rng::{hash_name, mix};
 
 use super::advise::{CHECK, check_values};
-use super::cell::{Cell, CellName, Fingerprint, sealed, unsealed};
+use super::cell::{Cell, CellName, Fingerprint, strip_checksum, with_checksum};
 use super::configurations::Configurations;
 use super::plan::{Plan, Repeat};
-use super::store::{ClaimResult, Piece, Store, gather, once};
-use crate::figures::over_replications;
+use super::store::{ClaimResult, Record, Store, gather, once};
+use crate::metrics::over_replications;
 use crate::{Loaded, run};
 
 /// The maximum number of result files. Larger sweeps store runs in batches, because shared file systems are slow with
@@ -85,12 +85,12 @@ pub enum Finished {
 }
 
 /// A batch is stored as one line per run, with only the plan's metrics.
-impl Piece for Vec<Sample> {
+impl Record for Vec<Sample> {
     fn text(&self) -> String {
         let line = |Sample { values, digest, events }: &Sample| {
             values.iter().fold(format!("{digest:016x} {events}"), |line, value| format!("{line} {value}")) + "\n"
         };
-        sealed(self.iter().map(line).collect())
+        with_checksum(self.iter().map(line).collect())
     }
 
     fn parse(text: &str) -> Option<Vec<Sample>> {
@@ -99,7 +99,7 @@ impl Piece for Vec<Sample> {
             let (digest, events) = (u64::from_str_radix(words.next()?, 16).ok()?, words.next()?.parse().ok()?);
             Some(Sample { values: words.map(|word| word.parse().ok()).collect::<Option<_>>()?, digest, events })
         };
-        unsealed(text)?.lines().map(sample).collect()
+        strip_checksum(text)?.lines().map(sample).collect()
     }
 }
 
@@ -241,8 +241,8 @@ impl Work<'_> {
             let (share_before, events_before) = before.replace((share, events));
             self.progress.advanced(share - share_before, events - events_before);
         };
-        let (figures, run) = run::single(&loaded.scenario, &loaded.inputs, replication, self.stop, &advanced)?;
-        let mut cell = Cell::of(figures, &run, replication);
+        let (metrics, run) = run::single(&loaded.scenario, &loaded.inputs, replication, self.stop, &advanced)?;
+        let mut cell = Cell::new(metrics, &run, replication);
         if with_checks && !cell.figures.is_empty() {
             cell.figures.extend(check_values(&loaded.scenario, &run.replication));
         }

@@ -34,7 +34,7 @@ pub struct Level {
 
 impl Level {
     #[inline]
-    fn of(path: &str, value: &str) -> Level {
+    fn new(path: &str, value: &str) -> Level {
         let label = value.trim().trim_matches('"');
         let label = label.strip_suffix("()").unwrap_or(label);
         Level { label: label.to_owned(), settings: vec![format!("{path}={}", value.trim())] }
@@ -59,7 +59,7 @@ impl Factor {
         let text = text.get_ron().trim();
         let outline = Outline::parse(text).map_err(|error| error.message)?;
         let level = |(label, value): (Option<String>, &str)| {
-            let Some(label) = label else { return Ok(Level::of(path, value)) };
+            let Some(label) = label else { return Ok(Level::new(path, value)) };
             let settings = ron::from_str::<Vec<String>>(value);
             let settings = settings.map_err(|_| format!("`{label}` must be a list of overrides: [\"path=value\"]"))?;
             Ok(Level { label, settings })
@@ -91,8 +91,8 @@ impl Factor {
         }
         let pieces = split_outside(values, ',');
         let domain = match pieces[..] {
-            [one] if one.contains("..") => Domain::Range(Range::parse(one.trim().trim_matches('"'))?),
-            _ => Domain::Levels(pieces.into_iter().map(|value| Level::of(path, value)).collect()),
+            [range] if range.contains("..") => Domain::Range(Range::parse(range.trim().trim_matches('"'))?),
+            _ => Domain::Levels(pieces.into_iter().map(|value| Level::new(path, value)).collect()),
         };
         Factor::new(path, domain)
     }
@@ -116,7 +116,7 @@ impl Factor {
         match &self.domain {
             Domain::Levels(levels) => Some(levels.clone()),
             Domain::Range(range) => {
-                Some(range.grid()?.into_iter().map(|quantity| Level::of(&self.path, &quantity)).collect())
+                Some(range.grid()?.into_iter().map(|quantity| Level::new(&self.path, &quantity)).collect())
             }
         }
     }
@@ -126,7 +126,7 @@ impl Factor {
     pub(super) fn at(&self, share: f64) -> Level {
         match (self.grid(), &self.domain) {
             (Some(levels), _) => levels[((share * levels.len() as f64) as usize).min(levels.len() - 1)].clone(),
-            (None, Domain::Range(range)) => Level::of(&self.path, &range.at(share)),
+            (None, Domain::Range(range)) => Level::new(&self.path, &range.at(share)),
             (None, Domain::Levels(_)) => unreachable!("a list is its own grid"),
         }
     }
@@ -191,7 +191,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_line_names_values_or_a_range() {
+    fn a_factor_is_parsed_from_a_list_or_a_range() {
         let factor = Factor::parse("services.web.balancer=RoundRobin,PowerOfChoices(choices: 2, seed: 1)").unwrap();
         let labels: Vec<_> = factor.grid().unwrap().into_iter().map(|level| level.label).collect();
         assert_eq!(labels, ["RoundRobin", "PowerOfChoices(choices: 2, seed: 1)"]);
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_as_short_as_they_can_be() {
+    fn factors_are_named_by_their_shortest_unique_suffix() {
         let paths = ["services.shop.replicas=1", "services.stock.replicas=1", "workloads.crowd.rate=1/s"];
         let mut factors: Vec<Factor> = paths.iter().map(|path| Factor::parse(path).unwrap()).collect();
         name(&mut factors);

@@ -21,10 +21,10 @@ use sim_core::stats::Interval;
 use super::cell::{Cell, CellName, Fingerprint};
 use super::configurations::Configurations;
 use super::execute::Progress;
-use super::store::{Piece, Store};
+use super::store::{Record, Store};
 use super::summary::LEVEL;
-use crate::figures::harm::SUBJECT_KIND;
-use crate::{Loaded, figures, run};
+use crate::metrics::harm::SUBJECT_KIND;
+use crate::{Loaded, metrics, run};
 
 /// The most replications from which checks and harm are judged. They are all in memory at once.
 pub const REPLICATIONS_MAX: u32 = 200;
@@ -55,7 +55,7 @@ pub fn applicable_with(scenario: &Scenario, inputs: &Inputs, checks: &[Expect]) 
     if scenario.expect == checks {
         return checks.to_vec();
     }
-    let problems = figures::expectations(&Scenario { expect: checks.to_vec(), ..scenario.clone() }, inputs);
+    let problems = metrics::expectations(&Scenario { expect: checks.to_vec(), ..scenario.clone() }, inputs);
     let invalid: BTreeSet<&str> = problems.iter().filter_map(|problem| problem.path.split('.').next()).collect();
     let applies = |(index, expect): &(usize, &Expect)| {
         let exists = match &expect.slo {
@@ -122,10 +122,10 @@ impl Observed {
                 let (share_before, events_before) = before.replace((share, events));
                 progress.advanced(share - share_before, events - events_before);
             };
-            let Some((figures, run)) = run::single(&scenario, &loaded.inputs, replication, stop, &advanced) else {
+            let Some((metrics, run)) = run::single(&scenario, &loaded.inputs, replication, stop, &advanced) else {
                 return Ok(None);
             };
-            let cell = Cell::of(figures, &run, replication);
+            let cell = Cell::new(metrics, &run, replication);
             if stored.is_none() {
                 store.save(name, &cell)?;
             }
@@ -133,19 +133,19 @@ impl Observed {
         };
         let all: Vec<io::Result<Option<_>>> = (0..replications).into_par_iter().map(replicate).collect();
         let (mut cells, mut kept) = (Vec::new(), Vec::new());
-        for one in all {
-            let Some((cell, replication)) = one? else { return Ok(None) };
+        for result in all {
+            let Some((cell, replication)) = result? else { return Ok(None) };
             cells.push(cell);
             kept.extend(replication);
         }
-        Ok(Some(Observed { checks: figures::checks(&layout, &kept), cells }))
+        Ok(Some(Observed { checks: metrics::checks(&layout, &kept), cells }))
     }
 
     /// The faults and actions that hit nothing in any replication.
     pub fn missed(&self) -> Vec<Missed> {
-        let figures = self.cells.iter().flat_map(|cell| &cell.figures);
+        let metrics = self.cells.iter().flat_map(|cell| &cell.figures);
         let count = self.cells.len() as f64;
-        Missed::among(&mut figures.map(|(key, value)| (key.each_ref().map(String::as_str), value / count)))
+        Missed::among(&mut metrics.map(|(key, value)| (key.each_ref().map(String::as_str), value / count)))
     }
 
     /// Whether the release that produced the cells measured harm.
@@ -285,7 +285,7 @@ pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChang
         let keys = other.cells.iter().take(1).flat_map(|cell| &cell.figures).map(|(key, _)| key);
         let subjects = keys.filter(|[kind, _, name]| is_hidden && kind == SUBJECT_KIND && name == metric);
         let each = subjects.filter_map(|[_, subject, _]| compare(metric, Some(subject)));
-        changes.extend(each.filter(|one| one.change == Change::Regression));
+        changes.extend(each.filter(|harm| harm.change == Change::Regression));
     }
     changes
 }

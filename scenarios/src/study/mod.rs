@@ -10,7 +10,6 @@
 //! kept in a [`Store`], so a study can be stopped, sharded and resumed without changing its results.
 
 mod advise;
-mod aims;
 mod analyse;
 mod cell;
 mod configurations;
@@ -19,6 +18,7 @@ mod design;
 mod execute;
 mod factor;
 pub mod gate;
+mod objectives;
 mod plan;
 mod prepare;
 mod quantity;
@@ -35,17 +35,17 @@ pub use advise::{
     Advice, Candidates, CheckResult, ExtraCost, INDIFFERENCE, Mitigation, Outcome, Reason, Recommendation, Rejection,
     Shift, Standing,
 };
-pub use aims::{Goal, Limit};
 pub use analyse::{across, across_metrics, analyse, analyse_with_summaries};
 pub use cell::{Cell, CellName, Fingerprint};
 pub use configurations::Configurations;
 pub use execute::{Finished, Progress, Sample, Share, Work};
 pub use factor::{Factor, Level, split_outside};
+pub use objectives::{Goal, Limit};
 pub use plan::{Plan, PlannedPoint, Repeat};
 pub use prepare::{Prepared, Study};
 pub use request::{MARGIN, Request, Variant};
 pub use schema::{Design, Precision, Replications, WarmUp};
-pub use store::{Claim, ClaimResult, Piece, Store, gather, once};
+pub use store::{Claim, ClaimResult, Record, Store, gather, once};
 pub use summary::Summary;
 pub use tune::{Search, Tuned, tune, tune_on};
 pub use variants::variants;
@@ -57,3 +57,6 @@ pub use self::Mitigation as Cure;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ClaimResult`")]
 pub use self::ClaimResult as Got;
+
+#[doc(hidden)]
+pub use self::Record as Piece;

@@ -5,13 +5,13 @@
 
 use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
-use sim_core::figure::Metric;
+use sim_core::metric_value::Metric;
 
-use super::aims::{Goal, Limit};
 use super::cell::Fingerprint;
 use super::factor::Level;
+use super::objectives::{Goal, Limit};
 use super::schema::Precision;
-use crate::derived;
+use crate::derived_metrics;
 
 /// What a study runs and reports.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -57,16 +57,21 @@ pub struct Plan {
 impl Plan {
     /// Whether `other` has the same runs and metrics, ignoring the file text and the command line.
     pub fn is_same_study(&self, other: &Plan) -> bool {
-        let words = |plan: &Plan| Plan { text: String::new(), command: String::new(), ..plan.clone() };
-        words(self) == words(other)
+        let without_source = |plan: &Plan| Plan { text: String::new(), command: String::new(), ..plan.clone() };
+        without_source(self) == without_source(other)
     }
 
     /// Whether the user asked for a metric that counts replicas.
     pub(super) fn counts_replicas(&self) -> bool {
         // `advise`, whose points have settings but no factors, adds `replica_hours` for its own use.
         let is_advice = self.factors.is_empty() && self.points.iter().any(|point| !point.levels.is_empty());
-        let mut aims = self.goal.iter().map(|goal| &goal.metric).chain(self.limits.iter().map(|limit| &limit.metric));
-        if is_advice { aims.any(derived::counts_replicas) } else { self.metrics.iter().any(derived::counts_replicas) }
+        let mut objectives =
+            self.goal.iter().map(|goal| &goal.metric).chain(self.limits.iter().map(|limit| &limit.metric));
+        if is_advice {
+            objectives.any(derived_metrics::counts_replicas)
+        } else {
+            self.metrics.iter().any(derived_metrics::counts_replicas)
+        }
     }
 
     /// The index of `metric` in the plan's metrics.

@@ -10,8 +10,8 @@ use language::layout::Layout;
 use language::schema::{During, LIMIT_DEFAULT, Scenario};
 use language::text::{Code, Diagnostics};
 use sim_core::SimDuration;
-use sim_core::figure::Metric;
 use sim_core::metric;
+use sim_core::metric_value::Metric;
 use sim_core::stats::mser;
 
 use super::configurations::{Configurations, in_parallel};
@@ -21,7 +21,7 @@ use super::factor::{self, Level};
 use super::plan::{Plan, PlannedPoint};
 use super::request::Request;
 use super::schema::{Design, WarmUp};
-use crate::figures::catalogue;
+use crate::metrics::catalogue;
 use crate::{Loaded, Template, run};
 
 /// A plan, and the scenarios of its points.
@@ -61,7 +61,7 @@ impl From<Prepared> for Study {
 type Labelled = (String, Vec<Level>);
 
 /// What a plan needs to know about the scenario of a point.
-struct Facts {
+struct PointInfo {
     seed: u64,
     duration: SimDuration,
     warm_up: SimDuration,
@@ -69,11 +69,11 @@ struct Facts {
     thresholds: BTreeSet<SimDuration>,
 }
 
-impl Facts {
+impl PointInfo {
     #[inline]
-    fn of(scenario: &Scenario) -> Facts {
+    fn new(scenario: &Scenario) -> PointInfo {
         let thresholds = scenario.workloads.keys().map(|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT)).collect();
-        Facts { seed: scenario.seed, duration: scenario.duration, warm_up: scenario.warm_up, thresholds }
+        PointInfo { seed: scenario.seed, duration: scenario.duration, warm_up: scenario.warm_up, thresholds }
     }
 }
 
@@ -146,10 +146,11 @@ impl Request {
             }
             return self.plan(self.variant_labels(), loaded, stops);
         }
-        let template = Arc::new(Template::read(&self.scenario, &self.set).map_err(|found| self.blame(found, &[]))?);
-        let base = template.load(&[]).map_err(|found| self.blame(found, &[]))?;
+        let template =
+            Arc::new(Template::read(&self.scenario, &self.set).map_err(|found| self.relocate_all(found, &[]))?);
+        let base = template.load(&[]).map_err(|found| self.relocate_all(found, &[]))?;
         let rows = design::points(&self.design, &self.factors, base.scenario.seed)
-            .map_err(|(path, message)| self.complain(Code::InvalidValue, &path, message))?;
+            .map_err(|(path, message)| self.error_at(Code::InvalidValue, &path, message))?;
         let rows = self.constrained(rows)?;
         let settings = |levels: &Vec<Level>| levels.iter().flat_map(|level| level.settings.clone()).collect();
         let overrides: Vec<Vec<String>> = rows.iter().map(settings).collect();
@@ -158,7 +159,9 @@ impl Request {
             loaded.add(&template, Vec::new(), base);
         } else {
             let all = Configurations::of(&template, &overrides, stops.all);
-            let Some(all) = all.map_err(|(point, found)| self.blame(found, &rows[point]))? else { return Ok(None) };
+            let Some(all) = all.map_err(|(point, found)| self.relocate_all(found, &rows[point]))? else {
+                return Ok(None);
+            };
             loaded = all;
         }
         let label = |levels: &Vec<Level>| match &levels[..] {
@@ -175,19 +178,19 @@ impl Request {
         mut configurations: Configurations,
         stops: Stops<'_>,
     ) -> Result<Option<Study>, Diagnostics> {
-        let facts = in_parallel(points.len(), stops.all, &|point| Facts::of(&configurations.get(point).scenario));
-        let Some(facts) = facts else { return Ok(None) };
-        let seed = self.common_seed(&points, &facts)?;
+        let infos = in_parallel(points.len(), stops.all, &|point| PointInfo::new(&configurations.get(point).scenario));
+        let Some(infos) = infos else { return Ok(None) };
+        let seed = self.common_seed(&points, &infos)?;
         let first = configurations.get(0);
         let known = catalogue(&Layout::of(&first.scenario), &first.inputs, During::Whole);
         let scenario = first.scenario.name.clone();
         let mut metrics = self.resolved_metrics(&known)?;
         let (goal, limits) = (self.resolved_goal(&known)?, self.resolved_limits(&known)?);
-        let description = self.describe(&facts, &mut metrics);
+        let description = self.describe(&infos, &mut metrics);
         let repeat = self.repeat(&metrics, &known)?;
-        let Some((warm_up, unsettled)) = self.warm_up(&mut configurations, &facts, stops)? else { return Ok(None) };
-        let aims = goal.iter().map(|goal| &goal.metric).chain(limits.iter().map(|limit| &limit.metric));
-        for metric in aims {
+        let Some((warm_up, unsettled)) = self.warm_up(&mut configurations, &infos, stops)? else { return Ok(None) };
+        let objectives = goal.iter().map(|goal| &goal.metric).chain(limits.iter().map(|limit| &limit.metric));
+        for metric in objectives {
             if !metrics.contains(metric) {
                 metrics.push(metric.clone());
             }
@@ -220,22 +223,22 @@ impl Request {
     }
 
     #[inline]
-    fn common_seed(&self, points: &[Labelled], facts: &[Facts]) -> Result<u64, Diagnostics> {
-        let Some(other) = facts.iter().position(|one| one.seed != facts[0].seed) else { return Ok(facts[0].seed) };
+    fn common_seed(&self, points: &[Labelled], infos: &[PointInfo]) -> Result<u64, Diagnostics> {
+        let Some(other) = infos.iter().position(|info| info.seed != infos[0].seed) else { return Ok(infos[0].seed) };
         let message = format!(
             "`{}` and `{}` have different seeds; a paired comparison requires the same seed",
             points[other].0, points[0].0
         );
-        Err(self.complain(Code::InvalidValue, "scenario", message))
+        Err(self.error_at(Code::InvalidValue, "scenario", message))
     }
 
     /// The description of the study. It defines a good request, or else removes `good_share` from the defaults.
     #[inline]
-    fn describe(&self, facts: &[Facts], metrics: &mut Vec<Metric>) -> String {
-        let thresholds = &facts[0].thresholds;
+    fn describe(&self, infos: &[PointInfo], metrics: &mut Vec<Metric>) -> String {
+        let thresholds = &infos[0].thresholds;
         let note = match thresholds.first() {
             _ if !self.metrics.is_empty() => return self.description.clone(),
-            _ if facts.iter().any(|one| one.thresholds != *thresholds) => {
+            _ if infos.iter().any(|info| info.thresholds != *thresholds) => {
                 metrics.retain(|metric| metric.name != metric::GOOD_SHARE);
                 "The latency thresholds differ, so good_share is not compared.".to_owned()
             }
@@ -250,7 +253,7 @@ impl Request {
     fn constrained(&self, rows: Vec<Vec<Level>>) -> Result<Vec<Vec<Level>>, Diagnostics> {
         let mut kept = rows;
         for (index, text) in self.constraints.iter().enumerate() {
-            let fail = |message| self.complain(Code::InvalidValue, &format!("constraints[{index}]"), message);
+            let fail = |message| self.error_at(Code::InvalidValue, &format!("constraints[{index}]"), message);
             let constraint = Constraint::parse(text, &self.factors).map_err(fail)?;
             let holds: Vec<bool> =
                 kept.iter().map(|levels| constraint.holds(levels)).collect::<Result<_, _>>().map_err(fail)?;
@@ -258,7 +261,7 @@ impl Request {
             kept.retain(|_| holds.next() == Some(true));
         }
         if kept.is_empty() {
-            return Err(self.complain(Code::InvalidValue, "constraints", "no configuration satisfies all constraints"));
+            return Err(self.error_at(Code::InvalidValue, "constraints", "no configuration satisfies all constraints"));
         }
         Ok(kept)
     }
@@ -268,11 +271,11 @@ impl Request {
     fn warm_up(
         &self,
         configurations: &mut Configurations,
-        facts: &[Facts],
+        infos: &[PointInfo],
         stops: Stops<'_>,
     ) -> Result<Option<(SimDuration, Vec<usize>)>, Diagnostics> {
         let (length, unsettled) = match self.warm_up {
-            None => return Ok(facts.iter().map(|one| one.warm_up).max().map(|longest| (longest, Vec::new()))),
+            None => return Ok(infos.iter().map(|info| info.warm_up).max().map(|longest| (longest, Vec::new()))),
             Some(WarmUp::Constant(length)) => (length, Vec::new()),
             Some(WarmUp::Auto) => {
                 let cut = |point: usize| {
@@ -281,15 +284,15 @@ impl Request {
                         .map(|steps| scenario.step() * steps as u64)
                 };
                 // A run that was cut short would give the wrong warm-up.
-                let cuts = in_parallel(facts.len(), stops.all, &cut).filter(|_| !stops.all.load(Ordering::Relaxed));
+                let cuts = in_parallel(infos.len(), stops.all, &cut).filter(|_| !stops.all.load(Ordering::Relaxed));
                 let Some(cuts) = cuts else { return Ok(None) };
                 let unsettled = (0..cuts.len()).filter(|&point| cuts[point].is_none()).collect();
                 (cuts.into_iter().flatten().max().unwrap_or(SimDuration::ZERO), unsettled)
             }
         };
-        if let Some(Facts { duration, .. }) = facts.iter().find(|one| length >= one.duration) {
+        if let Some(PointInfo { duration, .. }) = infos.iter().find(|info| length >= info.duration) {
             let message = format!("the warm-up ({length}) must be shorter than the duration ({duration})");
-            return Err(self.complain(Code::InvalidValue, "warm_up", message));
+            return Err(self.error_at(Code::InvalidValue, "warm_up", message));
         }
         configurations.set_warm_up(length);
         Ok(Some((length, unsettled)))
@@ -302,7 +305,7 @@ impl Request {
         let compared = match &self.compare {
             Some(name) => Some(
                 factor::find(&self.factors, name)
-                    .map_err(|message| self.complain(Code::UnknownReference, "compare", message))?,
+                    .map_err(|message| self.error_at(Code::UnknownReference, "compare", message))?,
             ),
             None => self.factors.iter().position(|factor| !factor.is_numeric()),
         };

@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_reach_every_whole_number_equally() {
+    fn integer_ranges_are_sampled_uniformly() {
         let range = Range::parse("1..4").unwrap();
         let at: Vec<String> = (0..8).map(|i| range.at(f64::from(i) / 8.0)).collect();
         assert_eq!(at, ["1", "1", "2", "2", "3", "3", "4", "4"]);
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_range_says_why() {
+    fn invalid_ranges_are_rejected_with_a_reason() {
         for (text, why) in [
             ("5", "invalid range"),
             ("5..1", "must be greater"),
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn magnitudes_have_one_unit_a_kind() {
+    fn quantities_are_converted_to_their_base_unit() {
         for (text, expected) in
             [("12", 12.0), ("\"250ms\"", 0.25), ("90/s", 90.0), ("70%", 0.7), ("1KiB", 1024.0), ("500m", 0.5)]
         {

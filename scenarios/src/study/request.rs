@@ -150,20 +150,20 @@ impl Request {
 
     /// Creates a diagnostic for the part of the study at `path`.
     #[inline]
-    pub(super) fn complain(&self, code: Code, path: &str, message: impl Into<String>) -> Diagnostics {
+    pub(super) fn error_at(&self, code: Code, path: &str, message: impl Into<String>) -> Diagnostics {
         let problem = Problem::new(code, path, message);
-        self.shown(&problem).unwrap_or_else(|| Diagnostic::new(code, "the command line", problem.message)).into()
+        self.locate(&problem).unwrap_or_else(|| Diagnostic::new(code, "the command line", problem.message)).into()
     }
 
     /// Moves each diagnostic about an override to the place in the study file that sets it.
     #[inline]
-    pub(super) fn blame(&self, found: Diagnostics, levels: &[Level]) -> Diagnostics {
-        let one = |diagnostic: Diagnostic| self.blamed(&diagnostic, levels).unwrap_or(diagnostic);
-        Diagnostics(found.0.into_iter().map(one).collect())
+    pub(super) fn relocate_all(&self, found: Diagnostics, levels: &[Level]) -> Diagnostics {
+        let relocate = |diagnostic: Diagnostic| self.relocate(&diagnostic, levels).unwrap_or(diagnostic);
+        Diagnostics(found.0.into_iter().map(relocate).collect())
     }
 
     #[inline]
-    fn blamed(&self, found: &Diagnostic, levels: &[Level]) -> Option<Diagnostic> {
+    fn relocate(&self, found: &Diagnostic, levels: &[Level]) -> Option<Diagnostic> {
         let text = found.shown().filter(|_| &*found.file == "--set")?;
         let factor = self.factors.iter().zip(levels).find(|(_, level)| level.settings.iter().any(|set| set == text));
         let path = match factor {
@@ -176,12 +176,12 @@ impl Request {
         };
         let mut problem = Problem::new(found.code, path, found.message.clone());
         problem.help.clone_from(&found.help);
-        self.shown(&problem)
+        self.locate(&problem)
     }
 
     /// Locates a problem in the study file. Returns `None` for settings that come from the command line.
     #[inline]
-    fn shown(&self, problem: &Problem) -> Option<Diagnostic> {
+    fn locate(&self, problem: &Problem) -> Option<Diagnostic> {
         let source = self.source.as_ref()?;
         let outline = Outline::parse(source.text()).ok()?;
         outline.span(&problem.path)?;

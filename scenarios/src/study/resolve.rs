@@ -1,13 +1,13 @@
 //! Resolves the metric names in a request: those to report, the goal, the limits and those that must be precise.
 
 use language::text::{Code, Diagnostics};
-use sim_core::figure::{Attention, Metric};
+use sim_core::metric_value::{Attention, Metric};
 
-use super::aims::{Goal, Limit};
+use super::objectives::{Goal, Limit};
 use super::plan::Repeat;
 use super::request::Request;
 use super::schema::Replications;
-use crate::figures::Catalogue;
+use crate::metrics::Catalogue;
 
 const REPLICATIONS_MAX: u32 = 100_000;
 
@@ -26,7 +26,7 @@ impl Request {
         for (index, text) in self.metrics.iter().enumerate() {
             let found = known
                 .find(text)
-                .map_err(|why| self.complain(Code::UnknownReference, &format!("metrics[{index}]"), why))?;
+                .map_err(|why| self.error_at(Code::UnknownReference, &format!("metrics[{index}]"), why))?;
             if !metrics.contains(found) {
                 metrics.push(found.clone());
             }
@@ -38,21 +38,21 @@ impl Request {
     pub(super) fn resolved_goal(&self, known: &Catalogue) -> Result<Option<Goal>, Diagnostics> {
         let Some(text) = &self.goal else { return Ok(None) };
         let goal = Goal::parse(text, known);
-        Ok(Some(goal.map_err(|message| self.complain(Code::UnknownReference, "goal", message))?))
+        Ok(Some(goal.map_err(|message| self.error_at(Code::UnknownReference, "goal", message))?))
     }
 
     #[inline]
     pub(super) fn resolved_limits(&self, known: &Catalogue) -> Result<Vec<Limit>, Diagnostics> {
         let limit = |(index, text): (usize, &String)| {
             let path = format!("subject_to[{index}]");
-            Limit::parse(text, known).map_err(|message| self.complain(Code::UnknownReference, &path, message))
+            Limit::parse(text, known).map_err(|message| self.error_at(Code::UnknownReference, &path, message))
         };
         self.limits.iter().enumerate().map(limit).collect()
     }
 
     #[inline]
     pub(super) fn repeat(&self, metrics: &[Metric], known: &Catalogue) -> Result<Repeat, Diagnostics> {
-        let fail = |message: String| self.complain(Code::InvalidValue, "replications", message);
+        let fail = |message: String| self.error_at(Code::InvalidValue, "replications", message);
         match &self.replications {
             Replications::Constant(times @ 1..=REPLICATIONS_MAX) => Ok(Repeat::Times(*times)),
             Replications::Constant(times) => {

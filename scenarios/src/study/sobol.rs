@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_begins_as_published() {
+    fn the_first_points_match_the_published_sequence() {
         let expected = [
             [0.0, 0.0, 0.0],
             [0.5, 0.5, 0.5],

@@ -33,7 +33,7 @@ pub trait Store: Sync {
     /// # Errors
     ///
     /// If it cannot be written.
-    fn save(&self, name: CellName, piece: &dyn Piece) -> io::Result<()>;
+    fn save(&self, name: CellName, record: &dyn Record) -> io::Result<()>;
 }
 
 /// The exclusive right to compute a record. Dropping it releases the record.
@@ -49,13 +49,13 @@ impl Store for () {
         Ok(Some(Box::new(())))
     }
 
-    fn save(&self, _name: CellName, _piece: &dyn Piece) -> io::Result<()> {
+    fn save(&self, _name: CellName, _record: &dyn Record) -> io::Result<()> {
         Ok(())
     }
 }
 
 /// A unit of stored work: a replication, or a batch of replications.
-pub trait Piece: Send {
+pub trait Record: Send {
     /// Serialises the record.
     fn text(&self) -> String;
 
@@ -80,7 +80,7 @@ pub enum ClaimResult<T> {
 impl<T> ClaimResult<T> {
     pub(super) fn map<U>(self, to: impl FnOnce(T) -> U) -> ClaimResult<U> {
         match self {
-            ClaimResult::Done(piece) => ClaimResult::Done(to(piece)),
+            ClaimResult::Done(record) => ClaimResult::Done(to(record)),
             ClaimResult::Claimed => ClaimResult::Claimed,
             ClaimResult::Missing => ClaimResult::Missing,
             ClaimResult::Stopped => ClaimResult::Stopped,
@@ -94,7 +94,7 @@ impl<T> ClaimResult<T> {
 /// # Errors
 ///
 /// If the store cannot be written.
-pub fn once<T: Piece>(
+pub fn once<T: Record>(
     (store, stop): (&dyn Store, &AtomicBool),
     name: CellName,
     reused: impl Fn(),
@@ -105,18 +105,18 @@ pub fn once<T: Piece>(
         return Ok(ClaimResult::Stopped);
     }
     let load = || store.load(name).and_then(|text| T::parse(&text)).inspect(|_| reused());
-    if let Some(piece) = load() {
-        return Ok(ClaimResult::Done(piece));
+    if let Some(record) = load() {
+        return Ok(ClaimResult::Done(record));
     }
     let Some(make) = make else { return Ok(ClaimResult::Missing) };
     let Some(_claim) = store.claim(name)? else { return Ok(ClaimResult::Claimed) };
     // Another process may have finished the record between the load and the claim.
-    if let Some(piece) = load() {
-        return Ok(ClaimResult::Done(piece));
+    if let Some(record) = load() {
+        return Ok(ClaimResult::Done(record));
     }
-    let Some(piece) = make() else { return Ok(ClaimResult::Stopped) };
-    store.save(name, &piece)?;
-    Ok(ClaimResult::Done(piece))
+    let Some(record) = make() else { return Ok(ClaimResult::Stopped) };
+    store.save(name, &record)?;
+    Ok(ClaimResult::Done(record))
 }
 
 /// Calls `get` for all `jobs` in parallel, and retries until no result is [`ClaimResult::Claimed`].

@@ -6,7 +6,7 @@
 use sim_core::stats::{Welford, student, student_p_value};
 use sim_core::study::{Comparison, Estimate, Point, Verdict};
 
-use crate::figures::CHANCE;
+use crate::metrics::PROBABILITY;
 
 /// The confidence level of recorded intervals and of comparisons.
 pub(super) const LEVEL: f64 = 0.95;
@@ -75,7 +75,7 @@ fn variance_of_mean(point: &Point, metric: usize, unit: &str) -> Option<(f64, f6
     let freedom = f64::from(point.replications) - 1.0;
     let error = estimate.half_width? / student(freedom, LEVEL);
     // A probability was recorded with Wilson's interval, but its variance follows from its mean.
-    Some((if unit == CHANCE { estimate.mean * (1.0 - estimate.mean) / freedom } else { error * error }, freedom))
+    Some((if unit == PROBABILITY { estimate.mean * (1.0 - estimate.mean) / freedom } else { error * error }, freedom))
 }
 
 /// The half-width of the interval of `difference`, and its p-value.

@@ -128,14 +128,14 @@ impl Race<'_> {
     }
 
     /// The goal's score in each replication of `point`. Higher is better, and NaN means that the metric is undefined.
-    pub(super) fn worths(&self, point: usize) -> Vec<f64> {
+    pub(super) fn scores(&self, point: usize) -> Vec<f64> {
         let goal = self.work.plan.goal.as_ref().expect("a search has a goal");
         let metric = self.work.plan.index_of(&goal.metric);
-        self.samples[point].iter().map(|sample| goal.worth(sample.values[metric])).collect()
+        self.samples[point].iter().map(|sample| goal.score(sample.values[metric])).collect()
     }
 
     fn is_clearly_better(&self, point: usize, other: usize, level: f64) -> bool {
-        let (own, others): (Vec<f64>, Vec<f64>) = self.worths(point).into_iter().zip(self.worths(other)).unzip();
+        let (own, others): (Vec<f64>, Vec<f64>) = self.scores(point).into_iter().zip(self.scores(other)).unzip();
         Interval::paired(&own, &others, level).is_some_and(|interval| interval.low > 0.0)
     }
 
@@ -148,7 +148,7 @@ impl Race<'_> {
     pub(super) fn violation(&self, point: usize) -> f64 {
         let plan = self.work.plan;
         let beyond = plan.limits.iter().map(|limit| limit.excess(self.mean(point, plan.index_of(&limit.metric))));
-        let unknown = self.worths(point).iter().any(|worth| worth.is_nan());
+        let unknown = self.scores(point).iter().any(|score| score.is_nan());
         let sum: f64 = beyond.map(|excess| if excess.is_nan() { f64::INFINITY } else { excess.max(0.0) }).sum();
         if unknown { f64::INFINITY } else { sum }
     }
@@ -156,11 +156,11 @@ impl Race<'_> {
     /// The sort key of a candidate. Those that meet the limits come first, by score, and the others follow by
     /// violation.
     pub(super) fn rank(&self, point: usize) -> f64 {
-        let worths = self.worths(point);
-        let worth = worths.iter().sum::<f64>() / worths.len() as f64;
+        let scores = self.scores(point);
+        let score = scores.iter().sum::<f64>() / scores.len() as f64;
         let violation = self.violation(point);
         // Map scores to (-1, 1), so that any violation ranks worse.
-        if violation > 0.0 { 1.0 + violation } else { -worth / (1.0 + worth.abs()) }
+        if violation > 0.0 { 1.0 + violation } else { -score / (1.0 + score.abs()) }
     }
 
     /// Selects the best of `candidates` with the requested probability. Also returns the rivals that remain at the cap.
@@ -171,7 +171,7 @@ impl Race<'_> {
     ) -> io::Result<Option<(Option<usize>, Vec<usize>)>> {
         // All were run equally often when the first stage ended.
         let first = candidates.iter().map(|&point| self.samples[point].len()).min().unwrap_or(0);
-        let stage: Vec<Vec<f64>> = candidates.iter().map(|&point| self.worths(point)[..first].to_vec()).collect();
+        let stage: Vec<Vec<f64>> = candidates.iter().map(|&point| self.scores(point)[..first].to_vec()).collect();
         let means = stage.iter().map(|list| list.iter().sum::<f64>() / first as f64);
         let scale = means.fold(f64::NEG_INFINITY, f64::max).abs();
         let zone = (search.indifference * scale).max(f64::MIN_POSITIVE.sqrt());
@@ -184,7 +184,7 @@ impl Race<'_> {
             }
             while selection.survivors().len() > 1 && selection.replications() < ahead {
                 let next = selection.replications() as usize;
-                let row: Vec<f64> = selection.survivors().iter().map(|&at| self.worths(candidates[at])[next]).collect();
+                let row: Vec<f64> = selection.survivors().iter().map(|&at| self.scores(candidates[at])[next]).collect();
                 selection.record(&row);
             }
         }

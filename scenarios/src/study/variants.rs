@@ -7,8 +7,8 @@ use sim_core::study::StudyResults;
 
 use super::cell::{Cell, CellName};
 use super::plan::Plan;
-use super::store::{Piece, Store};
-use crate::figures::timeline::{self, TIMELINES_MAX};
+use super::store::{Record, Store};
+use crate::metrics::timeline::{self, TIMELINES_MAX};
 
 /// The timelines of the compared points. If a chart cannot show them all, the baseline and the winners come first.
 ///

@@ -5,7 +5,7 @@ use std::path::Path;
 use language::text::Source;
 
 #[test]
-fn every_caller_has_its_own_calls() {
+fn the_call_graph_reports_the_rate_of_each_caller_and_callee() {
     let text = r#"Scenario(
         name: "graph", duration: "20s", replications: 5,
         services: {

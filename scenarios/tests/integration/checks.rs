@@ -24,12 +24,12 @@ const SCENARIO: &str = r#"Scenario(
 fn checks(expect: &str, replications: u32) -> Vec<Check> {
     let text = SCENARIO.replace("EXPECT", expect);
     let source = Source::new("half.ron", text).set(&format!("replications={replications}")).expect("a number");
-    let loaded = scenarios::parse(&source, Path::new("")).unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+    let loaded = scenarios::parse(&source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)));
     scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results.checks
 }
 
 #[test]
-fn parts_of_the_run_are_told_apart() {
+fn each_time_window_is_measured_separately() {
     let share = |during: &str| format!(r#"(metric: "crowd.ok_share", above: "99%", during: {during}),"#);
     let expect = ["Whole", "BeforeFaults", "Faults", "AfterFaults", r#"Between("6min", "9min")"#].map(share).concat();
     for replications in [1, 5] {
@@ -50,7 +50,7 @@ fn parts_of_the_run_are_told_apart() {
 }
 
 #[test]
-fn an_interval_that_crosses_the_limit_decides_nothing() {
+fn a_confidence_interval_that_contains_the_limit_is_inconclusive() {
     let p99 = |below: f64| format!(r#"(metric: "crowd.latency.p99", below: "{below}ms", during: BeforeFaults),"#);
     let first = checks(&p99(1.0), 5);
     let (value, low, high) =
@@ -67,7 +67,7 @@ fn an_interval_that_crosses_the_limit_decides_nothing() {
 }
 
 #[test]
-fn objectives_count_answers_that_come_in_time() {
+fn slos_count_responses_within_the_threshold() {
     let checks = checks(
         r#"(slo: "crowd", good: "95%", during: BeforeFaults),
            (slo: "crowd", good: "99%", within: "1us", during: BeforeFaults),
@@ -91,7 +91,7 @@ fn objectives_count_answers_that_come_in_time() {
 }
 
 #[test]
-fn what_is_not_measured_is_not_passed() {
+fn a_window_without_samples_is_inconclusive() {
     // This window is shorter than a sampling interval.
     let never = r#"Between("6min", "6min1s")"#;
     let expect = format!(
@@ -111,7 +111,7 @@ fn what_is_not_measured_is_not_passed() {
 }
 
 #[test]
-fn latency_where_nothing_is_answered_has_no_end() {
+fn latency_is_infinite_if_no_request_succeeds() {
     let text = r#"Scenario(
         name: "down",
         duration: "1min",
@@ -130,7 +130,7 @@ fn latency_where_nothing_is_answered_has_no_end() {
 }
 
 #[test]
-fn who_waits_in_vain_is_badly_served() {
+fn hanging_requests_miss_the_slo() {
     // From halfway through the run, shop gets no responses from stock, and there are no timeouts.
     let text = r#"Scenario(
         name: "cut off", duration: "2min",
@@ -149,10 +149,10 @@ fn who_waits_in_vain_is_badly_served() {
         ],
     )"#;
     let loaded = scenarios::parse(&Source::new("cut.ron", text), Path::new(""));
-    let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+    let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
     let results = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
     let failed = results.figure("workload", "crowd", "failed");
-    assert_eq!(failed.map(|figure| figure.value), Some(0.0));
+    assert_eq!(failed.map(|metric| metric.value), Some(0.0));
     let verdicts: Vec<Verdict> = results.checks.iter().map(|check| check.verdict).collect();
     assert_eq!(verdicts, [Verdict::Fail, Verdict::Pass, Verdict::Fail, Verdict::Fail], "{:?}", results.checks);
     let journal = results.tables.iter().find(|table| table.name == "journal").expect("a fault has struck");

@@ -24,7 +24,7 @@ fn run(component: &str, servers: u32, rate: &str, steps: &str, more: &str) -> Re
 const FETCH: &str = r#"Use(of: "it", steps: [Sleep("1ms")])"#;
 
 #[test]
-fn a_cache_hits_as_often_as_its_room_and_its_time_allow() {
+fn cache_hit_ratio_follows_from_capacity_and_ttl() {
     let ratio = |cache: &str, servers| value(&run(cache, servers, "100/s", FETCH, ""), "component", "it", "hit_ratio");
     // Each key is requested once per second, so each miss is followed by nine seconds of hits.
     near(ratio(r#"Cache(entries: 1000, ttl: "9s")"#, 1), 90.0, 0.005);
@@ -36,7 +36,7 @@ fn a_cache_hits_as_often_as_its_room_and_its_time_allow() {
 }
 
 #[test]
-fn a_cache_is_empty_after_its_program_or_a_flush() {
+fn a_cache_is_empty_after_a_crash_or_a_flush() {
     let misses = |cache: &str, fault: &str| {
         let faults = format!(r#"faults: [(what: {fault}, when: At("1h"))]"#);
         let results = run(cache, 1, "100/s", FETCH, &faults);
@@ -52,7 +52,7 @@ fn a_cache_is_empty_after_its_program_or_a_flush() {
 }
 
 #[test]
-fn what_one_fetches_others_wait_for_or_have_the_old_one_meanwhile() {
+fn requests_during_a_fetch_are_coalesced_or_served_stale() {
     // Each key is requested once per second, has a TTL of 9 s, and takes 1 s to fetch.
     let shares = |cache: &str| {
         let steps = r#"Use(of: "it", steps: [Sleep("1s")])"#;
@@ -82,7 +82,7 @@ fn what_one_fetches_others_wait_for_or_have_the_old_one_meanwhile() {
 }
 
 #[test]
-fn an_old_answer_is_better_than_none() {
+fn stale_if_error_hides_an_outage_and_negative_caching_prolongs_it() {
     let failed = |cache: &str| {
         let fetch = r#"Use(of: "it", steps: [Call(to: "store/get")])"#;
         let outage = r#"faults: [(what: Errors("100%"), target: (service: "store"), when: At("1h"), lasts: "10min")]"#;
@@ -99,7 +99,7 @@ fn an_old_answer_is_better_than_none() {
 }
 
 #[test]
-fn a_write_that_is_passed_on_later_is_lost_with_its_program() {
+fn write_behind_loses_pending_writes_in_a_crash() {
     let write = r#"Use(of: "it", to: "write", steps: [Call(to: "store/get")])"#;
     let crashes = r#"faults: [(what: Crash(), target: (service: "shop"), when: Every(interval: "10min"))]"#;
     let through = run("Cache(entries: 100)", 3, "5/s", write, crashes);
@@ -114,19 +114,19 @@ fn a_write_that_is_passed_on_later_is_lost_with_its_program() {
 }
 
 #[test]
-fn a_lock_is_a_line_before_its_holders() {
+fn lock_wait_matches_queueing_theory() {
     let hold = r#"Use(of: "it", steps: [Sleep(Exponential(mean: "100ms"))])"#;
     // M/M/1 and M/M/2 at 50% utilisation.
-    let one = run("Lock()", 3, "5/s", hold, "");
-    near(value(&one, "component", "it", "wait.mean"), 100.0, 0.1);
-    near(value(&one, "component", "it", "waiting"), 0.5, 0.1);
-    near(value(&one, "workload", "crowd", "latency.mean"), 200.0, 0.05);
+    let single = run("Lock()", 3, "5/s", hold, "");
+    near(value(&single, "component", "it", "wait.mean"), 100.0, 0.1);
+    near(value(&single, "component", "it", "waiting"), 0.5, 0.1);
+    near(value(&single, "workload", "crowd", "latency.mean"), 200.0, 0.05);
     let two = run("Lock(holders: 2)", 3, "10/s", hold, "");
     near(value(&two, "workload", "crowd", "latency.mean"), 133.3, 0.03);
 }
 
 #[test]
-fn who_waits_too_long_for_a_lock_fails_and_who_dies_gives_it_back() {
+fn lock_waiters_time_out_and_crashed_holders_release_the_lock() {
     let hold = r#"Use(of: "it", steps: [Sleep("100ms")])"#;
     let late = run(r#"Lock(timeout: "50ms")"#, 3, "20/s", hold, "");
     let (gave_up, failed) = (value(&late, "component", "it", "gave_up"), value(&late, "workload", "crowd", "failed"));
@@ -160,7 +160,7 @@ fn messages_wait_for_free_consumers_and_none_is_lost() {
 }
 
 #[test]
-fn a_stream_is_read_one_by_one_and_again_from_where_a_dead_reader_was() {
+fn a_stream_consumer_resumes_from_its_committed_offset_after_a_crash() {
     let publish = r#"Use(of: "it")"#;
     // Four partitions share one worker: M/M/1 at 50% utilisation.
     let results = run(r#"Stream(to: "store/get", partitions: 4)"#, 3, "5/s", publish, "");
@@ -186,7 +186,7 @@ fn a_stream_is_read_one_by_one_and_again_from_where_a_dead_reader_was() {
 }
 
 #[test]
-fn a_reader_that_is_too_slow_for_its_batch_does_it_again_for_ever() {
+fn a_consumer_that_exceeds_max_poll_interval_reprocesses_its_batch() {
     // A poll returns up to 20 s of work in the first run and 50 s in the second. The poll interval is 30 s.
     let [in_time, too_late] = [200, 500].map(|records| {
         let stream =
@@ -200,7 +200,7 @@ fn a_reader_that_is_too_slow_for_its_batch_does_it_again_for_ever() {
 }
 
 #[test]
-fn a_queue_gives_up_what_its_limits_say() {
+fn a_queue_drops_rejects_or_expires_messages_at_its_limits() {
     let publish = r#"Use(of: "it")"#;
     // The load is twice the consumer's capacity.
     let count = |limits: &str, names: [&str; 2]| {
@@ -220,9 +220,9 @@ fn a_queue_gives_up_what_its_limits_say() {
 }
 
 #[test]
-fn a_store_commits_each_write_once_and_keeps_its_promises() {
+fn a_store_commits_each_write_once_and_stays_consistent_under_faults() {
     let steps = r#"Use(of: "it", to: "put"), Use(of: "it", to: "get")"#;
-    let mishaps = r#"regions: { "here": (city: "frankfurt", zones: 3) }, faults: [
+    let faults = r#"regions: { "here": (city: "frankfurt", zones: 3) }, faults: [
         (what: LoseMembers, target: (component: "it"), when: Every(interval: "1min"), lasts: "40s"),
         (what: Partition, target: (component: "it", count: 1), when: Every(interval: "97s"), lasts: "20s"),
         (what: DiskStress(50.0), target: (component: "it", count: 2), when: Every(interval: "5min"), lasts: "1min"),
@@ -231,26 +231,26 @@ fn a_store_commits_each_write_once_and_keeps_its_promises() {
         (name: "disk", what: LoseMembers(disk: Empty), target: (component: "it"), when: Every(interval: "13min")),
     ], actions: [(do: Replace, target: (component: "it"), when: On(fact: Begins("disk"), times: 100))]"#;
     for store in ["group: (members: 5)", "group: (members: 5), at_follower: Refuse"] {
-        let results = run(&format!("Store({store}, check: true, timeout: \"20s\")"), 3, "20/s", steps, mishaps);
-        let told = |name| value(&results, "component", "it", name);
-        assert_eq!((told("violations"), told("stale")), (0.0, 0.0), "{store}");
-        assert!(told("leader_changes") > 100.0 && told("gave_up") < 100.0, "{store}: {}", told("gave_up"));
+        let results = run(&format!("Store({store}, check: true, timeout: \"20s\")"), 3, "20/s", steps, faults);
+        let metric = |name| value(&results, "component", "it", name);
+        assert_eq!((metric("violations"), metric("stale")), (0.0, 0.0), "{store}");
+        assert!(metric("leader_changes") > 100.0 && metric("gave_up") < 100.0, "{store}: {}", metric("gave_up"));
         // A write may have committed even though its client crashed or timed out.
         let answered = value(&results, "service", "shop", "ok");
-        assert!(answered > 135_000.0 && (told("committed") - answered).abs() < 300.0, "{store}");
+        assert!(answered > 135_000.0 && (metric("committed") - answered).abs() < 300.0, "{store}");
     }
 }
 
 #[test]
-fn a_leased_lock_is_held_by_one_unless_a_holder_stands_still_for_too_long() {
+fn a_leased_lock_is_exclusive_unless_a_pause_outlasts_the_lease() {
     let hold = r#"Use(of: "it", to: "lock", steps: [Sleep("20ms")])"#;
     let overrun = |lasts: &str| {
         let pause = format!(
             r#"faults: [(what: Pause, target: (count: 1), when: Every(interval: "1min"), lasts: "{lasts}"), (what: Crash(), when: Every(interval: "7min"))]"#
         );
         let results = run(r#"Store(lease: "10s")"#, 3, "20/s", hold, &pause);
-        let told = |name| value(&results, "component", "it", name);
-        (told("expired") > 0.0, told("overrun") > 0.0)
+        let metric = |name| value(&results, "component", "it", name);
+        (metric("expired") > 0.0, metric("overrun") > 0.0)
     };
     // A holder that crashes leaves a lease that expires. A holder that resumes within its lease keeps the lock.
     assert_eq!(overrun("5s"), (true, false));
@@ -258,20 +258,20 @@ fn a_leased_lock_is_held_by_one_unless_a_holder_stands_still_for_too_long() {
 }
 
 #[test]
-fn a_pool_is_a_line_before_its_connections() {
+fn pool_wait_matches_queueing_theory() {
     let call = r#"Use(of: "it", steps: [Call(to: "store/get")])"#;
     // M/M/1 at 50% utilisation, whether requests queue at the pool or at the store.
-    let one = run(r#"Pool(to: "store", max: 1, shared: true)"#, 3, "5/s", call, "");
-    near(value(&one, "component", "it", "wait.mean"), 100.0, 0.1);
-    near(value(&one, "component", "it", "active"), 0.5, 0.05);
-    near(value(&one, "workload", "crowd", "latency.mean"), 200.0, 0.05);
+    let single = run(r#"Pool(to: "store", max: 1, shared: true)"#, 3, "5/s", call, "");
+    near(value(&single, "component", "it", "wait.mean"), 100.0, 0.1);
+    near(value(&single, "component", "it", "active"), 0.5, 0.05);
+    near(value(&single, "workload", "crowd", "latency.mean"), 200.0, 0.05);
     let many = run(r#"Pool(to: "store")"#, 3, "5/s", call, "");
     assert!(value(&many, "component", "it", "wait.mean") < 0.1);
     near(value(&many, "workload", "crowd", "latency.mean"), 200.0, 0.05);
 }
 
 /// Runs a shop that calls a store in another city once per minute.
-fn far(pool: &str, store: &str, more: &str) -> Results {
+fn run_remote(pool: &str, store: &str, more: &str) -> Results {
     crate::support::run(format!(
         r#"Scenario(
             name: "far", duration: "2h", warm_up: "5min",
@@ -288,8 +288,8 @@ fn far(pool: &str, store: &str, more: &str) -> Results {
 }
 
 #[test]
-fn who_opens_a_connection_pays_for_it() {
-    let latency = |pool: &str| value(&far(pool, "", ""), "workload", "crowd", "latency.mean");
+fn opening_a_connection_adds_handshake_latency() {
+    let latency = |pool: &str| value(&run_remote(pool, "", ""), "workload", "crowd", "latency.mean");
     let trip = latency(r#"Pool(to: "store")"#) - 1.0;
     assert!(trip > 50.0, "an ocean lies between them: {trip}");
     // Each request finds that the previous connection has exceeded its lifetime.
@@ -300,9 +300,9 @@ fn who_opens_a_connection_pays_for_it() {
 }
 
 #[test]
-fn a_server_has_only_so_many_connections() {
+fn a_server_connection_limit_caps_the_pool_size() {
     let open = |pool: &str, store: &str| {
-        let results = far(pool, store, "");
+        let results = run_remote(pool, store, "");
         let levels = ["active", "idle"].map(|level| value(&results, "component", "it", level));
         levels[0] + levels[1]
     };

@@ -38,7 +38,7 @@ fn of_rows(results: &Results, name: &str) -> f64 {
 }
 
 #[test]
-fn each_key_has_its_shard_and_writes_its_leader() {
+fn keys_map_to_shards_and_writes_go_to_the_leader() {
     let groups = r#"(region: "here", replicas: 12)"#;
     let database = "sharding: Modulo(shards: 4), replication: Leader(reads: Any)";
     let taken = |workload: &str| {
@@ -56,7 +56,7 @@ fn each_key_has_its_shard_and_writes_its_leader() {
 }
 
 #[test]
-fn every_shard_has_a_copy_in_each_zone() {
+fn every_shard_has_a_replica_in_each_zone() {
     // Naive round-robin placement of three shards over three zones would put each shard in a single zone.
     for shards in [3, 4, 6] {
         let groups = format!(r#"(region: "here", replicas: {})"#, 3 * shards);
@@ -70,7 +70,7 @@ fn every_shard_has_a_copy_in_each_zone() {
 }
 
 #[test]
-fn who_reads_a_copy_misses_what_is_on_its_way() {
+fn replica_reads_are_stale_in_proportion_to_replication_lag() {
     // 100 writes per second to 100 keys take 50 ms to replicate, so 1 in 20 reads from a remote replica is stale.
     let workloads = r#""writers": (to: "data/write", rate: "100/s", keys: Uniform(keys: 100)),
                        "readers": (to: "data/read", rate: "1000/s", keys: Uniform(keys: 100))"#;
@@ -85,7 +85,7 @@ fn who_reads_a_copy_misses_what_is_on_its_way() {
 }
 
 #[test]
-fn a_leader_that_was_cut_off_loses_what_it_has_taken_meanwhile() {
+fn a_partitioned_leader_loses_unreplicated_writes_on_failover() {
     let writers =
         r#""writers": (to: "data/write", rate: "100/s", arrivals: Deterministic(), policies: [Timeout("10s")])"#;
     let cut = r#"faults: [(what: Partition, from: (region: "there"), target: (region: "here"), when: At("60s"), lasts: "1min")]"#;
@@ -102,7 +102,7 @@ fn a_leader_that_was_cut_off_loses_what_it_has_taken_meanwhile() {
 }
 
 #[test]
-fn what_was_sent_before_a_leader_died_is_not_lost() {
+fn writes_sent_to_replicas_survive_the_loss_of_the_leader() {
     let writers = r#""writers": (to: "data/write", rate: "100/s", arrivals: Deterministic())"#;
     let faults =
         r#"faults: [(what: LoseNodes, target: (region: "here", service: "data"), when: At("1min"), lasts: "1min")]"#;
@@ -114,7 +114,7 @@ fn what_was_sent_before_a_leader_died_is_not_lost() {
 }
 
 #[test]
-fn one_at_a_time_writes_a_row() {
+fn writes_to_the_same_row_are_serialised() {
     let writers = r#""writers": (to: "data/write", users: (count: 10, think: "0s"), keys: Uniform(keys: 1))"#;
     let results = run("1min", "replication: Leader(synchronous: Any(1))", FAR, writers, "");
     // A commit takes one round trip between the regions.
@@ -123,23 +123,23 @@ fn one_at_a_time_writes_a_row() {
 }
 
 #[test]
-fn rows_of_a_transaction_wait_for_their_coordinator() {
+fn transactions_lock_rows_and_abort_if_the_coordinator_crashes() {
     let workloads = r#""payers": (to: "bank/pay", rate: "20/s", keys: Uniform(keys: 10)),
                        "writers": (to: "data/write", rate: "20/s", keys: Uniform(keys: 10), policies: [Timeout("2s")])"#;
     let crash = r#"faults: [(what: Crash, target: (service: "bank"), when: At("1min"))]"#;
     let database = "sharding: Modulo(shards: 2)";
     let groups = r#"(region: "here", replicas: 6)"#;
-    let calm = run("2min", database, groups, workloads, "");
-    assert_eq!((value(&calm, "workload", "writers", "failed"), of_rows(&calm, "aborted")), (0.0, 0.0));
+    let baseline = run("2min", database, groups, workloads, "");
+    assert_eq!((value(&baseline, "workload", "writers", "failed"), of_rows(&baseline, "aborted")), (0.0, 0.0));
     // Each row is locked twice per second for 100 ms. A write that arrives then waits for half of that, and possibly
     // for other writes.
-    near(value(&calm, "workload", "writers", "latency.p99"), 200.0, 0.5);
+    near(value(&baseline, "workload", "writers", "latency.p99"), 200.0, 0.5);
     let results = run("2min", database, groups, workloads, crash);
     assert!(of_rows(&results, "aborted") > 0.0);
 }
 
 #[test]
-fn a_redis_cluster_replaces_a_master_in_the_time_that_was_measured() {
+fn redis_cluster_failover_time_matches_measurements() {
     let writers =
         r#""writers": (to: "data/write", rate: "1000/s", arrivals: Deterministic(), policies: [Timeout("100ms")])"#;
     let faults = r#"faults: [(what: LoseNodes, target: (service: "data", pod: 0), when: At("30s"), lasts: "1min")]"#;
@@ -157,7 +157,7 @@ fn a_redis_cluster_replaces_a_master_in_the_time_that_was_measured() {
 }
 
 #[test]
-fn two_regions_that_both_write_disagree_as_often_as_messages_cross() {
+fn multi_region_write_conflict_rate_matches_theory() {
     let groups = r#"(region: "here", replicas: 1), (region: "there", replicas: 1)"#;
     let workloads = r#""ours": (from: "here", to: "data/write", rate: "50/s", keys: Uniform(keys: 50)),
                        "theirs": (from: "there", to: "data/write", rate: "50/s", keys: Uniform(keys: 50))"#;

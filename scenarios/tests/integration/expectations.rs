@@ -8,9 +8,9 @@ use language::text::Source;
 /// A valid scenario that uses all cluster settings.
 const GOOD: &str = include_str!("good.ron");
 
-fn complaints(text: &str) -> Option<String> {
-    let wrong = scenarios::parse(&Source::new("shop.ron", text), Path::new("."));
-    wrong.err().map(|diagnostics| diagnostics.render(false))
+fn diagnostics(text: &str) -> Option<String> {
+    let parsed = scenarios::parse(&Source::new("shop.ron", text), Path::new("."));
+    parsed.err().map(|diagnostics| diagnostics.render(false))
 }
 
 /// The `GOOD` scenario with the given `expect` entries.
@@ -19,9 +19,9 @@ fn expecting(expectations: &str) -> String {
 }
 
 #[test]
-fn what_can_be_expected() {
+fn valid_expectations_are_accepted() {
     assert_eq!(
-        complaints(&expecting(
+        diagnostics(&expecting(
             r#"
             (metric: "crowd.latency.p99", below: "250ms"),
             (metric: "crowd.ok_share", above: "99.9%", during: BeforeFaults),
@@ -46,8 +46,8 @@ fn what_can_be_expected() {
 }
 
 #[test]
-fn figures_that_are_not_known() {
-    let said = |expectation: &str| complaints(&expecting(expectation)).unwrap_or_default() + "\n";
+fn unknown_metrics_are_rejected() {
+    let message = |expectation: &str| diagnostics(&expecting(expectation)).unwrap_or_default() + "\n";
     let all = [
         r#"(metric: "crowd.latency.p9", below: "250ms")"#,
         r#"(metric: "crwd.latency.p99", below: "250ms")"#,
@@ -55,7 +55,7 @@ fn figures_that_are_not_known() {
         r#"(metric: "shop.replica_hours", below: 5, during: Faults)"#,
         r#"(slo: "shop", good: "99%")"#,
     ];
-    assert_snapshot!(all.map(said).join("\n"), @r#"
+    assert_snapshot!(all.map(message).join("\n"), @r#"
     error[E008]: unknown metric "crowd.latency.p9"
       --> shop.ron:35:23
        |
@@ -99,8 +99,8 @@ fn figures_that_are_not_known() {
 }
 
 #[test]
-fn limits_that_do_not_fit() {
-    let said = |expectation: &str| complaints(&expecting(expectation)).unwrap_or_default() + "\n";
+fn invalid_limits_are_rejected() {
+    let message = |expectation: &str| diagnostics(&expecting(expectation)).unwrap_or_default() + "\n";
     let all = [
         r#"(metric: "crowd.latency.p99", below: "250")"#,
         r#"(metric: "crowd.latency.p99", below: 250)"#,
@@ -119,7 +119,7 @@ fn limits_that_do_not_fit() {
         r#"(metric: "crowd.rate", above: "10/s", during: Between("5min", "5min"))"#,
         r#"(metric: "crowd.rate", above: "10/s", during: Fault)"#,
     ];
-    assert_snapshot!(all.map(said).join("\n"), @r#"
+    assert_snapshot!(all.map(message).join("\n"), @r#"
     error[E005]: "250" is not a valid threshold for a metric in milliseconds: write a duration such as "250ms"
       --> shop.ron:35:51
        |
@@ -223,9 +223,9 @@ fn limits_that_do_not_fit() {
 }
 
 #[test]
-fn a_name_that_two_share() {
+fn an_ambiguous_metric_name_is_rejected() {
     let text = expecting(r#"(metric: "shop.rate", above: "1/s")"#).replace("\"crowd\"", "\"shop\"");
-    assert_snapshot!(complaints(&text).unwrap_or_default(), @r#"
+    assert_snapshot!(diagnostics(&text).unwrap_or_default(), @r#"
     error[E008]: "shop.rate" matches 2 metrics
       --> shop.ron:35:23
        |
@@ -234,16 +234,16 @@ fn a_name_that_two_share() {
        |
        = help: write workloads.shop.rate or services.shop.rate
     "#);
-    assert_eq!(complaints(&text.replace("\"shop.rate\"", "\"workloads.shop.rate\"")), None);
+    assert_eq!(diagnostics(&text.replace("\"shop.rate\"", "\"workloads.shop.rate\"")), None);
 }
 
 #[test]
-fn parts_need_faults_and_time() {
+fn windows_without_faults_or_measured_time_are_rejected() {
     let faults = GOOD.split_once("    faults: [").map(|(before, _)| before).unwrap_or_default();
     let text = format!(
         "{faults}    warm_up: \"5min\",\n    expect: [\n        (metric: \"run.ok\", above: 1, during: Faults),\n        (metric: \"run.ok\", above: 1, during: Between(\"1min\", \"5min\")),\n    ],\n)\n"
     );
-    assert_snapshot!(complaints(&text).unwrap_or_default(), @r#"
+    assert_snapshot!(diagnostics(&text).unwrap_or_default(), @r#"
     error[E007]: `during` refers to faults, but the scenario has none
       --> shop.ron:37:46
        |
@@ -259,10 +259,10 @@ fn parts_need_faults_and_time() {
 }
 
 #[test]
-fn a_part_beyond_the_end_is_no_mistake() {
+fn a_window_after_the_end_of_the_run_is_accepted() {
     let text = expecting(r#"(metric: "crowd.rate", above: "10/s", during: Between("20min", "25min"))"#);
-    assert_eq!(complaints(&text), None);
+    assert_eq!(diagnostics(&text), None);
     // A user may shorten the run so that it ends before the window.
     let short = text.replace("30min", "18min");
-    assert_eq!(complaints(&short), None);
+    assert_eq!(diagnostics(&short), None);
 }

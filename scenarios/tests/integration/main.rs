@@ -1,11 +1,11 @@
 //! Small scenarios whose results are known from theory or by construction.
 
-mod answers;
 mod call_graph;
 mod checks;
 mod components;
 mod databases;
-mod derived;
+mod derived_metrics;
+mod ensembles;
 mod expectations;
 mod model_servers;
 mod outages;
@@ -14,8 +14,8 @@ mod proxies;
 mod recordings;
 mod releases;
 mod requests;
+mod root_cause;
 mod scorecard;
 mod studies;
 mod support;
 mod triggers;
-mod why;

@@ -21,7 +21,7 @@ fn run(model: &str, balancer: &str, crowd: &str, more: &str) -> Results {
 }
 
 #[test]
-fn a_document_is_read_once_where_the_balancer_knows_who_has_read_it() {
+fn cache_aware_balancing_raises_prefix_cache_hits() {
     // 400 documents of 6,000 tokens; a server has room for some 90.
     let model = r#"Llm(gpu: A100, prefix: 6000)"#;
     let of = |balancer| {
@@ -36,7 +36,7 @@ fn a_document_is_read_once_where_the_balancer_knows_who_has_read_it() {
 }
 
 #[test]
-fn what_a_server_was_computing_is_lost_with_it() {
+fn running_requests_fail_when_a_model_server_crashes() {
     let faults = r#"faults: [(what: Crash, target: (service: "chat", count: 1), when: At("5min"))]"#;
     let model = r#"Llm(step_time: Linear(fixed: "10ms", per_prompt_token: "0ms", per_decoding_request: "0ms"))"#;
     let results = run(model, "RoundRobin()", r#"rate: "40/s", prompt: (mean: 100), output: (mean: 100)"#, faults);
@@ -59,7 +59,7 @@ fn a_batch_costs_less_than_its_requests_one_by_one() {
 }
 
 /// Runs `models` on the shared GPUs of a service, with a request rate for each model.
-fn share(models: &str, servers: u32, rates: &[(&str, &str)], more: &str) -> Results {
+fn run_shared(models: &str, servers: u32, rates: &[(&str, &str)], more: &str) -> Results {
     let endpoints: String = rates.iter().map(|(name, _)| format!("\"{name}\": [Use(of: \"{name}\")], ")).collect();
     let workloads: String = rates
         .iter()
@@ -77,11 +77,12 @@ fn share(models: &str, servers: u32, rates: &[(&str, &str)], more: &str) -> Resu
 }
 
 #[test]
-fn models_that_compute_at_the_same_time_take_turns() {
+fn models_on_the_same_gpu_share_its_time() {
     let time = r#"step_time: Linear(fixed: "10ms", per_prompt_token: "0ms", per_decoding_request: "0ms")"#;
     let both = |on: &str, gpus: &str| {
         let model = format!(r#"Llm({on} gpu_memory_utilization: "45%", {time})"#);
-        let results = share(&format!(r#""a": {model}, "b": {model}, {gpus}"#), 1, &[("a", "5/s"), ("b", "5/s")], "");
+        let results =
+            run_shared(&format!(r#""a": {model}, "b": {model}, {gpus}"#), 1, &[("a", "5/s"), ("b", "5/s")], "");
         value(&results, "workload", "a-users", "latency.mean")
     };
     // Each request takes 100 steps and waits half a step to start.
@@ -90,7 +91,7 @@ fn models_that_compute_at_the_same_time_take_turns() {
 }
 
 #[test]
-fn three_models_live_on_one_gpu_as_long_as_there_is_room() {
+fn models_stay_loaded_while_they_fit_in_gpu_memory() {
     // 5, 16 and 40 GB of weights on an 80 GB GPU. The large model is requested every five minutes, and one of the two
     // servers crashes halfway through.
     let loads = |large: &str| {
@@ -101,7 +102,7 @@ fn three_models_live_on_one_gpu_as_long_as_there_is_room() {
             "gpus": Gpus(keep_alive: "2h")"#
         );
         let crash = r#"faults: [(what: Crash, target: (service: "chat", count: 1), when: At("1h"))]"#;
-        let results = share(&models, 2, &[("small", "20/min"), ("middle", "5/min"), ("large", "12/h")], crash);
+        let results = run_shared(&models, 2, &[("small", "20/min"), ("middle", "5/min"), ("large", "12/h")], crash);
         assert!(value(&results, "component", "gpus", "waiting") < 2.0);
         ["small", "middle", "large"].map(|model| value(&results, "component", model, "loads"))
     };
@@ -113,7 +114,7 @@ fn three_models_live_on_one_gpu_as_long_as_there_is_room() {
 }
 
 /// The latency in milliseconds, under `faults`, of a single request whose `steps` normally take one second in total.
-fn one_answer(steps: u32, faults: &str) -> f64 {
+fn single_request_latency(steps: u32, faults: &str) -> f64 {
     let step = 1_000 / steps;
     let results = crate::support::run(format!(
         r#"Scenario(
@@ -131,13 +132,13 @@ fn one_answer(steps: u32, faults: &str) -> f64 {
 }
 
 #[test]
-fn whoever_stands_still_or_slows_down_in_the_middle_takes_longer_by_that() {
+fn a_pause_or_slowdown_delays_a_running_request_by_the_time_lost() {
     for steps in [100, 2] {
-        let usual = one_answer(steps, "");
+        let usual = single_request_latency(steps, "");
         near(usual, 1_000.0, 0.01);
         let during = |what: &str, from: &str, lasts: &str| {
             let fault = format!(r#"(what: {what}, target: (service: "chat"), when: At("{from}"), lasts: "{lasts}")"#);
-            one_answer(steps, &fault) - usual
+            single_request_latency(steps, &fault) - usual
         };
         // The request arrives at 2 s and takes one second.
         for from in ["2.2s", "2.4s"] {
@@ -149,11 +150,11 @@ fn whoever_stands_still_or_slows_down_in_the_middle_takes_longer_by_that() {
 }
 
 #[test]
-fn a_processor_that_is_taken_away_slows_gpus_only_where_they_wait_for_it() {
-    let usual = one_answer(100, "");
+fn cpu_stress_slows_inference_only_when_the_cpu_is_the_bottleneck() {
+    let usual = single_request_latency(100, "");
     let stressed = |share: &str| {
         let fault = format!(r#"(what: CpuStress("{share}"), target: (service: "chat"), when: At("1s"))"#);
-        one_answer(100, &fault)
+        single_request_latency(100, &fault)
     };
     // Each of the 100 tokens takes 10 ms of GPU time and 176 us of CPU time.
     assert_eq!(stressed("95%"), usual);
@@ -161,7 +162,7 @@ fn a_processor_that_is_taken_away_slows_gpus_only_where_they_wait_for_it() {
 }
 
 #[test]
-fn what_nobody_waits_for_is_not_computed() {
+fn generation_stops_when_the_client_times_out() {
     let model = r#"Llm(step_time: Linear(fixed: "100ms", per_prompt_token: "0ms", per_decoding_request: "0ms"))"#;
     let crowd = r#"rate: "4/s", output: (mean: 1000), policies: [Timeout("2s")]"#;
     let results = run(model, "RoundRobin()", crowd, "");
@@ -170,7 +171,7 @@ fn what_nobody_waits_for_is_not_computed() {
 }
 
 #[test]
-fn a_new_version_brings_its_model_and_its_gpus() {
+fn a_release_can_change_the_model_and_its_gpus() {
     let results = crate::support::run(
         r#"Scenario(
             name: "swap", duration: "10min",

@@ -19,7 +19,7 @@ fn region_lost(balancer: &str) -> Results {
 }
 
 #[test]
-fn customers_are_lost_with_their_region_for_as_long_as_they_are_sent_there() {
+fn requests_fail_until_routing_leaves_a_lost_region() {
     for (balancer, seconds) in [
         ("Anycast()", 10.0),
         // The lost nodes are detected after 45 s, and balancers are updated one second later.
@@ -37,7 +37,7 @@ fn customers_are_lost_with_their_region_for_as_long_as_they_are_sent_there() {
 const POWER_CUT: &str = r#"(what: LoseNodes, target: (count: 12), when: At("1min"), lasts: "30s")"#;
 
 /// The seconds from 1 min 30 s to the last failed request, for a web server that needs an API that needs a database.
-fn back_after(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
+fn recovery_seconds(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
     let (web, api) = (needs("api"), needs("db"));
     let results = crate::support::run(format!(
         r#"Scenario(
@@ -59,26 +59,26 @@ fn back_after(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
 }
 
 #[test]
-fn after_an_outage_of_all_who_needs_others_is_back_long_after_them() {
+fn startup_dependencies_prolong_recovery_from_a_total_outage() {
     // The database takes a minute to start.
-    crate::support::near(back_after(|_| String::new(), POWER_CUT), 60.0, 0.05);
+    crate::support::near(recovery_seconds(|_| String::new(), POWER_CUT), 60.0, 0.05);
     // The API exits after 5, 20 and 45 s, waits for 40 s, and finds the database after 90 s. The web has exited once
     // more at 86 s, and waits for 80 s.
-    crate::support::near(back_after(|of| format!("needs: [\"{of}\"]"), POWER_CUT), 170.0, 0.05);
+    crate::support::near(recovery_seconds(|of| format!("needs: [\"{of}\"]"), POWER_CUT), 170.0, 0.05);
     // A service that waits for its dependency instead of exiting recovers as early as possible.
-    crate::support::near(back_after(|of| format!("needs: [\"{of}\"], waits: true"), POWER_CUT), 71.0, 0.05);
+    crate::support::near(recovery_seconds(|of| format!("needs: [\"{of}\"], waits: true"), POWER_CUT), 71.0, 0.05);
     // A circular dependency never recovers.
     let circle = |of: &str| format!("needs: [\"{}\"]", if of == "db" { "web" } else { of });
-    crate::support::near(back_after(circle, POWER_CUT), 510.0, 0.01);
+    crate::support::near(recovery_seconds(circle, POWER_CUT), 510.0, 0.01);
 }
 
 #[test]
-fn who_is_cut_off_from_what_it_needs_cannot_start() {
+fn a_pod_partitioned_from_its_dependency_cannot_start() {
     // The web server crashes at 60 s, and exits at 64, 78 and 102 s. By its next start, at 142 s, the partition has
     // healed.
     let cut = r#"
         (what: Partition, from: (service: "web"), target: (service: "api"), when: At("50s"), lasts: "70s"),
         (what: Crash, target: (service: "web", count: 5), when: At("1min")),
     "#;
-    crate::support::near(back_after(|of| format!("needs: [\"{of}\"]"), cut), 56.0, 0.05);
+    crate::support::near(recovery_seconds(|of| format!("needs: [\"{of}\"]"), cut), 56.0, 0.05);
 }

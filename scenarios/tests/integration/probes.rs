@@ -11,7 +11,7 @@ use sim_core::{Seed, Time};
 
 fn load(text: &str) -> Loaded {
     let loaded = scenarios::parse(&Source::new("pods.ron", text.to_owned()), Path::new(""));
-    loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)))
+    loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)))
 }
 
 /// Runs twenty servers with the given probes, some of which query a single database.
@@ -34,12 +34,13 @@ fn run(probes: &str) -> Results {
 }
 
 fn value(results: &Results, subject: &str, name: &str) -> f64 {
-    let found = results.figures.iter().find(|figure| figure.metric.subject == subject && figure.metric.name == name);
+    let found =
+        results.figures.iter().find(|measured| measured.metric.subject == subject && measured.metric.name == name);
     found.unwrap_or_else(|| panic!("no {name} of {subject}")).value
 }
 
 #[test]
-fn pods_that_are_there_have_passed_their_probes() {
+fn initial_pods_start_ready() {
     let startup = r#"startup: (endpoint: "load", period: "5s", timeout: "5s", failure_threshold: 2)"#;
     for probes in [
         r#"readiness: (endpoint: "health", period: "2s", success_threshold: 3)"#.to_owned(),
@@ -53,14 +54,14 @@ fn pods_that_are_there_have_passed_their_probes() {
 }
 
 #[test]
-fn pods_that_are_there_are_not_all_asked_at_once() {
+fn probes_of_initial_pods_are_staggered() {
     // Twenty probes of one second each, every 30 s. If they all ran at once, the last would wait for 19 s.
     let results = run(r#"readiness: (endpoint: "load", period: "30s", timeout: "15s", failure_threshold: 1)"#);
     assert!(value(&results, "db", "wait.p99") < 5_000.0);
 }
 
 #[test]
-fn a_stop_is_heard_while_pods_are_placed() {
+fn a_stop_request_interrupts_initial_scheduling() {
     let Loaded { scenario, inputs, .. } = load(
         r#"Scenario(
             name: "crowded", duration: "1s",
@@ -70,13 +71,13 @@ fn a_stop_is_heard_while_pods_are_placed() {
         )"#,
     );
     let world = assemble::assemble(&scenario, &inputs, Seed::new(1));
-    let (mut sim, asked) = (Sim::new(world, ()), Cell::new(0));
+    let (mut sim, polls) = (Sim::new(world, ()), Cell::new(0));
     let stopped = || {
-        asked.set(asked.get() + 1);
-        asked.get() > 20
+        polls.set(polls.get() + 1);
+        polls.get() > 20
     };
     sim.prime(|world, cx| world.start_unless(cx, &stopped));
-    assert!(asked.get() < 25, "it asked {} times", asked.get());
+    assert!(polls.get() < 25, "it asked {} times", polls.get());
     assert_eq!(sim.pending(), 0, "nothing has begun");
     assert_eq!(sim.now(), Time::ZERO);
 }

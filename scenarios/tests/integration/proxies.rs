@@ -24,7 +24,7 @@ fn run(duration: &str, service: &str, workload: &str, more: &str) -> Results {
 }
 
 #[test]
-fn who_finds_all_servers_full_waits_in_the_proxys_line() {
+fn requests_queue_in_the_proxy_when_all_servers_are_at_maxconn() {
     let burst = r#"rate: Spike(base: "160/s", peak: "240/s", at: "50s", rise: "0s", hold: "20s", fall: "0s")"#;
     let run = |service: &str| run("2min", service, burst, "");
     for balancer in ["RoundRobin", "LeastConnections(ties: HaProxy)"] {
@@ -37,12 +37,12 @@ fn who_finds_all_servers_full_waits_in_the_proxys_line() {
         near(100.0 * of("failed") / of("requests"), 3.5, 0.2);
     }
     // With a queue at each server instead, p95 is 3.5 to 4 s and no request fails.
-    let lines = run("balancer: LeastConnections(ties: HaProxy)");
-    assert!(value(&lines, "workload", "crowd", "latency.p95") > 2_500.0);
+    let server_queues = run("balancer: LeastConnections(ties: HaProxy)");
+    assert!(value(&server_queues, "workload", "crowd", "latency.p95") > 2_500.0);
 }
 
 #[test]
-fn a_proxy_finds_out_by_itself_and_may_insist_on_a_dead_server() {
+fn requests_to_a_dead_server_fail_until_detected_unless_redispatched() {
     let crash = r#"faults: [(what: Crash, target: (service: "web", pod: 0), when: At("30s"))]"#;
     let failed = |policies: &str, check: &str| {
         let service = format!(r#"pod: (startup: "30s"), proxy: (check: {check})"#);

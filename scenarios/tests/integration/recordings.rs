@@ -42,9 +42,9 @@ fn scenario(shop: &str, stock: &str, workloads: &str) -> String {
 
 /// The send time and latency of each request in milliseconds, and whether it succeeded.
 #[derive(Default)]
-struct Answers(Vec<(u64, u64, bool)>);
+struct Responses(Vec<(u64, u64, bool)>);
 
-impl Observer<World> for Answers {
+impl Observer<World> for Responses {
     fn fact(&mut self, now: Time, fact: &Fact) {
         if let Fact::Returned { customer: Some(_), outcome, latency, .. } = *fact {
             let sent = now.since(Time::ZERO + latency);
@@ -54,57 +54,57 @@ impl Observer<World> for Answers {
     }
 }
 
-fn answers(test: &str, text: &str) -> Vec<(u64, u64, bool)> {
+fn responses(test: &str, text: &str) -> Vec<(u64, u64, bool)> {
     let folder = Folder::new(test);
     let loaded = scenarios::parse(&Source::new("log.ron", text), &folder.0);
-    let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
-    let seen = scenarios::run::observe(&loaded.scenario, &loaded.inputs, Answers::default(), &AtomicBool::new(false));
-    let mut answers = seen.expect("nobody stops it").0;
-    answers.sort_unstable();
-    answers
+    let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
+    let seen = scenarios::run::observe(&loaded.scenario, &loaded.inputs, Responses::default(), &AtomicBool::new(false));
+    let mut responses = seen.expect("nobody stops it").0;
+    responses.sort_unstable();
+    responses
 }
 
 #[test]
-fn requests_cost_what_they_cost_wherever_the_work_is_done() {
+fn recorded_work_applies_in_a_downstream_service() {
     let log = r#"arrivals: Times(file: "log.csv", column: "t_ms", work: "cpu_ms")"#;
     let text =
         scenario("Work(\"1ms\"), Call(to: \"stock\")", "RecordedWork", &format!("\"log\": (to: \"shop\", {log})"));
-    assert_eq!(answers("further-down", &text), [(0, 11, true), (1_000, 31, true), (2_000, 21, true)]);
+    assert_eq!(responses("further-down", &text), [(0, 11, true), (1_000, 31, true), (2_000, 21, true)]);
 }
 
 #[test]
-fn each_recording_keeps_its_own_work_at_any_speed_and_from_any_time() {
+fn recorded_work_is_unaffected_by_replay_speed_and_offset() {
     let workloads = r#"
         "cpu": (to: "shop", arrivals: Times(file: "log.csv", column: "t_ms", work: "cpu_ms", speed: "200%")),
         "db": (to: "shop", arrivals: Times(file: "log.csv", column: "t_ms", work: "db_ms", from: "900ms")),
     "#;
-    let answers = answers("two", &scenario("RecordedWork", "", workloads));
-    assert_eq!(answers, [(0, 10, true), (100, 2, true), (500, 30, true), (1_000, 20, true), (1_100, 3, true)]);
+    let responses = responses("two", &scenario("RecordedWork", "", workloads));
+    assert_eq!(responses, [(0, 10, true), (100, 2, true), (500, 30, true), (1_000, 20, true), (1_100, 3, true)]);
 }
 
 #[test]
-fn a_retry_brings_the_same_work_again() {
+fn a_retry_repeats_the_same_recorded_work() {
     let log = r#"arrivals: Times(file: "log.csv", column: "t_ms", work: "cpu_ms")"#;
     let policies = r#"policies: [Retry(attempts: 3, first: "0s"), Timeout("25ms")]"#;
     let text = scenario("RecordedWork", "", &format!("\"log\": (to: \"shop\", {log}, {policies})"));
-    assert_eq!(answers("retry", &text), [(0, 10, true), (1_000, 75, false), (2_000, 20, true)]);
+    assert_eq!(responses("retry", &text), [(0, 10, true), (1_000, 75, false), (2_000, 20, true)]);
 }
 
 /// The error and help lines of a scenario's diagnostics, without the source excerpts.
-fn complaint(test: &str, text: &str) -> String {
+fn diagnostics(test: &str, text: &str) -> String {
     let folder = Folder::new(test);
-    let wrong = scenarios::parse(&Source::new("log.ron", text), &folder.0).expect_err("it should be wrong");
-    let said = wrong.render(false).replace(&format!("{}/", folder.0.display()), "");
-    let is_said = |line: &&str| line.starts_with("error") || line.trim_start().starts_with("= help");
-    said.lines().filter(is_said).collect::<Vec<_>>().join("\n")
+    let errors = scenarios::parse(&Source::new("log.ron", text), &folder.0).expect_err("it should be wrong");
+    let messages = errors.render(false).replace(&format!("{}/", folder.0.display()), "");
+    let is_message = |line: &&str| line.starts_with("error") || line.trim_start().starts_with("= help");
+    messages.lines().filter(is_message).collect::<Vec<_>>().join("\n")
 }
 
 #[test]
-fn work_that_nobody_brings_or_nobody_does_is_a_mistake() {
+fn missing_or_unused_recorded_work_is_rejected() {
     let workload = |arrivals: &str| format!("\"log\": (to: \"shop\", {arrivals})");
     let of_column =
         |column: &str| workload(&format!(r#"arrivals: Times(file: "log.csv", column: "t_ms", work: "{column}")"#));
-    let said = [
+    let messages = [
         scenario("Call(to: \"stock\")", "RecordedWork", &workload("rate: \"1/s\"")),
         scenario("RecordedWork", "", &workload(r#"arrivals: Times(file: "log.csv", column: "t_ms")"#)),
         scenario("Work(\"1ms\")", "RecordedWork", &of_column("cpu_ms")),
@@ -115,8 +115,8 @@ fn work_that_nobody_brings_or_nobody_does_is_a_mistake() {
             1,
         ),
     ];
-    let said: Vec<String> = said.iter().map(|text| complaint("wrong", text)).collect();
-    insta::assert_snapshot!(said.join("\n\n"), @r#"
+    let messages: Vec<String> = messages.iter().map(|text| diagnostics("wrong", text)).collect();
+    insta::assert_snapshot!(messages.join("\n\n"), @r#"
     error[E007]: the requests of "log" reach this step, but have no recorded work
       = help: use a duration, such as `Work("20ms")`, or name the recorded column: `arrivals: Times(file: …, column: …, work: "cpu_ms")`
 
@@ -134,7 +134,7 @@ fn work_that_nobody_brings_or_nobody_does_is_a_mistake() {
 }
 
 #[test]
-fn what_is_explained_can_be_read_again() {
+fn explain_output_parses_to_the_same_scenario() {
     let folder = Folder::new("explain");
     let log = r#""log": (to: "shop", arrivals: Times(file: "log.csv", column: "t_ms", work: "cpu_ms"))"#;
     let path = folder.0.join("log.ron");

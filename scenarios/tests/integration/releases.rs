@@ -48,12 +48,13 @@ fn healthy(replicas: u32, rollout: &str, lag: &str, probes: &str) -> Results {
 
 fn run_text(text: String) -> Results {
     let loaded = scenarios::parse(&Source::new("release.ron", text), Path::new(""));
-    let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+    let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
     scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
 fn value(results: &Results, subject: &str, name: &str) -> f64 {
-    let found = results.figures.iter().find(|figure| figure.metric.subject == subject && figure.metric.name == name);
+    let found =
+        results.figures.iter().find(|measured| measured.metric.subject == subject && measured.metric.name == name);
     found.unwrap_or_else(|| panic!("no {name} of {subject}")).value
 }
 
@@ -76,7 +77,7 @@ fn waiting(shares: &[u32]) -> String {
 }
 
 #[test]
-fn a_share_is_the_routers_where_there_is_one() {
+fn traffic_share_triggers_follow_the_router_weight() {
     let steps = r#"[SetWeight(10), Pause("1min"), SetWeight(50), Pause("1min")]"#;
     let results = run(&format!("Canary(steps: {steps})"), "", "", &waiting(&[1, 10, 50, 100]));
     let at: Vec<f64> = begun(&results).into_iter().map(|(_, at)| at).collect();
@@ -91,7 +92,7 @@ fn a_share_is_the_routers_where_there_is_one() {
 }
 
 #[test]
-fn who_is_not_approved_in_a_month_is_not_deployed() {
+fn a_deployment_approval_expires_after_30_days() {
     let deployments = |approval: &str| {
         let results = run_text(format!(
             r#"Scenario(
@@ -111,7 +112,7 @@ fn who_is_not_approved_in_a_month_is_not_deployed() {
 }
 
 #[test]
-fn earlier_is_what_was_released_before_the_data_changed() {
+fn a_migration_breaks_earlier_versions_regardless_of_file_order() {
     let [before, after] = [
         r#"(service: "shop", when: At("1min"), version: (name: "v2"))"#,
         r#"(service: "shop", when: At("3min"), version: (name: "v3", migration: (of: "rows", takes: "10s")))"#,
@@ -133,13 +134,13 @@ fn earlier_is_what_was_released_before_the_data_changed() {
         ));
         value(&results, "crowd", "failed")
     };
-    let [one, other] = [failed(format!("{before}, {after}")), failed(format!("{after}, {before}"))];
+    let [in_order, reversed] = [failed(format!("{before}, {after}")), failed(format!("{after}, {before}"))];
     // Version 2 keeps serving for half a minute after the migration.
-    assert!(one > 500.0 && (one - other).abs() < 0.05 * one, "{one} and {other}");
+    assert!(in_order > 500.0 && (in_order - reversed).abs() < 0.05 * in_order, "{in_order} and {reversed}");
 }
 
 #[test]
-fn harmed_is_who_fails_in_the_end() {
+fn only_requests_that_fail_after_retries_count_as_harmed() {
     let rolling = "Rolling()";
     let once = run(rolling, "error_rate: \"20%\"", "", "");
     assert_eq!(value(&once, "shop v2", "harmed"), value(&once, "crowd", "failed"));
@@ -149,22 +150,22 @@ fn harmed_is_who_fails_in_the_end() {
 }
 
 #[test]
-fn a_version_that_crashes_harms_whoever_finds_nobody() {
+fn failures_caused_by_a_crashing_version_count_as_harm() {
     let results = run("Rolling()", "crash_after: Constant(\"20s\")", "", "");
     let (harmed, failed) = (value(&results, "shop v2", "harmed"), value(&results, "crowd", "failed"));
     assert!(failed > 5_000.0 && harmed > 0.98 * failed, "{harmed} of {failed}");
 }
 
 #[test]
-fn what_befalls_a_good_version_is_not_its_fault() {
+fn injected_faults_are_not_attributed_to_a_healthy_release() {
     let kill = r#"faults: [(what: Crash, target: (percent: "50%"), when: Every(interval: "20s", from: "3min"))]"#;
-    let [calm, killed] = ["", kill].map(|more| run("Rolling()", "", "", more));
-    assert!(value(&killed, "crowd", "failed") > value(&calm, "crowd", "failed") + 100.0);
-    assert_eq!(value(&killed, "shop v2", "harmed"), value(&calm, "shop v2", "harmed"));
+    let [baseline, killed] = ["", kill].map(|more| run("Rolling()", "", "", more));
+    assert!(value(&killed, "crowd", "failed") > value(&baseline, "crowd", "failed") + 100.0);
+    assert_eq!(value(&killed, "shop v2", "harmed"), value(&baseline, "shop v2", "harmed"));
 }
 
 #[test]
-fn an_ab_test_finds_the_better_version_though_failures_are_tried_again() {
+fn an_ab_test_finds_the_better_version_despite_retries() {
     // 90% of attempts finish before their timeout. These versions add 4 or lose 6 percentage points.
     let test = r#"AbTest(baseline: "90%", effect: "3%", duration: "4min")"#;
     let policies = r#"Retry(attempts: 9, first: "1ms"), Timeout("46ms")"#;
@@ -183,7 +184,7 @@ fn a_canary_without_a_pod_gets_no_traffic() {
 }
 
 #[test]
-fn a_healthy_release_loses_nobody_though_balancers_learn_late() {
+fn a_healthy_release_loses_no_requests_despite_endpoint_lag() {
     let steps = "steps: [SetWeight(20), Pause(\"20s\"), SetWeight(60), Pause(\"20s\")]";
     let rollouts = [
         "Rolling()".to_owned(),
@@ -209,7 +210,7 @@ fn a_healthy_release_loses_nobody_though_balancers_learn_late() {
 }
 
 /// Releases a failing version, and rolls back to the first at time `after` with the strategy `back`.
-fn back_after(rollout: &str, after: &str, back: &str) -> Results {
+fn roll_back_at(rollout: &str, after: &str, back: &str) -> Results {
     let releases = format!(
         r#"(service: "shop", when: At("30s"), version: (name: "v2", error_rate: "10%")),
            (service: "shop", when: At("{after}"), version: (name: "v1"), rollout: {back})"#
@@ -225,7 +226,7 @@ fn ready_at_the_end(results: &Results) -> Vec<(&str, f64)> {
 }
 
 #[test]
-fn the_way_back_leads_to_the_old_pods() {
+fn a_rollback_reuses_old_pods_where_possible() {
     let steps = "steps: [SetWeight(20), Pause(\"3min\")]";
     let stays = "BlueGreen(scale_down_delay: \"3min\")";
     for (rollout, after, back, took) in [
@@ -242,7 +243,7 @@ fn the_way_back_leads_to_the_old_pods() {
         // The rollback starts in the middle of the rollout.
         ("Rolling(max_surge: 1, max_unavailable: 0)", "45s", "Rolling()", 0.0..30.0),
     ] {
-        let results = back_after(rollout, after, back);
+        let results = roll_back_at(rollout, after, back);
         assert_eq!(ready_at_the_end(&results), [("shop v1", 10.0), ("shop v2", 0.0)], "{rollout} {back}");
         assert_eq!(value(&results, "shop v1", "promoted"), 1.0, "{rollout} {back}");
         let found = value(&results, "shop v1", "took");
@@ -252,7 +253,7 @@ fn the_way_back_leads_to_the_old_pods() {
 }
 
 #[test]
-fn releases_of_the_same_version_are_told_apart() {
+fn releases_of_the_same_version_get_distinct_names() {
     let release = |at: &str, name: &str| format!(r#"(service: "shop", when: At("{at}"), version: (name: "{name}"))"#);
     let releases = [release("30s", "v2"), release("2min", "v1"), release("4min", "v2")].join(", ");
     let results = run_all("Rolling()", &releases, "", "");

@@ -46,7 +46,7 @@ fn hedges_cut_the_tail_for_a_few_more_attempts() {
 }
 
 #[test]
-fn what_a_breaker_does_is_known_to_others() {
+fn circuit_breaker_transitions_trigger_operator_actions() {
     let results = run(
         "3min",
         "replicas: 2",
@@ -55,13 +55,13 @@ fn what_a_breaker_does_is_known_to_others() {
            actions: [(do: Throttle(workload: "crowd", to: "50/s"), when: On(fact: Opens("store")), until: Closes("store"))],"#,
     );
     let journal = results.entries("journal", ["t_s", "what", "how"]);
-    let told = |what: &str, how: &str| -> Vec<f64> {
+    let event_times = |what: &str, how: &str| -> Vec<f64> {
         let rows = journal.iter().filter(|[_, this, so]| *this == what && *so == how);
         rows.map(|[at, ..]| at.parse().expect("seconds")).collect()
     };
     // At 100 calls per second, half of the last 100 have failed after half a second.
-    near(told("breaker", "opens")[0], 60.5, 0.01);
-    assert_eq!(told("breaker", "opens")[0], told("action", "")[0]);
-    near(told("breaker", "closes")[0], 100.6, 0.02);
-    assert_eq!(told("breaker", "closes")[0], told("taken back", "")[0]);
+    near(event_times("breaker", "opens")[0], 60.5, 0.01);
+    assert_eq!(event_times("breaker", "opens")[0], event_times("action", "")[0]);
+    near(event_times("breaker", "closes")[0], 100.6, 0.02);
+    assert_eq!(event_times("breaker", "closes")[0], event_times("taken back", "")[0]);
 }

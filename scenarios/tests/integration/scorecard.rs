@@ -54,7 +54,7 @@ const STURDY: &str = r#"Scenario(
 )"#;
 
 fn load(source: &Source) -> Loaded {
-    scenarios::parse(source, Path::new("")).unwrap_or_else(|wrong| panic!("{}", wrong.render(false)))
+    scenarios::parse(source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
 }
 
 fn scores(text: &str) -> Vec<Score> {
@@ -64,7 +64,7 @@ fn scores(text: &str) -> Vec<Score> {
 }
 
 #[test]
-fn a_brittle_system_and_a_sturdy_one_differ_in_every_line() {
+fn brittle_and_resilient_systems_differ_on_every_principle() {
     let (brittle, sturdy) = (scores(BRITTLE), scores(STURDY));
     assert_eq!(brittle.len(), 15);
     for (brittle, sturdy) in brittle.iter().zip(&sturdy) {
@@ -77,7 +77,7 @@ fn a_brittle_system_and_a_sturdy_one_differ_in_every_line() {
 }
 
 #[test]
-fn what_is_advised_can_be_set() {
+fn suggested_overrides_are_valid() {
     let source = Source::new("shop.ron", BRITTLE.to_owned());
     let advised = scores(BRITTLE)
         .into_iter()
@@ -85,7 +85,7 @@ fn what_is_advised_can_be_set() {
     let advised: Vec<String> = advised.collect();
     assert!(advised.len() > 5, "{advised:?}");
     for set in advised {
-        load(&source.set(&set).unwrap_or_else(|wrong| panic!("{set}: {wrong:?}")));
+        load(&source.set(&set).unwrap_or_else(|errors| panic!("{set}: {errors:?}")));
     }
 }
 

@@ -52,7 +52,7 @@ impl Store for Memory {
         Ok(Some(Box::new(())))
     }
 
-    fn save(&self, name: CellName, cell: &dyn Piece) -> io::Result<()> {
+    fn save(&self, name: CellName, cell: &dyn Record) -> io::Result<()> {
         self.cells.lock().unwrap().insert(name, cell.text());
         let saved = 1 + self.saved.fetch_add(1, Ordering::Relaxed);
         if let Some((after, stop)) = self.stop_after
@@ -81,7 +81,7 @@ const SMALL: &str = r#"set: ["duration=4s", "warm_up=1s"], replications: 4, goal
     factors: { "workloads.crowd.rate": "60/s..180/s:3", "services.web.balancer": [Random, LeastConnections] },"#;
 
 #[test]
-fn a_study_names_its_winners_and_threads_change_nothing() {
+fn a_study_finds_the_same_winners_with_any_thread_count() {
     let prepared = prepared("winners", SMALL);
     let labels: Vec<&str> = prepared.plan.points.iter().map(|point| point.label.as_str()).collect();
     assert_eq!(labels[..3], ["60/s, Random", "60/s, LeastConnections", "120/s, Random"]);
@@ -93,12 +93,13 @@ fn a_study_names_its_winners_and_threads_change_nothing() {
     let last = &results.winners[2];
     assert_eq!(results.points[last.best].label, "180/s, LeastConnections");
     assert_eq!(results.comparisons.len(), 6, "three loads, two metrics");
-    let compared = results.comparisons.iter().find(|one| one.baseline == 4 && one.metric == 0).unwrap();
+    let compared =
+        results.comparisons.iter().find(|comparison| comparison.baseline == 4 && comparison.metric == 0).unwrap();
     assert!(compared.difference < 0.0 && compared.gain.is_some(), "{compared:?}");
 }
 
 #[test]
-fn what_was_finished_before_a_stop_is_not_run_again() {
+fn a_resumed_study_reuses_finished_cells() {
     static STOP: AtomicBool = AtomicBool::new(false);
     let prepared = prepared("resume", SMALL);
     let whole = run_on(&prepared, &Memory::default(), 2);
@@ -115,7 +116,7 @@ fn what_was_finished_before_a_stop_is_not_run_again() {
 }
 
 #[test]
-fn shards_together_are_one_run() {
+fn merged_shards_equal_an_unsharded_study() {
     let prepared = prepared("shards", SMALL);
     let whole = run_on(&prepared, &Memory::default(), 2);
     let (store, stop) = (Memory::default(), AtomicBool::new(false));
@@ -169,9 +170,9 @@ fn replications_go_on_until_intervals_are_narrow() {
     let prepared = prepared("auto", more);
     let results = run_on(&prepared, &Memory::default(), 2);
     assert_eq!(results, run_on(&prepared, &Memory::default(), 1));
-    let [calm, busy] = &results.points[..] else { panic!() };
-    assert!(calm.replications < busy.replications, "{} {}", calm.replications, busy.replications);
-    for point in [calm, busy] {
+    let [light, busy] = &results.points[..] else { panic!() };
+    assert!(light.replications < busy.replications, "{} {}", light.replications, busy.replications);
+    for point in [light, busy] {
         let estimate = &point.estimates[0];
         let narrow = estimate.half_width.unwrap() <= 0.1 * estimate.mean;
         assert!(narrow || point.replications == 40, "{}", point.replications);
@@ -179,7 +180,7 @@ fn replications_go_on_until_intervals_are_narrow() {
 }
 
 #[test]
-fn a_warm_up_is_found_where_a_run_settles() {
+fn warm_up_is_detected_only_if_the_run_reaches_steady_state() {
     let more = r#"set: ["duration=60s", "workloads.crowd.rate=150/s"], warm_up: Auto, replications: 2,
     factors: { "services.web.replicas": [2, 3] },"#;
     let plan = prepared("warm-up", more).plan;
@@ -190,7 +191,7 @@ fn a_warm_up_is_found_where_a_run_settles() {
 }
 
 #[test]
-fn mistakes_are_shown_where_the_study_makes_them() {
+fn errors_point_to_their_line_in_the_study_file() {
     let message = |test: &str, more: &str| {
         let found = request(test, more).and_then(|request| request.prepare(&AtomicBool::new(false)));
         found.err().map_or("nothing was found".to_owned(), |found| found.to_string())
@@ -217,7 +218,7 @@ fn mistakes_are_shown_where_the_study_makes_them() {
 }
 
 #[test]
-fn the_shortest_of_simulated_queues_is_found() {
+fn tuning_finds_the_fastest_mmc_configuration() {
     // M/M/c at one load: more servers at lower speed wait less but serve longer; by Erlang C the mean
     // time in the system at 100/s is 20, 24.0 and 34.2 ms for 1, 2 and 4 servers of 150/s in all.
     let more = r#"set: ["duration=30s", "warm_up=5s", "services.web.replicas=1"], metrics: ["latency.mean"], goal: "min latency.mean",
@@ -232,13 +233,18 @@ fn the_shortest_of_simulated_queues_is_found() {
     let tuned = tune(&work(&prepared, &store, &stop, Share::ALL), &search).unwrap().unwrap();
     assert_eq!(tuned.best.map(|best| prepared.plan.points[best].label.as_str()), Some("one"));
     assert_eq!(tuned.rivals, [0; 0]);
-    let one = &tuned.results.points[1].estimates[0];
-    assert!((one.mean - 20.0).abs() < 3.0 * one.half_width.unwrap(), "{} {:?}", one.mean, one.half_width);
+    let estimate = &tuned.results.points[1].estimates[0];
+    assert!(
+        (estimate.mean - 20.0).abs() < 3.0 * estimate.half_width.unwrap(),
+        "{} {:?}",
+        estimate.mean,
+        estimate.half_width
+    );
     assert_eq!(tuned.results.winners[0].comparisons[0].verdict, Verdict::Worse);
 }
 
 #[test]
-fn a_search_keeps_its_limits_and_spends_little() {
+fn tuning_meets_its_limits_with_few_runs() {
     // Finds the smallest fleet with a p99 below 60 ms, by maximising mean latency, which falls with more servers.
     let more = r#"set: ["duration=5s", "warm_up=1s", "workloads.crowd.rate=250/s", "services.web.balancer=LeastConnections()"],
     metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 60ms"],
@@ -257,7 +263,7 @@ fn a_search_keeps_its_limits_and_spends_little() {
 }
 
 #[test]
-fn limits_that_nothing_keeps_are_told() {
+fn limits_that_no_point_meets_are_reported() {
     let more = r#"set: ["duration=2s", "warm_up=0s"], metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 1us"],
     factors: { "services.web.replicas": "1..2:2" }, design: Full,"#;
     let prepared = prepared("in-vain", more);

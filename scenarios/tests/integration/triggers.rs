@@ -23,7 +23,7 @@ fn run(chaos: &str) -> Results {
         )"#
     );
     let loaded = scenarios::parse(&Source::new("causes.ron", text), Path::new(""));
-    let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+    let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
     scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
@@ -32,7 +32,7 @@ fn worst(results: &Results) -> &DegradedPeriod {
 }
 
 #[test]
-fn who_did_nothing_to_those_in_trouble_is_not_blamed() {
+fn a_fault_on_an_unrelated_service_is_not_the_trigger() {
     let broken =
         r#"(name: "broken", what: Errors("50%"), target: (service: "store"), when: At("5min"), lasts: "1min")"#;
     let blamed = |other: &str| worst(&run(&format!("faults: [{broken}, {other}]"))).trigger.clone();
@@ -46,7 +46,7 @@ fn who_did_nothing_to_those_in_trouble_is_not_blamed() {
 }
 
 #[test]
-fn what_people_have_left_in_force_is_named_where_trouble_does_not_end() {
+fn an_unrecovered_incident_lists_active_operator_actions() {
     let throttle = |lasts: &str| {
         let actions = format!(r#"actions: [(do: Throttle(workload: "buyers", to: "10/s"), when: At("2min"){lasts})]"#);
         let faults = r#"faults: [(what: Errors("50%"), target: (service: "store"), when: At("1min"))]"#;

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use sim_core::{Cx, Draw, EventHandle, Rng, Seed, Sim, SimDuration, Time, World, ziggurat};
 
-/// The only source of randomness in a run: one ChaCha8 stream.
+/// All chance of a run: one ChaCha8 stream.
 pub(crate) struct Chance(Rng);
 
 impl Chance {
@@ -25,7 +25,7 @@ impl Chance {
     }
 }
 
-/// The work that a run did, to compute the time per unit and to check that all engines did the same work.
+/// What a run did, to price its work and to check that engines did the same.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Tally {
     /// Events executed (M/M/1, PHOLD) or requests ended (cancellation).
@@ -35,7 +35,7 @@ pub(crate) struct Tally {
     pub(crate) check: u64,
 }
 
-/// Arrivals per second, at a single server with a service rate of 1/s.
+/// Customers a second, at one server that serves one a second.
 pub(crate) const ARRIVAL_RATE: f64 = 0.9;
 
 #[derive(Clone, Copy, Hash)]
@@ -46,7 +46,7 @@ enum Visit {
 
 struct Shop {
     chance: Chance,
-    /// The arrival times of the requests in the system, oldest first.
+    /// When those present arrived, in order.
     present: VecDeque<Time>,
     response_total: SimDuration,
 }
@@ -89,7 +89,7 @@ struct Objects {
 }
 
 impl World for Objects {
-    /// The index of the object that receives the event.
+    /// The object that it visits.
     type Event = u32;
     type Fact = ();
 
@@ -117,7 +117,7 @@ pub(crate) fn visits_check(visits: &[u32]) -> u64 {
 /// Clients that each keep one request in flight.
 pub(crate) const CLIENTS: u32 = 1_024;
 
-/// The timeout in seconds. With a mean response time of 1 s, 1% of requests exceed it.
+/// In seconds, for a mean response of 1 s: one request in a hundred comes later.
 pub(crate) const TIMEOUT: f64 = 4.605;
 
 #[derive(Clone, Copy, Hash)]
@@ -129,7 +129,7 @@ enum Ending {
 struct Clients {
     chance: Chance,
     timeout: SimDuration,
-    /// The pending response and timeout events of each client's request.
+    /// Of each client's request: what ends it if nothing else does before.
     pending: Vec<Option<(EventHandle, EventHandle)>>,
     ended: u64,
     timed_out: u64,
@@ -161,8 +161,8 @@ impl World for Clients {
     }
 }
 
-/// Each of the [`CLIENTS`] sends requests in sequence, with an exponential response time of mean 1 s. The response or
-/// the timeout, whichever comes first, cancels the other, so 99% of timeouts are cancelled.
+/// [`CLIENTS`] send requests one after another; a request ends with its response, after an
+/// exponential second, or its timeout, and cancels the other: 99 % of the timeouts.
 pub(crate) fn cancel(horizon: SimDuration) -> Tally {
     let pending = vec![None; CLIENTS as usize];
     let clients = Clients {

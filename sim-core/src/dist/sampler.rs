@@ -110,55 +110,55 @@ impl Distribution {
 impl Sampler {
     /// Draws a random duration.
     #[inline(always)]
-    pub fn draw(&self, draws: &mut impl Draw) -> SimDuration {
+    pub fn draw(&self, rng: &mut impl Draw) -> SimDuration {
         // The common distributions have a separate fast path, because the code for the others needs many registers.
         match self.0 {
             Kind::Constant(span) => span,
-            Kind::Exponential { mean } => draw_exponential(mean, draws),
-            Kind::LogNormal { mu, sigma } => draw_log_normal(mu, sigma, draws),
-            _ => self.draw_any(draws),
+            Kind::Exponential { mean } => draw_exponential(mean, rng),
+            Kind::LogNormal { mu, sigma } => draw_log_normal(mu, sigma, rng),
+            _ => self.draw_any(rng),
         }
     }
 
     #[inline(never)]
-    fn draw_any(&self, draws: &mut impl Draw) -> SimDuration {
+    fn draw_any(&self, rng: &mut impl Draw) -> SimDuration {
         let nanos = match &self.0 {
             Kind::Constant(span) => return *span,
-            Kind::Uniform { low, width } => low + width * draws.unit(),
-            Kind::Exponential { mean } => return draw_exponential(*mean, draws),
+            Kind::Uniform { low, width } => low + width * rng.unit(),
+            Kind::Exponential { mean } => return draw_exponential(*mean, rng),
             Kind::Normal { mean, sd } => loop {
                 // The mean is not negative, so at least every second draw is kept.
-                let nanos = mean + sd * normal(draws);
+                let nanos = mean + sd * normal(rng);
                 if nanos >= 0.0 {
                     break nanos;
                 }
             },
-            Kind::LogNormal { mu, sigma } => return draw_log_normal(*mu, *sigma, draws),
-            Kind::Gamma { stage, scale } => scale * stage.draw(draws),
+            Kind::LogNormal { mu, sigma } => return draw_log_normal(*mu, *sigma, rng),
+            Kind::Gamma { stage, scale } => scale * stage.draw(rng),
             Kind::GammaSmall { stage, scale, inverse_shape } => {
                 // Gamma(k) is Gamma(k + 1) times U^(1/k), and -ln U is exponential.
-                scale * stage.draw(draws) * libm::exp(-exponential(draws) * inverse_shape)
+                scale * stage.draw(rng) * libm::exp(-exponential(rng) * inverse_shape)
             }
-            Kind::Weibull { scale, inverse_shape } => scale * libm::exp(libm::log(exponential(draws)) * inverse_shape),
-            Kind::Pareto { low, inverse_alpha } => low * libm::exp(exponential(draws) * inverse_alpha),
+            Kind::Weibull { scale, inverse_shape } => scale * libm::exp(libm::log(exponential(rng)) * inverse_shape),
+            Kind::Pareto { low, inverse_alpha } => low * libm::exp(exponential(rng) * inverse_alpha),
             Kind::ParetoBounded { low, inverse_alpha, kept } => {
-                low * libm::exp(-libm::log1p(-kept * draws.unit()) * inverse_alpha)
+                low * libm::exp(-libm::log1p(-kept * rng.unit()) * inverse_alpha)
             }
-            Kind::Empirical(values) => return values[draws.below(values.len())],
-            Kind::Mixture(parts) => return pick(parts, draws.unit()).draw(draws),
+            Kind::Empirical(values) => return values[rng.below(values.len())],
+            Kind::Mixture(parts) => return pick(parts, rng.unit()).draw(rng),
         };
         SimDuration::from_nanos_f64(nanos)
     }
 }
 
 #[inline(always)]
-fn draw_exponential(mean: f64, draws: &mut impl Draw) -> SimDuration {
-    SimDuration::from_nanos_f64(mean * exponential(draws))
+fn draw_exponential(mean: f64, rng: &mut impl Draw) -> SimDuration {
+    SimDuration::from_nanos_f64(mean * exponential(rng))
 }
 
 #[inline(never)]
-fn draw_log_normal(mu: f64, sigma: f64, draws: &mut impl Draw) -> SimDuration {
-    SimDuration::from_nanos_f64(exp2(mu + sigma * normal(draws)))
+fn draw_log_normal(mu: f64, sigma: f64, rng: &mut impl Draw) -> SimDuration {
+    SimDuration::from_nanos_f64(exp2(mu + sigma * normal(rng)))
 }
 
 /// `2^x` to 14 digits: a power series of the fractional part, which is at most 0.5, times a power of two. Unlike libm's
@@ -227,8 +227,8 @@ fn gamma(mean: f64, cv: f64) -> Kind {
 
 /// Samples from Beta(`a`, `b`), where both are at least 1. This is the posterior of an unknown probability after `a` -
 /// 1 successes and `b` - 1 failures.
-pub fn beta(a: f64, b: f64, draws: &mut impl Draw) -> f64 {
-    let (for_it, against) = (Gamma::new(a).draw(draws), Gamma::new(b).draw(draws));
+pub fn beta(a: f64, b: f64, rng: &mut impl Draw) -> f64 {
+    let (for_it, against) = (Gamma::new(a).draw(rng), Gamma::new(b).draw(rng));
     for_it / (for_it + against)
 }
 
@@ -246,15 +246,15 @@ impl Gamma {
         Gamma { d, c: 1.0 / (9.0 * d).sqrt() }
     }
 
-    fn draw(self, draws: &mut impl Draw) -> f64 {
+    fn draw(self, rng: &mut impl Draw) -> f64 {
         loop {
-            let z = normal(draws);
+            let z = normal(rng);
             let root = 1.0 + self.c * z;
             if root <= 0.0 {
                 continue;
             }
             let v = root * root * root;
-            let u = draws.unit_open();
+            let u = rng.unit_open();
             let square = z * z;
             // The squeeze test avoids both logarithms for most samples.
             if u < 1.0 - 0.0331 * square * square || libm::log(u) < 0.5 * square + self.d * (1.0 - v + libm::log(v)) {

@@ -40,7 +40,7 @@ const EXAMPLES: &[&str] = &[
 ];
 
 #[test]
-fn files_are_read_as_they_are_written() {
+fn distributions_round_trip_through_ron() {
     let options = ron::Options::default().with_default_extension(OPTIONS);
     for text in EXAMPLES {
         let distribution = read(text).unwrap();
@@ -51,14 +51,14 @@ fn files_are_read_as_they_are_written() {
 }
 
 #[test]
-fn means_and_squares_are_those_of_many_draws() {
-    const DRAWS: usize = 100_000;
+fn sample_moments_match_the_exact_moments() {
+    const SAMPLES: usize = 100_000;
     let recordings = recordings();
     for (index, text) in EXAMPLES.iter().enumerate() {
         let distribution = read(text).unwrap();
         let sampler = distribution.sampler(&recordings);
-        let mut draws = RequestRng::new(1_000 + index as u64);
-        let seconds: Vec<f64> = (0..DRAWS).map(|_| sampler.draw(&mut draws).as_secs_f64()).collect();
+        let mut rng = RequestRng::new(1_000 + index as u64);
+        let seconds: Vec<f64> = (0..SAMPLES).map(|_| sampler.draw(&mut rng).as_secs_f64()).collect();
         for (power, exact) in [(1, distribution.mean(&recordings)), (2, distribution.mean_square(&recordings))] {
             let raised = seconds.iter().map(|x| if power == 1 { *x } else { x * x });
             let sample: crate::stats::Welford = raised.collect();
@@ -71,7 +71,7 @@ fn means_and_squares_are_those_of_many_draws() {
 }
 
 #[test]
-fn shapes_have_their_exact_quantiles() {
+fn sample_quantiles_match_the_exact_quantiles() {
     // The fraction of samples below a point at which the distribution function has a simple value.
     for (text, point, exact) in [
         (r#"Uniform(low:"1ms",high:"5ms")"#, "2ms", 0.25),
@@ -89,18 +89,18 @@ fn shapes_have_their_exact_quantiles() {
         (r#"Empirical(file:"web.csv",column:"latency")"#, "250ms", 0.5),
         (r#"Mixture([(3,Constant("1ms")),(1,Constant("9ms"))])"#, "5ms", 0.75),
     ] {
-        const DRAWS: usize = 40_000;
+        const SAMPLES: usize = 40_000;
         let sampler = read(text).unwrap().sampler(&recordings());
         let point: SimDuration = point.parse().unwrap();
-        let mut draws = RequestRng::new(7);
-        let below = (0..DRAWS).filter(|_| sampler.draw(&mut draws) < point).count() as f64 / DRAWS as f64;
-        let error = (exact * (1.0 - exact) / DRAWS as f64).sqrt();
+        let mut rng = RequestRng::new(7);
+        let below = (0..SAMPLES).filter(|_| sampler.draw(&mut rng) < point).count() as f64 / SAMPLES as f64;
+        let error = (exact * (1.0 - exact) / SAMPLES as f64).sqrt();
         assert!((below - exact).abs() < 4.0 * error, "{text}: {below} is not {exact}");
     }
 }
 
 #[test]
-fn moments_that_diverge_are_none_and_those_close_to_it_are_exact() {
+fn infinite_moments_are_none_and_borderline_ones_are_accurate() {
     let none = Recordings::default();
     let moments = |text| {
         let distribution = read(text).unwrap();
@@ -120,11 +120,11 @@ fn moments_that_diverge_are_none_and_those_close_to_it_are_exact() {
 }
 
 #[test]
-fn bounds_are_kept_and_draws_depend_on_the_seed_alone() {
+fn samples_stay_in_bounds_and_depend_only_on_the_seed() {
     let sampler = read(r#"Pareto(low:"100ms",alpha:0.1,high:"101ms")"#).unwrap().sampler(&recordings());
     let all = |seed| {
-        let mut draws = RequestRng::new(seed);
-        (0..5_000).map(|_| sampler.draw(&mut draws)).collect::<Vec<SimDuration>>()
+        let mut rng = RequestRng::new(seed);
+        (0..5_000).map(|_| sampler.draw(&mut rng)).collect::<Vec<SimDuration>>()
     };
     assert!(all(1).iter().all(|span| (SimDuration::from_millis(100)..=SimDuration::from_millis(101)).contains(span)));
     assert_eq!(all(1), all(1));
@@ -147,7 +147,7 @@ fn bounds_are_kept_and_draws_depend_on_the_seed_alone() {
 }
 
 #[test]
-fn mistakes_are_named() {
+fn invalid_distributions_are_rejected_with_a_reason() {
     for (text, expected) in [
         (r#"Uniform(low:"5ms",high:"5ms")"#, "Uniform: `high` must be greater than `low` (5ms), found 5ms"),
         (r#"Exponential(mean:"0s")"#, "Exponential: `mean` must be greater than 0s"),
@@ -180,7 +180,7 @@ fn mistakes_are_named() {
 }
 
 #[test]
-fn recordings_are_named_and_checked() {
+fn recordings_are_listed_and_validated() {
     let mixture = read(r#"Mixture([(1,Empirical(file:"a.csv")),(2,Empirical(file:"b.csv",column:"ms"))])"#).unwrap();
     let named = [Recording { file: "a.csv", column: None }, Recording { file: "b.csv", column: Some("ms") }];
     assert_eq!(mixture.recordings(), named);

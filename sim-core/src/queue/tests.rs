@@ -140,7 +140,7 @@ fn a_large_queue_announces_events_before_they_are_due() {
 }
 
 #[test]
-fn it_halts_before_the_machine_is_full() {
+fn the_queue_halts_when_too_many_events_are_pending() {
     let mut queue = Queue::default();
     (0..PENDING_MAX).for_each(|_| _ = queue.push(Time::ZERO, ()));
     assert!(!queue.is_halted());

@@ -243,7 +243,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_agrees_with_a_sorted_list_within_a_percent(mut values in values(), q in 0.0..=1.0_f64) {
+        fn quantiles_match_a_sorted_list_within_one_percent(mut values in values(), q in 0.0..=1.0_f64) {
             let histogram = histogram_of(&values);
             values.sort_unstable();
             let rank = ((q * values.len() as f64).ceil() as usize).max(1);
@@ -257,7 +257,7 @@ mod tests {
         }
 
         #[test]
-        fn every_value_lies_in_a_narrow_bucket_of_its_own(values in values()) {
+        fn buckets_are_narrow_disjoint_and_count_every_value(values in values()) {
             let histogram = histogram_of(&values);
             let buckets: Vec<Bucket> = histogram.buckets().collect();
             prop_assert!(buckets.windows(2).all(|pair| pair[0].upper < pair[1].lower));
@@ -270,7 +270,7 @@ mod tests {
         }
 
         #[test]
-        fn merging_is_recording_together_in_any_order(a in values(), b in values()) {
+        fn merging_equals_recording_all_values(a in values(), b in values()) {
             let mut merged = histogram_of(&a);
             merged.merge(&histogram_of(&b));
             merged.merge(&Histogram::default());
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quantile_of_nearest_rank_does_not_slip_on_rounding() {
+    fn quantile_ranks_are_unaffected_by_float_rounding() {
         let hundred = histogram_of(&(1..=100).collect::<Vec<u64>>());
         for percent in 1..=100 {
             assert_eq!(hundred.quantile(percent as f64 / 100.0), percent);

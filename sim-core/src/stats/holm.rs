@@ -26,7 +26,7 @@ mod tests {
     use crate::rng::{Draw, RequestRng};
 
     #[test]
-    fn it_adjusts_as_published() {
+    fn adjusted_p_values_match_the_published_example() {
         // The worked example of R's p.adjust and of textbooks: 0.01, 0.04, 0.03, 0.005.
         let adjusted = holm(&[0.01, 0.04, 0.03, 0.005]);
         for (got, expected) in adjusted.iter().zip([0.03, 0.06, 0.06, 0.02]) {
@@ -37,10 +37,10 @@ mod tests {
     }
 
     #[test]
-    fn among_many_true_nulls_hardly_any_family_has_a_false_claim() {
-        let mut draws = RequestRng::new(7);
+    fn the_family_wise_error_rate_is_controlled() {
+        let mut rng = RequestRng::new(7);
         let mut family = |adjust: bool| {
-            let p_values: Vec<f64> = (0..20).map(|_| draws.unit()).collect();
+            let p_values: Vec<f64> = (0..20).map(|_| rng.unit()).collect();
             let judged = if adjust { holm(&p_values) } else { p_values };
             judged.iter().any(|p| *p < 0.05)
         };

@@ -125,7 +125,7 @@ mod tests {
     use crate::ziggurat::normal;
 
     #[test]
-    fn the_interval_of_a_textbook_sample() {
+    fn the_t_interval_matches_a_textbook_example() {
         // Law, Simulation Modeling and Analysis, example 4.26: ten observations of the mean 1.34
         // have the 90 % interval 1.34 +- 0.24.
         let samples = [1.20, 1.50, 1.68, 1.89, 0.95, 1.49, 1.58, 1.55, 0.50, 1.09];
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_pair_shares_cancels() {
+    fn pairing_cancels_shared_noise() {
         let shared = [10.0, 90.0, 40.0, 70.0];
         let gains = [1.0, 1.1, 0.9, 1.0];
         let better: Vec<f64> = shared.iter().zip(gains).map(|(shared, gain)| shared + gain).collect();
@@ -149,30 +149,30 @@ mod tests {
     }
 
     #[test]
-    fn paired_intervals_cover_as_often_as_they_say() {
+    fn paired_intervals_have_their_nominal_coverage() {
         // 1,000 experiments of ten paired replications. The strategies differ by 0.3, share each replication's noise,
         // and have unequal noise of their own.
-        let mut draws = RequestRng::new(1);
+        let mut rng = RequestRng::new(1);
         let mut covered = 0;
         for _ in 0..1_000 {
-            let days: Vec<f64> = (0..10).map(|_| 5.0 * normal(&mut draws)).collect();
-            let a: Vec<f64> = days.iter().map(|day| day + 1.3 + 0.5 * normal(&mut draws)).collect();
-            let b: Vec<f64> = days.iter().map(|day| day + 1.0 + 0.2 * normal(&mut draws)).collect();
+            let days: Vec<f64> = (0..10).map(|_| 5.0 * normal(&mut rng)).collect();
+            let a: Vec<f64> = days.iter().map(|day| day + 1.3 + 0.5 * normal(&mut rng)).collect();
+            let b: Vec<f64> = days.iter().map(|day| day + 1.0 + 0.2 * normal(&mut rng)).collect();
             covered += u32::from(Interval::paired(&a, &b, 0.95).unwrap().contains(0.3));
         }
         assert!((930..=970).contains(&covered), "{covered}");
     }
 
     #[test]
-    fn ratios_and_medians_cover_as_often_as_they_say() {
-        let mut draws = RequestRng::new(2);
+    fn ratio_and_median_intervals_have_their_nominal_coverage() {
+        let mut rng = RequestRng::new(2);
         let (mut ratios, mut medians) = (0, 0);
         for _ in 0..1_000 {
-            let days: Vec<f64> = (0..20).map(|_| 10.0 + normal(&mut draws)).collect();
-            let a: Vec<f64> = days.iter().map(|day| 1.2 * day + 0.3 * normal(&mut draws)).collect();
+            let days: Vec<f64> = (0..20).map(|_| 10.0 + normal(&mut rng)).collect();
+            let a: Vec<f64> = days.iter().map(|day| 1.2 * day + 0.3 * normal(&mut rng)).collect();
             ratios += u32::from(Interval::ratio(&a, &days, 0.95).unwrap().contains(1.2));
             // A skewed sample, whose median is e^0.
-            let skewed: Vec<f64> = (0..20).map(|_| libm::exp(normal(&mut draws))).collect();
+            let skewed: Vec<f64> = (0..20).map(|_| libm::exp(normal(&mut rng))).collect();
             medians += u32::from(Interval::median(&skewed, 0.95).unwrap().contains(1.0));
         }
         assert!((930..=970).contains(&ratios), "{ratios}");
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn chances_take_wilsons_interval() {
+    fn wilson_intervals_match_published_values() {
         // Newcombe, Statistics in Medicine 17 (1998), table I, method 3: 81 of 263, 15 of 148, 0 of 20, 1 of 29.
         let published =
             [(81, 263, 0.2553, 0.3662), (15, 148, 0.0624, 0.1605), (0, 20, 0.0, 0.1611), (1, 29, 0.0061, 0.1718)];
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn medians_take_the_tabulated_order_statistics() {
+    fn median_intervals_use_the_tabulated_order_statistics() {
         // Conover, Practical Nonparametric Statistics: 95 % for n = 10 is the 2nd and 9th, for 20 the
         // 6th and 15th; five values are too few.
         let upto = |n: u32| (1..=n).map(f64::from).collect::<Vec<_>>();

@@ -9,7 +9,7 @@
 //! - [`ensemble`] computes the accuracy of model ensembles and routers.
 //! - [`experiment`] analyses A/B tests.
 
-pub mod answers;
+pub mod ensemble;
 pub mod experiment;
 mod histogram;
 mod holm;
@@ -31,3 +31,6 @@ pub use student::{normal_p_value, normal_quantile, student, student_p_value};
 pub use summary::{interpolated_quantile, mean, median_high, median_low, observed_quantile};
 pub use time_weighted::TimeWeighted;
 pub use welford::Welford;
+
+#[doc(hidden)]
+pub use self::ensemble as answers;

@@ -54,11 +54,11 @@ mod tests {
     }
 
     #[test]
-    fn a_decaying_start_is_cut_and_little_else() {
+    fn an_initial_transient_is_truncated() {
         for run in 0..50 {
-            let mut draws = RequestRng::new(run);
+            let mut rng = RequestRng::new(run);
             let values: Vec<f64> =
-                (0..400).map(|i| 10.0 * libm::exp(-f64::from(i) / 20.0) + 0.5 * normal(&mut draws)).collect();
+                (0..400).map(|i| 10.0 * libm::exp(-f64::from(i) / 20.0) + 0.5 * normal(&mut rng)).collect();
             assert_eq!(mser(&values), naive(&values));
             // The initial bias is 2.2 after 30 values and 0.2 after 80.
             let cut = mser(&values).unwrap();
@@ -69,8 +69,8 @@ mod tests {
     #[test]
     fn a_steady_run_is_kept_and_a_growing_one_refused() {
         let kept = (0..200).filter(|run| {
-            let mut draws = RequestRng::new(*run);
-            let values: Vec<f64> = (0..200).map(|_| normal(&mut draws)).collect();
+            let mut rng = RequestRng::new(*run);
+            let values: Vec<f64> = (0..200).map(|_| normal(&mut rng)).collect();
             mser(&values).is_some_and(|cut| cut <= 20)
         });
         assert!(kept.count() >= 150);

@@ -89,22 +89,22 @@ impl Redundancy {
                 row[state] += 1.0;
             }
         }
-        settle(&mut after);
+        normalise(&mut after);
         for _ in 0..doublings {
             after = product(&after, &after);
-            settle(&mut after);
+            normalise(&mut after);
         }
         after[0][lost]
     }
 }
 
-fn product(one: &[Vec<f64>], other: &[Vec<f64>]) -> Vec<Vec<f64>> {
-    let cell = |row: &[f64], column: usize| row.iter().zip(other).map(|(chance, from)| chance * from[column]).sum();
-    one.iter().map(|row| (0..row.len()).map(|column| cell(row, column)).collect()).collect()
+fn product(left: &[Vec<f64>], right: &[Vec<f64>]) -> Vec<Vec<f64>> {
+    let cell = |row: &[f64], column: usize| row.iter().zip(right).map(|(chance, from)| chance * from[column]).sum();
+    left.iter().map(|row| (0..row.len()).map(|column| cell(row, column)).collect()).collect()
 }
 
 /// Normalises each row to sum to one. Otherwise each doubling would also double the rounding errors.
-fn settle(chances: &mut [Vec<f64>]) {
+fn normalise(chances: &mut [Vec<f64>]) {
     for row in chances {
         let sum: f64 = row.iter().sum();
         row.iter_mut().for_each(|chance| *chance /= sum);
@@ -153,27 +153,27 @@ mod tests {
     use super::*;
 
     /// Two replicas, each with a failure rate and a repair rate of one per year.
-    const LIVELY: Redundancy =
+    const TWO_REPLICAS: Redundancy =
         Redundancy { pieces: 2, may_miss: 1, failures_a_year: 1.0, repair: YEAR, one_at_a_time: false };
 
     #[test]
-    fn a_single_piece_is_lost_when_it_fails() {
-        let one = Redundancy { pieces: 1, may_miss: 0, ..LIVELY };
-        assert!((one.loss_within_a_year() - (1.0 - libm::exp(-1.0))).abs() < 1e-15);
-        assert!((one.mean_years_to_loss() - 1.0).abs() < 1e-15);
+    fn unreplicated_data_is_lost_at_the_failure_rate() {
+        let single = Redundancy { pieces: 1, may_miss: 0, ..TWO_REPLICAS };
+        assert!((single.loss_within_a_year() - (1.0 - libm::exp(-1.0))).abs() < 1e-15);
+        assert!((single.mean_years_to_loss() - 1.0).abs() < 1e-15);
     }
 
     #[test]
-    fn few_fail_together_and_are_lost_as_often_as_they_would_last() {
-        assert!((LIVELY.mean_years_to_loss() - 2.0).abs() < 1e-15);
-        let rare = Redundancy { failures_a_year: 1e-3, repair: SimDuration::from_secs(60), ..LIVELY };
+    fn rare_loss_probability_is_the_inverse_of_mean_time_to_loss() {
+        assert!((TWO_REPLICAS.mean_years_to_loss() - 2.0).abs() < 1e-15);
+        let rare = Redundancy { failures_a_year: 1e-3, repair: SimDuration::from_secs(60), ..TWO_REPLICAS };
         let expected = 1.0 / rare.mean_years_to_loss();
         assert!((rare.loss_within_a_year() / expected - 1.0).abs() < 1e-5);
     }
 
     #[test]
-    fn more_pieces_are_down_less_often() {
-        assert!((LIVELY.down() - 0.25).abs() < 1e-15);
+    fn redundancy_reduces_unavailability() {
+        assert!((TWO_REPLICAS.down() - 0.25).abs() < 1e-15);
         assert!((down(&[0.1, 0.2], 0) - 0.28).abs() < 1e-15);
         assert!((down(&[0.1, 0.2], 1) - 0.02).abs() < 1e-15);
     }

@@ -89,23 +89,23 @@ impl Selection {
     }
 
     fn eliminate(&mut self) {
-        let stays = |one: &usize| self.survivors.iter().all(|&other| !self.is_beaten(*one, other));
+        let stays = |candidate: &usize| self.survivors.iter().all(|&other| !self.is_beaten(*candidate, other));
         self.survivors = self.survivors.iter().copied().filter(stays).collect();
         // Neither exact ties nor rounding errors may eliminate every alternative.
         assert!(!self.survivors.is_empty(), "the leader is never eliminated");
     }
 
     /// Whether `candidate` trails `other` by more than the current margin.
-    fn is_beaten(&self, one: usize, other: usize) -> bool {
-        if one == other {
+    fn is_beaten(&self, candidate: usize, other: usize) -> bool {
+        if candidate == other {
             return false;
         }
         let zone = self.indifference;
-        let allowed = self.spread * self.variances[one][other] / (zone * zone) - f64::from(self.replications);
+        let allowed = self.spread * self.variances[candidate][other] / (zone * zone) - f64::from(self.replications);
         // Once the margin is zero, only the leader survives. A tie goes to the lower index.
-        let behind = self.sums[other] - self.sums[one];
+        let behind = self.sums[other] - self.sums[candidate];
         let allowed = (zone / 2.0 * allowed).max(0.0);
-        behind > allowed || (allowed == 0.0 && behind == 0.0 && other < one)
+        behind > allowed || (allowed == 0.0 && behind == 0.0 && other < candidate)
     }
 }
 
@@ -128,10 +128,13 @@ mod tests {
     use crate::ziggurat::normal;
 
     /// Runs a race of `means` and returns the winner and the replications used in all.
-    fn race(means: &[f64], sigma: f64, common: f64, zone: f64, draws: &mut RequestRng) -> (usize, u64) {
-        let mut row = |who: &[usize]| -> Vec<f64> {
-            let shared = common * normal(draws);
-            who.iter().map(|&i| means[i] + shared + sigma * (1.0 + (i % 4) as f64 / 4.0) * normal(draws)).collect()
+    fn race(means: &[f64], sigma: f64, common: f64, zone: f64, rng: &mut RequestRng) -> (usize, u64) {
+        let mut row = |alternatives: &[usize]| -> Vec<f64> {
+            let shared = common * normal(rng);
+            alternatives
+                .iter()
+                .map(|&i| means[i] + shared + sigma * (1.0 + (i % 4) as f64 / 4.0) * normal(rng))
+                .collect()
         };
         let all: Vec<usize> = (0..means.len()).collect();
         let rows: Vec<Vec<f64>> = (0..10).map(|_| row(&all)).collect();
@@ -139,15 +142,15 @@ mod tests {
         let mut selection = Selection::new(&samples, 0.95, zone);
         let mut used = 10 * means.len() as u64;
         while selection.survivors().len() > 1 {
-            let who = selection.survivors().to_vec();
-            used += who.len() as u64;
-            selection.record(&row(&who));
+            let alternatives = selection.survivors().to_vec();
+            used += alternatives.len() as u64;
+            selection.record(&row(&alternatives));
         }
         (selection.leader(), used)
     }
 
     #[test]
-    fn the_constant_is_the_published_one() {
+    fn h_squared_matches_the_published_value() {
         // Kim and Nelson (2006), Selecting the best system, section 3: for k = 2, n0 = 10, 1 - alpha = 0.95
         // the formula gives eta = (0.1^(-2/9) - 1) / 2 = 0.3341 and h² = 6.014.
         assert!((spread(2, 10, 0.95) - 18.0 * 0.5 * (libm::pow(10.0, 2.0 / 9.0) - 1.0)).abs() < 1e-12);
@@ -159,9 +162,9 @@ mod tests {
     fn the_stated_probability_is_met_in_the_least_favourable_case() {
         // All others are worse by exactly the indifference zone, which is the hardest case that the guarantee covers.
         for (common, seed) in [(0.0, 1), (3.0, 2)] {
-            let mut draws = RequestRng::new(seed);
+            let mut rng = RequestRng::new(seed);
             let means = [0.0, 0.0, 1.0, 0.0, 0.0];
-            let correct = (0..600).filter(|_| race(&means, 2.0, common, 1.0, &mut draws).0 == 2).count();
+            let correct = (0..600).filter(|_| race(&means, 2.0, common, 1.0, &mut rng).0 == 2).count();
             // 95 % of 600 is 570; 3.5 standard errors below that is 551.
             assert!(correct >= 551, "{correct} of 600");
         }
@@ -170,31 +173,31 @@ mod tests {
     #[test]
     fn a_hundred_candidates_do_not_each_need_a_hundred_runs() {
         let means: Vec<f64> = (0..100).map(|i| -f64::from(i) / 5.0).collect();
-        let mut draws = RequestRng::new(3);
-        let (winner, used) = race(&means, 0.5, 5.0, 0.2, &mut draws);
+        let mut rng = RequestRng::new(3);
+        let (winner, used) = race(&means, 0.5, 5.0, 0.2, &mut rng);
         assert_eq!(winner, 0);
         assert!(used < 100 * 100, "{used}");
     }
 
     #[test]
-    fn equals_without_any_scatter_end_at_once_with_the_first() {
+    fn an_exact_tie_selects_the_first_alternative() {
         let selection = Selection::new(&[vec![1.0; 5], vec![1.0; 5], vec![0.5; 5]], 0.95, 0.1);
         assert_eq!(selection.survivors(), [0]);
         assert_eq!(Selection::new(&[vec![1.0, 2.0]], 0.95, 0.1).survivors(), [0]);
     }
 
     #[test]
-    fn the_longest_queue_is_told_from_simulated_queues() {
+    fn the_mm1_queue_with_the_shortest_wait_is_selected() {
         // M/M/1 waits by Lindley's recursion at loads 0.50, 0.55 and 0.60. The exact mean wait is rho / (1 - rho)
         // service times, and the shortest is best. Each replication has 500 requests, with common random numbers.
-        let waits = |draws: RequestRng| -> Vec<f64> {
+        let waits = |rng: RequestRng| -> Vec<f64> {
             [0.5, 0.55, 0.6]
                 .map(|load| {
-                    let mut draws = draws;
+                    let mut rng = rng;
                     let (mut wait, mut sum) = (0.0_f64, 0.0);
                     for _ in 0..500 {
-                        let gap = -libm::log(draws.unit_open()) / load;
-                        let work = -libm::log(draws.unit_open());
+                        let gap = -libm::log(rng.unit_open()) / load;
+                        let work = -libm::log(rng.unit_open());
                         sum += wait;
                         wait = (wait + work - gap).max(0.0);
                     }

@@ -25,7 +25,7 @@ pub fn normal_quantile(p: f64) -> f64 {
 fn lower_normal_quantile(p: f64) -> f64 {
     let tail = |x: f64| 0.5 * libm::erfc(x * FRAC_1_SQRT_2);
     let density = |x: f64| libm::exp(-0.5 * x * x) / (2.0 * PI).sqrt();
-    -climb(0.0, p, tail, density)
+    -solve_tail(0.0, p, tail, density)
 }
 
 /// Student's two-sided quantile: the t that |T| stays below with probability `level`, for `df`
@@ -52,7 +52,7 @@ fn solve_student(df: f64, level: f64) -> f64 {
     let tail = |t: f64| 0.5 * incomplete_beta(df / 2.0, 0.5, df / (df + t * t), t * t / (df + t * t));
     let log_peak = libm::lgamma((df + 1.0) / 2.0) - libm::lgamma(df / 2.0) - 0.5 * libm::log(df * PI);
     let density = |t: f64| libm::exp(log_peak - (df + 1.0) / 2.0 * libm::log1p(t * t / df));
-    climb(0.0, (1.0 - level) / 2.0, tail, density)
+    solve_tail(0.0, (1.0 - level) / 2.0, tail, density)
 }
 
 /// The probability that |T| is `t` or more, for `df` degrees of freedom: the two-sided p-value.
@@ -87,7 +87,7 @@ pub(super) fn chi_square_p_value(df: usize, x: f64) -> f64 {
 
 /// Solves `tail(x) = target` for x >= `from` by Newton's method. `tail` is decreasing and convex, with slope
 /// `-density`.
-fn climb(from: f64, target: f64, tail: impl Fn(f64) -> f64, density: impl Fn(f64) -> f64) -> f64 {
+fn solve_tail(from: f64, target: f64, tail: impl Fn(f64) -> f64, density: impl Fn(f64) -> f64) -> f64 {
     let mut x = from;
     // Each step at least adds one to ln(1 / tail): a tail of 1e-300 takes 700.
     for _ in 0..1_000 {

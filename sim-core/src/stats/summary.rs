@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_definitions_differ_between_two_values() {
+    fn each_quantile_definition_gives_its_expected_value() {
         let sorted = [1.0, 2.0, 4.0, 9.0];
         assert_eq!(mean(sorted), 4.0);
         assert_eq!([0.0, 0.5, 0.75, 1.0].map(|share| interpolated_quantile(&sorted, share)), [1.0, 3.0, 5.25, 9.0]);

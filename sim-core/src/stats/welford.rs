@@ -75,7 +75,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_agrees_with_two_passes_however_it_is_split(
+        fn merged_results_match_a_two_pass_calculation(
             values in prop::collection::vec(-1e3..1e3, 2..100), offset in prop_oneof![Just(0.0), Just(1e9)], cut in 0usize..100
         ) {
             let values: Vec<f64> = values.iter().map(|value: &f64| value + offset).collect();

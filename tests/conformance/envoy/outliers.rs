@@ -73,7 +73,7 @@ fn bench(hosts: u32, outliers: Outliers) -> Bench {
 
 /// Sends one request, and returns whether it reached the failing host.
 fn fails(bench: &mut Bench) -> Result<bool, String> {
-    Ok(bench.ask(&[], |host| if host == FAILING { Outcome::Error } else { Outcome::Ok })? == FAILING)
+    Ok(bench.send(&[], |host| if host == FAILING { Outcome::Error } else { Outcome::Ok })? == FAILING)
 }
 
 fn burst(case: &Burst) -> Result<(), String> {

@@ -200,8 +200,8 @@ impl Reconcile {
     }
 
     fn controller(&self) -> Result<Controller, String> {
-        let of = |events: &Option<Vec<EventCase>>| changes(events.as_deref().unwrap_or_default());
-        let recent = Recent { ups: of(&self.scale_up_events), downs: of(&self.scale_down_events) };
+        let to_changes = |events: &Option<Vec<EventCase>>| changes(events.as_deref().unwrap_or_default());
+        let recent = Recent { ups: to_changes(&self.scale_up_events), downs: to_changes(&self.scale_down_events) };
         Ok(match &self.recommendations {
             Some(kept) => Controller::with_past(self.spec()?, recommendations(kept), recent),
             None if recent == Recent::default() => Controller::new(self.spec()?),
@@ -254,10 +254,10 @@ fn reconcile(case: &Reconcile, expected: &Value) -> Result<(), String> {
     let decision = controller.decide(now(), &reading);
     expect(expected, "desiredReplicas", decision.replicas)?;
     let conditions = controller.conditions();
-    let said = [Some(decision.reason), Some(conditions.able), conditions.active, conditions.limited];
-    let said: Vec<_> = said.into_iter().flatten().map(|reason| case.label(reason)).collect();
+    let reasons = [Some(decision.reason), Some(conditions.able), conditions.active, conditions.limited];
+    let reasons: Vec<_> = reasons.into_iter().flatten().map(|reason| case.label(reason)).collect();
     match expected.get("reason").and_then(Value::as_str) {
-        Some(reason) if !said.contains(&reason) => Err(format!("reason: none of {said:?} is {reason}")),
+        Some(reason) if !reasons.contains(&reason) => Err(format!("reason: none of {reasons:?} is {reason}")),
         _ => Ok(()),
     }
 }

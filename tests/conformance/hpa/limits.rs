@@ -3,7 +3,7 @@
 use models::scale::Bounds;
 use models::scale::hpa::behavior::Rules;
 use models::scale::hpa::history::Windows;
-use models::scale::hpa::rates::{Recent, limit_plainly};
+use models::scale::hpa::rates::{Recent, limit_without_behavior};
 use serde::Deserialize;
 use serde_json::Value;
 use sim_core::SimDuration;
@@ -49,19 +49,19 @@ struct RateLimit {
 }
 
 fn recent(ups: &Option<Vec<EventCase>>, downs: &Option<Vec<EventCase>>) -> Recent {
-    let of = |events: &Option<Vec<EventCase>>| changes(events.as_deref().unwrap_or_default());
-    Recent { ups: of(ups), downs: of(downs) }
+    let to_changes = |events: &Option<Vec<EventCase>>| changes(events.as_deref().unwrap_or_default());
+    Recent { ups: to_changes(ups), downs: to_changes(downs) }
 }
 
 fn rate_limit(case: RateLimit, expected: &Value) -> Result<(), String> {
     let bounds = Bounds { min: case.min_replicas.unwrap_or(1), max: case.max_replicas };
-    let (current, wish) = (case.current_replicas, case.prenormalized_desired);
+    let (current, proposed) = (case.current_replicas, case.prenormalized_desired);
     let (desired, reason) = match &case.behavior {
         Some(behavior) => {
             let rules = behavior_settings(behavior)?.filled(defaults().downscale_stabilization);
-            recent(&case.scale_up_events, &case.scale_down_events).limit(now(), current, wish, bounds, &rules)
+            recent(&case.scale_up_events, &case.scale_down_events).limit(now(), current, proposed, bounds, &rules)
         }
-        None => limit_plainly(current, wish, bounds),
+        None => limit_without_behavior(current, proposed, bounds),
     };
     expect(expected, "desired", desired)?;
     expect(expected, "reason", reason.label())
@@ -83,13 +83,13 @@ struct PolicyLimit {
 }
 
 /// Rules of these policies, for either direction.
-fn of_policies(policies: &[PolicyCase], selected: Option<&str>) -> Result<Rules, String> {
+fn rules_from_policies(policies: &[PolicyCase], selected: Option<&str>) -> Result<Rules, String> {
     let policies = policies.iter().map(policy).collect::<Result<_, _>>()?;
     Ok(Rules { window: SimDuration::ZERO, policies, select: select(selected.unwrap_or("Max"))? })
 }
 
 fn policy_limit(case: PolicyLimit, expected: &Value) -> Result<(), String> {
-    let rules = of_policies(case.policies.as_deref().unwrap_or_default(), case.select_policy.as_deref())?;
+    let rules = rules_from_policies(case.policies.as_deref().unwrap_or_default(), case.select_policy.as_deref())?;
     let recent = recent(&case.scale_up_events, &case.scale_down_events);
     let limit = match case.direction.as_str() {
         "up" => recent.up_limit(now(), case.current_replicas, &rules),
@@ -110,7 +110,7 @@ struct LegacyLimit {
 
 fn legacy_limit(case: LegacyLimit, expected: &Value) -> Result<(), String> {
     let bounds = Bounds { min: case.min_replicas.unwrap_or(1), max: case.max_replicas };
-    let (desired, reason) = limit_plainly(case.current_replicas, case.desired, bounds);
+    let (desired, reason) = limit_without_behavior(case.current_replicas, case.desired, bounds);
     expect(expected, "desired", desired)?;
     expect(expected, "reason", reason.label())
 }
@@ -126,7 +126,7 @@ struct StoreEvent {
 
 fn store_event(case: StoreEvent, expected: &Value) -> Result<(), String> {
     let mut changes = changes(&case.events);
-    let rules = case.policies.as_ref().map(|policies| of_policies(policies, None)).transpose()?;
+    let rules = case.policies.as_ref().map(|policies| rules_from_policies(policies, None)).transpose()?;
     expect(expected, "changeInLookback", changes.within(now(), SimDuration::from_secs(case.lookback_seconds)))?;
     changes.record(now(), case.new_change, rules.as_ref());
     expect(expected, "storedAfter", changes.slots().iter().map(|change| change.replicas).collect::<Vec<_>>())

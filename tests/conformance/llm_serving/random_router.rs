@@ -43,7 +43,7 @@ fn route(input: &Routing, seed: u64) -> Result<Vec<f64>, String> {
     };
     let mut pool = Pool::new(balancer.build(&BuildContext::default()), None);
     (0..input.workers).for_each(|worker| _ = pool.add(1, Place::default(), u64::from(worker)));
-    let mut draws = RequestRng::new(seed);
+    let mut rng = RequestRng::new(seed);
     let mut counts = vec![0.0; input.workers as usize];
     let mut running: Vec<(u64, SimDuration, Picked)> = Vec::new();
     for (index, request) in input.requests.iter().enumerate() {
@@ -51,7 +51,7 @@ fn route(input: &Routing, seed: u64) -> Result<Vec<f64>, String> {
         for (_, latency, picked) in running.extract_if(.., |(until, ..)| *until <= request.at_ms) {
             pool.settle(now, picked, Settled { outcome: Outcome::Ok, latency, from: RegionId(0) });
         }
-        let picked = pool.pick(now, &mut Choice::new(0, RegionId(0), &[], &mut draws)).ok_or("no worker")?;
+        let picked = pool.pick(now, &mut Choice::new(0, RegionId(0), &[], &mut rng)).ok_or("no worker")?;
         let load = |worker: BackendId| running.iter().filter(|(.., other)| other.backend == worker).count();
         let mut others = (0..input.workers).map(BackendId).filter(|worker| *worker != picked.backend);
         if avoids_busiest && others.all(|worker| load(worker) < load(picked.backend)) {

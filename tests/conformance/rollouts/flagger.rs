@@ -50,7 +50,7 @@ struct Input {
 }
 
 impl Input {
-    fn rungs(&self) -> StepWeights {
+    fn step_weights(&self) -> StepWeights {
         let analysis = &self.analysis;
         StepWeights {
             step_weight: analysis.step_weight,
@@ -66,14 +66,14 @@ impl Input {
     }
 
     /// The rollout's state after each of `ticks` ticks. The first tick detects the new version.
-    fn climb(&self, ticks: usize) -> Vec<Ladder> {
-        let rungs = self.rungs();
+    fn advance(&self, ticks: usize) -> Vec<Ladder> {
+        let step_weights = self.step_weights();
         let mut ladder = Ladder::default();
         let tick = |number| {
             if number == 1 {
                 ladder.failed_checks = self.failed_checks;
             }
-            ladder.tick(&rungs, || !self.metric_fails);
+            ladder.tick(&step_weights, || !self.metric_fails);
             ladder.clone()
         };
         (0..ticks).map(tick).collect()
@@ -106,7 +106,7 @@ pub(crate) fn flagger(file: &str) -> Vec<Case> {
         match kind {
             "flagger.weights" => {
                 let weights = length(expected, "primaryWeights");
-                let ladders = input.climb(weights + length(expected, "thenPhases"));
+                let ladders = input.advance(weights + length(expected, "thenPhases"));
                 let (rising, then) = ladders.split_at(weights);
                 expect(expected, "primaryWeights", each(rising, |ladder| ladder.primary))?;
                 expect(expected, "thenPhases", each(then, name))?;
@@ -114,12 +114,12 @@ pub(crate) fn flagger(file: &str) -> Vec<Case> {
                 expect(expected, "primaryWeightWhenFinalising", finalising.map(|ladder| ladder.primary))
             }
             "flagger.phases" => {
-                let ladders = input.climb(length(expected, "phases").max(length(expected, "canaryWeights")));
+                let ladders = input.advance(length(expected, "phases").max(length(expected, "canaryWeights")));
                 expect(expected, "phases", each(&ladders, name))?;
                 expect(expected, "canaryWeights", each(&ladders, |ladder| ladder.canary))
             }
             "flagger.rollback" | "flagger.mirror" | "flagger.ab" => {
-                let ladders = input.climb(input.ticks + 1);
+                let ladders = input.advance(input.ticks + 1);
                 let [_, ticks @ ..] = &ladders[..] else { return Err("no ticks".to_owned()) };
                 expect(expected, "primaryWeights", each(ticks, |ladder| ladder.primary))?;
                 expect(expected, "canaryWeights", each(ticks, |ladder| ladder.canary))?;

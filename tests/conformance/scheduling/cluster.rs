@@ -43,14 +43,14 @@ impl Amounts {
 }
 
 /// A cluster, and keys for its pods.
-pub(super) struct Setting {
+pub(super) struct Fixture {
     pub(super) cluster: Cluster,
     pods: u64,
 }
 
-impl Setting {
-    pub(super) fn new() -> Setting {
-        Setting { cluster: Cluster::new(DefaultSpread::System), pods: 0 }
+impl Fixture {
+    pub(super) fn new() -> Fixture {
+        Fixture { cluster: Cluster::new(DefaultSpread::System), pods: 0 }
     }
 
     /// Puts `count` pods of a class on a node.

@@ -6,7 +6,7 @@ use models::schedule::{
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::cluster::Setting;
+use super::cluster::Fixture;
 use super::{Named, expect_scores, expect_status};
 use crate::json;
 
@@ -61,14 +61,14 @@ struct Pods {
 
 pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
     let case: Pods = json::parameters(input)?;
-    let (setting, class, nodes) = case.set();
-    expect_scores(&mut case.plugin(), &setting.cluster, class, &nodes, expected)
+    let (fixture, class, nodes) = case.build();
+    expect_scores(&mut case.plugin(), &fixture.cluster, class, &nodes, expected)
 }
 
 pub(super) fn filter(input: &Value, expected: &Value) -> Result<(), String> {
     let case: Pods = json::parameters(input)?;
-    let (setting, class, nodes) = case.set();
-    expect_status(&mut case.plugin(), &setting.cluster, class, &nodes, expected)
+    let (fixture, class, nodes) = case.build();
+    expect_status(&mut case.plugin(), &fixture.cluster, class, &nodes, expected)
 }
 
 impl Pods {
@@ -79,29 +79,29 @@ impl Pods {
         plugin
     }
 
-    fn set(&self) -> (Setting, ClassId, Vec<Named>) {
-        let mut setting = Setting::new();
+    fn build(&self) -> (Fixture, ClassId, Vec<Named>) {
+        let mut fixture = Fixture::new();
         let nodes: Vec<Named> = self
             .node
             .iter()
             .chain(&self.nodes)
-            .map(|node| (node.name.clone(), setting.add_node(node.labels.clone().unwrap_or_default())))
+            .map(|node| (node.name.clone(), fixture.add_node(node.labels.clone().unwrap_or_default())))
             .collect();
         // Nodes that are not under test, and that the case mentions only as the location of a pod.
         let mut elsewhere: Vec<Named> = Vec::new();
         for pod in &self.pods {
-            let class = setting.cluster.add_class(pod.class());
+            let class = fixture.cluster.add_class(pod.class());
             let name = pod.node.clone().unwrap_or_default();
             let known = nodes.iter().chain(&elsewhere).find(|(known, _)| *known == name).map(|(_, id)| *id);
             let id = known.unwrap_or_else(|| {
-                let id = setting.add_node(Labels::new());
+                let id = fixture.add_node(Labels::new());
                 elsewhere.push((name, id));
                 id
             });
-            setting.place(class, id, 1);
+            fixture.place(class, id, 1);
         }
-        let class = setting.cluster.add_class(self.pod.class());
-        (setting, class, nodes)
+        let class = fixture.cluster.add_class(self.pod.class());
+        (fixture, class, nodes)
     }
 }
 
@@ -112,14 +112,17 @@ impl Pod {
         ClassSpec {
             namespace: self.namespace.clone().unwrap_or_else(|| "default".to_owned()),
             labels: self.labels.clone().unwrap_or_default(),
-            pod_affinity: wishes(&affinity.pod_affinity_required, &affinity.pod_affinity_preferred),
-            pod_anti_affinity: wishes(&affinity.pod_anti_affinity_required, &affinity.pod_anti_affinity_preferred),
+            pod_affinity: pod_affinity(&affinity.pod_affinity_required, &affinity.pod_affinity_preferred),
+            pod_anti_affinity: pod_affinity(
+                &affinity.pod_anti_affinity_required,
+                &affinity.pod_anti_affinity_preferred,
+            ),
             ..ClassSpec::default()
         }
     }
 }
 
-fn wishes(required: &[Term], preferred: &[Term]) -> PodAffinity {
+fn pod_affinity(required: &[Term], preferred: &[Term]) -> PodAffinity {
     PodAffinity {
         required: required.iter().map(Term::term).collect(),
         preferred: preferred.iter().map(|term| (term.weight.unwrap_or(1), term.term())).collect(),

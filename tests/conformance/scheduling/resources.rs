@@ -7,7 +7,7 @@ use models::schedule::{
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::cluster::{Amounts, Setting};
+use super::cluster::{Amounts, Fixture};
 use super::expect_scores;
 use crate::json;
 
@@ -30,21 +30,21 @@ fn init(amounts: &Amounts) -> InitContainer {
 /// Compares the resources that a node lacks for a pod, and checks that the fit filter agrees.
 pub(super) fn fit(input: &Value, expected: &Value) -> Result<(), String> {
     let case: Fit = json::parameters(input)?;
-    let mut setting = Setting::new();
-    let node = setting.cluster.add_node(&case.allocatable.node());
-    setting.occupy(case.used.requests(), node);
+    let mut fixture = Fixture::new();
+    let node = fixture.cluster.add_node(&case.allocatable.node());
+    fixture.occupy(case.used.requests(), node);
     for _ in 1..case.used.get("pods").unwrap_or(1) {
-        setting.occupy(Amounts::default().requests(), node);
+        fixture.occupy(Amounts::default().requests(), node);
     }
-    let class = setting.cluster.add_class(ClassSpec {
+    let class = fixture.cluster.add_class(ClassSpec {
         requests: case.pod_requests.requests(),
         init_containers: case.init_containers.iter().map(init).collect(),
         overhead: case.overhead.requests(),
         ..ClassSpec::default()
     });
-    let short = NodeResourcesFit::insufficient(&setting.cluster, class, node);
+    let short = NodeResourcesFit::insufficient(&fixture.cluster, class, node);
     let mut filter = FilterChain::new(&[FilterPlugin::NodeResourcesFit(NodeResourcesFit::default())]);
-    let fits = filter.fits(&setting.cluster, class, node).is_ok();
+    let fits = filter.fits(&fixture.cluster, class, node).is_ok();
     if fits != short.is_empty() {
         return Err(format!("the filter says {fits}, but {short:?} is short"));
     }
@@ -96,16 +96,16 @@ pub(super) fn balanced(input: &Value, expected: &Value) -> Result<(), String> {
 }
 
 fn scores(case: &Allocation, mut plugin: impl Score, expected: &Value) -> Result<(), String> {
-    let mut setting = Setting::new();
+    let mut fixture = Fixture::new();
     let mut nodes = Vec::new();
     for node in &case.nodes {
-        let id = setting.cluster.add_node(&node.allocatable.node());
-        setting.occupy(node.requested.requests(), id);
+        let id = fixture.cluster.add_node(&node.allocatable.node());
+        fixture.occupy(node.requested.requests(), id);
         nodes.push((String::new(), id));
     }
     let requests = case.pod.clone().unwrap_or_default().requests();
-    let class = setting.cluster.add_class(ClassSpec { requests, ..ClassSpec::default() });
-    expect_scores(&mut plugin, &setting.cluster, class, &nodes, expected)
+    let class = fixture.cluster.add_class(ClassSpec { requests, ..ClassSpec::default() });
+    expect_scores(&mut plugin, &fixture.cluster, class, &nodes, expected)
 }
 
 /// Whether the settings are accepted.

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use sim_core::Time;
 
-use super::cluster::Setting;
+use super::cluster::Fixture;
 use super::{Named, expect_scores, expect_status};
 use crate::json;
 
@@ -64,16 +64,16 @@ const SYSTEM: [(&str, u32); 2] = [("kubernetes.io/hostname", 3), ("topology.kube
 
 pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
     let case: Spread = json::parameters(input)?;
-    let (setting, class, nodes) = case.set(WhenUnsatisfiable::ScheduleAnyway);
+    let (fixture, class, nodes) = case.build(WhenUnsatisfiable::ScheduleAnyway);
     let candidates: Vec<Named> =
         case.nodes.iter().zip(nodes).filter(|(node, _)| node.candidate).map(|(_, n)| n).collect();
-    expect_scores(&mut PodTopologySpread::default(), &setting.cluster, class, &candidates, expected)
+    expect_scores(&mut PodTopologySpread::default(), &fixture.cluster, class, &candidates, expected)
 }
 
 pub(super) fn filter(input: &Value, expected: &Value) -> Result<(), String> {
     let case: Spread = json::parameters(input)?;
-    let (setting, class, nodes) = case.set(WhenUnsatisfiable::DoNotSchedule);
-    expect_status(&mut PodTopologySpread::default(), &setting.cluster, class, &nodes, expected)
+    let (fixture, class, nodes) = case.build(WhenUnsatisfiable::DoNotSchedule);
+    expect_status(&mut PodTopologySpread::default(), &fixture.cluster, class, &nodes, expected)
 }
 
 /// The label of the pods that constraint number `index` counts.
@@ -82,41 +82,41 @@ fn label(index: usize) -> String {
 }
 
 impl Spread {
-    fn set(&self, when_unsatisfiable: WhenUnsatisfiable) -> (Setting, ClassId, Vec<Named>) {
-        let mut setting = Setting::new();
+    fn build(&self, when_unsatisfiable: WhenUnsatisfiable) -> (Fixture, ClassId, Vec<Named>) {
+        let mut fixture = Fixture::new();
         let system = self.follows_system();
         let selectors = if system { 1 } else { self.constraints.len() };
         let counted: Vec<ClassId> = (0..selectors)
             .map(|index| {
                 let labels = Labels::from([(label(index), String::new())]);
-                setting.cluster.add_class(ClassSpec { labels, ..ClassSpec::default() })
+                fixture.cluster.add_class(ClassSpec { labels, ..ClassSpec::default() })
             })
             .collect();
         let labels: Labels = (0..selectors).map(|index| (label(index), String::new())).collect();
         let namespace = "elsewhere".to_owned();
         let elsewhere =
-            setting.cluster.add_class(ClassSpec { namespace, labels: labels.clone(), ..ClassSpec::default() });
-        let ending = setting.cluster.add_class(ClassSpec { labels: labels.clone(), ..ClassSpec::default() });
+            fixture.cluster.add_class(ClassSpec { namespace, labels: labels.clone(), ..ClassSpec::default() });
+        let ending = fixture.cluster.add_class(ClassSpec { labels: labels.clone(), ..ClassSpec::default() });
         let mut nodes = Vec::new();
         for node in &self.nodes {
-            let id = self.add(&mut setting, node);
+            let id = self.add(&mut fixture, node);
             for (&class, &pods) in counted.iter().zip(&node.matching) {
-                setting.place(class, id, pods);
+                fixture.place(class, id, pods);
             }
-            setting.place(elsewhere, id, node.other_namespace_pods);
-            for pod in setting.place(ending, id, node.terminating_pods) {
-                setting.cluster.set_terminating(pod, id, Time::ZERO);
+            fixture.place(elsewhere, id, node.other_namespace_pods);
+            for pod in fixture.place(ending, id, node.terminating_pods) {
+                fixture.cluster.set_terminating(pod, id, Time::ZERO);
             }
             nodes.push((node.name.clone(), id));
         }
-        let class = setting.cluster.add_class(ClassSpec {
+        let class = fixture.cluster.add_class(ClassSpec {
             labels: if self.pod_matches_own_selector { labels } else { Labels::new() },
             node_affinity: self.affinity(),
             spread: if system { Vec::new() } else { self.constraints(when_unsatisfiable) },
             spread_with: system.then(|| Selector::labels([(label(0).as_str(), "")])),
             ..ClassSpec::default()
         });
-        (setting, class, nodes)
+        (fixture, class, nodes)
     }
 
     fn follows_system(&self) -> bool {
@@ -124,14 +124,14 @@ impl Spread {
         self.constraints.is_empty() || listed.eq(SYSTEM)
     }
 
-    fn add(&self, setting: &mut Setting, node: &Node) -> NodeId {
+    fn add(&self, fixture: &mut Fixture, node: &Node) -> NodeId {
         let mut labels = node.labels.clone();
         if !node.excluded_by_affinity_policy {
             labels.insert("included".to_owned(), String::new());
         }
-        let id = setting.add_node(labels);
+        let id = fixture.add_node(labels);
         if node.excluded_by_taint_policy {
-            setting.cluster.set_taints(id, vec![Taint::new("excluded", Effect::NoSchedule)]);
+            fixture.cluster.set_taints(id, vec![Taint::new("excluded", Effect::NoSchedule)]);
         }
         id
     }

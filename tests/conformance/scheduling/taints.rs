@@ -4,7 +4,7 @@ use models::schedule::{ClassId, ClassSpec, Effect, NodeSpec, Taint, TaintTolerat
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::cluster::Setting;
+use super::cluster::Fixture;
 use super::{Named, expect_scores, expect_status};
 use crate::json;
 
@@ -34,27 +34,27 @@ struct Tolerations {
 
 pub(super) fn score(input: &Value, expected: &Value) -> Result<(), String> {
     let case: Tolerations = json::parameters(input)?;
-    let (setting, class, nodes) = case.set(&case.nodes);
-    expect_scores(&mut TaintToleration::default(), &setting.cluster, class, &nodes, expected)
+    let (fixture, class, nodes) = case.build(&case.nodes);
+    expect_scores(&mut TaintToleration::default(), &fixture.cluster, class, &nodes, expected)
 }
 
 pub(super) fn filter(input: &Value, expected: &Value) -> Result<(), String> {
     let case: Tolerations = json::parameters(input)?;
-    let (setting, class, nodes) = case.set(std::slice::from_ref(&case.taints));
-    expect_status(&mut TaintToleration::default(), &setting.cluster, class, &nodes, expected)
+    let (fixture, class, nodes) = case.build(std::slice::from_ref(&case.taints));
+    expect_status(&mut TaintToleration::default(), &fixture.cluster, class, &nodes, expected)
 }
 
 impl Tolerations {
-    fn set(&self, nodes: &[Vec<Mark>]) -> (Setting, ClassId, Vec<Named>) {
-        let mut setting = Setting::new();
+    fn build(&self, nodes: &[Vec<Mark>]) -> (Fixture, ClassId, Vec<Named>) {
+        let mut fixture = Fixture::new();
         let mut named = Vec::new();
         for marks in nodes {
             let taints = marks.iter().map(Mark::taint).collect();
-            named.push((String::new(), setting.cluster.add_node(&NodeSpec { taints, ..NodeSpec::default() })));
+            named.push((String::new(), fixture.cluster.add_node(&NodeSpec { taints, ..NodeSpec::default() })));
         }
         let tolerations = self.tolerations.iter().map(Tolerated::toleration).collect();
-        let class = setting.cluster.add_class(ClassSpec { tolerations, ..ClassSpec::default() });
-        (setting, class, named)
+        let class = fixture.cluster.add_class(ClassSpec { tolerations, ..ClassSpec::default() });
+        (fixture, class, named)
     }
 }
 

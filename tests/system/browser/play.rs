@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::CONTRAST;
 use crate::support::browser::Pointer::Mouse;
-use crate::support::browser::{Browser, DESK, PHONE, key};
+use crate::support::browser::{Browser, DESKTOP, PHONE, key};
 use crate::support::scratch::Scratch;
 
 /// A scenario with the features that a session could get wrong: a warm-up, replications, a load ramp, a chaos monkey
@@ -40,21 +40,22 @@ fn shop(test: &str) -> Scratch {
 }
 
 /// A `gameday play` process, which is killed when this is dropped.
-struct Room {
-    program: Child,
+struct PlayServer {
+    process: Child,
     address: String,
 }
 
-impl Room {
-    fn start(scratch: &Scratch) -> Room {
-        Room::of(scratch, "shop.ron")
+impl PlayServer {
+    fn start(scratch: &Scratch) -> PlayServer {
+        PlayServer::for_scenario(scratch, "shop.ron")
     }
 
-    fn of(scratch: &Scratch, scenario: &str) -> Room {
+    fn for_scenario(scratch: &Scratch, scenario: &str) -> PlayServer {
         let mut command = scratch.command(&["play", scenario, "--no-open", "--quiet"]);
-        let mut room = Room { program: command.stdout(Stdio::piped()).spawn().unwrap(), address: String::new() };
-        room.address = BufReader::new(room.program.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
-        room
+        let mut server =
+            PlayServer { process: command.stdout(Stdio::piped()).spawn().unwrap(), address: String::new() };
+        server.address = BufReader::new(server.process.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+        server
     }
 
     fn enter(&self) -> Option<Browser> {
@@ -65,10 +66,10 @@ impl Room {
     }
 }
 
-impl Drop for Room {
+impl Drop for PlayServer {
     fn drop(&mut self) {
-        let _ = self.program.kill();
-        let _ = self.program.wait();
+        let _ = self.process.kill();
+        let _ = self.process.wait();
     }
 }
 
@@ -98,8 +99,8 @@ fn drag(browser: &Browser, from: (&str, f64), to: (&str, f64)) {
 fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
     let scratch = shop("digest");
     scratch.write("shop-played-1.ron", "mine");
-    let room = Room::start(&scratch);
-    let Some(browser) = room.enter() else { return };
+    let server = PlayServer::start(&scratch);
+    let Some(browser) = server.enter() else { return };
     type_in(&browser, "#speed", "60");
     click(&browser, "#step");
     drag(&browser, ("#load-0", 0.38), ("#load-0", 0.79));
@@ -129,7 +130,7 @@ fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
     assert_eq!(browser.texts("#hint"), [format!("Run complete. Digest {}", run["digest"].as_str().unwrap())]);
     assert!(browser.texts("#journal")[0].contains("Scale shop to 7"), "the alert has reached the world");
 
-    for (screen, scheme) in [(DESK, "dark"), ((PHONE.1, PHONE.0), "light")] {
+    for (screen, scheme) in [(DESKTOP, "dark"), ((PHONE.1, PHONE.0), "light")] {
         browser.screen(screen);
         browser.media("screen", scheme);
         let found = browser.eval(&format!("({})({CONTRAST})", include_str!("../../support/probe.js")));
@@ -142,8 +143,8 @@ fn a_session_is_saved_as_a_scenario_with_the_same_digest() {
 #[test]
 fn parts_are_added_wired_and_removed_and_the_text_is_checked() {
     let scratch = shop("build");
-    let room = Room::start(&scratch);
-    let Some(browser) = room.enter() else { return };
+    let server = PlayServer::start(&scratch);
+    let Some(browser) = server.enter() else { return };
     click(&browser, "#step");
     click(&browser, "#show-build");
     type_in(&browser, "#service", &format!("bank{}", key::ENTER));
@@ -162,19 +163,21 @@ fn parts_are_added_wired_and_removed_and_the_text_is_checked() {
 }
 
 #[test]
-fn strangers_are_refused() {
+fn requests_with_a_wrong_token_host_or_origin_are_rejected() {
     let scratch = shop("strangers");
-    let room = Room::start(&scratch);
-    let [_, _, host, token, _] = room.address.split('/').collect::<Vec<_>>()[..] else { panic!("{}", room.address) };
+    let server = PlayServer::start(&scratch);
+    let [_, _, host, token, _] = server.address.split('/').collect::<Vec<_>>()[..] else {
+        panic!("{}", server.address)
+    };
     assert!(host.starts_with("127.0.0.1:"));
     let save = |token: &str, named: &str, origin: &str| {
-        let (mut stream, mut answer) = (TcpStream::connect(host).unwrap(), String::new());
+        let (mut stream, mut response) = (TcpStream::connect(host).unwrap(), String::new());
         let origin = if origin.is_empty() { String::new() } else { format!("Origin: http://{origin}\r\n") };
         let head = format!("POST /{token}/session HTTP/1.0\r\nHost: {named}\r\n{origin}Content-Length: 18\r\n\r\n");
         stream.write_all((head + r#"{"command":"save"}"#).as_bytes()).unwrap();
-        stream.read_to_string(&mut answer).unwrap();
-        assert!(answer.contains("frame-ancestors 'none'"), "{answer}");
-        (answer.contains("403 Forbidden"), scratch.0.join("shop-played-1.ron").exists())
+        stream.read_to_string(&mut response).unwrap();
+        assert!(response.contains("frame-ancestors 'none'"), "{response}");
+        (response.contains("403 Forbidden"), scratch.0.join("shop-played-1.ron").exists())
     };
     let (guess, rebound) = ("0".repeat(token.len()), "localhost.evil.example");
     for token in ["", &token[..31], &guess] {
@@ -191,9 +194,9 @@ fn session(scratch: &Scratch) -> Session {
 }
 
 /// Applies a command, interrupting it as often as possible, and returns the final view.
-fn obey(session: &mut Session, mut command: Value) -> Value {
+fn apply(session: &mut Session, mut command: Value) -> Value {
     loop {
-        session.obey(serde_json::from_value(command).unwrap(), &|| true).unwrap();
+        session.apply(serde_json::from_value(command).unwrap(), &|| true).unwrap();
         let view = session.view(&Value::Null);
         if view["behind"] == false {
             return view;
@@ -203,11 +206,11 @@ fn obey(session: &mut Session, mut command: Value) -> Value {
 }
 
 fn act(session: &mut Session, list: &str, fields: &str) {
-    obey(session, json!({ "act": { "list": list, "name": "monkey", "fields": fields } }));
+    apply(session, json!({ "act": { "list": list, "name": "monkey", "fields": fields } }));
 }
 
 #[test]
-fn what_is_done_changes_the_future_and_leaves_the_past() {
+fn an_action_changes_only_later_results() {
     let scratch = shop("past");
     for (list, fields) in [
         ("actions", r#"do: Load(workload: "crowd", to: "250%")"#),
@@ -218,24 +221,24 @@ fn what_is_done_changes_the_future_and_leaves_the_past() {
         ("releases", r#"service: "shop", version: (name: "v2", latency: 3.0), rollout: BlueGreen()"#),
     ] {
         let mut session = session(&scratch);
-        let before = obey(&mut session, json!({ "go_to": 40.4 }));
-        obey(&mut session, json!({ "go_to": 40.5 }));
+        let before = apply(&mut session, json!({ "go_to": 40.4 }));
+        apply(&mut session, json!({ "go_to": 40.5 }));
         act(&mut session, list, fields);
-        let after = obey(&mut session, json!({ "go_to": 60 }));
+        let after = apply(&mut session, json!({ "go_to": 60 }));
         let [new, old] = [0, 1].map(|future| after["charts"][future].as_array().unwrap());
         assert_eq!(new[..40], old[..40], "{fields}");
         assert_ne!(new[40..60], old[40..60], "{fields}");
-        assert_eq!(obey(&mut session, json!({ "go_to": 40.4 }))["moment"], before["moment"], "{fields}");
+        assert_eq!(apply(&mut session, json!({ "go_to": 40.4 }))["moment"], before["moment"], "{fields}");
     }
 }
 
 #[test]
-fn a_load_is_a_share_of_the_course_and_leaves_the_same_customers_behind() {
+fn a_load_action_scales_the_rate_and_leaves_later_traffic_identical() {
     let scratch = shop("load");
     for (to, share) in [("0%", 0.0), ("50%", 0.5), ("250%", 2.5)] {
         let mut session = session(&scratch);
         act(&mut session, "actions", &format!(r#"do: Load(workload: "crowd", to: "{to}"), lasts: "1min""#));
-        let view = obey(&mut session, json!({ "go_to": 70 }));
+        let view = apply(&mut session, json!({ "go_to": 70 }));
         let offered = |future: usize, step: usize| view["charts"][future][step]["offered"].as_f64().unwrap();
         let [new, old] = [0, 1].map(|future| (1..60).map(|step| offered(future, step)).sum::<f64>());
         // With 5,000 random decisions, the standard deviation is 0.007.
@@ -245,16 +248,16 @@ fn a_load_is_a_share_of_the_course_and_leaves_the_same_customers_behind() {
 }
 
 #[test]
-fn customers_who_wait_in_vain_are_shown_before_they_fail() {
+fn overdue_requests_are_shown_before_they_fail() {
     let scratch = shop("overdue");
     let mut session = session(&scratch);
     let changes = json!([{ "remove": "workloads.crowd.policies" }, { "remove": "actions" }]);
-    obey(&mut session, json!({ "rewrite": { "name": "", "changes": changes } }));
+    apply(&mut session, json!({ "rewrite": { "name": "", "changes": changes } }));
     act(&mut session, "faults", r#"what: Pause, target: (service: "shop"), lasts: "1min""#);
-    let view = obey(&mut session, json!({ "go_to": 5 }));
-    let overdue = view["moment"]["overdue"].as_array().unwrap().iter().map(|one| one["count"].as_f64().unwrap());
-    let asked = (0..4).map(|step| view["charts"][0][step]["offered"].as_f64().unwrap());
-    assert_eq!(overdue.sum::<f64>(), asked.sum::<f64>(), "all who asked more than a second ago");
+    let view = apply(&mut session, json!({ "go_to": 5 }));
+    let overdue = view["moment"]["overdue"].as_array().unwrap().iter().map(|entry| entry["count"].as_f64().unwrap());
+    let sent = (0..4).map(|step| view["charts"][0][step]["offered"].as_f64().unwrap());
+    assert_eq!(overdue.sum::<f64>(), sent.sum::<f64>(), "all who asked more than a second ago");
 }
 
 #[test]
@@ -268,21 +271,21 @@ fn an_edit_reads_no_file_that_the_scenario_did_not_name() {
         r#"workloads.crowd.arrivals=Counts(file: "secret")"#,
     ] {
         let command = json!({ "rewrite": { "name": "", "changes": [{ "set": setting }] } });
-        let said = session.obey(serde_json::from_value(command).unwrap(), &|| false).unwrap_err().render(false);
-        assert!(said.contains("is not read") && !said.contains("password"), "{said}");
+        let error = session.apply(serde_json::from_value(command).unwrap(), &|| false).unwrap_err().render(false);
+        assert!(error.contains("is not read") && !error.contains("password"), "{error}");
         assert!(!session.text().contains("secret"));
     }
 }
 
 #[test]
-fn an_outage_is_mended_in_the_room() {
+fn the_page_reports_whether_an_outage_is_fixed() {
     let scratch = shop("task");
     assert_eq!(scratch.code(&["new", "github-2018", "--out", "mine.ron"]), 0);
     let copy = fs::read_to_string(scratch.0.join("mine.ron")).unwrap();
     scratch.write("mine.ron", &copy.replace(r#"After("30s")"#, "Manual()"));
     for (scenario, verdict) in [("github-2018", "Not fixed: "), ("mine.ron", "Fixed: ")] {
-        let room = Room::of(&scratch, scenario);
-        let Some(browser) = room.enter() else { return };
+        let server = PlayServer::for_scenario(&scratch, scenario);
+        let Some(browser) = server.enter() else { return };
         click(&browser, "#judge");
         assert!(browser.texts("body")[0].contains(verdict), "{scenario}");
     }

@@ -58,7 +58,7 @@ pub(super) struct Traces {
     pub(super) text: String,
     /// The two halves of the current trace's ID.
     pub(super) id: (u64, u64),
-    draws: u64,
+    rng_counter: u64,
 }
 
 /// The traces of Poisson arrivals. `request` adds the spans of one, given its start.
@@ -76,8 +76,8 @@ pub(super) fn traces(rate: u32, seconds: u32, mut request: impl FnMut(&mut Trace
 
 impl Traces {
     fn draw(&mut self) -> u64 {
-        self.draws += 1;
-        mix(mix(self.draws))
+        self.rng_counter += 1;
+        mix(mix(self.rng_counter))
     }
 
     pub(super) fn uniform(&mut self) -> f64 {

@@ -35,11 +35,12 @@ fn threads_that_share_a_core_get_no_lock() {
     let recording = traces(30, 120, |trace: &mut Traces, start| {
         let id = trace.id;
         while now < start {
-            let (count, least) = (running.len() as f64, running.iter().map(|one| one.1).fold(f64::MAX, f64::min));
+            let (count, least) =
+                (running.len() as f64, running.iter().map(|request| request.1).fold(f64::MAX, f64::min));
             let step = if running.is_empty() { start - now } else { (least * count).min(start - now) };
             now += step.max(1e-9);
-            running.iter_mut().for_each(|one| one.1 -= step / count);
-            for (begin, _, id) in running.extract_if(.., |one| one.1 < 1e-6) {
+            running.iter_mut().for_each(|request| request.1 -= step / count);
+            for (begin, _, id) in running.extract_if(.., |request| request.1 < 1e-6) {
                 trace.id = id;
                 trace.root(begin + 1.0, now - 1.0);
             }
@@ -73,7 +74,7 @@ fn a_queue_that_the_scenario_lacks_prevents_a_match() {
 }
 
 #[test]
-fn the_transit_of_a_call_is_in_both_columns_of_its_row() {
+fn network_time_counts_in_both_measured_and_simulated_latency() {
     let recording = traces(10, 60, |trace, start| {
         let end = trace.delayed_call("a", start, 8.0, 2.0);
         trace.root(start, end);

@@ -4,8 +4,8 @@ use std::sync::LazyLock;
 use std::sync::atomic::AtomicBool;
 
 use measured::Verdict;
-use scenarios::asked::AccessLogObserver;
-use scenarios::count::Count;
+use scenarios::access_log::AccessLogObserver;
+use scenarios::counters::Count;
 use scenarios::run::observe;
 use scenarios::schema::{Step, walk};
 use scenarios::spans::Spans;
@@ -80,7 +80,7 @@ fn own_time(calibrated: &Calibrated, service: &str) -> f64 {
 }
 
 #[test]
-fn a_log_and_traces_give_back_the_scenario() {
+fn a_log_and_traces_recover_the_scenario() {
     let calibrated = calibrate(&GUESSED.replace(": wrong", ""), &[&EXPORTS[0], &EXPORTS[1]]);
     assert_eq!(calibrated.result.verdict, Verdict::Matches);
     for (service, time) in [("shop", 25.0), ("stock", 8.0), ("mail", 10.0)] {
@@ -94,7 +94,7 @@ fn a_log_and_traces_give_back_the_scenario() {
 }
 
 #[test]
-fn sampled_traces_alone_give_back_the_service_times() {
+fn sampled_traces_alone_recover_the_service_times() {
     // At a tenth of the rate nothing queues. The 1 ms that requests waited at shop stays in its time, and their wait at
     // stock, which is outside the spans of stock, is spent in the caller too.
     let calibrated = calibrate(&GUESSED.replace(": wrong", ""), &[&EXPORTS[1]]);
@@ -104,7 +104,7 @@ fn sampled_traces_alone_give_back_the_service_times() {
 }
 
 #[test]
-fn metrics_give_back_the_service_times() {
+fn metrics_recover_the_service_times() {
     let base: String = GUESSED.split_inclusive('\n').filter(|line| !line.contains("wrong")).collect();
     let calibrated = calibrate(&base, &[&EXPORTS[2]]);
     near(own_time(&calibrated, "stock"), 8.0, 0.1);

@@ -89,12 +89,12 @@ impl Calibrated {
     }
 
     /// Simulates about 4,000 requests at `rate` per second.
-    pub(super) fn run(&self, rate: u32) -> Run {
+    pub(super) fn run(&self, rate: u32) -> CalibratedRun {
         self.run_with(rate, &[])
     }
 
-    pub(super) fn run_with(&self, rate: u32, overrides: &[&str]) -> Run {
-        Run::new(&self.result.source, rate.into(), (4_000 / rate).into(), overrides)
+    pub(super) fn run_with(&self, rate: u32, overrides: &[&str]) -> CalibratedRun {
+        CalibratedRun::new(&self.result.source, rate.into(), (4_000 / rate).into(), overrides)
     }
 }
 
@@ -106,20 +106,20 @@ pub(super) fn mean_rate(scenario: &Scenario) -> f64 {
 }
 
 pub(super) fn load(source: &Source, overrides: &[&str]) -> Loaded {
-    let set = |source: Source, one: &&str| source.set(one).unwrap_or_else(|error| panic!("{}", error.message));
+    let set = |source: Source, setting: &&str| source.set(setting).unwrap_or_else(|error| panic!("{}", error.message));
     let source = overrides.iter().fold(source.clone(), set);
     scenarios::parse(&source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
 }
 
 /// The results of a scenario's only workload, or of `customers`.
-pub(super) struct Run {
+pub(super) struct CalibratedRun {
     pub(super) results: Results,
     pub(super) scenario: Scenario,
     workload: String,
 }
 
-impl Run {
-    pub(super) fn new(source: &Source, rate: f64, seconds: f64, overrides: &[&str]) -> Run {
+impl CalibratedRun {
+    pub(super) fn new(source: &Source, rate: f64, seconds: f64, overrides: &[&str]) -> CalibratedRun {
         let workloads = Scenario::from_source(source).unwrap().workloads;
         let workload = match workloads.keys().collect::<Vec<_>>()[..] {
             [only] => only.clone(),
@@ -127,7 +127,7 @@ impl Run {
         };
         let rate = format!("workloads.{}.rate={rate}/s", scenarios::text::key(&workload));
         let loaded = load(source, &[&[rate.as_str(), &format!("duration={seconds}s")], overrides].concat());
-        Run { results: crate::support::simulate(&loaded), scenario: loaded.scenario, workload }
+        CalibratedRun { results: crate::support::simulate(&loaded), scenario: loaded.scenario, workload }
     }
 
     /// A metric, with or without "latency.". A count is per replication, a time is in ms, and a share is from 0 to 1.

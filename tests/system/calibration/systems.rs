@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use scenarios::text::Source;
 use serde_json::Value;
 
-use super::support::Run;
+use super::support::CalibratedRun;
 use crate::support::scratch::Scratch;
 
 const REPLICATIONS: &str = "replications=10";
@@ -35,11 +35,12 @@ fn import(test: &str, folder: &Path, system: &Value, recordings: &Value) -> Sour
 }
 
 /// Each metric, with its prediction and its tolerance. That of the error rate is absolute.
-fn predictions(run: &Run) -> Vec<(&'static str, f64, f64)> {
-    let metric =
-        |name: &str, subject: &str| run.results.metric("component", subject, name).map_or(f64::NAN, |one| one.value);
-    let queues = run.results.of_kind("component").filter(|one| one.metric.name == "published");
-    let queue = queues.max_by(|a, b| a.value.total_cmp(&b.value)).map_or("", |one| &one.metric.subject);
+fn predictions(run: &CalibratedRun) -> Vec<(&'static str, f64, f64)> {
+    let metric = |name: &str, subject: &str| {
+        run.results.metric("component", subject, name).map_or(f64::NAN, |result| result.value)
+    };
+    let queues = run.results.of_kind("component").filter(|result| result.metric.name == "published");
+    let queue = queues.max_by(|a, b| a.value.total_cmp(&b.value)).map_or("", |result| &result.metric.subject);
     vec![
         ("goodput", run.goodput(), 0.1),
         ("error_share", run.error_rate(), 0.05),
@@ -52,9 +53,9 @@ fn predictions(run: &Run) -> Vec<(&'static str, f64, f64)> {
 }
 
 /// The root cause of the worst incident. A queue stands for its consumer, and another component for its users.
-fn bottleneck(run: &Run) -> String {
+fn bottleneck(run: &CalibratedRun) -> String {
     let Some(cause) = run.results.troubles.first().and_then(|incident| incident.why.chain.last()) else {
-        let utilisations = run.results.of_kind("service").filter(|one| one.metric.name == "utilisation");
+        let utilisations = run.results.of_kind("service").filter(|result| result.metric.name == "utilisation");
         return utilisations.max_by(|a, b| a.value.total_cmp(&b.value)).unwrap().metric.subject.clone();
     };
     let consumer = |to: &str| to.split('/').next().unwrap().to_owned();
@@ -76,7 +77,7 @@ fn misses(source: &Source, system: &Value, measured: &Value) -> BTreeMap<String,
         let (name, number) = (period["name"].as_str().unwrap(), |key: &str| period[key].as_f64().unwrap());
         let Some(real) = measured.get(name) else { continue };
         let overrides: Vec<&str> = strings(&period["set"]).chain([REPLICATIONS]).collect();
-        let run = Run::new(source, number("rate"), number("seconds"), &overrides);
+        let run = CalibratedRun::new(source, number("rate"), number("seconds"), &overrides);
         for (metric, predicted, tolerance) in predictions(&run) {
             let Some(real) = metric.split('.').fold(real, |value, key| &value[key]).as_f64() else { continue };
             let is_met = (predicted - real).abs() <= tolerance * if metric == "error_share" { 1.0 } else { real };
@@ -94,7 +95,7 @@ fn misses(source: &Source, system: &Value, measured: &Value) -> BTreeMap<String,
 }
 
 #[test]
-fn calm_recordings_predict_the_measured_bad_days() {
+fn baseline_recordings_predict_the_measured_incidents() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
     let (mut replayed, mut differences) = (0, Vec::new());
     for folder in fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()) {

@@ -145,7 +145,7 @@ fn releases_are_off_during_validation() {
 }
 
 #[test]
-fn a_given_rate_keeps_its_course() {
+fn an_explicit_rate_profile_is_kept() {
     let ramp = r#"Ramp([("0s", "5/s"), ("5min", "15/s")])),"#;
     let lines = |second: u32| {
         let line = combined(&format!("10:{:02}:{:02}", second / 60, second % 60), "GET /", 200, "0.050\n");

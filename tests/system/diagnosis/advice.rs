@@ -37,7 +37,7 @@ impl Subject {
 }
 
 fn overrides(change: &Value) -> Vec<&str> {
-    change["set"].as_array().map_or(Vec::new(), |set| set.iter().map(|one| one.as_str().unwrap()).collect())
+    change["set"].as_array().map_or(Vec::new(), |set| set.iter().map(|setting| setting.as_str().unwrap()).collect())
 }
 
 fn is_recommended(advice: &Value, part: &str) -> bool {
@@ -47,7 +47,7 @@ fn is_recommended(advice: &Value, part: &str) -> bool {
 /// The kinds of the reasons for rejecting the first candidate whose only override contains `part`.
 fn reasons<'a>(advice: &'a Value, part: &str) -> Vec<&'a str> {
     let mut rejected = advice["rejected"].as_array().unwrap().iter();
-    let found = rejected.find(|one| matches!(overrides(one)[..], [set] if set.contains(part)));
+    let found = rejected.find(|candidate| matches!(overrides(candidate)[..], [set] if set.contains(part)));
     let reasons = found.unwrap_or_else(|| panic!("{part} is not rejected: {advice:#}"))["reasons"].as_array().unwrap();
     reasons.iter().map(|reason| reason["kind"].as_str().unwrap()).collect()
 }
@@ -142,7 +142,7 @@ fn a_rollout_must_stop_the_bad_version_and_promote_a_healthy_one() {
     let fix = overrides(&advice["cures"][0]);
     let outcome = |name: &str, more: &[&str]| {
         let results = super::run("slow-release", &[&fix[..], more].concat());
-        results.figures.iter().find(|one| one.metric.name == name).map(|one| one.value)
+        results.figures.iter().find(|result| result.metric.name == name).map(|result| result.value)
     };
     assert_eq!(outcome("rolled_back", &[]), Some(1.0), "{fix:?}");
     assert_eq!(outcome("promoted", &["releases[0].version.latency=1.0"]), Some(1.0), "{fix:?}");
@@ -185,7 +185,7 @@ const SPIKE: &str = r#"Scenario(
 fn a_change_that_meets_the_slo_ranks_above_cheaper_ones() {
     let subject = Subject::new("slo", SPIKE);
     let advice = subject.json(80, &[]);
-    let meets: Vec<bool> = advice["cures"].as_array().unwrap().iter().map(|cure| cure["meets_slo"] == true).collect();
+    let meets: Vec<bool> = advice["cures"].as_array().unwrap().iter().map(|fix| fix["meets_slo"] == true).collect();
     assert!(meets[0] && meets.contains(&false) && meets.is_sorted_by(|a, b| a >= b), "{advice:#}");
     assert_eq!(advice["baseline"]["meets_slo"], false);
     assert!(subject.text(80, &[]).contains("The top change meets the SLO and all checks."));

@@ -5,7 +5,7 @@ use std::path::Path;
 use scenarios::text::Source;
 use sim_core::harm::Harm;
 use sim_core::results::Results;
-use sim_core::why::{Cause, Evidence};
+use sim_core::root_cause::{Cause, Evidence};
 
 use super::{path, run};
 use crate::support;
@@ -122,8 +122,7 @@ fn new_replicas_that_get_no_load_are_named_without_contradiction() {
         let results = run("grpc-by-pool", &["duration=6min", "components.channel.max=100", &lifetime]);
         assert_eq!(chain(&results).last().unwrap().claim, "load does not reach the new replicas of ingest");
         for cause in results.troubles.iter().flat_map(|incident| &incident.why.chain) {
-            let has_room =
-                |one: &Evidence| matches!(one, Evidence::Load { capacity, demand } if *demand < 0.85 * capacity);
+            let has_room = |evidence: &Evidence| matches!(evidence, Evidence::Load { capacity, demand } if *demand < 0.85 * capacity);
             assert!(!cause.evidence.iter().any(has_room), "{cause:#?}");
         }
     }

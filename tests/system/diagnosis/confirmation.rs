@@ -86,10 +86,10 @@ fn summary(results: &Results) -> String {
 }
 
 #[track_caller]
-fn assert_causes(results: &Results, status: Status, causes: &[&str], says: &str) {
+fn assert_causes(results: &Results, status: Status, causes: &[&str], phrase: &str) {
     let found = worst(results);
     assert_eq!((found.status, &named(&found, Role::Cause)[..]), (status, causes), "{found:?}");
-    assert!(summary(results).contains(says), "{}", summary(results));
+    assert!(summary(results).contains(phrase), "{}", summary(results));
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn a_fault_that_is_scheduled_after_a_harmless_one_keeps_its_time() {
 }
 
 #[test]
-fn a_defective_push_is_told_apart_from_the_other_pushes() {
+fn a_defective_push_is_distinguished_from_the_other_pushes() {
     let loaded = shop(
         r#"releases: [
             (service: "store", version: (name: "good")),
@@ -267,7 +267,7 @@ fn removing_an_event_changes_no_earlier_event_and_no_other_random_draw() {
     for event in &found.events {
         let [with, without] = assert_identical_until_removed(&loaded, event);
         assert_eq!(with.arrivals, without.arrivals, "{event:?}");
-        let index = loaded.scenario.strikes().position(|spec| spec.path == event.path);
+        let index = loaded.scenario.injections().position(|spec| spec.path == event.path);
         let others = with.injections.iter().filter(|(_, fault)| Some(usize::from(*fault)) != index);
         assert_eq!(others.copied().collect::<Vec<_>>(), without.injections, "{event:?}");
     }
@@ -353,9 +353,9 @@ fn every_output_says_whether_the_trigger_is_confirmed() {
         ("three", "--confirm-cause --threads 3", "confirmed"),
     ] {
         let command = format!("run shop.ron --out {out} --github-summary {out}.md {options}");
-        let (code, said) = scratch.say(&command.split_whitespace().collect::<Vec<_>>());
-        assert_eq!((code, said.contains("Confirm gameday run shop.ron --confirm-cause")), (0, options.is_empty()));
-        for text in [said, scratch.read(&format!("{out}.md")), scratch.read(&format!("{out}/report.html"))] {
+        let (code, output) = scratch.code_and_output(&command.split_whitespace().collect::<Vec<_>>());
+        assert_eq!((code, output.contains("Confirm gameday run shop.ron --confirm-cause")), (0, options.is_empty()));
+        for text in [output, scratch.read(&format!("{out}.md")), scratch.read(&format!("{out}/report.html"))] {
             assert!(text.contains(&format!("fault a ({status})")), "{text}");
         }
         let json: serde_json::Value = serde_json::from_str(&scratch.read(&format!("{out}/summary.json"))).unwrap();

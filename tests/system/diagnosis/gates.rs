@@ -53,18 +53,18 @@ fn an_outage_fails_its_slo_check() {
 }
 
 #[test]
-fn an_inconclusive_check_fails_on_request() {
+fn fail_on_inconclusive_fails_an_inconclusive_check() {
     let scratch = pull_request("inconclusive", &[("\"0%\"", "\"0.1%\"")]);
-    let said = scratch.expect(99, "run pr.ron --quiet --fail-on-inconclusive --junit out.xml");
-    assert!(said.contains("is inconclusive: the confidence interval includes the limit"), "{said}");
+    let output = scratch.expect(99, "run pr.ron --quiet --fail-on-inconclusive --junit out.xml");
+    assert!(output.contains("is inconclusive: the confidence interval includes the limit"), "{output}");
     let junit = scratch.read("out.xml");
     assert!(junit.contains("failures=\"1\" errors=\"0\" skipped=\"0\"") && junit.contains("<failure"), "{junit}");
     assert!(scratch.read("results/pr/report.html").contains("headline inconclusive"));
 
-    let said = scratch.expect(0, &format!("compare base.ron pr.ron {GATE}"));
-    assert!(said.starts_with("INCONCLUSIVE: users SLO"), "{said}");
-    let said = scratch.expect(4, "compare base.ron pr.ron --reps 3 --fail-on-inconclusive");
-    assert!(said.contains("inconclusive: users SLO"), "{said}");
+    let output = scratch.expect(0, &format!("compare base.ron pr.ron {GATE}"));
+    assert!(output.starts_with("INCONCLUSIVE: users SLO"), "{output}");
+    let output = scratch.expect(4, "compare base.ron pr.ron --reps 3 --fail-on-inconclusive");
+    assert!(output.contains("inconclusive: users SLO"), "{output}");
 }
 
 #[test]
@@ -72,11 +72,12 @@ fn a_check_that_starts_to_fail_is_a_regression() {
     let scratch = pull_request("variant", &[]);
     let outage = path("outage.ron");
     let variant = ["compare", &outage, "--common", "faults[0].lasts=1ms", "--set", "services.api.error_rate=0.8%"];
-    let (code, said) = scratch.say(&[&variant[..], &["--reps", "3", "--fail-on-regression", "5%"]].concat());
-    assert!(code == 4 && said.contains("regression: users SLO (at least 99.9% within 500ms): pass"), "{said}");
+    let (code, output) =
+        scratch.code_and_output(&[&variant[..], &["--reps", "3", "--fail-on-regression", "5%"]].concat());
+    assert!(code == 4 && output.contains("regression: users SLO (at least 99.9% within 500ms): pass"), "{output}");
     // Without the option it is shown, but does not fail.
-    let (code, said) = scratch.say(&[&variant[..], &["--reps", "auto", "--cap", "5"]].concat());
-    assert!(code == 0 && said.starts_with("REGRESSION: users SLO"), "{said}");
+    let (code, output) = scratch.code_and_output(&[&variant[..], &["--reps", "auto", "--cap", "5"]].concat());
+    assert!(code == 0 && output.starts_with("REGRESSION: users SLO"), "{output}");
 }
 
 #[test]
@@ -85,8 +86,8 @@ fn deleting_or_loosening_a_check_hides_nothing() {
         [("kept", CHECK), ("deleted", ""), ("loosened", r#"(slo: "users", good: "90%", within: "5s")"#)]
     {
         let scratch = pull_request(test, &[("\"0%\"", "\"0.8%\""), (CHECK, check)]);
-        let said = scratch.expect(4, &format!("compare base.ron pr.ron {GATE}"));
-        assert!(said.contains("regression: users SLO (at least 99.9%"), "{test}: {said}");
+        let output = scratch.expect(4, &format!("compare base.ron pr.ron {GATE}"));
+        assert!(output.contains("regression: users SLO (at least 99.9%"), "{test}: {output}");
         // Changing the check alone is no regression.
         scratch.replace("pr.ron", "0.8%", "0%");
         scratch.expect(0, &format!("compare base.ron pr.ron {GATE} --fail-on-inconclusive"));
@@ -98,13 +99,13 @@ fn recorded_results_are_gated_by_their_checks() {
     let scratch = pull_request("recorded", &[("\"0%\"", "\"0.8%\""), (CHECK, "")]);
     scratch.expect(0, "run base.ron --out before --fail-on-inconclusive");
     scratch.expect(0, "run pr.ron --out after");
-    let said = scratch.expect(4, "compare before after --fail-on-regression 5% --out diff");
-    assert!(said.contains("regression: users SLO") && said.contains("simulating after to evaluate"), "{said}");
+    let output = scratch.expect(4, "compare before after --fail-on-regression 5% --out diff");
+    assert!(output.contains("regression: users SLO") && output.contains("simulating after to evaluate"), "{output}");
     assert!(scratch.read("diff/report.html").contains("headline fail\">REGRESSION: users SLO"));
     let study: Value = serde_json::from_str(&scratch.read("diff/study.json")).unwrap();
     assert_eq!(study["gate"]["checks"][0]["change"], "regression");
-    let said = scratch.expect(0, "compare before before --fail-on-regression 5%");
-    assert!(!said.contains("simulating"), "{said}");
+    let output = scratch.expect(0, "compare before before --fail-on-regression 5%");
+    assert!(!output.contains("simulating"), "{output}");
 }
 
 #[test]
@@ -129,8 +130,9 @@ fn new_harm_and_more_harm_are_regressions() {
     // No request fails here.
     let consumer = path("slow-consumer.ron");
     scratch.write("healthy.ron", &load("slow-consumer", &["faults=[]"]).scenario.written());
-    let (code, said) = scratch.say(&["compare", "healthy.ron", &consumer, "--reps", "2", "--fail-on-regression", "5%"]);
-    assert!(code == 4 && said.contains("regression: backlog per run: none in healthy"), "{said}");
+    let (code, output) =
+        scratch.code_and_output(&["compare", "healthy.ron", &consumer, "--reps", "2", "--fail-on-regression", "5%"]);
+    assert!(code == 4 && output.contains("regression: backlog per run: none in healthy"), "{output}");
 }
 
 #[test]
@@ -142,8 +144,8 @@ fn harm_that_an_earlier_release_did_not_record_is_not_zero() {
         let (recorded, file) = (format!("{folder}/run"), format!("{folder}/../inputs/shop.ron"));
         let loaded = scenarios::load(&file, &[outage.to_owned()]).unwrap();
         assert!(gate(&scratch, &[&recorded, &file])["harm"].is_null(), "format {format}");
-        let (_, said) = scratch.say(&["compare", &recorded, &file]);
-        assert!(unwrapped(&said).contains("run have no harm metrics"), "format {format}: {said}");
+        let (_, output) = scratch.code_and_output(&["compare", &recorded, &file]);
+        assert!(unwrapped(&output).contains("run have no harm metrics"), "format {format}: {output}");
 
         // In a snapshot, the harm metrics are additions rather than differences.
         let golden = std::fs::read_to_string(format!("{folder}/snapshots/shop.snap")).unwrap();
@@ -158,8 +160,8 @@ fn harm_that_an_earlier_release_did_not_record_is_not_zero() {
 #[test]
 fn a_comparison_says_that_nothing_was_disrupted() {
     let scratch = pull_request("calm", &[]);
-    let said = scratch.expect(0, &format!("compare base.ron pr.ron {GATE} --out diff"));
-    assert!(said.starts_with("Warning: nothing was disrupted") && said.contains("Harm: no incidents"), "{said}");
+    let output = scratch.expect(0, &format!("compare base.ron pr.ron {GATE} --out diff"));
+    assert!(output.starts_with("Warning: nothing was disrupted") && output.contains("Harm: no incidents"), "{output}");
     assert!(scratch.read("diff/report.html").contains("nothing was disrupted"));
     let with_crash = |when: &str| {
         let faults = format!(r#"faults=[(what: Crash, target: (service: "db"), when: {when})]"#);
@@ -203,16 +205,16 @@ fn a_fault_that_hit_nothing_has_a_reason() {
 }
 
 #[test]
-fn a_fault_that_hit_nothing_is_beside_every_verdict() {
+fn a_fault_that_hit_nothing_is_reported_in_every_output() {
     let scratch = pull_request(
         "missed",
         &[("faults: []", r#"faults: [(what: Crash, target: (service: "idle"), when: At("1min"))]"#)],
     );
-    let said = scratch.expect(0, "run pr.ron --junit out.xml --github-summary out.md");
-    assert!(said.starts_with("Shop: PASSED (1 of 1 checks); 1 fault hit nothing"), "{said}");
+    let output = scratch.expect(0, "run pr.ron --junit out.xml --github-summary out.md");
+    assert!(output.starts_with("Shop: PASSED (1 of 1 checks); 1 fault hit nothing"), "{output}");
     let page = scratch.read("results/pr/report.html");
     assert!(page.contains("headline inconclusive"));
-    for text in [unwrapped(&said), scratch.read("out.xml"), scratch.read("out.md"), page] {
+    for text in [unwrapped(&output), scratch.read("out.xml"), scratch.read("out.md"), page] {
         assert!(text.contains("the fault Crash idle hit nothing: no request used its target"), "{text}");
     }
     let summary: Value = serde_json::from_str(&scratch.read("results/pr/summary.json")).unwrap();
@@ -259,8 +261,8 @@ fn a_count_below_one_fails_if_any_replication_has_it() {
 fn harm_to_one_queue_does_not_hide_new_harm_to_another() {
     let scratch = pull_request("subjects", &[]);
     let compare = format!("compare {} --set services.payer.error_rate=20% {GATE}", path("two-queues.ron"));
-    let said = unwrapped(&scratch.expect(4, &compare));
-    assert!(said.contains("REGRESSION: dead letters of payments per run: none in"), "{said}");
+    let output = unwrapped(&scratch.expect(4, &compare));
+    assert!(output.contains("REGRESSION: dead letters of payments per run: none in"), "{output}");
 }
 
 #[test]
@@ -268,6 +270,6 @@ fn a_folder_without_its_replications_is_simulated_again() {
     let scratch = pull_request("no-cells", &[("Work(\"5ms\")", "Work(\"15ms\")")]);
     scratch.expect(0, "run base.ron --out base");
     std::fs::remove_dir_all(scratch.0.join("base/cells")).unwrap();
-    let said = unwrapped(&scratch.expect(4, &format!("compare base pr.ron --metric latency_all.p99 {GATE}")));
-    assert!(said.contains("simulating base again, because cells/ is incomplete"), "{said}");
+    let output = unwrapped(&scratch.expect(4, &format!("compare base pr.ron --metric latency_all.p99 {GATE}")));
+    assert!(output.contains("simulating base again, because cells/ is incomplete"), "{output}");
 }

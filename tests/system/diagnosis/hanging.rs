@@ -1,6 +1,6 @@
 //! Failed, late and hanging requests: when they count, which of them are incidents, and how each view shows them.
 
-mod quiet;
+mod false_alarms;
 mod views;
 mod windows;
 
@@ -33,7 +33,7 @@ fn fault(what: &str, at: &str, lasts: &str) -> String {
 
 /// The start and end of each incident in seconds: zero if it was there from the start, infinite if it did not end.
 fn periods(results: &Results) -> Vec<(f64, f64)> {
-    let period = |one: &DegradedPeriod| (one.from_s.unwrap_or(0.0), one.to_s.unwrap_or(f64::INFINITY));
+    let period = |incident: &DegradedPeriod| (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY));
     results.troubles.iter().map(period).collect()
 }
 

@@ -210,9 +210,9 @@ fn a_rollout_that_waits_for_a_leader_is_blocked() {
         let [raft, fault] = without_leader(at, lasts);
         let overrides = ["actions=[]", "services.db.replicas=4", release, &raft, &fault, duration];
         let mut incidents = run("blocked-drain", &overrides).troubles;
-        incidents.retain(|one| one.harm() == Harm::BlockedRollout);
+        incidents.retain(|incident| incident.harm() == Harm::BlockedRollout);
         assert!(incidents.len() <= 1, "{incidents:?}");
-        incidents.pop().inspect(|one| assert_root(one, "db", "the control plane, which has no leader"))
+        incidents.pop().inspect(|incident| assert_root(incident, "db", "the control plane, which has no leader"))
     };
     let never_started = blocked("1min", "None", "duration=3min").unwrap();
     assert_eq!((never_started.from_s, never_started.to_s), (Some(120.0), None));
@@ -252,13 +252,13 @@ fn an_unrelated_wait_for_a_leader_does_not_block_a_rollout() {
         let delete = r#"actions=[(do: DeletePods, target: (service: "db", count: 1), when: At("21min"))]"#;
         let overrides = ["duration=40min", "services.db.replicas=4", &release, delete, &raft, &fault];
         let mut incidents = run("blocked-drain", &overrides).troubles;
-        incidents.retain(|one| one.harm() == Harm::BlockedRollout);
+        incidents.retain(|incident| incident.harm() == Harm::BlockedRollout);
         incidents
     };
     assert!(blocked("", r#"rollout: Canary(steps: [SetWeight(25), Pause("30min")])"#).is_empty());
     let stalls = blocked(r#"startup: "5h""#, "");
-    assert!(stalls.iter().any(|one| one.from_s < Some(121.0)), "{stalls:?}");
-    assert!(stalls.iter().all(|one| one.why.chain[0].kind == "no progress"), "{stalls:?}");
+    assert!(stalls.iter().any(|incident| incident.from_s < Some(121.0)), "{stalls:?}");
+    assert!(stalls.iter().all(|incident| incident.why.chain[0].kind == "no progress"), "{stalls:?}");
 }
 
 #[test]
@@ -270,13 +270,13 @@ fn a_drain_that_waits_for_a_leader_is_not_blamed_on_its_budget() {
         let drain = format!(r#"actions[0].target=(service: "db", count: {count})"#);
         let overrides = [&pods, &drain, &raft, &fault, "services.db.budget=MaxUnavailable(1)", "nodes.general.count=6"];
         let mut incidents = run("blocked-drain", &overrides).troubles;
-        incidents.retain(|one| one.harm() == Harm::BlockedDrain);
+        incidents.retain(|incident| incident.harm() == Harm::BlockedDrain);
         assert!(incidents.len() == 1 && incidents[0].to_s.is_none(), "{incidents:?}");
         assert_root(&incidents[0], "db", "the control plane, which has no leader");
     }
     let [raft, fault] = without_leader("4min", "None");
     let missed = run("blocked-drain", &[&raft, &fault]).missed();
-    assert_eq!(Vec::from_iter(missed.iter().map(|one| one.reason)), [sim_core::miss::Miss::NotApplied]);
+    assert_eq!(Vec::from_iter(missed.iter().map(|miss| miss.reason)), [sim_core::miss::Miss::NotApplied]);
 }
 
 #[test]
@@ -284,7 +284,7 @@ fn a_pod_without_a_readiness_probe_recovers_when_it_listens() {
     let results = run("primary-crash", &[]);
     let restart = results
         .of_kind("cluster")
-        .find(|figure| figure.metric.name.starts_with("healing.restart.") && figure.metric.name.ends_with(".mean"));
+        .find(|result| result.metric.name.starts_with("healing.restart.") && result.metric.name.ends_with(".mean"));
     assert!(restart.is_some_and(|took| (40.0..=50.0).contains(&took.value)), "its startup takes 40 s: {restart:?}");
 }
 

@@ -63,8 +63,8 @@ impl Queue {
         for seed in 1..=seeds {
             let results = self.run(seed, replications, seconds, "");
             for ((name, exact), (given, covered)) in METRICS.iter().zip(self.exact()).zip(&mut counts) {
-                let figure = results.figure("workload", "w", name).unwrap();
-                if let Some((low, high)) = figure.low.zip(figure.high) {
+                let metric = results.figure("workload", "w", name).unwrap();
+                if let Some((low, high)) = metric.low.zip(metric.high) {
                     *given += 1;
                     *covered += u64::from((low..=high).contains(&exact));
                 }

@@ -143,8 +143,8 @@ fn assert_all_run(strategies: &[(&str, String)]) {
                 let text = scenario(component, balancer, policy, has_data);
                 if *balancer == "Tiers" && (has_data || component == "Database") {
                     // The only combination that is not supported must be refused with a diagnostic.
-                    let refusal = scenarios::parse(&Source::new("pair.ron", &text), Path::new("")).unwrap_err();
-                    assert!(refusal.render(false).contains("cannot use a tiered balancer"));
+                    let error = scenarios::parse(&Source::new("pair.ron", &text), Path::new("")).unwrap_err();
+                    assert!(error.render(false).contains("cannot use a tiered balancer"));
                 } else if catch_unwind(AssertUnwindSafe(|| run_checked(&text))).is_err() {
                     failed.push((format!("{component}, {balancer}, [{policy}], database: {has_data}"), text));
                 }

@@ -20,16 +20,16 @@ struct Search {
 }
 
 impl Search {
-    fn of(test: &str, name: &str, arguments: &[&str]) -> Search {
+    fn new(test: &str, name: &str, arguments: &[&str]) -> Search {
         let (scratch, file) = (Scratch::new(&format!("search-{test}"), "unused", ""), path(&format!("{name}.ron")));
-        let (code, text) = scratch.say(&[&["search", &file, "--out", "out"], arguments].concat());
+        let (code, text) = scratch.code_and_output(&[&["search", &file, "--out", "out"], arguments].concat());
         assert_ne!(code, 3, "{text}");
         let data = serde_json::from_str(&scratch.read("out/search.json")).unwrap();
         Search { scratch, code, text: text.split_whitespace().collect::<Vec<_>>().join(" "), data }
     }
 
     #[track_caller]
-    fn assert_says(&self, code: i32, phrases: &[&str]) {
+    fn assert_output(&self, code: i32, phrases: &[&str]) {
         assert_eq!(self.code, code, "{}", self.text);
         phrases.iter().for_each(|phrase| assert!(self.text.contains(phrase), "{phrase:?} is not in: {}", self.text));
     }
@@ -59,11 +59,11 @@ impl Search {
 
 #[test]
 fn the_default_goals_find_a_rebalance_loop() {
-    let search = Search::of("loop", "rebalance-loop", &[]);
-    search.assert_says(99, &["Goal violated: recovers within 4min (backlog)", "no recovery in", "backlog of orders"]);
+    let search = Search::new("loop", "rebalance-loop", &[]);
+    search.assert_output(99, &["Goal violated: recovers within 4min (backlog)", "no recovery in", "backlog of orders"]);
     assert_eq!(search.data["finding"]["unrecovered"], true);
     search.assert_reproduces(Harm::Backlog, &["worker"]);
-    search.assert_says(99, &["a poll of orders takes longer than its max_poll_interval"]);
+    search.assert_output(99, &["a poll of orders takes longer than its max_poll_interval"]);
     let fixed = search.finding(&["components.orders.max_poll_interval=10min"]);
     assert_eq!(fixed.checked(Verdict::Fail), 0);
 }
@@ -71,7 +71,7 @@ fn the_default_goals_find_a_rebalance_loop() {
 #[test]
 fn the_violating_incident_leads_the_analysis() {
     // Most requests fail during the fault, which makes theirs the worst incident of the run.
-    let search = Search::of(
+    let search = Search::new(
         "leads",
         "search/certificate",
         &["--set", r#"search=(faults: ["ExpiredCertificate"], targets: ["smtp"])"#, "--runs", "7"],
@@ -85,38 +85,40 @@ fn the_violating_incident_leads_the_analysis() {
 #[test]
 fn a_passing_slo_does_not_hide_other_harm() {
     let slo = r#"expect=[(slo: "users", good: "1%")]"#;
-    Search::of("slo", "search/two-providers", &["--set", slo])
+    Search::new("slo", "search/two-providers", &["--set", slo])
         .assert_reproduces(Harm::DeadLetters, &["first", "second"]);
 }
 
 #[test]
 fn a_check_on_a_kind_of_harm_replaces_its_default_goal() {
     let tolerant = r#"expect=[(metric: "harm.dead_letters", below: 1000)]"#;
-    let search = Search::of("tolerant", "search/certificate", &["--set", tolerant, "--runs", "20"]);
-    search
-        .assert_says(0, &["Goals met: harm.dead_letters < 1000; no permanent harm (repeated operations, lost writes)"]);
+    let search = Search::new("tolerant", "search/certificate", &["--set", tolerant, "--runs", "20"]);
+    search.assert_output(
+        0,
+        &["Goals met: harm.dead_letters < 1000; no permanent harm (repeated operations, lost writes)"],
+    );
 }
 
 #[test]
 fn harm_outside_the_goals_is_reported() {
     let only = r#"search.faults=["ExpiredCertificate"]"#;
     let search =
-        Search::of("outside", "search/certificate", &["--expect", "ok_share > 9%", "--set", only, "--runs", "8"]);
-    search.assert_says(0, &["caused lasting harm that no goal covers: dead letters"]);
+        Search::new("outside", "search/certificate", &["--expect", "ok_share > 9%", "--set", only, "--runs", "8"]);
+    search.assert_output(0, &["caused lasting harm that no goal covers: dead letters"]);
 }
 
 #[test]
 fn a_repeated_operation_is_traced_without_naming_its_ledger() {
-    let search = Search::of("repeated", "search/unsafe-fallback", &["--expect", "no permanent harm"]);
+    let search = Search::new("repeated", "search/unsafe-fallback", &["--expect", "no permanent harm"]);
     search.assert_reproduces(Harm::RepeatedOperations, &["shop", "backup"]);
-    search.assert_says(99, &["money: operation applied AGAIN"]);
+    search.assert_output(99, &["money: operation applied AGAIN"]);
 }
 
 #[test]
 fn harm_without_faults_is_reported_as_such() {
     let overloaded = r#"services.worker.endpoints.job=[Work("1s")]"#;
-    let search = Search::of("harmed", "search/poll-interval", &["--set", overloaded, "--runs", "6"]);
-    search.assert_says(99, &["already harmed without faults: backlog in orders", "Goal violated without faults"]);
+    let search = Search::new("harmed", "search/poll-interval", &["--set", overloaded, "--runs", "6"]);
+    search.assert_output(99, &["already harmed without faults: backlog in orders", "Goal violated without faults"]);
     assert!(search.data["finding"].is_null() && !search.text.contains("Goals met"), "{}", search.text);
 }
 
@@ -125,15 +127,15 @@ fn an_incident_that_ends_without_faults_is_not_blamed_on_them() {
     let peak = r#"actions=[(do: Throttle(workload: "users", to: "1/s"), when: At("30s"), lasts: "10s")]"#;
     let early = r#"search=(faults: ["Load"], between: ("2s", "40s"), lasts: "1s", slowdown: 2, at_most: 1)"#;
     let goal = r#"expect=[(slo: "users", good: "10%")]"#;
-    let search = Search::of("peak", "search/dns", &["--set", peak, "--set", early, "--set", goal, "--runs", "20"]);
-    search.assert_says(0, &["already harmed without faults: failed or slow requests in users", "Goals met"]);
+    let search = Search::new("peak", "search/dns", &["--set", peak, "--set", early, "--set", goal, "--runs", "20"]);
+    search.assert_output(0, &["already harmed without faults: failed or slow requests in users", "Goals met"]);
 }
 
 #[test]
 fn shrinking_keeps_the_system_healthy_without_faults() {
     let bounds = r#"search=(faults: ["Duplication"], targets: ["payment"], at_most: 1, lasts: "5s")"#;
     let arguments = ["--expect", "nobody charged twice", "--set", bounds, "--set", "duration=40s"];
-    let search = Search::of("shrunk", "shrunk-too-far", &arguments);
+    let search = Search::new("shrunk", "shrunk-too-far", &arguments);
     assert_eq!(search.data["finding"]["is_minimal"], true, "{}", search.text);
     assert_eq!(search.data["finding"]["reduced"], json!(["nodes.general.count=3"]));
     let calm = search.finding(&["faults=[]"]);
@@ -145,7 +147,7 @@ fn shrinking_keeps_capacity_whose_loss_raises_no_incident() {
     // Every response takes longer than 1 s, so a slower one is no incident. With 4 replicas, requests would queue.
     let slow = r#"services.web=(replicas: 8, workers: 1, endpoints: { "order": [Work("1500ms"), Use(of: "mails")] })"#;
     let only = r#"search.faults=["ExpiredCertificate"]"#;
-    let search = Search::of("capacity", "search/certificate", &["--set", slow, "--set", only]);
+    let search = Search::new("capacity", "search/certificate", &["--set", slow, "--set", only]);
     search.assert_reproduces(Harm::DeadLetters, &["smtp"]);
     assert!(!search.data["finding"]["reduced"].to_string().contains("web"), "{}", search.text);
 }
@@ -153,14 +155,14 @@ fn shrinking_keeps_capacity_whose_loss_raises_no_incident() {
 #[test]
 fn a_search_without_a_finding_says_what_it_tested() {
     let kinds = r#"search=(faults: ["Slow", "Crash", "Duplication", "LoseZone"], targets: ["web"], lasts: "2s")"#;
-    let search = Search::of(
+    let search = Search::new(
         "scope",
         "search/cold-cache",
         &["--set", kinds, "--set", "components.pages.warm=30", "--runs", "20"],
     );
     let untested = &search.data["scope"]["untested"];
     assert_eq!((&untested["no_redundancy"], &untested["no_target"]), (&json!(["Crash"]), &json!(["LoseZone"])));
-    search.assert_says(0, &["Faults injected: Duplication", "Load (not in `search.faults`)", "targeted: db."]);
+    search.assert_output(0, &["Faults injected: Duplication", "Load (not in `search.faults`)", "targeted: db."]);
 }
 
 #[test]
@@ -168,14 +170,14 @@ fn faults_that_hit_nothing_prove_nothing() {
     // The cache is warm, so db is never called.
     let idle = r#"search=(faults: ["Slow", "Latency"], targets: ["db"])"#;
     let search =
-        Search::of("idle", "search/cold-cache", &["--set", idle, "--set", "components.pages.warm=30", "--runs", "12"]);
-    search.assert_says(1, &["Undecided", "10 schedules had no effect", "Slow, Latency (never had an effect)"]);
+        Search::new("idle", "search/cold-cache", &["--set", idle, "--set", "components.pages.warm=30", "--runs", "12"]);
+    search.assert_output(1, &["Undecided", "10 schedules had no effect", "Slow, Latency (never had an effect)"]);
 }
 
 #[test]
 fn a_run_over_the_size_limit_leaves_the_search_undecided() {
-    let search = Search::of("oversized", "search/retry-loop", &["--runs", "3"]);
-    search.assert_says(1, &["1 schedule exceeded the simulation size limit", "(what: DeletePods"]);
+    let search = Search::new("oversized", "search/retry-loop", &["--runs", "3"]);
+    search.assert_output(1, &["1 schedule exceeded the simulation size limit", "(what: DeletePods"]);
     assert!(!search.text.contains("Goals met"), "{}", search.text);
 }
 

@@ -7,7 +7,7 @@ use scenarios::text::Source;
 use serde_json::Value;
 use sim_core::harm::Harm;
 use sim_core::results::Results;
-use sim_core::why::Cause;
+use sim_core::root_cause::Cause;
 
 use crate::support::large::{SERVICES, Shape};
 
@@ -36,7 +36,7 @@ struct Report {
 }
 
 impl Report {
-    fn of(results: &Results) -> Report {
+    fn new(results: &Results) -> Report {
         let page = reports::html::report(results, "", "", "");
         let data = between(&page, "<script type=\"application/json\"", "</script>");
         let charts = data.iter().map(|text| serde_json::from_str(text.split_once('>').unwrap().1).unwrap()).collect();
@@ -88,7 +88,7 @@ fn forty_services_show_the_failing_three() {
     }
     assert_eq!(terminal_table(&results, "SERVICE", 100)[4..], ["36 other services had no errors"]);
 
-    let report = Report::of(&results);
+    let report = Report::new(&results);
     for caption in ["By service", "Degraded and down"] {
         let first = report.table(caption).1[0];
         assert!(first.starts_with("payments-db<") && first.contains(">root cause<"), "{first}");
@@ -119,7 +119,7 @@ fn forty_services_show_the_failing_three() {
 fn two_hundred_services_show_the_root_cause_in_every_shape() {
     for shape in Shape::ALL {
         let results = large(shape);
-        let calls = results.of_kind("service").filter(|figure| figure.metric.name == "requests");
+        let calls = results.of_kind("service").filter(|result| result.metric.name == "requests");
         let least_busy = calls.min_by(|a, b| a.value.total_cmp(&b.value)).unwrap();
         let culprit = results.figure("service", "culprit", "requests").unwrap();
         assert!(shape == Shape::Shared || culprit.value <= least_busy.value, "{shape:?}: {least_busy:?}");
@@ -129,7 +129,7 @@ fn two_hundred_services_show_the_root_cause_in_every_shape() {
         let counted = |row: &String| row.split(' ').next().unwrap().parse().unwrap_or(1);
         assert_eq!(rows.iter().map(counted).sum::<usize>(), SERVICES, "{shape:?}: {rows:?}");
 
-        let report = Report::of(&results);
+        let report = Report::new(&results);
         let (caption, rows) = report.table("By service");
         assert!(caption.starts_with(": 40 of 200") && rows[0].starts_with("culprit<"), "{shape:?}: {caption}");
         let heat_map = if shape == Shape::Queues { "Worker utilisation" } else { "Error rate" };
@@ -225,7 +225,7 @@ fn a_cycle_through_a_queue_is_drawn() {
 
 #[test]
 fn the_overview_shows_a_backlog() {
-    let report = Report::of(&super::run("slow-consumer", &[]));
+    let report = Report::new(&super::run("slow-consumer", &[]));
     let overview = report.charts.iter().find(|chart| chart["title"] == "Run overview").unwrap();
     let mut lines = overview["panels"].as_array().unwrap().iter().flat_map(|panel| panel["series"].as_array().unwrap());
     assert!(lines.any(|line| line["label"] == "mails"), "{overview}");

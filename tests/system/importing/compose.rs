@@ -11,7 +11,7 @@ fn read(inputs: &[(&str, &str)], others: &[(&str, &str)], options: &Options) -> 
 }
 
 fn replicas(system: &System) -> Vec<(&str, u32)> {
-    let mut all: Vec<_> = system.workloads.iter().map(|one| (one.name.as_str(), one.replicas)).collect();
+    let mut all: Vec<_> = system.workloads.iter().map(|workload| (workload.name.as_str(), workload.replicas)).collect();
     all.sort_unstable();
     all
 }
@@ -43,7 +43,7 @@ fn a_later_file_overrides_resets_and_appends() {
     let system = read(&[("compose.yaml", base), ("compose.prod.yaml", production)], &[], &Options::default());
     assert_eq!(replicas(&system), [("app", 6), ("cache", 1), ("pay", 1), ("stock", 1)]);
     assert_eq!(calls(&system), [("app", "pay"), ("app", "stock")]);
-    let exposed: Vec<String> = system.workloads.iter().map(|one| one.exposed.join(", ")).collect();
+    let exposed: Vec<String> = system.workloads.iter().map(|workload| workload.exposed.join(", ")).collect();
     assert_eq!(exposed, ["port 80, port 443", "", "port 83", ""]);
     let limits = system.workloads[0].containers[0].limits;
     assert_eq!((limits.cpu_millis, limits.memory_bytes), (Some(2_000.0), None));
@@ -74,7 +74,7 @@ fn include_extends_and_env_file_follow_relative_paths() {
 }
 
 #[test]
-fn what_cannot_be_followed_is_reported_and_the_rest_is_imported() {
+fn unresolvable_references_are_reported_and_the_rest_is_imported() {
     let text = "include: [missing.yaml, compose.yaml, 'https://example.com/compose.yaml']
 services:
   a: { image: a, extends: b, env_file: [gone.env, { path: optional.env, required: false }] }
@@ -90,9 +90,9 @@ services:
         "cpu_shares = 512",
         "variable is not set",
     ] {
-        assert!(all.iter().any(|one| one.contains(expected)), "{expected}: {all:#?}");
+        assert!(all.iter().any(|omission| omission.contains(expected)), "{expected}: {all:#?}");
     }
-    assert!(!all.iter().any(|one| one.contains("env_file[1]")));
+    assert!(!all.iter().any(|omission| omission.contains("env_file[1]")));
     assert!(imported.text.contains("TOKEN is not set"), "{}", imported.text);
     assert_eq!(imported.load(&[]).scenario.services.len(), 3);
 }
@@ -113,7 +113,7 @@ fn anchors_are_limited_by_their_expanded_size() {
     let services: String = (0..300).map(|number| format!("  s{number}: {{ <<: *base }}\n")).collect();
     let text = format!("x-base: &base {{ image: app, scale: 2 }}\nservices:\n{services}");
     let system = read(&[("compose.yaml", &text)], &[], &Options::default());
-    assert!(system.workloads.len() == 300 && system.workloads.iter().all(|one| one.replicas == 2));
+    assert!(system.workloads.len() == 300 && system.workloads.iter().all(|workload| workload.replicas == 2));
 
     let levels: String =
         (1..12).map(|level| format!("x-{level}: &a{level} [{}]\n", format!("*a{}, ", level - 1).repeat(9))).collect();

@@ -6,7 +6,7 @@ use super::support::import_with;
 fn reported(a: &str, b: &str, rest: &str) -> Vec<String> {
     let text = format!("services:\n  a: {{ image: a, {a} }}\n  b: {{ image: b, {b} }}\n{rest}");
     let imported = import_with(&[("compose.yaml", &text)], &[("b/Dockerfile", "FROM b\nHEALTHCHECK CMD true\n")]);
-    imported.draft.omissions().iter().filter(|one| one.affects_traffic).map(ToString::to_string).collect()
+    imported.draft.omissions().iter().filter(|omission| omission.affects_traffic).map(ToString::to_string).collect()
 }
 
 const HEALTHY: &str = "depends_on: { b: { condition: service_healthy } }";
@@ -39,13 +39,14 @@ fn each_mistake_is_reported_with_its_line() {
         (CALLS, "networks: [back]", "networks: { back: }", 2, "it shares no network with b"),
     ] {
         let all = reported(a, b, rest);
-        let is_it = |one: &String| one.starts_with(&format!("compose.yaml:{line}: ")) && one.contains(expected);
+        let is_it =
+            |omission: &String| omission.starts_with(&format!("compose.yaml:{line}: ")) && omission.contains(expected);
         assert!(all.len() == 1 && is_it(&all[0]), "{a} | {b}: {all:#?}");
     }
 }
 
 #[test]
-fn what_compose_accepts_is_not_reported() {
+fn valid_projects_are_not_reported() {
     for (a, b, rest) in [
         ("depends_on: { b: { required: false } }", "profiles: [x]", ""),
         ("depends_on: [c], profiles: [x]", "", ""),
@@ -74,7 +75,7 @@ fn a_shared_address_needs_a_network_for_only_one_of_its_holders() {
              db: {{ image: postgres, networks: [back] }}\nnetworks: {{ back: }}"
         );
         let imported = import_with(&[("compose.yaml", &text)], &[("a.env", "DB_HOST=db\n")]);
-        imported.draft.omissions().iter().filter(|one| one.affects_traffic).count()
+        imported.draft.omissions().iter().filter(|omission| omission.affects_traffic).count()
     };
     assert_eq!((reported("back"), reported("default")), (0, 2));
 }
@@ -93,7 +94,7 @@ fn settings_for_swarm_hide_no_mistake() {
             (HEALTHY, false),
         ] {
             let mut all = reported(a, &format!("ports: ['80:80'], deploy: {{ {setting} }}"), "");
-            all.retain(|one| one.contains("Compose fails"));
+            all.retain(|omission| omission.contains("Compose fails"));
             assert!(all.len() == 1 && all[0].contains(CONDITION) == is_conditional, "{a}: {all:#?}");
         }
     }
@@ -112,7 +113,7 @@ fn a_pulled_image_may_have_its_own_health_check() {
         let text = format!("services:\n  a: {{ image: a, {HEALTHY} }}\n  b: {{ {b} }}");
         let imported = import_with(&[("compose.yaml", &text)], &[("b/Dockerfile", "FROM debian\n")]);
         let mut all = imported.draft.omissions().iter();
-        let report = all.find(|one| one.to_string().contains("no health check")).expect(b);
+        let report = all.find(|omission| omission.to_string().contains("no health check")).expect(b);
         assert_eq!(report.affects_traffic, is_certain, "{b}");
     }
 }
@@ -123,7 +124,7 @@ fn a_host_port_from_a_variable_is_not_shown() {
                 b: { image: b, ports: [{ published: '${P}', target: 80 }] }";
     let imported = import_with(&[("compose.yaml", text)], &[(".env", "P=47113\n")]);
     let all: Vec<String> = imported.draft.omissions().iter().map(ToString::to_string).collect();
-    assert_eq!(all.iter().filter(|one| one.contains("this host port")).count(), 2, "{all:#?}");
+    assert_eq!(all.iter().filter(|omission| omission.contains("this host port")).count(), 2, "{all:#?}");
     assert!(!all.concat().contains("47113"), "{all:#?}");
 }
 
@@ -131,7 +132,7 @@ fn a_host_port_from_a_variable_is_not_shown() {
 fn an_address_needs_the_port_on_which_the_store_listens() {
     let refusals = |store: &str| {
         let all = reported("environment: [REDIS_URL=redis://c:6380]", "", &format!("  c: {{ image: redis, {store} }}"));
-        all.into_iter().filter(|one| one.contains("listens")).collect::<Vec<_>>().join("\n")
+        all.into_iter().filter(|omission| omission.contains("listens")).collect::<Vec<_>>().join("\n")
     };
     assert!(refusals("ports: ['6380:6379']").contains("c listens on port 6379, not 6380"));
     assert!(refusals("command: redis-server --port 6381").contains("c listens on port 6381, not 6380"));

@@ -66,7 +66,7 @@ fn list<'a>(summary: &'a Value, key: &str) -> &'a [Value] {
 
 /// The services as `name=replicas`, sorted by name.
 fn services(summary: &Value) -> String {
-    let service = |one: &Value| format!("{}={}", one["name"].as_str().unwrap(), one["replicas"]);
+    let service = |entry: &Value| format!("{}={}", entry["name"].as_str().unwrap(), entry["replicas"]);
     let mut services: Vec<String> = list(summary, "services").iter().map(service).collect();
     services.sort();
     services.join(" ")
@@ -76,7 +76,7 @@ fn services(summary: &Value) -> String {
 fn alternatives(scratch: &Scratch, chosen: &Value) -> Vec<String> {
     list(chosen, "alternatives")
         .iter()
-        .map(|one| services(&summary(scratch, one["command"].as_str().unwrap())))
+        .map(|entry| services(&summary(scratch, entry["command"].as_str().unwrap())))
         .collect()
 }
 
@@ -87,6 +87,6 @@ fn commands(message: &str) -> Vec<&str> {
 
 #[track_caller]
 fn skipped<'a>(summary: &'a Value, file: &str) -> &'a Value {
-    let found = list(summary, "skipped").iter().find(|one| one["file"] == file);
+    let found = list(summary, "skipped").iter().find(|entry| entry["file"] == file);
     found.unwrap_or_else(|| panic!("{file} is not in {:#}", summary["skipped"]))
 }

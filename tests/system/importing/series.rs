@@ -35,16 +35,16 @@ fn rules(alerts: &[(&str, &str)]) -> String {
 }
 
 fn parse(scenario: &str, overrides: &[&str], folder: &Path) -> Result<Loaded, String> {
-    let set = |source: Source, one: &&str| source.set(one).unwrap_or_else(|wrong| panic!("{}", wrong.message));
+    let set = |source: Source, setting: &&str| source.set(setting).unwrap_or_else(|error| panic!("{}", error.message));
     let source = overrides.iter().fold(Source::new("test.ron", scenario), set);
-    scenarios::parse(&source, folder).map_err(|wrong| wrong.to_string())
+    scenarios::parse(&source, folder).map_err(|error| error.to_string())
 }
 
 /// Loads a scenario with a rule file, in a folder named after `test`.
 fn load(test: &str, scenario: &str, rules: &str, overrides: &[&str]) -> Loaded {
     let scratch = Scratch::new(&format!("series-{test}"), "rules.yaml", rules);
     let overrides = [&[r#"monitoring.rules=["rules.yaml"]"#], overrides].concat();
-    parse(scenario, &overrides, &scratch.0).unwrap_or_else(|wrong| panic!("{wrong}"))
+    parse(scenario, &overrides, &scratch.0).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// The names of the alerts that fired, in alphabetical order.

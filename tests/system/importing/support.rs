@@ -35,9 +35,10 @@ pub(super) fn import_with(inputs: &[(&str, &str)], others: &[(&str, &str)]) -> I
 impl Imported {
     /// Loads the scenario with overrides, as `--set` takes them.
     pub(super) fn load(&self, overrides: &[&str]) -> Loaded {
-        let set = |source: Source, one: &&str| source.set(one).unwrap_or_else(|wrong| panic!("{}", wrong.message));
+        let set =
+            |source: Source, setting: &&str| source.set(setting).unwrap_or_else(|error| panic!("{}", error.message));
         let source = overrides.iter().fold(Source::new("imported.ron", &self.text), set);
-        scenarios::parse(&source, Path::new(".")).unwrap_or_else(|wrong| panic!("{wrong}\n{}", self.text))
+        scenarios::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}\n{}", self.text))
     }
 
     /// Runs the scenario for 30 seconds, unless an override sets the duration.

@@ -5,7 +5,7 @@ use sim_core::results::{Alarm, Notice};
 use crate::support;
 
 /// The first alert that fired for the worst incident, and the seconds until it paged.
-fn noticed(name: &str, more: &[&str]) -> Option<(String, f64)> {
+fn first_page(name: &str, more: &[&str]) -> Option<(String, f64)> {
     match &support::run(name, more).troubles[0].notice {
         Notice::By(Alarm { alert, paged_after_s, .. }) => {
             Some((alert.clone(), paged_after_s.expect("somebody is told")))
@@ -15,41 +15,41 @@ fn noticed(name: &str, more: &[&str]) -> Option<(String, f64)> {
 }
 
 #[test]
-fn where_nobody_can_ask_no_ratio_rings() {
-    let noticed = |more: &[&str]| noticed("alerts-that-sleep", more);
-    assert_eq!(noticed(&[]), None);
-    assert_eq!(noticed(&["faults[0].what=DnsFailure()"]), None);
+fn an_error_ratio_alert_misses_requests_that_never_arrive() {
+    let first_page = |more: &[&str]| first_page("alerts-that-sleep", more);
+    assert_eq!(first_page(&[]), None);
+    assert_eq!(first_page(&["faults[0].what=DnsFailure()"]), None);
     let traffic = r#"monitoring.rules=["data/alerts/ratios.yaml", "data/alerts/traffic.yaml"]"#;
-    assert_eq!(noticed(&[traffic]), Some(("TrafficMissing".to_owned(), 150.0)));
-    assert_eq!(noticed(&[r#"faults[0].what=Errors("100%")"#]), Some(("ErrorRatio".to_owned(), 120.0)));
+    assert_eq!(first_page(&[traffic]), Some(("TrafficMissing".to_owned(), 150.0)));
+    assert_eq!(first_page(&[r#"faults[0].what=Errors("100%")"#]), Some(("ErrorRatio".to_owned(), 120.0)));
 }
 
 #[test]
-fn who_is_told_when_depends_on_whose_rules_they_are() {
-    let told = |more: &[&str]| {
-        let troubles = support::run("burn-rates", more).troubles;
-        let after = |trouble: &sim_core::results::DegradedPeriod| match &trouble.notice {
-            Notice::By(Alarm { paged_after_s: Some(after), .. }) => (trouble.from_s.unwrap_or(0.0), *after),
+fn pyrra_burn_rate_rules_page_later_than_the_workbook_rules() {
+    let page_delays = |more: &[&str]| {
+        let incidents = support::run("burn-rates", more).troubles;
+        let after = |incident: &sim_core::results::DegradedPeriod| match &incident.notice {
+            Notice::By(Alarm { paged_after_s: Some(after), .. }) => (incident.from_s.unwrap_or(0.0), *after),
             other => panic!("nobody was told: {other:?}"),
         };
-        let mut told: Vec<(f64, f64)> = troubles.iter().map(after).collect();
-        told.sort_by(|a, b| a.0.total_cmp(&b.0));
-        told.into_iter().map(|(_, after)| after).collect::<Vec<_>>()
+        let mut pages: Vec<(f64, f64)> = incidents.iter().map(after).collect();
+        pages.sort_by(|a, b| a.0.total_cmp(&b.0));
+        pages.into_iter().map(|(_, after)| after).collect::<Vec<_>>()
     };
-    let (workbook, pyrra) = (told(&[]), told(&["monitoring.slos.shop.alerts=Pyrra"]));
+    let (workbook, pyrra) = (page_delays(&[]), page_delays(&["monitoring.slos.shop.alerts=Pyrra"]));
     assert_eq!(workbook, [60.0, 360.0, 660.0]);
     assert!(pyrra.iter().zip(&workbook).all(|(late, soon)| *late > 2.0 * soon), "{pyrra:?}");
 }
 
 #[test]
-fn under_load_a_collector_forgets_what_it_would_keep() {
+fn an_overloaded_collector_drops_traces_of_failed_requests() {
     if support::skip_long() {
         return;
     }
     let left = |more: &[&str]| {
         let results = support::run("no-trace-of-it", more);
-        let figure = |of: &str, name: &str| results.figure("telemetry", of, name).map_or(0.0, |figure| figure.value);
-        [figure("traces", "traced_of_failed"), figure("traces", "whole"), figure("logs", "lost_of_failed")]
+        let metric = |of: &str, name: &str| results.figure("telemetry", of, name).map_or(0.0, |metric| metric.value);
+        [metric("traces", "traced_of_failed"), metric("traces", "whole"), metric("logs", "lost_of_failed")]
             .map(|share| share.round())
     };
     assert_eq!(left(&[]), [19.0, 100.0, 25.0]);
@@ -64,7 +64,7 @@ fn under_load_a_collector_forgets_what_it_would_keep() {
 }
 
 #[test]
-fn one_lost_zone_is_one_message_or_one_for_each_server() {
+fn alertmanager_configuration_decides_the_number_of_pages_for_a_lost_zone() {
     if support::skip_long() {
         return;
     }
@@ -76,7 +76,7 @@ fn one_lost_zone_is_one_message_or_one_for_each_server() {
 }
 
 #[test]
-fn nobody_is_told_of_what_is_silenced_while_it_is() {
+fn a_silenced_alert_does_not_page() {
     let messages = |at: &str| {
         let silence =
             format!(r#"monitoring.silences=[(matchers: "alertname=InstanceDown", at: "{at}", lasts: "9min")]"#);
@@ -88,56 +88,57 @@ fn nobody_is_told_of_what_is_silenced_while_it_is() {
 }
 
 /// The number of times that an alert fired.
-fn rang(name: &str, alert: &str, more: &[&str]) -> f64 {
+fn times_fired(name: &str, alert: &str, more: &[&str]) -> f64 {
     support::run(name, more).figure("alert", alert, "rang").expect("there is such an alert").value
 }
 
 #[test]
-fn who_cannot_be_scraped_is_down() {
+fn an_instance_that_cannot_be_scraped_is_reported_down() {
     // A zone's servers are lost, paused, or partitioned from Prometheus.
     for fault in ["LoseZone()", "Pause()", "Partition()"] {
         let fault = format!("faults[0].what={fault}");
-        assert_eq!(rang("noisy-pager", "InstanceDown", &["duration=16min", &fault]), 12.0, "{fault}");
+        assert_eq!(times_fired("noisy-pager", "InstanceDown", &["duration=16min", &fault]), 12.0, "{fault}");
     }
 }
 
 #[test]
 fn scrapes_that_get_lost_or_come_late_delay_alerts() {
-    let told = |more: &[&str]| noticed("alerts-that-sleep", &[&[r#"faults[0].what=Errors("100%")"#], more].concat());
-    let after = |more: &[&str]| told(more).expect("it rings").1;
+    let page = |more: &[&str]| first_page("alerts-that-sleep", &[&[r#"faults[0].what=Errors("100%")"#], more].concat());
+    let after = |more: &[&str]| page(more).expect("it rings").1;
     assert!(after(&["monitoring.scrape_delay=60s"]) >= after(&[]) + 60.0);
-    assert_eq!(told(&["monitoring.scrapes_lost=100%"]), None);
+    assert_eq!(page(&["monitoring.scrapes_lost=100%"]), None);
 }
 
 #[test]
-fn a_release_that_goes_back_rings() {
+fn a_rollback_fires_an_alert() {
     let rules = r#"monitoring=(rules: ["data/alerts/deployments.yaml"])"#;
-    assert_eq!(rang("bad-canary", "DeploymentFailed", &[rules]), 1.0);
+    assert_eq!(times_fired("bad-canary", "DeploymentFailed", &[rules]), 1.0);
 }
 
 #[test]
-fn answers_that_come_late_use_up_a_budget() {
+fn slow_responses_consume_a_latency_error_budget() {
     let slow =
         ["duration=3h", r#"faults=[(what: Slow(20), target: (service: "shop"), when: At("1h"), lasts: "20min")]"#];
     let spent = |slo: &str| {
         let slo = format!(r#"monitoring.slos={{ "shop": ({slo}) }}"#);
         let results = support::run("burn-rates", &[&slow[..], &[&slo]].concat());
-        let figure = |kind, name| results.figure(kind, if kind == "alert" { "ErrorBudgetBurn" } else { "shop" }, name);
-        let value = |kind, name| figure(kind, name).expect("it is measured").value;
+        let metric = |kind, name| results.figure(kind, if kind == "alert" { "ErrorBudgetBurn" } else { "shop" }, name);
+        let value = |kind, name| metric(kind, name).expect("it is measured").value;
         (value("alert", "rang") > 0.0, value("objective", "budget_spent"))
     };
-    let (rings, late) = spent(r#"objective: "99%", within: "250ms""#);
-    assert!(rings && late > 1.0, "{late} %");
+    let (fires, late) = spent(r#"objective: "99%", within: "250ms""#);
+    assert!(fires && late > 1.0, "{late} %");
     // No request fails.
     assert_eq!(spent(r#"objective: "99%""#), (false, 0.0));
 }
 
 #[test]
-fn a_board_says_what_was_down_and_what_showed_it() {
+fn the_health_timeline_shows_when_each_service_was_down() {
     let results = support::run("alerts-that-sleep", &[r#"faults[0].what=Errors("100%")"#]);
-    let board = results.entries("health", ["subject", "state", "from_s", "to_s"]);
-    let of =
-        |subject| board.iter().filter(move |row| row[0] == subject).map(|row| row[1..].join(" ")).collect::<Vec<_>>();
-    assert_eq!(of("shop"), ["up 0 900", "down 900 1800", "up 1800 2400"]);
-    assert_eq!(of("stock"), ["up 0 2400"]);
+    let timeline = results.entries("health", ["subject", "state", "from_s", "to_s"]);
+    let periods = |subject| {
+        timeline.iter().filter(move |row| row[0] == subject).map(|row| row[1..].join(" ")).collect::<Vec<_>>()
+    };
+    assert_eq!(periods("shop"), ["up 0 900", "down 900 1800", "up 1800 2400"]);
+    assert_eq!(periods("stock"), ["up 0 2400"]);
 }

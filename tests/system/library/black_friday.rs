@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use super::figures::{OPTIMISED, assert_between, at, mean_between, most, points, share_ok, value};
+use super::metrics::{OPTIMISED, assert_between, at, mean_between, peak, points, share_ok, value};
 use crate::support;
 
 /// The scale of the simulated shop. Unoptimised builds use a tenth.
@@ -25,7 +25,7 @@ fn a_tenth(experiment: &[&str]) -> Results {
     support::run("black-friday", &[&tenth[..], experiment].concat())
 }
 
-fn assert_nothing_happens_behind_the_shop(results: &Results) {
+fn assert_dependencies_are_healthy(results: &Results) {
     for subject in ["tills", "stock", "cart", "payment"] {
         assert_between(value(results, subject, "ok_share"), 99.99, 100.0);
     }
@@ -33,7 +33,7 @@ fn assert_nothing_happens_behind_the_shop(results: &Results) {
 }
 
 #[test]
-fn an_autoscaler_follows_the_crowd_from_100_servers_to_1000_and_back() {
+fn an_autoscaler_follows_traffic_from_100_replicas_to_1000_and_back() {
     if support::skip_long() {
         return;
     }
@@ -59,11 +59,11 @@ fn an_autoscaler_follows_the_crowd_from_100_servers_to_1000_and_back() {
     assert_between(crowd(370.0, 2_100.0), 0.999, 1.001);
     assert_between(value(&results, "crowd", "ok_share"), 98.8, 99.2);
     assert_between(value(&results, "shop", "replica_hours"), 374.0 * SIZE, 384.0 * SIZE);
-    assert_nothing_happens_behind_the_shop(&results);
+    assert_dependencies_are_healthy(&results);
 }
 
 #[test]
-fn black_friday_drowns_a_fixed_fleet_and_spares_what_is_behind_it() {
+fn the_surge_saturates_a_fixed_fleet_but_not_its_dependencies() {
     if support::skip_long() {
         return;
     }
@@ -82,11 +82,11 @@ fn black_friday_drowns_a_fixed_fleet_and_spares_what_is_behind_it() {
     let ok = points(&results, "traffic", "crowd", "ok");
     assert_between(mean_between(&ok, 360.0, 1_400.0) / (500.0 * SIZE), 0.88, 0.98);
     assert!(value(&results, "crowd", "failed.queue_full") > 0.98 * value(&results, "crowd", "failed"));
-    assert_nothing_happens_behind_the_shop(&results);
+    assert_dependencies_are_healthy(&results);
 }
 
 #[test]
-fn longer_queues_sell_less_and_reloading_sells_nothing() {
+fn longer_queues_reduce_goodput_and_retries_do_not_raise_it() {
     let ok = |experiment| value(&a_tenth(&[FIXED, experiment]), "crowd", "ok");
     let sold = ok("seed=1");
     assert!(ok("services.shop.queue=100") < 0.3 * sold);
@@ -106,7 +106,7 @@ fn a_thousand_servers_are_seventy_percent_busy_at_the_peak() {
 }
 
 #[test]
-fn an_autoscaler_is_as_good_as_what_it_looks_at() {
+fn cpu_and_threshold_autoscalers_react_too_slowly() {
     let ok_share = |autoscaler: &str, more: &str| {
         let autoscaler = format!("services.shop.autoscaler={autoscaler}(min: 10, max: 100{more})");
         value(&a_tenth(&[&autoscaler]), "crowd", "ok_share")
@@ -133,20 +133,20 @@ fn opening(results: &Results) -> f64 {
 }
 
 #[test]
-fn a_hundredfold_crowd_is_served_by_short_queues_or_not_at_all() {
+fn only_short_queues_keep_goodput_under_100x_traffic() {
     let results = hundredfold(&[]);
     let [offered, ok] = ["offered", "ok"].map(|column| points(&results, "traffic", "crowd", column));
     assert_between(mean_between(&offered, 300.0, 480.0), 2_450.0, 2_550.0);
     // At five times the capacity, goodput is still about 90% of it.
     assert_between(mean_between(&ok, 380.0, 560.0), 440.0, 490.0);
-    assert_eq!(most(&points(&results, "replicas", "shop", "ready")), 100.0);
+    assert_eq!(peak(&points(&results, "replicas", "shop", "ready")), 100.0);
     let queued = hundredfold(&["services.shop.queue=1000"]);
     assert!(value(&queued, "crowd", "ok") < 0.1 * value(&results, "crowd", "ok"));
     assert_between(mean_between(&points(&queued, "traffic", "crowd", "ok"), 420.0, 480.0), 0.0, 5.0);
 }
 
 #[test]
-fn last_years_opening_saves_the_first_two_minutes_of_this_one() {
+fn predictive_and_scheduled_scaling_are_ready_for_the_surge() {
     let late = opening(&hundredfold(&[]));
     let predicted = r#"services.shop.autoscaler=Predictive(min: 10, max: 100, per_replica: "3.5/s", load: Workload("crowd"), horizon: "75s", season: "15min", step: "15s", history: (file: "data/black-friday-last-year.csv", scale: "10%"))"#;
     let predicted = hundredfold(&[predicted]);
@@ -164,7 +164,7 @@ fn last_years_opening_saves_the_first_two_minutes_of_this_one() {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "seven million requests take minutes without optimisation")]
-fn a_hundredfold_crowd_in_full() {
+fn the_full_size_100x_scenario_has_the_expected_goodput() {
     if support::skip_long() {
         return;
     }

@@ -2,11 +2,11 @@
 
 use sim_core::results::Results;
 
-use super::figures::{assert_between, at, most, points, rows, value};
+use super::metrics::{assert_between, at, peak, points, rows, value};
 use crate::support;
 
 /// The row of faults.csv for the run's only injection.
-fn strike(results: &Results) -> &[String] {
+fn injection(results: &Results) -> &[String] {
     let [row] = rows(results, "faults") else { panic!("there was one strike") };
     row
 }
@@ -24,13 +24,13 @@ const DURING: usize = 9;
 const AFTER: usize = 10;
 
 #[test]
-fn a_monkey_among_a_thousand_servers_is_not_noticed_where_calls_are_tried_again() {
+fn retries_hide_a_chaos_monkey_among_a_thousand_servers() {
     let run = |experiment: &[&str]| support::run("chaos-monkey", &[&["duration=4min"], experiment].concat());
     let results = run(&[]);
-    let strikes = rows(&results, "faults");
-    assert_eq!(strikes.iter().map(|row| number(row, BEGUN)).collect::<Vec<_>>(), [60.0, 120.0, 180.0, 240.0]);
+    let injections = rows(&results, "faults");
+    assert_eq!(injections.iter().map(|row| number(row, BEGUN)).collect::<Vec<_>>(), [60.0, 120.0, 180.0, 240.0]);
     // Each minute, 1% of 1,000 servers are hit: ten, within three standard deviations.
-    strikes.iter().for_each(|row| assert_between(number(row, VICTIMS), 1.0, 20.0));
+    injections.iter().for_each(|row| assert_between(number(row, VICTIMS), 1.0, 20.0));
     assert_eq!(value(&results, "served", "breaks"), 0.0);
     assert_eq!(value(&results, "customers", "failed"), 0.0);
     let once = run(&[r#"workloads.customers.policies=[Timeout("2s")]"#]);
@@ -38,10 +38,10 @@ fn a_monkey_among_a_thousand_servers_is_not_noticed_where_calls_are_tried_again(
 }
 
 #[test]
-fn a_gorilla_takes_a_zone_and_gives_it_back() {
+fn chaos_gorilla_fails_a_zone_and_restores_it() {
     let run = |experiment: &[&str]| support::run("gorilla", experiment);
     let results = run(&[]);
-    let row = strike(&results);
+    let row = injection(&results);
     assert_eq!([BEGUN, ENDED, VICTIMS].map(|column| number(row, column)), [300.0, 600.0, 6.0]);
     assert!(number(row, BEFORE) > 99.9 && number(row, AFTER) > 99.0);
     assert!(number(row, DURING) < number(row, BEFORE));
@@ -50,16 +50,16 @@ fn a_gorilla_takes_a_zone_and_gives_it_back() {
     assert!(!row[6].is_empty() && !row[7].is_empty(), "{row:?}");
     // The guard restores the zone as soon as the fault is detected.
     let guarded = run(&["guard=true"]);
-    let row = strike(&guarded);
+    let row = injection(&guarded);
     assert_between(number(row, ENDED), 300.0, 320.0);
     assert!(rows(&guarded, "journal").iter().any(|row| row[1] == "halted"));
 }
 
 #[test]
-fn kong_takes_a_region_and_the_other_carries_all() {
+fn chaos_kong_fails_a_region_and_the_other_takes_its_traffic() {
     let run = |experiment: &[&str]| support::run("kong", experiment);
     let results = run(&[]);
-    let row = strike(&results);
+    let row = injection(&results);
     assert_eq!([BEGUN, ENDED, VICTIMS].map(|column| number(row, column)), [300.0, 600.0, 12.0]);
     assert!(number(row, BEFORE) > 99.9 && number(row, AFTER) > 99.0);
     assert_eq!(value(&results, "americans", "failed") + value(&results, "europeans", "failed"), 0.0);
@@ -70,7 +70,7 @@ fn kong_takes_a_region_and_the_other_carries_all() {
 }
 
 #[test]
-fn a_latency_monkey_makes_failures_of_what_is_only_late_where_timeouts_are_short() {
+fn short_timeouts_turn_injected_latency_into_failures() {
     let run = |experiment: &[&str]| support::run("latency-monkey", experiment);
     let policies = |list: &str| run(&[&format!("services.shop.endpoints.buy[1].policies={list}")]);
     let failed = |results: &Results| {
@@ -80,19 +80,19 @@ fn a_latency_monkey_makes_failures_of_what_is_only_late_where_timeouts_are_short
     // One in eight requests fails, during a third of the run.
     let as_is = run(&[]);
     assert_between(failed(&as_is), 3.8, 4.4);
-    assert_between(number(strike(&as_is), DURING), 86.0, 90.0);
-    let patient = policies("[]");
-    assert_eq!(failed(&patient), 0.0);
-    assert_between(number(strike(&patient), DURING), 97.0, 99.0);
+    assert_between(number(injection(&as_is), DURING), 86.0, 90.0);
+    let no_timeout = policies("[]");
+    assert_eq!(failed(&no_timeout), 0.0);
+    assert_between(number(injection(&no_timeout), DURING), 97.0, 99.0);
     let often = policies(r#"[Retry(attempts: 8, first: "5ms"), Timeout("60ms")]"#);
     assert!(failed(&often) < 0.5, "{}", failed(&often));
-    let hurried = policies(r#"[Retry(attempts: 3, first: "5ms"), Timeout("12ms")]"#);
-    assert!(number(strike(&hurried), DURING) < 80.0);
+    let short_timeout = policies(r#"[Retry(attempts: 3, first: "5ms"), Timeout("12ms")]"#);
+    assert!(number(injection(&short_timeout), DURING) < 80.0);
 }
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "takes minutes without optimisation")]
-fn a_game_day_ends_with_a_release_that_a_canary_gives_back() {
+fn a_canary_rolls_back_a_bad_release_during_a_game_day() {
     if support::skip_long() {
         return;
     }
@@ -104,10 +104,10 @@ fn a_game_day_ends_with_a_release_that_a_canary_gives_back() {
     let begun = number(deployed, BEGUN);
     assert_between(begun, 420.0, 480.0);
     assert_between(at(&ready, begun), 740.0, 870.0);
-    assert!(most(&ready) >= 1_000.0);
+    assert!(peak(&ready) >= 1_000.0);
     // The canary has one percent of the traffic for some 20 s.
     let share = points(&results, "versions", "shop v2", "share");
-    assert_between(most(&share), 0.5, 1.5);
+    assert_between(peak(&share), 0.5, 1.5);
     assert_eq!(value(&results, "shop v2", "rolled_back"), 1.0);
     assert_between(value(&results, "shop v2", "harmed"), 20.0, 120.0);
     assert_between(value(&results, "shop v2", "detect"), 15.0, 25.0);

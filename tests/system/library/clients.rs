@@ -8,11 +8,11 @@ use scenarios::text::Source;
 use sim_core::results::Results;
 use sim_core::{Seed, Sim, Time};
 
-use super::figures::{assert_between, at, points, value};
+use super::metrics::{assert_between, at, points, value};
 use crate::support;
 
 #[test]
-fn who_comes_back_at_once_drowns_the_login_and_who_backs_off_does_not() {
+fn a_reconnect_storm_overloads_login_unless_clients_back_off() {
     if support::skip_long() {
         return;
     }
@@ -23,22 +23,22 @@ fn who_comes_back_at_once_drowns_the_login_and_who_backs_off_does_not() {
     assert_between(connected(&storm, 240.0), 15_000.0, 25_000.0);
     assert_eq!(connected(&storm, 240.0), connected(&storm, 480.0), "nobody gets in any more");
 
-    let patient =
+    let backoff =
         r#"workloads.phones.policies=[Retry(attempts: 20, first: "5s", max: "2min", jitter: Full), Timeout("10s")]"#;
-    let patient = run(&[patient]);
-    assert_eq!([connected(&patient, 480.0), value(&patient, "phones", "failed")], [100_000.0, 0.0]);
+    let backoff = run(&[backoff]);
+    assert_eq!([connected(&backoff, 480.0), value(&backoff, "phones", "failed")], [100_000.0, 0.0]);
     let short = run(&["services.login.queue=400"]);
     assert_eq!(connected(&short, 300.0), 100_000.0, "who waits is still there when it is their turn");
 
     // Losing one of twenty servers causes no storm, and its clients reconnect to the others.
-    let one = run(&["faults[0].what=Crash", "faults[0].target.count=1"]);
-    assert_eq!([value(&one, "phones", "cut"), value(&one, "phones", "failed")], [5_000.0, 0.0]);
-    assert_eq!(connected(&one, 140.0), 100_000.0);
+    let single_crash = run(&["faults[0].what=Crash", "faults[0].target.count=1"]);
+    assert_eq!([value(&single_crash, "phones", "cut"), value(&single_crash, "phones", "failed")], [5_000.0, 0.0]);
+    assert_eq!(connected(&single_crash, 140.0), 100_000.0);
 }
 
 /// However a server ends, clients, servers and balancers agree on the open connections.
 #[test]
-fn connections_are_counted_alike_on_both_sides() {
+fn clients_and_servers_agree_on_their_connections() {
     let text = r#"Scenario(
         name: "Comings and goings",
         duration: "10min",
@@ -59,7 +59,7 @@ fn connections_are_counted_alike_on_both_sides() {
         releases: [(service: "gateway", version: (name: "v2"), when: At("7min"))],
     )"#;
     let loaded = scenarios::parse(&Source::new("phones.ron", text), Path::new(""));
-    let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+    let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
     let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), ());
     sim.prime(World::start);
     for second in 1..=600 {
@@ -71,7 +71,7 @@ fn connections_are_counted_alike_on_both_sides() {
 
 /// Rotating a signing key invalidates all sessions, so every reconnecting client must log in.
 #[test]
-fn who_is_known_need_not_log_in_again_until_the_key_changes() {
+fn cached_sessions_avoid_logins_until_the_key_is_rotated() {
     let logins = |faults: &str| {
         let text = format!(
             r#"Scenario(
@@ -87,7 +87,7 @@ fn who_is_known_need_not_log_in_again_until_the_key_changes() {
             )"#
         );
         let loaded = scenarios::parse(&Source::new("sessions.ron", text), Path::new(""));
-        let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+        let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
         let results = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
         assert_eq!(value(&results, "phones", "cut"), 1_000.0);
         results.figure("service", "login", "attempts").expect("it is there").value

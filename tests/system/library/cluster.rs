@@ -35,7 +35,7 @@ fn at(results: &Results, series: &str, subject: &str, column: &str, t_s: f64) ->
 const CALM: &str = r#"workloads: { "w": (to: "shop/buy", rate: "10/s") },"#;
 
 #[test]
-fn a_crashing_pod_is_restarted_ever_later() {
+fn a_crashing_pod_restarts_with_exponential_backoff() {
     let crash = |seconds: u32| format!("(what: Crash, target: (service: \"shop\"), when: At(\"{seconds}s\")), ");
     let crashes: String = [10, 20, 40, 70, 120].map(crash).concat();
     let results = run(&format!(
@@ -61,7 +61,7 @@ fn a_crashing_pod_is_restarted_ever_later() {
 }
 
 #[test]
-fn too_many_requests_at_once_cost_the_memory_and_the_server() {
+fn too_many_concurrent_requests_cause_an_oom_kill() {
     let shop = |limit: &str| {
         format!(
             r#"services: {{ "shop": (workers: 100, discipline: Sharing(cores: 1),
@@ -80,7 +80,7 @@ fn too_many_requests_at_once_cost_the_memory_and_the_server() {
 }
 
 #[test]
-fn a_node_short_of_memory_evicts_who_uses_more_than_it_asked_for() {
+fn memory_pressure_evicts_pods_that_exceed_their_requests() {
     let results = run(r#"nodes: { "pool": (count: 2, cpu: "8", memory: "2GiB") },
         services: {
             "modest": (replicas: 2, pod: (cpu: "1", memory: "600MiB"),
@@ -100,7 +100,7 @@ fn a_node_short_of_memory_evicts_who_uses_more_than_it_asked_for() {
 }
 
 #[test]
-fn the_important_take_the_place_of_the_unimportant() {
+fn high_priority_pods_preempt_low_priority_pods() {
     let results = run(&format!(
         r#"nodes: {{ "pool": (count: 1, cpu: "4", memory: "8GiB") }},
         services: {{
@@ -138,7 +138,7 @@ fn a_drain_waits_for_the_budget() {
 }
 
 #[test]
-fn a_lost_node_is_noticed_given_up_and_replaced_by_kubernetes_clock() {
+fn a_lost_node_is_detected_and_evicted_with_the_default_timings() {
     let results = run(&format!(
         r#"nodes: {{ "pool": (count: 4, cpu: "8", memory: "8GiB") }},
         services: {{ "shop": (replicas: 8, pod: (cpu: "1"), endpoints: {{ "buy": [Work(Constant("1ms"))] }}) }}, {CALM}
@@ -169,7 +169,7 @@ fn a_control_plane_that_is_slow_makes_all_decisions_late() {
 }
 
 #[test]
-fn calls_are_offered_when_they_begin_however_long_they_take() {
+fn offered_load_counts_calls_when_they_start() {
     // From minute 2, every call times out ten seconds after it starts.
     let results = run(r#"services: {
             "shop": (replicas: 2, workers: 1, endpoints: { "buy": [Work(Constant("10ms")), Call(to: "stock")] }),
@@ -189,7 +189,7 @@ fn calls_are_offered_when_they_begin_however_long_they_take() {
 }
 
 #[test]
-fn a_dead_node_has_nothing_and_holds_nothing() {
+fn a_dead_node_counts_towards_neither_capacity_nor_requests() {
     let results = run(&format!(
         r#"regions: {{ "eu": (city: "frankfurt", zones: 2) }},
         nodes: {{ "pool": (count: 4, cpu: "4", memory: "8GiB") }},
@@ -209,7 +209,7 @@ fn a_dead_node_has_nothing_and_holds_nothing() {
 }
 
 #[test]
-fn pods_that_no_node_takes_are_told_with_the_reason() {
+fn unschedulable_pods_are_reported_with_the_reason() {
     let taint = r#"taints: [(key: "gpu", effect: NoSchedule)]"#;
     let results = run(&format!(
         r#"nodes: {{ "general": (count: 3, cpu: "4", memory: "8GiB", {taint}) }},
@@ -223,7 +223,7 @@ fn pods_that_no_node_takes_are_told_with_the_reason() {
 }
 
 #[test]
-fn a_drain_that_a_budget_forbids_until_it_is_called_off_has_failed() {
+fn a_drain_blocked_by_a_budget_until_it_is_cancelled_counts_as_failed() {
     let results = run(&format!(
         r#"nodes: {{ "general": (count: 2, cpu: "4", memory: "8GiB") }},
         services: {{ "shop": (replicas: 2, budget: MaxUnavailable(0), endpoints: {{ "buy": [Work(Constant("5ms"))] }}) }},
@@ -239,7 +239,7 @@ fn a_drain_that_a_budget_forbids_until_it_is_called_off_has_failed() {
 
 /// A dead node never reports that its pods have ended. The drain stops waiting 30 s after their grace period.
 #[test]
-fn the_cluster_autoscaler_gives_a_dead_node_back() {
+fn the_cluster_autoscaler_removes_a_dead_node() {
     let results = run(&format!(
         r#"cluster: (
             node_lifecycle: (monitor_grace_period: "10s", toleration: "10s", eviction_rate: "1/s"),
@@ -251,8 +251,8 @@ fn the_cluster_autoscaler_gives_a_dead_node_back() {
         {CALM}
         faults: [(what: LoseNodes, target: (count: 1), when: At("30s"))],"#
     ));
-    let drained: Vec<String> = log(&results, "healing").into_iter().filter(|one| one.contains("drained")).collect();
-    assert!(matches!(drained.as_slice(), [one] if one.contains("drain yes")), "{drained:?}");
+    let drained: Vec<String> = log(&results, "healing").into_iter().filter(|line| line.contains("drained")).collect();
+    assert!(matches!(drained.as_slice(), [line] if line.contains("drain yes")), "{drained:?}");
     assert_eq!(at(&results, "cluster", "", "nodes", 595.0), 3.0);
     assert_eq!(at(&results, "replicas", "shop", "ready", 595.0), 12.0);
 }

@@ -1,10 +1,10 @@
 //! Scenarios about stale, lost or misplaced data, and the cost of each mitigation.
 
-use super::figures::{assert_between, value};
+use super::metrics::{assert_between, value};
 use crate::support;
 
 #[test]
-fn copies_that_fall_behind_show_people_what_was_there_before() {
+fn lagging_replicas_return_stale_reads() {
     if support::skip_long() {
         return;
     }
@@ -21,7 +21,7 @@ fn copies_that_fall_behind_show_people_what_was_there_before() {
 }
 
 #[test]
-fn a_failover_loses_what_nobody_else_had() {
+fn a_failover_loses_unreplicated_writes() {
     let run = |replication: &str| {
         let results = support::run("failover-loses-writes", &[&format!("components.orders.replication={replication}")]);
         (value(&results, "orders", "lost"), value(&results, "buyers", "failed"))
@@ -49,7 +49,7 @@ fn more_shards_do_not_cool_a_hot_key() {
 }
 
 #[test]
-fn regions_that_do_not_hear_of_each_other_overwrite_each_other() {
+fn partitioned_active_regions_lose_conflicting_writes() {
     if support::skip_long() {
         return;
     }
@@ -60,7 +60,7 @@ fn regions_that_do_not_hear_of_each_other_overwrite_each_other() {
 }
 
 #[test]
-fn disks_that_fail_lose_as_much_as_theory_says() {
+fn data_loss_from_disk_failures_matches_theory() {
     if support::skip_long() {
         return;
     }
@@ -72,7 +72,7 @@ fn disks_that_fail_lose_as_much_as_theory_says() {
 }
 
 #[test]
-fn copies_make_every_mistake_and_a_backup_is_from_before() {
+fn backups_recover_from_a_deletion_and_replicas_do_not() {
     if support::skip_long() {
         return;
     }

@@ -4,16 +4,16 @@ use std::fmt::Write as _;
 
 use models::world::{Fact, World};
 use scenarios::schema::{Probes, Service};
-use sim_core::figure::MetricValue;
+use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 use sim_core::sim::{self, Observer, Sim};
 use sim_core::{Seed, Time};
 
-use super::figures::{assert_between, value};
-use crate::support::{self, GLIMPSES};
+use super::metrics::{assert_between, value};
+use crate::support::{self, SHORT_SCENARIOS};
 
 /// The comment that opens a scenario.
-fn lesson(name: &str) -> String {
+fn header_comment(name: &str) -> String {
     let text = std::fs::read_to_string(support::folder().join(format!("{name}.ron"))).expect("a readable file");
     text.lines().take_while(|line| line.starts_with("//")).map(|line| format!("{line}\n")).collect()
 }
@@ -29,24 +29,25 @@ fn overrides(line: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_file_is_in_the_list() {
+fn every_scenario_has_a_short_version() {
     let files =
         std::fs::read_dir(support::folder()).expect("the library's folder").map(|entry| entry.expect("an entry"));
     let mut names: Vec<String> =
         files.filter_map(|file| Some(file.file_name().to_str()?.strip_suffix(".ron")?.to_owned())).collect();
     names.sort();
-    assert_eq!(names, GLIMPSES.iter().map(|(name, _)| *name).collect::<Vec<_>>());
+    assert_eq!(names, SHORT_SCENARIOS.iter().map(|(name, _)| *name).collect::<Vec<_>>());
 }
 
 #[test]
-fn every_file_opens_with_a_lesson_whose_experiments_can_be_run() {
-    for &(name, _) in GLIMPSES {
-        let lesson = lesson(name);
+fn every_header_comment_suggests_valid_experiments() {
+    for &(name, _) in SHORT_SCENARIOS {
+        let header_comment = header_comment(name);
         assert!(
-            lesson.contains("// Look at") && lesson.contains("// Try"),
+            header_comment.contains("// Look at") && header_comment.contains("// Try"),
             "{name} does not say what to look at and try"
         );
-        let experiments: Vec<Vec<String>> = lesson.lines().map(overrides).filter(|list| !list.is_empty()).collect();
+        let experiments: Vec<Vec<String>> =
+            header_comment.lines().map(overrides).filter(|list| !list.is_empty()).collect();
         assert!(experiments.len() >= 3, "{name} has {} experiments", experiments.len());
         for experiment in &experiments {
             let experiment: Vec<&str> = experiment.iter().map(String::as_str).collect();
@@ -69,28 +70,28 @@ fn summary(results: &Results) -> String {
         format!("{scenario}: seed {seed}, {replications} replications, {requests} requests, {events} events\n");
     writeln!(text, "digest {digest:016x}").expect("strings take all text");
     let mut subject = None;
-    for figure in results.figures.iter().filter(|figure| figure.metric.kind != "server" && figure.metric.kind != "run")
+    for result in results.figures.iter().filter(|result| result.metric.kind != "server" && result.metric.kind != "run")
     {
-        if subject.replace((&figure.metric.kind, &figure.metric.subject))
-            != Some((&figure.metric.kind, &figure.metric.subject))
+        if subject.replace((&result.metric.kind, &result.metric.subject))
+            != Some((&result.metric.kind, &result.metric.subject))
         {
-            write!(text, "\n{} {}\n", figure.metric.kind, figure.metric.subject).expect("strings take all text");
+            write!(text, "\n{} {}\n", result.metric.kind, result.metric.subject).expect("strings take all text");
         }
-        let ends = figure.low.zip(figure.high);
-        let wider = ends.map(|(low, high)| (high - figure.value).max(figure.value - low));
+        let ends = result.low.zip(result.high);
+        let wider = ends.map(|(low, high)| (high - result.value).max(result.value - low));
         let width = wider.map_or(String::new(), |wider| format!(" +-{}", four_digits(wider)));
-        writeln!(text, "  {:24} {}{width} {}", figure.metric.name, four_digits(figure.value), figure.metric.unit)
+        writeln!(text, "  {:24} {}{width} {}", result.metric.name, four_digits(result.value), result.metric.unit)
             .expect("as above");
     }
     text
 }
 
 #[test]
-fn every_glimpse_is_as_recorded() {
+fn every_short_scenario_matches_its_snapshot() {
     let mut snapshots = insta::Settings::clone_current();
     snapshots.set_snapshot_path("../snapshots");
     snapshots.set_prepend_module_to_snapshot(false);
-    for &(name, overrides) in GLIMPSES {
+    for &(name, overrides) in SHORT_SCENARIOS {
         let recorded = format!("library__{name}");
         let results = support::run(name, overrides);
         snapshots.bind(|| insta::assert_snapshot!(recorded, summary(&results)));
@@ -108,7 +109,7 @@ fn is_probed_by_requests(service: &Service) -> bool {
 #[derive(Default)]
 struct Count {
     arrived: u64,
-    answered: u64,
+    completed: u64,
     failed: u64,
 }
 
@@ -117,7 +118,7 @@ impl Observer<World> for Count {
         match fact {
             Fact::Called { customer: Some(_), .. } => self.arrived += 1,
             Fact::Returned { customer: Some(_), outcome, .. } => {
-                self.answered += 1;
+                self.completed += 1;
                 self.failed += u64::from(!outcome.is_ok());
             }
             _ => {}
@@ -137,16 +138,16 @@ fn no_request_is_lost_or_counted_twice() {
         sim.run_until(Time::ZERO + scenario.duration);
         let digest = sim.digest();
         let (world, count) = sim.into_parts();
-        let waiting = count.arrived - count.answered;
+        let waiting = count.arrived - count.completed;
         let one_hop = scenario.services.len() == 1 && !scenario.services.values().any(is_probed_by_requests);
         let in_flight = world.calls_in_flight() as u64;
         assert!(if one_hop { waiting == in_flight } else { waiting <= in_flight }, "{name}: {waiting}, {in_flight}");
 
         // The metrics agree with these counts, and the observer has not changed the run.
         let results = support::run(name, &overrides);
-        let figure = |name| value(&results, "", name) as u64;
-        assert_eq!((figure("requests"), figure("ok") + figure("failed")), (count.arrived, count.answered), "{name}");
-        assert_eq!((figure("failed"), results.requests), (count.failed, world.requests()), "{name}");
+        let metric = |name| value(&results, "", name) as u64;
+        assert_eq!((metric("requests"), metric("ok") + metric("failed")), (count.arrived, count.completed), "{name}");
+        assert_eq!((metric("failed"), results.requests), (count.failed, world.requests()), "{name}");
         assert_eq!(
             results.digest,
             sim_core::digest::Digest::combine(std::iter::once(digest)),
@@ -156,39 +157,39 @@ fn no_request_is_lost_or_counted_twice() {
 }
 
 #[test]
-fn counts_add_up_and_no_interval_holds_the_impossible() {
+fn counts_add_up_and_confidence_intervals_stay_in_range() {
     for &(name, overrides) in support::sampled_library() {
         let results = support::run(name, &[overrides, &["warm_up=2s"]].concat());
-        for all in results.figures.iter().filter(|figure| figure.metric.name == "requests") {
-            let same = |figure: &&MetricValue| {
-                (&figure.metric.kind, &figure.metric.subject) == (&all.metric.kind, &all.metric.subject)
+        for all in results.figures.iter().filter(|result| result.metric.name == "requests") {
+            let same = |result: &&MetricValue| {
+                (&result.metric.kind, &result.metric.subject) == (&all.metric.kind, &all.metric.subject)
             };
             let of_name = |wanted: &dyn Fn(&str) -> bool| -> f64 {
                 results
                     .figures
                     .iter()
                     .filter(same)
-                    .filter(|figure| wanted(&figure.metric.name))
-                    .map(|one| one.value)
+                    .filter(|result| wanted(&result.metric.name))
+                    .map(|result| result.value)
                     .sum()
             };
             let failed = of_name(&|name| name == "failed");
             let by_reason = of_name(&|name| name.starts_with("failed."));
             let ended = of_name(&|name| ["ok", "failed", "unfinished"].contains(&name));
-            let whom = format!("{name}: {} {}", all.metric.kind, all.metric.subject);
-            assert!((by_reason - failed).abs() < 1e-6, "{whom}: {by_reason} failed for a reason, {failed} in all");
-            assert!((ended - all.value).abs() < 1e-6, "{whom}: {ended} of {} requests", all.value);
+            let label = format!("{name}: {} {}", all.metric.kind, all.metric.subject);
+            assert!((by_reason - failed).abs() < 1e-6, "{label}: {by_reason} failed for a reason, {failed} in all");
+            assert!((ended - all.value).abs() < 1e-6, "{label}: {ended} of {} requests", all.value);
         }
-        for figure in &results.figures {
-            let most = if figure.metric.unit == "%" && figure.value <= 100.0 { 100.0 } else { f64::INFINITY };
-            let ends = figure.low.unwrap_or(0.0) >= 0.0 && figure.high.unwrap_or(0.0) <= most;
-            assert!(ends, "{name}: {figure:?}");
+        for result in &results.figures {
+            let most = if result.metric.unit == "%" && result.value <= 100.0 { 100.0 } else { f64::INFINITY };
+            let ends = result.low.unwrap_or(0.0) >= 0.0 && result.high.unwrap_or(0.0) <= most;
+            assert!(ends, "{name}: {result:?}");
         }
     }
 }
 
 #[test]
-fn no_figure_includes_the_warm_up() {
+fn no_metric_includes_the_warm_up() {
     // Every attempt is started by one server. The counts differ only by attempts queued at the start or end.
     let results =
         support::run("balancers", &["duration=20s", "warm_up=15s", "services.web.balancer=LeastConnections()"]);

@@ -2,7 +2,7 @@
 
 use sim_core::results::{Score, Verdict};
 
-use super::figures::{assert_between, value};
+use super::metrics::{assert_between, value};
 use crate::support::run;
 use crate::support::scratch::Scratch;
 
@@ -146,20 +146,26 @@ fn every_gate_checks_the_resilience_score_or_says_that_it_does_not() {
     scratch.write("pr.ron", &scratch.read("base.ron").replace("min_resilience_score: \"65%\",", ""));
     scratch.replace("pr.ron", "or_default: true", "or_default: false");
     scratch.replace("pr.ron", "[Bulkhead(at_once: 4), CircuitBreaker(wait: \"10s\"), Timeout(\"200ms\")]", "[]");
-    let said = scratch.expect(4, "compare base.ron pr.ron --reps 2 --fail-on-regression 5%");
-    assert!(said.contains("regression: resilience_score (at least 65%): pass"), "{said}");
+    let output = scratch.expect(4, "compare base.ron pr.ron --reps 2 --fail-on-regression 5%");
+    assert!(output.contains("regression: resilience_score (at least 65%): pass"), "{output}");
     scratch.expect(0, "run base.ron --no-report --out recorded");
     scratch.expect(0, "compare recorded base.ron --reps 2 --fail-on-regression 5%");
-    let said =
+    let output =
         scratch.expect(4, "compare recorded pr.ron --set min_resilience_score=99% --reps 2 --fail-on-regression 5%");
     assert!(
-        said.contains("regression: resilience_score (at least 99%): fail") && !said.contains("for a resilience"),
-        "{said}"
+        output.contains("regression: resilience_score (at least 99%): fail") && !output.contains("for a resilience"),
+        "{output}"
     );
     scratch.write("slower.ron", &scratch.read("base.ron").replace("65%", "60%"));
-    assert!(scratch.say(&["review", "base.ron", "slower.ron"]).1.contains("`min_resilience_score` was not checked"));
-    let said = scratch.expect(0, r#"capacity base.ron --reps 2 --set expect=[(metric:"shop.utilisation",below:"1%")]"#);
-    assert!(said.contains("`min_resilience_score` was not checked"), "{said}");
+    assert!(
+        scratch
+            .code_and_output(&["review", "base.ron", "slower.ron"])
+            .1
+            .contains("`min_resilience_score` was not checked")
+    );
+    let output =
+        scratch.expect(0, r#"capacity base.ron --reps 2 --set expect=[(metric:"shop.utilisation",below:"1%")]"#);
+    assert!(output.contains("`min_resilience_score` was not checked"), "{output}");
 }
 
 #[test]
@@ -167,8 +173,9 @@ fn a_run_warns_about_weights_and_sizes_that_it_does_not_model() {
     let warns = |name: &str, overrides: &[&str], text: &str| {
         let loaded = crate::support::load(name, overrides);
         let caveats = language::validate::caveats(&loaded.scenario, &loaded.inputs);
-        let checked = scenarios::warnings(name, &Vec::from_iter(overrides.iter().map(|one| one.to_string()))).unwrap();
-        let is_found = caveats.iter().any(|one| one.message.contains(text));
+        let checked =
+            scenarios::warnings(name, &Vec::from_iter(overrides.iter().map(|setting| setting.to_string()))).unwrap();
+        let is_found = caveats.iter().any(|caveat| caveat.message.contains(text));
         assert_eq!(checked.render(false).contains(text), is_found, "`check` and `run` differ for {overrides:?}");
         is_found
     };

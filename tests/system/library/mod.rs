@@ -6,25 +6,25 @@
 //! `INSTA_UPDATE=always cargo test --release --test system library`.
 
 mod alerts;
-mod answers;
 mod black_friday;
+mod candidate_changes;
 mod chaos;
 mod clients;
 mod cluster;
+mod consensus;
 mod data;
 mod every_file;
-mod famous;
-mod figures;
-mod levers;
+mod incidents;
+mod infrastructure_failures;
 mod mechanisms;
-mod members;
-mod outages;
-mod people;
+mod metrics;
+mod model_comparisons;
+mod operators;
 mod pools;
+mod public_outages;
 mod queues;
 mod releases;
 mod requests;
 mod resilience;
 mod scaling;
 mod serving;
-mod troubles;

@@ -8,17 +8,17 @@ use scenarios::assemble::assemble;
 use scenarios::text::Source;
 use sim_core::{Seed, Sim, Time};
 
-use super::figures::{assert_between, value};
+use super::metrics::{assert_between, value};
 use crate::support;
 
 #[test]
-fn who_waits_long_for_a_connection_keeps_others_from_what_they_need() {
+fn an_exhausted_pool_blocks_unrelated_requests() {
     let served = |more: &[&str]| {
         let results = support::run("pool-exhaustion", more);
-        for trouble in &results.troubles {
-            assert_eq!(trouble.trigger.as_deref(), Some("fault Slow database"), "{trouble:?}");
+        for incident in &results.troubles {
+            assert_eq!(incident.trigger.as_deref(), Some("fault Slow database"), "{incident:?}");
         }
-        ["browsers", "buyers"].map(|who| value(&results, who, "good_share"))
+        ["browsers", "buyers"].map(|workload| value(&results, workload, "good_share"))
     };
     let [browsers, buyers] = served(&[]);
     assert_between(browsers, 65.0, 75.0);
@@ -29,10 +29,10 @@ fn who_waits_long_for_a_connection_keeps_others_from_what_they_need() {
     assert!(served(&["components.connections.max=20"])[0] < 75.0, "more connections do not make a database faster");
 }
 
-type Day = Sim<World, ()>;
+type PoolSim = Sim<World, ()>;
 
 /// Starts two shop replicas and two database replicas with a pool between them. `more` has further scenario fields.
-fn day(pool: &str, database: &str, more: &str) -> Day {
+fn start(pool: &str, database: &str, more: &str) -> PoolSim {
     let text = format!(
         r#"Scenario(
             name: "Pools", duration: "20min",
@@ -47,42 +47,42 @@ fn day(pool: &str, database: &str, more: &str) -> Day {
         )"#
     );
     let loaded = scenarios::parse(&Source::new("pools.ron", &text), Path::new(""));
-    let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+    let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
     let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), ());
     sim.prime(World::start);
     sim
 }
 
 /// Runs until `until` seconds, and checks the world's invariants after each second.
-fn go_on(day: &mut Day, until: u64) {
-    for second in day.now().since(Time::ZERO).as_secs_f64() as u64 + 1..=until {
-        day.run_until(Time::from_nanos(second * 1_000_000_000));
-        day.world().check();
+fn run_until(sim: &mut PoolSim, until: u64) {
+    for second in sim.now().since(Time::ZERO).as_secs_f64() as u64 + 1..=until {
+        sim.run_until(Time::from_nanos(second * 1_000_000_000));
+        sim.world().check();
     }
 }
 
 /// How many requests each server of the database has had.
-fn served(day: &Day) -> Vec<u64> {
-    day.world().replicas_of(ServiceId(1), day.now()).map(|(taken, _)| taken).collect()
+fn served(sim: &PoolSim) -> Vec<u64> {
+    sim.world().replicas_of(ServiceId(1), sim.now()).map(|(taken, _)| taken).collect()
 }
 
 /// Open connections are not rebalanced, so a new server is idle until they are reopened.
 #[test]
 fn a_new_server_gets_nothing_until_connections_expire() {
     let grows = r#"actions: [(do: Scale(service: "database", to: 4), when: At("2min"))],"#;
-    let mut day = day(r#"Pool(to: "database", max: 5, lifetime: "5min")"#, "", grows);
-    go_on(&mut day, 280);
-    let before = served(&day);
+    let mut sim = start(r#"Pool(to: "database", max: 5, lifetime: "5min")"#, "", grows);
+    run_until(&mut sim, 280);
+    let before = served(&sim);
     assert!(before.len() == 4 && before[..2].iter().all(|served| *served > 1_000), "{before:?}");
     assert_eq!(before[2..], [0, 0]);
-    go_on(&mut day, 420);
-    assert!(served(&day).iter().all(|served| *served > 500), "{:?}", served(&day));
+    run_until(&mut sim, 420);
+    assert!(served(&sim).iter().all(|served| *served > 500), "{:?}", served(&sim));
 }
 
 /// Through all faults and releases, pools, servers and balancers agree on the open connections, and traffic recovers.
 #[test]
 fn pools_and_servers_agree_on_their_connections() {
-    let mishaps = r#"faults: [
+    let disruptions = r#"faults: [
         (what: Crash, target: (service: "database", count: 1), when: At("1min")),
         (what: Crash, target: (service: "shop", count: 1), when: At("2min")),
         (what: Disconnect, target: (service: "database"), when: At("3min")),
@@ -97,11 +97,11 @@ fn pools_and_servers_agree_on_their_connections() {
         r#"PgBouncer(to: "database", max: 12, min: 3, lifetime: "1min", timeout: "2s")"#,
         r#"PgBouncer(to: "database", max: 4, shared: false, clients: 20, reserve: (size: 2, after: "1s"), connect: "database/login")"#,
     ] {
-        let mut day = day(pool, "connections: 12,", mishaps);
-        go_on(&mut day, 1_140);
-        let before: u64 = served(&day).iter().sum();
-        go_on(&mut day, 1_200);
-        let last: u64 = served(&day).iter().sum::<u64>() - before;
+        let mut sim = start(pool, "connections: 12,", disruptions);
+        run_until(&mut sim, 1_140);
+        let before: u64 = served(&sim).iter().sum();
+        run_until(&mut sim, 1_200);
+        let last: u64 = served(&sim).iter().sum::<u64>() - before;
         assert!((5_500..6_600).contains(&last), "{pool}: {last} of some 6,000 in the last minute");
     }
 }

@@ -1,6 +1,6 @@
 //! Streams: the cost of consumers joining, leaving and crashing, and scaling on consumer lag.
 
-use super::figures::{assert_between, most, points, value};
+use super::metrics::{assert_between, peak, points, value};
 use crate::support;
 
 /// The peak consumer lag during the release, and after the crash.
@@ -9,11 +9,11 @@ fn lags(more: &[&str]) -> [f64; 2] {
     let lag = points(&results, "lag", "orders", "lag");
     // The group has formed by the second minute.
     let (before, after): (Vec<_>, Vec<_>) = lag.into_iter().filter(|(t, _)| *t > 60.0).partition(|(t, _)| *t < 600.0);
-    [most(&before), most(&after)]
+    [peak(&before), peak(&after)]
 }
 
 #[test]
-fn a_consumer_that_dies_stops_all_unless_they_cooperate() {
+fn a_crashed_consumer_stalls_its_group_unless_rebalancing_is_cooperative() {
     let [released, crashed] = lags(&[]);
     assert_between(released, 300.0, 700.0);
     assert_between(crashed, 7_000.0, 9_000.0);
@@ -23,7 +23,7 @@ fn a_consumer_that_dies_stops_all_unless_they_cooperate() {
 }
 
 #[test]
-fn a_consumer_that_stands_still_loses_its_orders_to_the_others_and_bills_some_again() {
+fn a_paused_consumer_is_expelled_and_some_records_are_processed_twice() {
     let pause = |lasts: &str| {
         let results = support::run("consumer-lag", &["faults[0].what=Pause", &format!("faults[0].lasts={lasts}")]);
         ["expelled", "handled_again"].map(|name| value(&results, "orders", name))
@@ -36,7 +36,7 @@ fn a_consumer_that_stands_still_loses_its_orders_to_the_others_and_bills_some_ag
 }
 
 #[test]
-fn consumers_are_scaled_by_what_waits_for_them() {
+fn consumers_scale_on_their_lag() {
     let scaler = r#"services.billing.autoscaler=QueueLength(min: 6, max: 24, average: 100, queue: "orders")"#;
     let results = support::run("consumer-lag", &[scaler]);
     assert!(value(&results, "billing", "replicas.desired.max") > 12.0);

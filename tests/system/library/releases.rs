@@ -2,7 +2,7 @@
 
 use sim_core::results::Results;
 
-use super::figures::{assert_between, most, points, rows, value};
+use super::metrics::{assert_between, peak, points, rows, value};
 use crate::support;
 
 /// The phases of a release, with the share of the traffic, in order.
@@ -21,7 +21,7 @@ fn a_rolling_update_with_surge_and_hook_loses_nothing() {
 }
 
 #[test]
-fn without_a_hook_each_pod_refuses_until_the_balancer_knows() {
+fn without_a_pre_stop_hook_terminating_pods_refuse_requests() {
     let results = support::run("rolling-loses-requests", &[]);
     // Each of ten pods refuses its tenth of 600 req/s for about a second.
     assert_between(value(&results, "customers", "failed.refused"), 350.0, 700.0);
@@ -32,11 +32,11 @@ fn without_a_hook_each_pod_refuses_until_the_balancer_knows() {
 }
 
 #[test]
-fn blue_green_goes_all_the_way_and_all_the_way_back() {
+fn blue_green_switches_and_rolls_back_all_traffic_at_once() {
     let results = support::run("blue-green-switch", &[]);
     let share = points(&results, "versions", "shop green", "share");
     assert!(share.iter().filter(|(_, share)| (1.0..99.0).contains(share)).count() <= 2, "nothing in between");
-    assert_eq!(most(&share), 100.0);
+    assert_eq!(peak(&share), 100.0);
     assert_eq!(value(&results, "shop green", "rolled_back"), 1.0);
     assert_between(value(&results, "shop green", "detect"), 9.0, 10.0);
     assert_between(value(&results, "shop green", "harmed"), 150.0, 260.0);
@@ -57,24 +57,24 @@ fn a_bad_canary_never_sees_a_tenth_of_the_traffic() {
 #[test]
 fn a_canary_beside_a_whole_stable_set_drives_the_autoscaler_to_its_maximum() {
     let run = |experiment: &str| support::run("canary-and-hpa", &[experiment, "duration=15min"]);
-    assert_eq!(most(&points(&run("seed=1"), "replicas", "shop", "desired")), 30.0);
+    assert_eq!(peak(&points(&run("seed=1"), "replicas", "shop", "desired")), 30.0);
     let dynamic = run("services.shop.rollout.dynamic_stable_scale=true");
-    assert_between(most(&points(&dynamic, "replicas", "shop", "desired")), 10.0, 12.0);
+    assert_between(peak(&points(&dynamic, "replicas", "shop", "desired")), 10.0, 12.0);
 }
 
 #[test]
-fn a_release_without_probes_scales_and_a_probe_prevents_it() {
+fn a_release_triggers_scale_out_unless_it_has_a_readiness_probe() {
     let run = |experiment: &str| support::run("rollout-scales-hpa", &[experiment, "duration=8min"]);
     let bare = run("seed=1");
-    assert_eq!(most(&points(&bare, "replicas", "shop", "desired")), 15.0);
+    assert_eq!(peak(&points(&bare, "replicas", "shop", "desired")), 15.0);
     assert!(value(&bare, "customers", "failed.refused") > 10_000.0);
     let probed = run("services.shop.probes=(readiness: (period: \"1s\"))");
-    assert_eq!(most(&points(&probed, "replicas", "shop", "desired")), 10.0);
+    assert_eq!(peak(&points(&probed, "replicas", "shop", "desired")), 10.0);
     assert!(value(&probed, "customers", "failed") < 200.0);
 }
 
 #[test]
-fn four_strategies_meet_the_same_bad_version() {
+fn canary_strategies_limit_the_harm_of_a_bad_version() {
     let results = support::run("release-strategies", &["duration=3min"]);
     let harmed = |service: &str| value(&results, &format!("{service} v2"), "harmed");
     for service in ["rolling", "blue-green", "canary", "progressive"] {
@@ -85,7 +85,7 @@ fn four_strategies_meet_the_same_bad_version() {
 }
 
 #[test]
-fn who_has_changed_the_data_at_once_cannot_go_back() {
+fn a_breaking_migration_makes_a_rollback_fail_requests() {
     let run = |more: &[&str]| {
         let results = support::run("no-way-back", more);
         assert_eq!(value(&results, "shop v2", "rolled_back"), 1.0);
@@ -101,7 +101,7 @@ fn who_has_changed_the_data_at_once_cannot_go_back() {
 }
 
 #[test]
-fn on_a_friday_an_analysis_notices_what_whoever_is_on_call_notices_late() {
+fn canary_analysis_detects_a_bad_release_before_the_on_call_operator() {
     let run = |more: &[&str]| support::run("friday-deploy", more);
     let canary = r#"services.shop.rollout=Canary(steps: [SetWeight(10), Analysis(checks: [ErrorRate(max: "2%")], interval: "2min", count: 2)])"#;
     let (rolling, canary) = (run(&[]), run(&[canary]));

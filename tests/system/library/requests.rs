@@ -2,17 +2,17 @@
 
 use sim_core::results::Results;
 
-use super::figures::{assert_between, assert_in_interval, figure, mean_between, points, value};
+use super::metrics::{assert_between, assert_in_interval, mean_between, metric, points, value};
 use crate::support;
 
 #[test]
 fn hello_agrees_with_theory() {
     let results = support::run("hello", &[]);
-    assert_in_interval(figure(&results, "server", "latency.mean"), 100.0);
-    assert_in_interval(figure(&results, "server", "latency.p99"), 460.5);
-    assert_in_interval(figure(&results, "server", "utilisation"), 90.0);
+    assert_in_interval(metric(&results, "server", "latency.mean"), 100.0);
+    assert_in_interval(metric(&results, "server", "latency.p99"), 460.5);
+    assert_in_interval(metric(&results, "server", "utilisation"), 90.0);
     // The mean queue length is rho^2 / (1 - rho).
-    assert_in_interval(figure(&results, "server", "waiting"), 8.1);
+    assert_in_interval(metric(&results, "server", "waiting"), 8.1);
     let mean = |experiment| value(&support::run("hello", &["duration=20min", experiment]), "server", "latency.mean");
     assert_between(mean("workloads.customers.rate=80/s"), 48.5, 51.5);
     assert_between(mean("services.server.workers=2"), 12.4, 12.7);
@@ -58,7 +58,7 @@ fn balancers_differ_in_what_they_send_to_the_slow_server() {
 }
 
 #[test]
-fn a_flushed_cache_costs_as_long_as_the_database_needs_to_fill_it() {
+fn a_flushed_cache_fails_requests_until_the_database_refills_it() {
     if support::skip_long() {
         return;
     }
@@ -107,7 +107,7 @@ fn a_retry_storm_outlasts_its_cause_unless_clients_wait() {
 }
 
 #[test]
-fn the_run_that_is_shown_is_the_one_that_is_told() {
+fn the_plotted_replication_shows_the_described_retry_storm() {
     // Series and plots are of the first replication.
     let served = |name| {
         let points = points(&support::run(name, &["replications=1"]), "traffic", "clients", "ok");
@@ -120,7 +120,7 @@ fn the_run_that_is_shown_is_the_one_that_is_told() {
 }
 
 #[test]
-fn many_leaves_make_the_rare_common() {
+fn fan_out_amplifies_tail_latency() {
     let results = support::run("fan-out", &[]);
     let slow = |workload: &str| {
         let found = results.distributions.iter().find(|found| found.kind == "workload" && found.subject == workload);
@@ -130,8 +130,8 @@ fn many_leaves_make_the_rare_common() {
     };
     let (all, error) = slow("all 100");
     assert_between(all, 0.634 - 3.0 * error, 0.634 + 3.0 * error);
-    let (one, error) = slow("one leaf");
-    assert_between(one, 0.01 - 3.0 * error, 0.01 + 3.0 * error);
+    let (single, error) = slow("one leaf");
+    assert_between(single, 0.01 - 3.0 * error, 0.01 + 3.0 * error);
     assert!(slow("any 95").0 < 0.002);
     assert_between(value(&results, "all 100", "latency.p50"), 1_000.0, 1_500.0);
     assert_between(value(&results, "one leaf", "latency.p95"), 30.0, 34.0);
@@ -168,7 +168,7 @@ fn a_request_from_india_survives_any_single_failure_at_a_price() {
 }
 
 #[test]
-fn a_full_europe_is_the_only_region_that_suffers() {
+fn a_saturated_region_does_not_affect_the_others() {
     let peak = |experiment| {
         let from = "workloads.visitors.arrivals.from=45h40min";
         support::run("worldcup98", &[from, "duration=3min", "warm_up=1min", "sample_every=10s", experiment])

@@ -2,14 +2,14 @@
 
 use sim_core::results::Results;
 
-use super::figures::{assert_between, value};
+use super::metrics::{assert_between, value};
 use crate::support;
 
 #[test]
-fn a_breaker_keeps_those_alive_who_do_not_need_what_is_broken() {
+fn a_breaker_protects_requests_that_do_not_need_the_failing_dependency() {
     let run = |experiment: &[&str]| support::run("cascading-failure", experiment);
     let instead = |policies: &str| run(&[&format!("services.shop.endpoints.browse[1].policies={policies}")]);
-    let failed = |results: &Results, who: &str| 100.0 - value(results, who, "ok_share");
+    let failed = |results: &Results, workload: &str| 100.0 - value(results, workload, "ok_share");
     let with = run(&[]);
     assert!(failed(&with, "buyers") < 0.2, "{}", failed(&with, "buyers"));
     let without = instead(r#"[Timeout("2s")]"#);
@@ -25,24 +25,24 @@ fn a_breaker_keeps_those_alive_who_do_not_need_what_is_broken() {
 
 #[test]
 fn without_a_budget_a_retry_storm_goes_on_and_with_one_it_ends() {
-    let answered = |budget: &str| {
+    let success_rate = |budget: &str| {
         let experiment = format!("workloads.clients.policies[0].budget={budget}");
         let results = support::run("retry-storm", &[&experiment, "replications=10"]);
         value(&results, "clients", "ok_share")
     };
-    assert!(answered("None") < 60.0);
+    assert!(success_rate("None") < 60.0);
     for budget in [
         r#"Tokens(per_call: "10%", size: 10)"#,
         r#"Throttle(per_success: "10%", size: 10)"#,
         r#"Share("20%")"#,
         r#"Failures("10%")"#,
     ] {
-        assert!(answered(budget) > 85.0, "{budget}");
+        assert!(success_rate(budget) > 85.0, "{budget}");
     }
 }
 
 #[test]
-fn a_slow_database_is_asked_only_as_much_as_it_can_answer() {
+fn a_concurrency_limit_protects_a_slow_database() {
     if support::skip_long() {
         return;
     }
@@ -66,17 +66,17 @@ fn a_slow_database_is_asked_only_as_much_as_it_can_answer() {
 }
 
 #[test]
-fn a_bulkhead_leaves_workers_to_sell_while_others_wait_for_letters() {
+fn a_bulkhead_keeps_workers_free_for_checkout() {
     let sold = |more: &[&str]| value(&support::run("bulkhead-saves-checkout", more), "buyers", "good_share");
     assert!(sold(&[]) > 99.9);
     assert_between(sold(&[r#"services.shop.endpoints.newsletter[1].policies=[Timeout("10s")]"#]), 60.0, 72.0);
 }
 
 #[test]
-fn who_is_turned_away_in_an_overload_decides_how_many_are_served() {
+fn load_shedding_and_priorities_raise_goodput_in_an_overload() {
     let served = |more: &[&str]| {
         let results = support::run("overload-shedding", more);
-        ["members", "guests"].map(|who| value(&results, who, "good_share"))
+        ["members", "guests"].map(|workload| value(&results, workload, "good_share"))
     };
     let [members, guests] = served(&[]);
     assert!(members > 99.9);
@@ -89,16 +89,16 @@ fn who_is_turned_away_in_an_overload_decides_how_many_are_served() {
 }
 
 #[test]
-fn a_second_question_at_the_right_time_hides_a_slow_server() {
+fn hedging_hides_a_slow_server() {
     let p99 = |more: &[&str]| value(&support::run("tail-hedging", more), "readers", "latency.p99");
     assert_between(p99(&[]), 30.0, 37.0);
     assert_between(p99(&["services.pages.endpoints.show[0].policies=[]"]), 880.0, 960.0);
 }
 
 #[test]
-fn each_layer_of_a_stack_has_its_moment() {
+fn each_layer_of_a_policy_stack_improves_the_result() {
     let run = |more: &[&str]| support::run("resilience-stack", more);
-    let served = |results: &Results| ["buyers", "visitors"].map(|who| value(results, who, "good_share"));
+    let served = |results: &Results| ["buyers", "visitors"].map(|workload| value(results, workload, "good_share"));
     let layers = [
         "Bulkhead(at_once: 30)",
         r#"CircuitBreaker(window: Calls(50), minimum_calls: 20, wait: "10s", trials: 5)"#,
@@ -117,8 +117,8 @@ fn each_layer_of_a_stack_has_its_moment() {
     assert!(with(&[layers[0], layers[1], layers[3]])[0] < buyers - 0.3, "without retries the slower one is asked more");
     assert!(with(&layers[3..]).into_iter().all(|served| served < 90.0));
     // Retrying a completed payment does not charge twice.
-    let asked_again = value(&whole, "charges", "avoided");
+    let deduplicated = value(&whole, "charges", "avoided");
     assert_between(value(&whole, "money", "done_again"), 400.0, 650.0);
-    assert!(asked_again > 4_000.0 && value(&whole, "charges", "done_again") == 0.0);
+    assert!(deduplicated > 4_000.0 && value(&whole, "charges", "done_again") == 0.0);
     assert!(value(&run(&["components.charges.once=false"]), "charges", "done_again") > 4_000.0);
 }

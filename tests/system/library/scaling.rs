@@ -2,15 +2,15 @@
 
 use sim_core::results::Results;
 
-use super::figures::{assert_between, at, mean_between, most, points, rows, value};
+use super::metrics::{assert_between, at, mean_between, peak, points, rows, value};
 use crate::support;
 
 #[test]
-fn servers_that_work_while_they_start_mislead_the_autoscaler() {
+fn cpu_usage_during_start_up_misleads_the_autoscaler() {
     let run = |experiment: &str| support::run("slow-start-hpa", &[experiment]);
     let desired = |results: &Results| points(results, "replicas", "shop", "desired");
     let results = run("seed=1");
-    assert_eq!(most(&desired(&results)), 100.0);
+    assert_eq!(peak(&desired(&results)), 100.0);
     assert_eq!(at(&desired(&results), 1_800.0), 18.0);
     assert_between(value(&results, "shop", "replica_hours"), 17.0, 18.5);
     // The fleet reaches its maximum in two minutes, driven only by the CPU usage of starting pods.
@@ -23,17 +23,17 @@ fn servers_that_work_while_they_start_mislead_the_autoscaler() {
 
     for probe in ["(readiness: (period: \"5s\"))", "(startup: (period: \"5s\", failure_threshold: 60))"] {
         let results = run(&format!("services.shop.probes={probe}"));
-        assert_eq!((most(&desired(&results)), value(&results, "customers", "failed")), (18.0, 0.0), "{probe}");
+        assert_eq!((peak(&desired(&results)), value(&results, "customers", "failed")), (18.0, 0.0), "{probe}");
         assert_between(value(&results, "shop", "replica_hours"), 7.5, 8.0);
     }
     let hpa = |more: &str| run(&format!("services.shop.autoscaler=Hpa(min: 10, max: 100, {more})"));
-    let patient = hpa(r#"cpu: "70%", behavior: (scale_up: (window: "3min"))"#);
-    assert_between(most(&desired(&patient)), 17.0, 18.0);
+    let stabilised = hpa(r#"cpu: "70%", behavior: (scale_up: (window: "3min"))"#);
+    assert_between(peak(&desired(&stabilised)), 17.0, 18.0);
     let flag = hpa(r#"cpu: "70%", cpu_initialization: "10min""#);
-    assert_eq!(most(&desired(&flag)), 100.0);
+    assert_eq!(peak(&desired(&flag)), 100.0);
     let counting = hpa(r#"metrics: [External(signal: Workload("customers"), average: 17.5)]"#);
-    assert_eq!(most(&desired(&counting)), 18.0);
-    assert_eq!(most(&desired(&run("services.shop.pod.startup_busy=false"))), 18.0);
+    assert_eq!(peak(&desired(&counting)), 18.0);
+    assert_eq!(peak(&desired(&run("services.shop.pod.startup_busy=false"))), 18.0);
 }
 
 /// Runs the World Cup scenario with this autoscaler. The overrides in `part` can select a shorter period.
@@ -53,7 +53,7 @@ fn predictive(until: Option<&str>) -> String {
 }
 
 #[test]
-fn an_autoscaler_misses_the_kick_off_and_one_that_knows_yesterday_does_not() {
+fn a_predictive_autoscaler_with_history_handles_a_spike_that_the_hpa_misses() {
     if support::skip_long() {
         return;
     }
@@ -73,7 +73,7 @@ fn an_autoscaler_misses_the_kick_off_and_one_that_knows_yesterday_does_not() {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "a day of seven million requests takes minutes without optimisation")]
-fn a_day_of_the_world_cup_costs_two_fifths_of_a_fleet_for_the_peak() {
+fn autoscaling_costs_two_fifths_of_a_fleet_sized_for_the_peak() {
     if support::skip_long() {
         return;
     }
@@ -95,7 +95,7 @@ fn a_day_of_the_world_cup_costs_two_fifths_of_a_fleet_for_the_peak() {
 }
 
 #[test]
-fn a_provider_that_is_sold_out_stops_an_autoscaler_that_knows_no_other_machine() {
+fn a_sold_out_machine_type_blocks_scaling_without_another_node_pool() {
     if support::skip_long() {
         return;
     }
@@ -103,10 +103,10 @@ fn a_provider_that_is_sold_out_stops_an_autoscaler_that_knows_no_other_machine()
         let results = support::run("sold-out", experiment);
         (100.0 - value(&results, "crowd", "good_share"), value(&results, "", "cost"), results)
     };
-    let (badly, cost, results) = run(&[]);
-    assert_between(badly, 25.0, 28.5);
+    let (bad_percent, cost, results) = run(&[]);
+    assert_between(bad_percent, 25.0, 28.5);
     assert_eq!(
-        (most(&points(&results, "cluster", "", "nodes")), value(&results, "", "nodes.sold_out") > 6.0),
+        (peak(&points(&results, "cluster", "", "nodes")), value(&results, "", "nodes.sold_out") > 6.0),
         (14.0, true)
     );
     // Reserved nodes are billed for the whole run, and no node-hour is billed twice.
@@ -116,11 +116,11 @@ fn a_provider_that_is_sold_out_stops_an_autoscaler_that_knows_no_other_machine()
         0.12 * 8.0 * 40.0 / 60.0 + 0.20 * on_demand - 1e-6,
         0.12 * 8.0 * 40.0 / 60.0 + 0.20 * on_demand + 1e-6,
     );
-    let told = "The cloud provider had no capacity for ";
-    assert!(reports::terminal::summary(&results, 200, false).contains(told));
+    let message = "The cloud provider had no capacity for ";
+    assert!(reports::terminal::summary(&results, 200, false).contains(message));
 
-    let (badly, dear, _) = run(&["nodes.large.scale.max=10"]);
-    assert!(badly < 0.1 && dear > 2.0 * cost, "{badly} {dear}");
+    let (bad_percent, higher_cost, _) = run(&["nodes.large.scale.max=10"]);
+    assert!(bad_percent < 0.1 && higher_cost > 2.0 * cost, "{bad_percent} {higher_cost}");
     assert!(run(&["nodes.general.capacity=None"]).0 < 0.1);
     let slow = run(&["nodes.general.capacity=None", r#"cluster.provider=(launches: "1/min", burst: 1)"#]);
     assert_between(slow.0, 10.0, 15.0);

@@ -1,11 +1,11 @@
 //! LLM serving scenarios: time to first token, and interference between requests.
 
-use super::figures::{assert_between, value};
+use super::metrics::{assert_between, value};
 use crate::support;
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "a day of 170,000 answers takes a minute without optimisation")]
-fn a_day_needs_as_many_gpus_as_its_afternoon() {
+fn the_daily_peak_needs_two_gpus() {
     if support::skip_long() {
         return;
     }
@@ -18,7 +18,7 @@ fn a_day_needs_as_many_gpus_as_its_afternoon() {
 }
 
 #[test]
-fn a_long_prompt_leaves_nothing_of_a_step_to_those_who_come() {
+fn long_prompts_delay_the_first_token_of_other_requests() {
     let first_token = |more: &[&str]| value(&support::run("prefill-storm", more), "llama", "time_to_first_token.p99");
     let storm = first_token(&[]);
     assert_between(storm, 2_500.0, 3_500.0);
@@ -28,7 +28,7 @@ fn a_long_prompt_leaves_nothing_of_a_step_to_those_who_come() {
 }
 
 #[test]
-fn a_popular_prompt_buries_the_server_that_knows_it() {
+fn a_popular_prompt_overloads_the_server_that_caches_it() {
     let run = |balancer: &str| {
         let results = support::run("cache-aware-hotspot", &[&format!("services.chat.balancer={balancer}")]);
         (value(&results, "fans", "latency.p50"), value(&results, "llama", "cached_tokens"))
@@ -40,7 +40,7 @@ fn a_popular_prompt_buries_the_server_that_knows_it() {
 }
 
 #[test]
-fn a_model_is_swapped_without_a_lost_answer() {
+fn a_model_is_swapped_without_failed_requests() {
     let failed = |more: &[&str]| value(&support::run("hot-swap", more), "people", "failed");
     assert_eq!(failed(&[]), 0.0);
     assert!(failed(&["services.chat.probes.readiness=None"]) > 300.0);
@@ -48,7 +48,7 @@ fn a_model_is_swapped_without_a_lost_answer() {
 }
 
 #[test]
-fn a_rare_model_throws_out_the_popular_one() {
+fn a_rarely_used_model_evicts_the_popular_one() {
     let good = |more: &[&str]| value(&support::run("cold-model", more), "people", "good_share");
     let usual = good(&[]);
     assert_between(usual, 75.0, 90.0);

@@ -10,10 +10,10 @@ use crate::support::scratch::Scratch;
 const COMPOSE: &str = "services:\n  web:\n    image: web\n";
 
 fn deployments(count: usize) -> String {
-    let one = "---\napiVersion: apps/v1\nkind: Deployment\nmetadata: {name: s#}\nspec: {template: {metadata: {labels: \
+    let template = "---\napiVersion: apps/v1\nkind: Deployment\nmetadata: {name: s#}\nspec: {template: {metadata: {labels: \
                {app: s#}}, spec: {containers: [{name: app, image: s#, readinessProbe: {httpGet: {port: 80}}}]}}, \
                selector: {matchLabels: {app: s#}}}\n";
-    repeated(one, count)
+    repeated(template, count)
 }
 
 #[test]
@@ -122,9 +122,9 @@ fn each_rule_finds_its_service_among_many() {
     let scratch = Scratch::new("limits-rules", "all.yaml", &deployments(40));
     scratch.write("rules.yaml", &format!("groups:\n- name: all\n  rules:\n{}", rules.concat()));
     scratch.expect(0, "import all.yaml rules.yaml --out all.ron");
-    let said = scratch.expect(0, "check all.ron");
-    let is_named = ["Job", "Pod", "Unknown", "Unlabelled", "tenant"].map(|name| said.contains(name));
-    assert_eq!(is_named, [false, false, true, true, true], "{said}");
+    let output = scratch.expect(0, "check all.ron");
+    let is_named = ["Job", "Pod", "Unknown", "Unlabelled", "tenant"].map(|name| output.contains(name));
+    assert_eq!(is_named, [false, false, true, true, true], "{output}");
 }
 
 #[test]

@@ -26,10 +26,10 @@ mod capped {
         // Each thread reserves address space, so the number of CPUs must not matter.
         command.env("RAYON_NUM_THREADS", "2").env("MALLOC_ARENA_MAX", "2");
         let output = command.current_dir(&scratch.0).stdin(Stdio::null()).output().unwrap();
-        let said = String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
+        let text = String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
         assert!(
-            output.status.code() == Some(code) && parts.iter().all(|part| said.contains(part)),
-            "gameday {arguments:.100}: expected {code} and {parts:?}, got {}:\n{said:.3000}",
+            output.status.code() == Some(code) && parts.iter().all(|part| text.contains(part)),
+            "gameday {arguments:.100}: expected {code} and {parts:?}, got {}:\n{text:.3000}",
             output.status
         );
     }

@@ -12,7 +12,7 @@ fn source(path: &Path) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     match fs::read_dir(&path) {
         Ok(entries) => entries.map(|entry| source(&entry.unwrap().path())).collect(),
-        Err(_) if path.extension().is_some_and(|one| one != "rs") => String::new(),
+        Err(_) if path.extension().is_some_and(|extension| extension != "rs") => String::new(),
         Err(_) => fs::read_to_string(&path).unwrap_or_default(),
     }
 }

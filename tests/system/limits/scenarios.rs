@@ -63,7 +63,7 @@ fn a_scenario_beyond_a_limit_is_refused() {
 }
 
 #[test]
-fn memory_does_not_follow_a_capacity_that_is_not_used() {
+fn unused_capacity_allocates_no_memory() {
     let llm = r#"Scenario(
         name: "llm",
         duration: "10s",

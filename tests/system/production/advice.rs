@@ -29,7 +29,7 @@ fn load(overrides: &[&str]) -> Loaded {
 /// The overrides of each candidate that changes a path which ends in `setting`.
 fn offered(overrides: &[&str], setting: &str) -> Vec<Vec<String>> {
     let scenario = load(overrides).scenario;
-    let all = scenario.levers().into_iter().map(|change| vec![change]).chain(scenario.raised_limits());
+    let all = scenario.candidate_changes().into_iter().map(|change| vec![change]).chain(scenario.raised_limits());
     all.filter(|changes| changes[0].path.ends_with(setting))
         .map(|changes| changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect())
         .collect()
@@ -142,11 +142,11 @@ fn a_smaller_backlog_is_not_new_harm() {
         workloads: { "users": (to: "web", rate: Steps([("0s", "0.5/s"), ("1min", "2/s"), ("90s", "0.5/s")])) },
     )"#;
     let scratch = Scratch::new("advice-prefetch", "prefetch.ron", text);
-    let (code, output) = scratch.say(&["advise", "prefetch.ron", "--runs", "60", "--format", "json", "-q"]);
+    let (code, output) = scratch.code_and_output(&["advise", "prefetch.ron", "--runs", "60", "--format", "json", "-q"]);
     assert_eq!(code, 0, "{output}");
     let advice: Value = serde_json::from_str(&output).unwrap();
     for fix in ["components.jobs.visibility_timeout=5min", "components.jobs.prefetch=1"] {
-        assert!(advice["cures"].as_array().unwrap().iter().any(|cure| cure["set"][0] == fix), "{fix}: {advice:#}");
+        assert!(advice["cures"].as_array().unwrap().iter().any(|change| change["set"][0] == fix), "{fix}: {advice:#}");
     }
 }
 

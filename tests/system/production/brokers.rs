@@ -9,7 +9,7 @@ use sim_core::results::Results;
 /// The value of a metric.
 #[track_caller]
 fn value(results: &Results, subject: &str, name: &str) -> f64 {
-    let found = results.figures.iter().find(|figure| figure.metric.subject == subject && figure.metric.name == name);
+    let found = results.figures.iter().find(|result| result.metric.subject == subject && result.metric.name == name);
     found.unwrap_or_else(|| panic!("{}: no {name} of {subject}", results.scenario)).value
 }
 

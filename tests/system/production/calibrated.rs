@@ -27,7 +27,7 @@ fn calibrated(name: &str, verdict: &str) -> Scratch {
 
 /// The exit code and the output, without line breaks.
 fn output(scratch: &Scratch, arguments: &[&str]) -> (i32, String) {
-    let (code, text) = scratch.say(arguments);
+    let (code, text) = scratch.code_and_output(arguments);
     (code, text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 

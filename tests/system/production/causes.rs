@@ -106,13 +106,13 @@ fn a_slow_component_is_distinguished_from_an_unreachable_one() {
 
 #[test]
 fn throttling_is_not_called_contention() {
-    let said = summary(&run("warm-up-release", &["workloads.users.policies=[]", "workloads.users.rate=100/s"]));
-    assert!(said.contains("requests wait for CPU at api") && !said.contains("contention slows"), "{said}");
+    let output = summary(&run("warm-up-release", &["workloads.users.policies=[]", "workloads.users.rate=100/s"]));
+    assert!(output.contains("requests wait for CPU at api") && !output.contains("contention slows"), "{output}");
 }
 
 #[test]
 fn an_intermittent_outage_is_described_without_contradiction() {
-    let said = summary(&run("blocked-publishers", &[]));
-    assert!(said.contains("of the time, none of its replicas is ready"), "{said}");
-    assert!(!said.contains("desired replicas are ready") && !said.contains("1 pod termination"), "{said}");
+    let output = summary(&run("blocked-publishers", &[]));
+    assert!(output.contains("of the time, none of its replicas is ready"), "{output}");
+    assert!(!output.contains("desired replicas are ready") && !output.contains("1 pod termination"), "{output}");
 }

@@ -89,10 +89,10 @@ fn requests_to_failing_replica(merge_window: Option<SimDuration>) -> u32 {
     let outliers = Outliers { interval, ejection, share_max: Ratio::new(0.5), merge_window, ..Outliers::default() };
     let mut pool = Pool::new(RoundRobin::default().build(&BuildContext::default()), None).with_outliers(Some(outliers));
     (0..2).for_each(|identity| _ = pool.add(1, Place::default(), identity));
-    let (mut draws, mut failed) = (RequestRng::new(1), 0);
+    let (mut rng, mut failed) = (RequestRng::new(1), 0);
     for millis in 0..4_000 {
         let now = Time::ZERO + SimDuration::from_millis(millis);
-        let picked = pool.pick(now, &mut Choice::new(0, RegionId(0), &[], &mut draws)).expect("one replica is healthy");
+        let picked = pool.pick(now, &mut Choice::new(0, RegionId(0), &[], &mut rng)).expect("one replica is healthy");
         let outcome = if picked.backend == BackendId(0) { Outcome::Error } else { Outcome::Ok };
         failed += u32::from(outcome == Outcome::Error);
         pool.settle(now, picked, Settled { outcome, latency: SimDuration::ZERO, from: RegionId(0) });

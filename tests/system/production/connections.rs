@@ -4,7 +4,7 @@ mod balancing;
 mod failures;
 mod grpc;
 mod keep_alive;
-mod names;
+mod name_resolution;
 mod validation;
 
 use std::path::Path;
@@ -37,14 +37,14 @@ impl Observer<World> for Responses {
 }
 
 /// A finished run. Its first service is the one under test.
-struct Run {
+struct ConnectionRun {
     responses: Vec<(f64, Outcome, f64)>,
     stats: ConnectionStats,
     /// The requests that each replica has started.
     served: Vec<u64>,
 }
 
-impl Run {
+impl ConnectionRun {
     fn count(&self, outcome: Outcome) -> usize {
         self.responses.iter().filter(|response| response.1 == outcome).count()
     }
@@ -72,7 +72,7 @@ impl Run {
 }
 
 /// Runs a scenario, and checks the world's invariants on the way.
-fn run(fields: &str) -> Run {
+fn run(fields: &str) -> ConnectionRun {
     const CHECKS: u64 = 200;
     let Loaded { scenario, inputs, .. } = load(fields);
     let mut sim = Sim::new(assemble(&scenario, &inputs, Seed::new(1)), Responses::default());
@@ -85,7 +85,7 @@ fn run(fields: &str) -> Run {
     let history = sim.world().connection_history().iter();
     history.filter(|(_, service, _)| *service == ServiceId(0)).for_each(|(.., interval)| stats.add(interval));
     let served = sim.world().replicas_of(ServiceId(0), sim.now()).map(|(served, _)| served).collect();
-    Run { responses: sim.observer().0.clone(), stats, served }
+    ConnectionRun { responses: sim.observer().0.clone(), stats, served }
 }
 
 #[track_caller]

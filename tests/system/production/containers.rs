@@ -30,7 +30,7 @@ fn scenario(service: &str, rest: &str) -> String {
 }
 
 fn load(text: &str) -> Loaded {
-    scenarios::parse(&Source::new("containers", text), Path::new(".")).unwrap_or_else(|wrong| panic!("{wrong}"))
+    scenarios::parse(&Source::new("containers", text), Path::new(".")).unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn run(text: &str) -> Results {

@@ -131,8 +131,8 @@ fn advise_finds_the_usual_fixes() {
     ] {
         let output = scratch.run(&["advise", name, "-q", "--runs", "100", "--format", "json"]);
         let advice: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-        let mut fixes = advice["cures"].as_array().unwrap().iter().filter(|cure| cure["meets_slo"] == true);
-        assert!(fixes.any(|cure| cure["set"][0].as_str().unwrap().starts_with(fix)), "{name}: {advice:#}");
+        let mut fixes = advice["cures"].as_array().unwrap().iter().filter(|change| change["meets_slo"] == true);
+        assert!(fixes.any(|change| change["set"][0].as_str().unwrap().starts_with(fix)), "{name}: {advice:#}");
     }
 }
 

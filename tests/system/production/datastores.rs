@@ -5,7 +5,7 @@ use sim_core::results::Results;
 use crate::support::incidents::{path, run};
 
 fn value(results: &Results, subject: &str, metric: &str) -> f64 {
-    let found = results.figures.iter().find(|one| one.metric.subject == subject && one.metric.name == metric);
+    let found = results.figures.iter().find(|result| result.metric.subject == subject && result.metric.name == metric);
     found.unwrap_or_else(|| panic!("no {metric} of {subject}")).value
 }
 

@@ -15,7 +15,7 @@ fn fault(what: &str, target: &str) -> String {
 
 #[track_caller]
 fn value(results: &Results, kind: &str, subject: &str, name: &str) -> f64 {
-    let known = || results.of_kind(kind).map(|one| one.metric.name.as_str()).collect::<Vec<_>>();
+    let known = || results.of_kind(kind).map(|result| result.metric.name.as_str()).collect::<Vec<_>>();
     results.metric(kind, subject, name).unwrap_or_else(|| panic!("no {name} in {:?}", known())).value
 }
 
@@ -137,7 +137,7 @@ fn latency_slows_down_the_clients_and_the_replication_of_a_store() {
 }
 
 #[test]
-fn check_explains_what_cannot_work() {
+fn check_explains_invalid_or_ineffective_faults_and_locations() {
     let private = "components.pages.shared=false";
     for (overrides, expected) in [
         (vec![private, &fault("Partition", PAGES)], "set `shared: true`"),
@@ -179,8 +179,8 @@ fn a_run_warns_about_a_fault_that_cannot_affect_its_target() {
     let text = std::fs::read_to_string(path("broker-partition.ron")).unwrap();
     let scratch = Scratch::new("caveat-fault", "s.ron", &text);
     let fault = fault("DiskStress(5.0)", r#"service: "worker""#);
-    let (_, said) = scratch.say(&["run", "s.ron", "--duration", "1min", "--set", &fault]);
-    assert!(said.contains("Warning: DiskStress has no effect"), "{said}");
+    let (_, output) = scratch.code_and_output(&["run", "s.ron", "--duration", "1min", "--set", &fault]);
+    assert!(output.contains("Warning: DiskStress has no effect"), "{output}");
     let summary: serde_json::Value = serde_json::from_str(&scratch.read("results/s/summary.json")).unwrap();
     assert_eq!(summary["caveats"][0]["path"], "faults[0].what");
     for command in [
@@ -188,7 +188,7 @@ fn a_run_warns_about_a_fault_that_cannot_affect_its_target() {
         &["search", "s.ron", "--runs", "1"],
         &["sweep", "s.ron", "--param", "services.worker.replicas=2,3", "--reps", "2"],
     ] {
-        let (_, said) = scratch.say(&[command, &["--set", "duration=1min", "--set", &fault]].concat());
-        assert_eq!(said.matches("warning: DiskStress has no effect").count(), 1, "{said}");
+        let (_, output) = scratch.code_and_output(&[command, &["--set", "duration=1min", "--set", &fault]].concat());
+        assert_eq!(output.matches("warning: DiskStress has no effect").count(), 1, "{output}");
     }
 }

@@ -81,7 +81,7 @@ fn a_version_that_is_deployed_again_and_again_is_a_blocked_rollout() {
     let rollout = r#"services.shop.rollout=Rolling(undo: true, max_unavailable: 0, progress_deadline: "1min")"#;
     let looping = |more: &[&str]| {
         let mut incidents = run(&[&[release, rollout], more].concat()).troubles;
-        incidents.retain(|one| one.why.chain.last().is_some_and(|root| root.kind == "gitops loop"));
+        incidents.retain(|incident| incident.why.chain.last().is_some_and(|root| root.kind == "gitops loop"));
         incidents.pop()
     };
     let endless = looping(&[]).unwrap();
@@ -96,14 +96,16 @@ fn a_version_that_is_deployed_again_and_again_is_a_blocked_rollout() {
     let by_hand = r#"actions=[(do: Release("shop v2"), when: At("1min"))]"#;
     let results =
         run(&[release, rollout, "releases[0].when=None", by_hand, r#"services.shop.gitops.self_heal=Every("10min")"#]);
-    assert!(reverts(&results).is_empty() && results.troubles.iter().all(|one| one.to_s.is_some()));
+    assert!(reverts(&results).is_empty() && results.troubles.iter().all(|incident| incident.to_s.is_some()));
 }
 
 #[test]
 fn a_release_that_the_controller_cannot_apply_is_blocked() {
     let root = |overrides: &[&str]| {
         let mut incidents = run(&[&[V2], overrides].concat()).troubles.into_iter();
-        incidents.find(|one| one.harm() == Harm::BlockedRollout).map(|one| (one.from_s, one.why.chain[0].kind.clone()))
+        incidents
+            .find(|incident| incident.harm() == Harm::BlockedRollout)
+            .map(|incident| (incident.from_s, incident.why.chain[0].kind.clone()))
     };
     let action =
         |at: &str, via: &str| format!(r#"actions=[(do: Scale(service: "shop", to: 5), when: At("{at}"), via: {via})]"#);

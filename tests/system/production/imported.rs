@@ -53,8 +53,8 @@ fn manifests(parts: &[&str]) -> String {
 }
 
 fn load(text: &str, overrides: &[&str]) -> Loaded {
-    let source = overrides.iter().fold(Source::new("imported", text), |source, one| source.set(one).unwrap());
-    scenarios::parse(&source, Path::new(".")).unwrap_or_else(|wrong| panic!("{wrong}\n{text}"))
+    let source = overrides.iter().fold(Source::new("imported", text), |source, setting| source.set(setting).unwrap());
+    scenarios::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
 fn upstream(text: &str, caller: &str) -> Option<ClientConnections> {

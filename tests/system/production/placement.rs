@@ -28,7 +28,11 @@ fn assert_rejected(name: &str, overrides: &[&str], message: &str) {
 
 /// Whether `advise` would try a change at `path`.
 fn is_offered(name: &str, overrides: &[&str], path: &str) -> bool {
-    crate::support::incidents::load(name, overrides).scenario.levers().iter().any(|change| change.path == path)
+    crate::support::incidents::load(name, overrides)
+        .scenario
+        .candidate_changes()
+        .iter()
+        .any(|change| change.path == path)
 }
 
 #[test]

@@ -31,7 +31,7 @@ struct Pod {
 struct Timeline(Vec<Vec<Pod>>);
 
 impl Timeline {
-    fn of(overrides: &[&str]) -> Timeline {
+    fn new(overrides: &[&str]) -> Timeline {
         let loaded = load(SCENARIO, overrides);
         let world = assemble(&loaded.scenario, &loaded.inputs, Seed::new(1));
         let mut sim = Sim::new(world, Ledger::new([Some((0, 10))]));
@@ -125,7 +125,7 @@ fn the_usual_fixes_are_offered_and_valid() {
         r#"releases=[(service: "db", when: At("1min"), version: (name: "v2"))]"#,
         "services.db.pod.spread=[]",
     ];
-    let changes = load(SCENARIO, &base).scenario.levers();
+    let changes = load(SCENARIO, &base).scenario.candidate_changes();
     for path in [
         "cluster.node_lifecycle.out_of_service_after",
         "services.db.stateful.pod_management",

@@ -18,8 +18,9 @@ fn assert_flagged(old: &str, new: &str) {
     assert_eq!(code, 4, "{found:#}");
     let first = 1 + SHOP[..SHOP.find(old).unwrap()].matches('\n').count() as u64;
     let lines = first..first + old.lines().count().max(new.lines().count()) as u64;
-    let worse = found["findings"].as_array().unwrap().iter().filter(|one| one["effect"] == "worse");
-    let blamed = worse.chain(found["mistakes"].as_array().unwrap()).flat_map(|one| one["changes"].as_array().unwrap());
+    let worse = found["findings"].as_array().unwrap().iter().filter(|finding| finding["effect"] == "worse");
+    let blamed =
+        worse.chain(found["mistakes"].as_array().unwrap()).flat_map(|finding| finding["changes"].as_array().unwrap());
     let blamed: Vec<u64> =
         blamed.map(|at| found["changes"][at.as_u64().unwrap() as usize]["line"].as_u64().unwrap()).collect();
     assert!(!blamed.is_empty() && blamed.iter().all(|line| lines.contains(line)), "{lines:?}: {found:#}");

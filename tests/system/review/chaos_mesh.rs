@@ -5,18 +5,25 @@ use super::{edited, scratch};
 #[test]
 fn faults_are_exported_to_chaos_mesh_and_imported_again() {
     let scratch = scratch();
-    scratch.say(&["import", "shop.yaml", "--out", "one.ron"]);
+    scratch.code_and_output(&["import", "shop.yaml", "--out", "one.ron"]);
     let faults = r#"[
         (what: Crash, target: (service: "web", count: 1), when: At("1min")),
         (what: Latency(delay: "250ms"), target: (service: "orders"), from: (service: "web"), when: At("90s"), lasts: "20s"),
         (what: MemoryStress("100MiB"), target: (service: "orders", percent: "50%"), when: At("2min"), lasts: "1min"),
     ]"#;
     let drain = faults.replace("    ]", r#"(what: Drain, target: (service: "web"), when: At("5min"))]"#);
-    let (_, said) = scratch.say(&["run", "one.ron", "--export", "chaos-mesh", "--set", &format!("faults={drain}")]);
-    assert!(said.contains("kubectl drain"), "{said}");
-    let (code, said) =
-        scratch.say(&["import", "shop.yaml", "results/one/chaos-mesh.yaml", "--strict", "--out", "two.ron"]);
-    assert_eq!(code, 0, "{said}");
+    let (_, output) =
+        scratch.code_and_output(&["run", "one.ron", "--export", "chaos-mesh", "--set", &format!("faults={drain}")]);
+    assert!(output.contains("kubectl drain"), "{output}");
+    let (code, output) = scratch.code_and_output(&[
+        "import",
+        "shop.yaml",
+        "results/one/chaos-mesh.yaml",
+        "--strict",
+        "--out",
+        "two.ron",
+    ]);
+    assert_eq!(code, 0, "{output}");
     let faults_of = |file: &str, overrides: &[String]| {
         let mut faults = scenarios::load(scratch.0.join(file).to_str().unwrap(), overrides).unwrap().scenario.faults;
         faults.iter_mut().for_each(|fault| fault.name = None);
@@ -30,9 +37,9 @@ fn faults_are_exported_to_chaos_mesh_and_imported_again() {
 #[test]
 fn a_network_fault_of_one_sender_is_exported_for_that_sender() {
     let scratch = scratch();
-    scratch.say(&["import", "shop.yaml", "--out", "one.ron"]);
+    scratch.code_and_output(&["import", "shop.yaml", "--out", "one.ron"]);
     let fault = r#"faults=[(what: Loss(share: "10%"), from: (service: "web"), when: At("1min"), lasts: "20s")]"#;
-    scratch.say(&["run", "one.ron", "--no-report", "--export", "chaos-mesh", "--set", fault]);
+    scratch.code_and_output(&["run", "one.ron", "--no-report", "--export", "chaos-mesh", "--set", fault]);
     let manifest = scratch.read("results/one/chaos-mesh.yaml");
     for line in ["kind: \"NetworkChaos\"", "app: \"web\"", "direction: \"to\"", "loss: \"10\""] {
         assert!(manifest.contains(line), "{line} in {manifest}");
@@ -42,10 +49,10 @@ fn a_network_fault_of_one_sender_is_exported_for_that_sender() {
 #[test]
 fn a_one_way_partition_keeps_its_direction() {
     let scratch = scratch();
-    scratch.say(&["import", "shop.yaml", "--out", "one.ron"]);
+    scratch.code_and_output(&["import", "shop.yaml", "--out", "one.ron"]);
     for (side, direction) in [("target", "from"), ("from", "to")] {
         let fault = format!(r#"faults=[(what: Partition(one_way: true), {side}: (service: "web"), when: At("9min"))]"#);
-        scratch.say(&["run", "one.ron", "--no-report", "--export", "chaos-mesh", "--set", &fault]);
+        scratch.code_and_output(&["run", "one.ron", "--no-report", "--export", "chaos-mesh", "--set", &fault]);
         assert!(scratch.read("results/one/chaos-mesh.yaml").contains(&format!("direction: {direction:?}")), "{side}");
     }
 }

@@ -30,8 +30,8 @@ fn edited(text: &str, old: &str, new: &str) -> String {
 
 fn json(scratch: &Scratch, arguments: &str) -> (i32, Value) {
     let output = scratch.run(&arguments.split_whitespace().chain(["--format", "json"]).collect::<Vec<_>>());
-    let said = String::from_utf8_lossy(&output.stderr);
-    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{said}")))
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{stderr}")))
 }
 
 fn review(scratch: &Scratch, old: &str, new: &str, options: &str) -> (i32, Value) {
@@ -58,21 +58,21 @@ fn the_old_version_comes_from_git_and_the_work_tree_stays() {
         roxmltree::Document::parse(&scratch.read("j.xml"))
             .unwrap()
             .descendants()
-            .any(|one| one.has_tag_name("failure"))
+            .any(|node| node.has_tag_name("failure"))
     );
     assert!(scratch.read("s.md").starts_with("## gameday review: regression\n"));
     let command: Vec<&str> = found["findings"][0]["command"].as_str().unwrap().split(' ').skip(1).collect();
-    assert_eq!(scratch.say(&command).0, 0);
+    assert_eq!(scratch.code_and_output(&command).0, 0);
     scratch.write("new.env", "N=1\n");
     scratch.write("compose.yaml", "services: {web: {image: web}}");
     ["add compose.yaml", "commit -q -m compose"].iter().for_each(|arguments| drop(git(arguments)));
     assert!(
         scratch
-            .say(&["review", "--base", "main", "compose.yaml", "--env-file", "new.env"])
+            .code_and_output(&["review", "--base", "main", "compose.yaml", "--env-file", "new.env"])
             .1
             .contains("new.env is new")
     );
-    assert!(scratch.say(&["review", "--base", "nope", "deploy"]).1.contains("no branch or commit nope"));
+    assert!(scratch.code_and_output(&["review", "--base", "nope", "deploy"]).1.contains("no branch or commit nope"));
 }
 
 #[test]
@@ -109,8 +109,8 @@ fn assumptions_replace_guesses_but_not_the_configuration() {
     scratch.write("a.ron", ASSUMED);
     let (code, found) = review(&scratch, SHOP, &edited(SHOP, "timeout: 2s", "timeout: 100ms"), "--assume a.ron");
     assert_eq!(code, 4, "{found:#}");
-    let (_, said) = scratch.say(&["import", "old.yaml", "--assume", "a.ron", "--out", "s.ron"]);
-    assert!(said.contains("a.ron:5: services.orders.replicas is not used"), "{said}");
+    let (_, output) = scratch.code_and_output(&["import", "old.yaml", "--assume", "a.ron", "--out", "s.ron"]);
+    assert!(output.contains("a.ron:5: services.orders.replicas is not used"), "{output}");
     let text = scratch.read("s.ron");
     for part in ["rate: \"20/s\",\n", "startup: \"8s\",\n", "replicas: 3", "\"orders/create\"", "Timeout(", "800ms"] {
         assert!(text.contains(part), "{part} in {text}");
@@ -128,10 +128,17 @@ fn measurements_survive_a_new_import() {
         )
     };
     scratch.write("access.log", &(0..540).map(line).collect::<String>());
-    let (code, said) =
-        scratch.say(&["import", "shop.yaml", "access.log", "--write-assumptions", "a.ron", "--out", "one.ron"]);
-    assert_eq!(code, 0, "{said}");
-    scratch.say(&["import", "shop.yaml", "--assume", "a.ron", "--out", "two.ron"]);
+    let (code, output) = scratch.code_and_output(&[
+        "import",
+        "shop.yaml",
+        "access.log",
+        "--write-assumptions",
+        "a.ron",
+        "--out",
+        "one.ron",
+    ]);
+    assert_eq!(code, 0, "{output}");
+    scratch.code_and_output(&["import", "shop.yaml", "--assume", "a.ron", "--out", "two.ron"]);
     let digest = |file: &str| json(&scratch, &format!("run {file} --no-report")).1["digest"].clone();
     assert!(digest("one.ron").is_string() && digest("one.ron") == digest("two.ron"), "{}", scratch.read("a.ron"));
 }
@@ -155,7 +162,7 @@ fn a_line_of_a_mounted_nginx_configuration_is_blamed() {
 }
 
 #[test]
-fn what_no_drill_can_show_makes_a_review_inconclusive() {
+fn a_change_that_no_drill_covers_is_inconclusive() {
     let scratch = scratch();
     let without_ingress = SHOP.split_once("---\n").unwrap().1;
     assert_ne!(review(&scratch, SHOP, without_ingress, "").1["verdict"], "no_regression");
@@ -224,7 +231,7 @@ fn a_renamed_service_is_compared_with_its_predecessor() {
 }
 
 #[test]
-fn other_units_and_log_levels_are_no_reason_for_doubt() {
+fn changed_units_and_log_levels_pass() {
     let new = edited(SHOP, "{requests: {cpu: 500m}", "{requests: {cpu: 0.5}");
     let (_, found) = review(&scratch(), SHOP, &edited(&new, "env: [", "env: [{name: LOG_LEVEL, value: info}, "), "");
     assert_eq!((&found["verdict"], found["changes"].as_array().unwrap().len()), (&"no_regression".into(), 1));
@@ -259,13 +266,14 @@ fn shards_give_the_answer_of_one_process() {
     let old = "services:\n  web: {image: shop, ports: ['80'], restart: always, deploy: {replicas: 3}}\n";
     let (_, alone) = review(&scratch, old, &edited(old, "replicas: 3", "replicas: 1"), "--threads 1");
     let shared = || json(&scratch, "review old.yaml new.yaml --shard auto --out shared").1.to_string();
-    let shards = std::thread::scope(|scope| [scope.spawn(shared), scope.spawn(shared)].map(|one| one.join().unwrap()));
+    let shards =
+        std::thread::scope(|scope| [scope.spawn(shared), scope.spawn(shared)].map(|thread| thread.join().unwrap()));
     assert_eq!(alone["verdict"], "regression");
-    assert!(shards.iter().all(|one| *one == alone.to_string().replace("results/review/", "shared/")), "{shards:?}");
+    assert!(shards.iter().all(|shard| *shard == alone.to_string().replace("results/review/", "shared/")), "{shards:?}");
 }
 
 #[test]
-fn what_only_looks_cosmetic_is_inconclusive() {
+fn a_change_that_only_looks_cosmetic_does_not_pass() {
     let scratch = scratch();
     let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: keys}\nstringData: {a: b, c: d}\n";
     let old = format!("{SHOP}{secret}");
@@ -298,7 +306,7 @@ fn a_renamed_compose_service_is_compared_field_by_field() {
 }
 
 #[test]
-fn pools_that_outgrow_their_server_are_doubted() {
+fn pools_that_exceed_the_connection_limit_are_reported() {
     let (_, found) = review(&scratch(), COMPOSE, &edited(COMPOSE, "\"20\"", "\"60\""), "--cap 10");
     assert!(found["doubts"].to_string().contains("180 connections to db, which accepts 100"), "{found:#}");
 }

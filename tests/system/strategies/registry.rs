@@ -14,15 +14,15 @@ fn a_registered_name_works_like_a_built_in_one() {
     registry().install().unwrap();
     let scratch = scratch();
     let with = |balancer: &str| web(&scratch).set("duration", "40s").set("services.web.balancer", balancer);
-    let own = with("Registered").set("services.web.balancer.choices", 3).run().unwrap();
-    assert_eq!(own.results().digest, with("PeakEwma(choices: 3)").run().unwrap().results().digest);
-    for (wrong, help) in [
+    let registered = with("Registered").set("services.web.balancer.choices", 3).run().unwrap();
+    assert_eq!(registered.results().digest, with("PeakEwma(choices: 3)").run().unwrap().results().digest);
+    for (invalid, help) in [
         ("Registerd()", "did you mean `Registered`?"),
         ("Registered(choice: 3)", "did you mean `choices`?"),
         ("Registered(tau: 3)", "add the unit"),
         ("Registered(choices: 0)", "from 1 to 16"),
     ] {
-        let error = with(wrong).run().unwrap_err().to_string();
+        let error = with(invalid).run().unwrap_err().to_string();
         assert!(error.contains(help), "{error}");
     }
     let listed = &scenarios::catalog::find("Registered").unwrap()[0];

@@ -29,9 +29,9 @@ fn a_script_that_restates_an_autoscaler_makes_the_same_decisions() {
     let scratch = scratch();
     scratch.write("rule.rhai", THRESHOLD);
     let run = |autoscaler: &str| web(&scratch).set("services.web.autoscaler", autoscaler).run().unwrap();
-    let (own, built_in) = (run(SCRIPTED), run(r#"Threshold(min: 2, max: 9, step: Pods(2), cooldown_in: "30s")"#));
-    assert_eq!(own.snapshot(), built_in.snapshot());
-    assert!(value(&own, "web.scaled.out") >= 2.0 && value(&own, "web.scaled.in") >= 2.0, "{own}");
+    let (scripted, built_in) = (run(SCRIPTED), run(r#"Threshold(min: 2, max: 9, step: Pods(2), cooldown_in: "30s")"#));
+    assert_eq!(scripted.snapshot(), built_in.snapshot());
+    assert!(value(&scripted, "web.scaled.out") >= 2.0 && value(&scripted, "web.scaled.in") >= 2.0, "{scripted}");
 }
 
 #[test]
@@ -50,8 +50,8 @@ fn a_sweep_of_a_parameter_is_the_same_on_any_threads_and_in_shards() {
             "--reps",
             "2",
         ];
-        let (code, said) = scratch.say(&fixed.into_iter().chain(options.split(' ')).collect::<Vec<_>>());
-        assert_eq!(code, 0, "{said}");
+        let (code, output) = scratch.code_and_output(&fixed.into_iter().chain(options.split(' ')).collect::<Vec<_>>());
+        assert_eq!(code, 0, "{output}");
     };
     ["--threads 1 --out one", "--threads 2 --out two", "--shard 1/2 --out a", "--shard 2/2 --out b"]
         .into_iter()
@@ -72,7 +72,7 @@ fn the_results_have_the_script_and_run_anywhere() {
     let scratch = scratch();
     scratch.write("rule.rhai", THRESHOLD);
     let set = format!("services.web.autoscaler={SCRIPTED}");
-    assert_eq!(scratch.say(&["run", "web.ron", "--set", &set, "--no-report", "--out", "out"]).0, 0);
+    assert_eq!(scratch.code_and_output(&["run", "web.ron", "--set", &set, "--no-report", "--out", "out"]).0, 0);
     std::fs::remove_file(scratch.0.join("rule.rhai")).unwrap();
     let again = Scenario::load(scratch.0.join("out/scenario.ron")).unwrap().run().unwrap();
     assert!(scratch.read("out/manifest.json").contains(&format!("{:016x}", again.results().digest)));
@@ -117,8 +117,8 @@ fn an_error_gives_its_line_and_exit_code_3() {
         ("if now < 0 { in_flight(1) } else { 4 }", "only the script of a balancer"),
     ] {
         scratch.write("rule.rhai", code);
-        let (exit, said) = scratch.say(&["run", "web.ron", "--set", set]);
-        assert!(exit == 3 && said.contains(message) && !said.contains("panicked"), "{code}: {exit} {said}");
+        let (exit, output) = scratch.code_and_output(&["run", "web.ron", "--set", set]);
+        assert!(exit == 3 && output.contains(message) && !output.contains("panicked"), "{code}: {exit} {output}");
     }
     scratch.write("rule.rhai", "\nloop {}");
     for command in [
@@ -127,8 +127,8 @@ fn an_error_gives_its_line_and_exit_code_3() {
         "search web.ron --runs 2",
         "advise web.ron",
     ] {
-        let (exit, said) = scratch.say(&command.split(' ').chain(["--set", set]).collect::<Vec<_>>());
-        assert!(exit == 3 && said.contains("rule.rhai, line 2"), "{command}: {exit} {said}");
+        let (exit, output) = scratch.code_and_output(&command.split(' ').chain(["--set", set]).collect::<Vec<_>>());
+        assert!(exit == 3 && output.contains("rule.rhai, line 2"), "{command}: {exit} {output}");
     }
     let error = web(&scratch).set("services.web.autoscaler", set.split_once('=').unwrap().1).run().unwrap_err();
     assert!(matches!(error, Error::Script(_)), "{error}");
@@ -174,10 +174,10 @@ fn a_scripted_balancer_sees_the_calls_in_flight() {
     let busy = web(&scratch).set("services.web.workers", 1).set("workloads.users.rate", "240/s");
     let mean =
         |balancer: &str| value(&busy.clone().set("services.web.balancer", balancer).run().unwrap(), "latency.mean");
-    let own =
+    let scripted =
         mean(r#"Script(code: "let a = sample(); let b = sample(a); if in_flight(b) < in_flight(a) { b } else { a }")"#);
     let (built_in, random) = (mean("PowerOfChoices"), mean("Random"));
-    assert!((own / built_in - 1.0).abs() < 0.1 && own < 0.7 * random, "{own} {built_in} {random}");
+    assert!((scripted / built_in - 1.0).abs() < 0.1 && scripted < 0.7 * random, "{scripted} {built_in} {random}");
     let error = busy.set("services.web.balancer", r#"Script(code: "7")"#).run().unwrap_err();
     assert!(error.to_string().contains("must be a replica from sample() or candidates(), found 7"), "{error}");
 }
@@ -187,12 +187,12 @@ fn a_script_that_restates_a_retry_makes_the_same_calls() {
     let scratch = scratch();
     let failing = web(&scratch).set("duration", "1min").set("services.web.error_rate", "30%");
     let run = |policy: &str| failing.clone().set("workloads.users.policies", format!("[{policy}]")).run().unwrap();
-    let own =
+    let scripted =
         run(r#"RetryScript(code: "if attempt < 3 && status == 500 { 0.125 * pow(2, attempt - 1) } else { false }")"#);
     let built_in = run(r#"Retry(attempts: 3, first: "125ms", jitter: None)"#);
     let metrics = |run: &Run| ["error_rate", "web.attempts", "p99"].map(|name| value(run, name));
-    assert_eq!(metrics(&own), metrics(&built_in));
-    assert!((2.0..3.5).contains(&value(&own, "error_rate")), "0.3 cubed is 2.7%: {own}");
+    assert_eq!(metrics(&scripted), metrics(&built_in));
+    assert!((2.0..3.5).contains(&value(&scripted, "error_rate")), "0.3 cubed is 2.7%: {scripted}");
 }
 
 #[test]
@@ -200,14 +200,14 @@ fn a_scripted_verdict_keeps_state_and_rolls_back() {
     let scratch = scratch();
     let code =
         "if first { state.bad = 0; } if canary.error_rate > stable.error_rate + 0.05 { state.bad += 1; } state.bad < 3";
-    let ending = |error_rate: &str, count: u32| {
+    let rolls_back = |error_rate: &str, count: u32| {
         let analysis = format!(r#"Analysis(checks: [Script(code: "{code}")], interval: "10s", count: {count})"#);
         let release =
             format!(r#"[(service: "web", when: At("30s"), version: (name: "v2", error_rate: "{error_rate}"))]"#);
         let scenario = web(&scratch).set("services.web.rollout", format!("Canary(steps: [SetWeight(30), {analysis}])"));
         scenario.set("releases", release).run().unwrap().to_string().contains("rolled back")
     };
-    assert_eq!([ending("0%", 4), ending("20%", 2), ending("20%", 4)], [false, false, true]);
+    assert_eq!([rolls_back("0%", 4), rolls_back("20%", 2), rolls_back("20%", 4)], [false, false, true]);
 }
 
 #[test]

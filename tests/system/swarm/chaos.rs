@@ -2,11 +2,11 @@
 
 use sim_core::Draw;
 
-use super::cluster::{Cluster, Promise};
+use super::cluster::{Cluster, Guarantee};
 
 /// What a fault acts on, which determines its valid targets.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum About {
+enum FaultScope {
     Pods,
     Nodes,
     Places,
@@ -15,39 +15,39 @@ enum About {
 }
 
 /// Faults that have a duration, with their scopes.
-const LASTING: [(&str, About); 22] = [
-    ("Pause", About::Pods),
-    ("Slow(4.0)", About::Pods),
-    ("Errors(\"30%\")", About::Pods),
-    ("Script(answers: [Fail, Pass, Fail], repeat: true)", About::Pods),
-    ("CpuStress(\"70%\")", About::Pods),
-    ("MemoryStress(\"200MiB\")", About::Pods),
-    ("DiskStress(5.0)", About::Pods),
-    ("ClockSkew(offset: \"3s\", drift: \"1%\")", About::Pods),
-    ("ClockSkew(offset: \"3s\", behind: true)", About::Pods),
-    ("BrownOut", About::Pods),
-    ("LoseNodes", About::Nodes),
-    ("CapacityLoss", About::Nodes),
-    ("Drain", About::Nodes),
-    ("LoseZone", About::Places),
-    ("LoseRegion", About::Places),
-    ("Latency(delay: Exponential(mean: \"200ms\"), both_ways: true)", About::Messages),
-    ("Loss(share: \"30%\", both_ways: true)", About::Messages),
-    ("Duplication(\"50%\")", About::Messages),
-    ("Reordering(share: \"50%\", gap: \"1s\")", About::Messages),
-    ("Partition(one_way: true)", About::Messages),
-    ("Bandwidth(per_second: \"50kB\", buffer: \"200kB\", both_ways: true)", About::Messages),
-    ("DnsFailure(share: \"50%\")", About::Calls),
+const LASTING: [(&str, FaultScope); 22] = [
+    ("Pause", FaultScope::Pods),
+    ("Slow(4.0)", FaultScope::Pods),
+    ("Errors(\"30%\")", FaultScope::Pods),
+    ("Script(answers: [Fail, Pass, Fail], repeat: true)", FaultScope::Pods),
+    ("CpuStress(\"70%\")", FaultScope::Pods),
+    ("MemoryStress(\"200MiB\")", FaultScope::Pods),
+    ("DiskStress(5.0)", FaultScope::Pods),
+    ("ClockSkew(offset: \"3s\", drift: \"1%\")", FaultScope::Pods),
+    ("ClockSkew(offset: \"3s\", behind: true)", FaultScope::Pods),
+    ("BrownOut", FaultScope::Pods),
+    ("LoseNodes", FaultScope::Nodes),
+    ("CapacityLoss", FaultScope::Nodes),
+    ("Drain", FaultScope::Nodes),
+    ("LoseZone", FaultScope::Places),
+    ("LoseRegion", FaultScope::Places),
+    ("Latency(delay: Exponential(mean: \"200ms\"), both_ways: true)", FaultScope::Messages),
+    ("Loss(share: \"30%\", both_ways: true)", FaultScope::Messages),
+    ("Duplication(\"50%\")", FaultScope::Messages),
+    ("Reordering(share: \"50%\", gap: \"1s\")", FaultScope::Messages),
+    ("Partition(one_way: true)", FaultScope::Messages),
+    ("Bandwidth(per_second: \"50kB\", buffer: \"200kB\", both_ways: true)", FaultScope::Messages),
+    ("DnsFailure(share: \"50%\")", FaultScope::Calls),
 ];
 
 /// Further faults, each with its scope and whether it has a duration.
-const MORE: [(&str, About, bool); 6] = [
-    ("Partition", About::Messages, true),
-    ("ExpiredCertificate", About::Messages, true),
-    ("Crash", About::Pods, false),
-    ("DeletePods", About::Pods, false),
-    ("Reclaim(\"0s\")", About::Nodes, false),
-    ("Reclaim(\"40s\")", About::Nodes, false),
+const MORE: [(&str, FaultScope, bool); 6] = [
+    ("Partition", FaultScope::Messages, true),
+    ("ExpiredCertificate", FaultScope::Messages, true),
+    ("Crash", FaultScope::Pods, false),
+    ("DeletePods", FaultScope::Pods, false),
+    ("Reclaim(\"0s\")", FaultScope::Nodes, false),
+    ("Reclaim(\"40s\")", FaultScope::Nodes, false),
 ];
 
 impl Cluster {
@@ -56,7 +56,7 @@ impl Cluster {
         let count = self.below(7);
         let faults: String = (0..count).map(|number| self.fault(number, workloads)).collect();
         let guard = self.pick(&["", "", "", "guard: true, "]);
-        let own = self.silent_members() + &self.greedy_agents() + &self.troubled_store();
+        let own = self.control_plane_faults() + &self.greedy_agents() + &self.store_faults();
         let faults = faults + &self.deploys() + &own + &self.dropped_tables();
         let guard = if faults.is_empty() { "" } else { guard };
         let window = self.pick(&["10s", "1s", "1min"]);
@@ -69,7 +69,7 @@ impl Cluster {
 
     /// Generates operator actions.
     fn actions(&mut self) -> String {
-        if self.promise != Promise::None {
+        if self.guarantee != Guarantee::None {
             return String::new();
         }
         let count = self.below(4);
@@ -78,9 +78,9 @@ impl Cluster {
     }
 
     fn action(&mut self) -> String {
-        let alike = self.uniform.first().map(|index| format!("s{index}"));
+        let uniform_service = self.uniform.first().map(|index| format!("s{index}"));
         let number = self.below(12);
-        let (deed, lasting) = match (self.below(12), alike) {
+        let (operation, lasting) = match (self.below(12), uniform_service) {
             (0, Some(service)) => (format!("Scale(service: \"{service}\", to: {number})"), false),
             (1, _) => (format!("Throttle(workload: \"w0\", to: \"{}/s\")", 1 + number), true),
             (2, _) => (format!("Set(values: [\"services.s0.queue={number}\"])"), true),
@@ -96,13 +96,13 @@ impl Cluster {
                 let stages = if change.contains("policies") { ", stages: [\"30%\"], every: \"20s\"" } else { "" };
                 (format!("Set(values: [\"{change}\"]{stages})"), true)
             }
-            (10, _) if self.author.data.as_ref().is_some_and(|data| data.has_shards) => {
+            (10, _) if self.generator.database.as_ref().is_some_and(|data| data.has_shards) => {
                 ("Reshard(\"rows\")".to_owned(), false)
             }
             (11, _) if self.has_backups() => ("Restore(\"rows\")".to_owned(), false),
             (7, _) if self.nodes => ("Drain".to_owned(), true),
-            (8, _) if self.author.components => ("Stop, target: (component: \"store\")".to_owned(), true),
-            (9, _) if self.author.store_has_several => {
+            (8, _) if self.generator.components => ("Stop, target: (component: \"store\")".to_owned(), true),
+            (9, _) if self.generator.store_is_replicated => {
                 ("Replace(boot: \"9s\"), target: (component: \"store\")".to_owned(), false)
             }
             _ => ("DeletePods".to_owned(), false),
@@ -118,16 +118,16 @@ impl Cluster {
             "On(fact: Breaks(\"served\"), times: 3)",
         ]);
         let takes = self.pick(&["", "takes: \"25s\", ", "takes: Exponential(mean: \"1min\"), "]);
-        format!("(do: {deed}, {lasts}{takes}when: {when}),\n")
+        format!("(do: {operation}, {lasts}{takes}when: {when}),\n")
     }
 
     fn has_backups(&self) -> bool {
-        self.author.data.as_ref().is_some_and(|data| data.has_backups)
+        self.generator.database.as_ref().is_some_and(|data| data.has_backups)
     }
 
     /// A fault that drops the database's tables. It stays empty unless an operator restores it.
     fn dropped_tables(&mut self) -> String {
-        if self.promise != Promise::None || !self.has_backups() {
+        if self.guarantee != Guarantee::None || !self.has_backups() {
             return String::new();
         }
         let at = 10 + self.below(300);
@@ -149,17 +149,17 @@ impl Cluster {
     }
 
     /// Faults that remove the control plane's leader, if it uses Raft.
-    fn silent_members(&mut self) -> String {
-        if !self.members || self.promise == Promise::Calm {
+    fn control_plane_faults(&mut self) -> String {
+        if !self.members || self.guarantee == Guarantee::RespectsBudgets {
             return String::new();
         }
-        self.maybe(0.5, |it| {
-            let when = it.pick(&[
+        self.maybe(0.5, |this| {
+            let when = this.pick(&[
                 "At(\"45s\")",
                 "Every(interval: \"50s\", from: \"20s\", until: \"8min\")",
                 "On(fact: Scaled(\"s0\"), times: 3)",
             ]);
-            let lasts = it.pick(&["10s", "70s", "3min"]);
+            let lasts = this.pick(&["10s", "70s", "3min"]);
             format!("(name: \"members\", what: LoseMembers, lasts: \"{lasts}\", when: {when}),\n")
         })
     }
@@ -169,17 +169,17 @@ impl Cluster {
         if !self.api {
             return String::new();
         }
-        self.maybe(0.7, |it| {
+        self.maybe(0.7, |this| {
             let what =
-                it.pick(&["", "(every: \"5s\", level: System)", "(every: \"1s\", own_node: true, level: Nodes)"]);
-            let lasts = it.pick(&["", "lasts: \"30s\", ", "lasts: \"3min\", "]);
+                this.pick(&["", "(every: \"5s\", level: System)", "(every: \"1s\", own_node: true, level: Nodes)"]);
+            let lasts = this.pick(&["", "lasts: \"30s\", ", "lasts: \"3min\", "]);
             format!("(name: \"agents\", what: GreedyAgents{what}, {lasts}when: At(\"50s\")),\n")
         })
     }
 
     /// Faults of the store's members, if the scenario has a store.
-    fn troubled_store(&mut self) -> String {
-        if !self.author.components || self.promise == Promise::Calm {
+    fn store_faults(&mut self) -> String {
+        if !self.generator.components || self.guarantee == Guarantee::RespectsBudgets {
             return String::new();
         }
         let disk = self.pick(&[
@@ -188,44 +188,44 @@ impl Cluster {
             "(what: LoseMembers(disk: Empty), target: (component: \"store\"), when: At(\"80s\")),\n",
         ]);
         disk.to_owned()
-            + &self.maybe(0.5, |it| {
-                let what = it.pick(&[
+            + &self.maybe(0.5, |this| {
+                let what = this.pick(&[
                     "LoseMembers",
                     "LoseMembers(disk: Torn)",
                     "Partition",
                     "DiskStress(20.0)",
                     "ClockSkew(offset: \"2s\", drift: \"10%\")",
                 ]);
-                let lasts = it.pick(&["3s", "40s"]);
-                let when = it.pick(&["At(\"50s\")", "Every(interval: \"45s\", from: \"15s\", until: \"8min\")"]);
+                let lasts = this.pick(&["3s", "40s"]);
+                let when = this.pick(&["At(\"50s\")", "Every(interval: \"45s\", from: \"15s\", until: \"8min\")"]);
                 let target = "target: (component: \"store\", count: 1)";
                 format!("(name: \"store\", what: {what}, {target}, lasts: \"{lasts}\", when: {when}),\n")
             })
     }
 
     fn fault(&mut self, number: usize, workloads: usize) -> String {
-        let (what, about, heals) = match self.below(LASTING.len() + MORE.len()) {
-            _ if self.promise == Promise::Calm => ("Drain", About::Nodes, true),
+        let (what, scope, has_duration) = match self.below(LASTING.len() + MORE.len()) {
+            _ if self.guarantee == Guarantee::RespectsBudgets => ("Drain", FaultScope::Nodes, true),
             index if index < LASTING.len() => (LASTING[index].0, LASTING[index].1, true),
             index => MORE[index - LASTING.len()],
         };
         // Zone and region faults need regions.
-        let (what, about) = match about {
-            About::Places if self.author.regions == 0 => ("LoseNodes", About::Nodes),
-            about => (what, about),
+        let (what, scope) = match scope {
+            FaultScope::Places if self.generator.regions == 0 => ("LoseNodes", FaultScope::Nodes),
+            scope => (what, scope),
         };
-        let lasts = match self.promise {
-            _ if !heals => "",
-            Promise::Recovers => self.pick(&["lasts: \"10s\", ", "lasts: \"2min\", "]),
+        let lasts = match self.guarantee {
+            _ if !has_duration => "",
+            Guarantee::Recovers => self.pick(&["lasts: \"10s\", ", "lasts: \"2min\", "]),
             _ => self.pick(&["", "lasts: \"5s\", ", "lasts: \"1min\", ", "lasts: \"3min\", "]),
         };
-        let (when, monkey) = self.when(number, about);
-        let drawn = if monkey { "" } else { self.pick(&["", "count: 1, ", "count: 3, ", "percent: \"50%\", "]) };
-        let target = self.target(about, drawn, workloads);
-        let from = match about {
+        let (when, monkey) = self.when(number, scope);
+        let amount = if monkey { "" } else { self.pick(&["", "count: 1, ", "count: 3, ", "percent: \"50%\", "]) };
+        let target = self.target(scope, amount, workloads);
+        let from = match scope {
             // No service calls itself.
-            About::Messages | About::Calls if target.contains("service: \"s0\"") => "",
-            About::Messages | About::Calls => {
+            FaultScope::Messages | FaultScope::Calls if target.contains("service: \"s0\"") => "",
+            FaultScope::Messages | FaultScope::Calls => {
                 self.pick(&["", "from: (workload: \"w0\"), ", "from: (service: \"s0\"), "])
             }
             _ => "",
@@ -234,12 +234,13 @@ impl Cluster {
     }
 
     /// Returns a schedule, and whether it selects its own targets.
-    fn when(&mut self, number: usize, about: About) -> (String, bool) {
+    fn when(&mut self, number: usize, scope: FaultScope) -> (String, bool) {
         let at = 10 + self.below(420);
-        let messages = matches!(about, About::Messages | About::Calls);
+        let messages = matches!(scope, FaultScope::Messages | FaultScope::Calls);
         let earlier = number.checked_sub(1).map(|last| format!("f{last}"));
-        if !self.released.is_empty() && self.author.rng.chance(0.2) {
-            let (release, phase) = (self.a_release(), self.pick(&["Progressing", "Paused", "Promoted", "RolledBack"]));
+        if !self.released.is_empty() && self.generator.rng.chance(0.2) {
+            let (release, phase) =
+                (self.pick_release(), self.pick(&["Progressing", "Paused", "Promoted", "RolledBack"]));
             let fact = match self.below(2) {
                 0 => format!("Share(\"{release}\", \"{}\")", self.pick(&["1%", "50%", "100%"])),
                 _ => format!("Phase(\"{release}\", {phase})"),
@@ -247,12 +248,14 @@ impl Cluster {
             return (format!("On(fact: {fact}, times: 2)"), false);
         }
         let when = match self.below(10) {
-            _ if self.promise == Promise::Calm => format!("At(\"{at}s\")"),
+            _ if self.guarantee == Guarantee::RespectsBudgets => format!("At(\"{at}s\")"),
             0 => format!("Times([\"{at}s\", \"{}s\"])", at + 60),
             1 => format!("Every(interval: \"90s\", from: \"{at}s\", until: \"8min\")"),
             2 => "Random(mean: \"2min\", until: \"8min\")".to_owned(),
             // This schedule never ends, so the system could not recover.
-            3 if self.promise != Promise::Recovers => "BusinessHours(mean: \"3min\", day: Friday, hour: 14)".to_owned(),
+            3 if self.guarantee != Guarantee::Recovers => {
+                "BusinessHours(mean: \"3min\", day: Friday, hour: 14)".to_owned()
+            }
             4 if !messages => return ("Monkey(level: 0.05, every: \"30s\", until: \"8min\")".to_owned(), true),
             5 => "On(fact: ReadyBelow(\"s0\", 1), after: \"1s\", times: 2)".to_owned(),
             6 => "On(fact: Breaks(\"served\"))".to_owned(),
@@ -269,40 +272,40 @@ impl Cluster {
     }
 
     /// One of the releases, by its name.
-    fn a_release(&mut self) -> String {
+    fn pick_release(&mut self) -> String {
         let index = self.below(self.released.len());
         self.released[index].clone()
     }
 
-    fn target(&mut self, about: About, drawn: &str, workloads: usize) -> String {
-        let services = self.author.services;
-        if about == About::Calls {
+    fn target(&mut self, scope: FaultScope, amount: &str, workloads: usize) -> String {
+        let services = self.generator.services;
+        if scope == FaultScope::Calls {
             return format!("service: \"s{}\"", self.below(services));
         }
-        if about == About::Messages && self.author.rng.chance(0.15) {
+        if scope == FaultScope::Messages && self.generator.rng.chance(0.15) {
             return format!("workload: \"w{}\"", self.below(workloads));
         }
-        let places = about == About::Places;
-        if !places && !self.released.is_empty() && self.author.rng.chance(0.2) {
-            let release = self.a_release();
+        let places = scope == FaultScope::Places;
+        if !places && !self.released.is_empty() && self.generator.rng.chance(0.2) {
+            let release = self.pick_release();
             let (service, version) = release.split_once(' ').expect("a service and its version");
-            return format!("service: \"{service}\", version: \"{version}\", {drawn}");
+            return format!("service: \"{service}\", version: \"{version}\", {amount}");
         }
-        let service = self.maybe(0.4, |it| match it.below(4) {
+        let service = self.maybe(0.4, |this| match this.below(4) {
             _ if places => String::new(),
-            0 => format!("labels: {{ \"app\": \"s{}\" }}, ", it.below(services)),
-            1 => format!("service: \"s{}\", pod: 0, ", it.below(services)),
-            _ => format!("service: \"s{}\", ", it.below(services)),
+            0 => format!("labels: {{ \"app\": \"s{}\" }}, ", this.below(services)),
+            1 => format!("service: \"s{}\", pod: 0, ", this.below(services)),
+            _ => format!("service: \"s{}\", ", this.below(services)),
         });
-        let region = match self.author.regions {
+        let region = match self.generator.regions {
             0 => String::new(),
-            regions => self.maybe(0.5, |it| {
-                let zone = it.pick(&["", "zone: 0, "]);
-                format!("region: \"r{}\", {zone}", it.below(regions))
+            regions => self.maybe(0.5, |this| {
+                let zone = this.pick(&["", "zone: 0, "]);
+                format!("region: \"r{}\", {zone}", this.below(regions))
             }),
         };
         let node = if places { "" } else { self.pick(&["", "", "", "node: 0, "]) };
         let pool = if self.nodes && !places { self.pick(&["", "", "pool: \"p0\", "]) } else { "" };
-        format!("{service}{region}{node}{pool}{drawn}")
+        format!("{service}{region}{node}{pool}{amount}")
     }
 }

@@ -2,23 +2,23 @@
 
 use sim_core::Draw;
 
-use super::author::Author;
+use super::generator::Generator;
 
 /// An additional invariant, which holds because the scenario is restricted to certain features.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Promise {
+pub(crate) enum Guarantee {
     /// No additional invariant.
     None,
     /// Disruption budgets are respected. The only faults are drains, and nothing scales.
-    Calm,
+    RespectsBudgets,
     /// The system recovers. Every fault ends, and no probe restarts a slow pod.
     Recovers,
 }
 
 /// Generates a random scenario with a cluster, and records which features it has.
 pub(crate) struct Cluster {
-    pub(crate) author: Author,
-    pub(crate) promise: Promise,
+    pub(crate) generator: Generator,
+    pub(crate) guarantee: Guarantee,
     autoscalers: bool,
     probes: bool,
     memory: bool,
@@ -39,22 +39,29 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn new(seed: u64) -> Cluster {
-        let mut author = Author::new(seed);
-        author.slow = true;
-        author.services = author.services.min(3);
-        let promise = [Promise::None, Promise::None, Promise::None, Promise::None, Promise::Calm, Promise::Recovers];
-        let promise = promise[author.rng.below(6)];
+        let mut generator = Generator::new(seed);
+        generator.slow = true;
+        generator.services = generator.services.min(3);
+        let guarantee = [
+            Guarantee::None,
+            Guarantee::None,
+            Guarantee::None,
+            Guarantee::None,
+            Guarantee::RespectsBudgets,
+            Guarantee::Recovers,
+        ];
+        let guarantee = guarantee[generator.rng.below(6)];
         // A pod that waits for a lock can fail its probes and restart indefinitely.
-        author.components &= promise == Promise::None;
-        author.add_data();
-        let mut has = |chance| author.rng.chance(chance) && promise == Promise::None;
+        generator.components &= guarantee == Guarantee::None;
+        generator.maybe_add_database();
+        let mut has = |chance| generator.rng.chance(chance) && guarantee == Guarantee::None;
         let (autoscalers, probes, memory) = (has(0.7), has(0.6), has(0.3));
-        let slow_starts = author.rng.chance(0.6);
-        let nodes = author.rng.chance(0.5);
+        let slow_starts = generator.rng.chance(0.6);
+        let nodes = generator.rng.chance(0.5);
         let (uniform, released, deployed, changes) = Default::default();
         Cluster {
-            author,
-            promise,
+            generator,
+            guarantee,
             autoscalers,
             probes,
             memory,
@@ -70,28 +77,28 @@ impl Cluster {
     }
 
     pub(crate) fn pick<'a>(&mut self, choices: &[&'a str]) -> &'a str {
-        self.author.pick(choices)
+        self.generator.pick(choices)
     }
 
     pub(crate) fn below(&mut self, end: usize) -> usize {
-        self.author.rng.below(end)
+        self.generator.rng.below(end)
     }
 
     pub(crate) fn maybe(&mut self, chance: f64, text: impl FnOnce(&mut Self) -> String) -> String {
-        if self.author.rng.chance(chance) { text(self) } else { String::new() }
+        if self.generator.rng.chance(chance) { text(self) } else { String::new() }
     }
 
     /// A scenario with a cluster.
     pub(crate) fn scenario(&mut self) -> String {
-        let regions: String = (0..self.author.regions).map(|index| self.author.region(index)).collect();
+        let regions: String = (0..self.generator.regions).map(|index| self.generator.region(index)).collect();
         let cluster = self.cluster();
         let nodes = if self.nodes { self.pools() } else { String::new() };
-        let services: String = (0..self.author.services).map(|index| self.service(index)).collect();
+        let services: String = (0..self.generator.services).map(|index| self.service(index)).collect();
         let workloads: String = (0..1 + self.below(2)).map(|index| self.workload(index)).collect();
         let releases = self.releases();
         let pipelines = self.pipelines();
         let workloads_count = workloads.lines().count();
-        let components = self.author.components();
+        let components = self.generator.components();
         let chaos = self.chaos(workloads_count);
         format!(
             "Scenario(name: \"swarm\", duration: \"10min\", sample_every: \"10s\",\nregions: {{{regions}}},\n\
@@ -115,10 +122,10 @@ impl Cluster {
             "api: (servers: 1, at_once: 3, request: \"50ms\", other_nodes: 200, dns: (ttl: \"1min\")), ",
             "api: (servers: 2, at_once: 20, other_nodes: 500, other_pods: 9000, priorities: false, dns: (serve_stale: \"20s\")), ",
         ]);
-        let api = if self.promise == Promise::None { api } else { "" };
+        let api = if self.guarantee == Guarantee::None { api } else { "" };
         self.api = !api.is_empty();
         let provider = self.pick(&["", "", "provider: (), ", "provider: (launches: \"2/min\", burst: 1), "]);
-        let provider = if self.promise == Promise::None { provider } else { "" };
+        let provider = if self.guarantee == Guarantee::None { provider } else { "" };
         let lag = self.pick(&["\"0s\"", "\"1s\"", "Exponential(mean: \"2s\")"]);
         let metrics = self.pick(&["()", "(every: \"5s\")", "(every: \"10s\", delay: \"15s\")"]);
         let crash_loop = self.pick(&["()", "(initial: \"1s\", max: \"5s\")", "(initial: \"3s\", stable: \"20s\")"]);
@@ -146,24 +153,28 @@ impl Cluster {
     }
 
     fn pools(&mut self) -> String {
-        if self.promise != Promise::None {
+        if self.guarantee != Guarantee::None {
             // Enough capacity for all pods, whichever nodes are drained.
             return "\"p0\": (count: 30, cpu: \"8\", memory: \"64GiB\", scale: (min: 20, max: 60), provision: \"10s\"), ".to_owned();
         }
-        let pool = |it: &mut Cluster, index: usize| {
-            let (count, cpu) = (it.below(5) + usize::from(index == 0), it.pick(&["4", "8", "16"]));
-            let pods = it.maybe(0.2, |it| format!("pods: {}, ", 1 + it.below(4)));
-            let scale = it.maybe(0.6, |it| {
-                let capacity = it.maybe(0.3, |it| format!("capacity: {}, ", (count + it.below(4)).max(2)));
-                format!("{capacity}scale: (min: {}, max: {}), ", it.below(3).min(count), (4 + it.below(12)).max(count))
+        let pool = |this: &mut Cluster, index: usize| {
+            let (count, cpu) = (this.below(5) + usize::from(index == 0), this.pick(&["4", "8", "16"]));
+            let pods = this.maybe(0.2, |this| format!("pods: {}, ", 1 + this.below(4)));
+            let scale = this.maybe(0.6, |this| {
+                let capacity = this.maybe(0.3, |this| format!("capacity: {}, ", (count + this.below(4)).max(2)));
+                format!(
+                    "{capacity}scale: (min: {}, max: {}), ",
+                    this.below(3).min(count),
+                    (4 + this.below(12)).max(count)
+                )
             });
             let provision =
-                it.pick(&["provision: \"0s\", ", "provision: Exponential(mean: \"30s\"), ", "provision: \"2min\", "]);
-            let notice = it.pick(&["0s", "20s", "2min"]);
-            let reserved = it.pick(&["", "", "reserved: (count: 2, price: 0.1), "]);
+                this.pick(&["provision: \"0s\", ", "provision: Exponential(mean: \"30s\"), ", "provision: \"2min\", "]);
+            let notice = this.pick(&["0s", "20s", "2min"]);
+            let reserved = this.pick(&["", "", "reserved: (count: 2, price: 0.1), "]);
             let spot =
-                it.maybe(0.3, |_| format!("spot: (lifetime: Exponential(mean: \"3min\"), notice: \"{notice}\"), "));
-            let taint = if index > 0 { it.pick(&["", "NoSchedule", "PreferNoSchedule"]) } else { "" };
+                this.maybe(0.3, |_| format!("spot: (lifetime: Exponential(mean: \"3min\"), notice: \"{notice}\"), "));
+            let taint = if index > 0 { this.pick(&["", "NoSchedule", "PreferNoSchedule"]) } else { "" };
             let taints =
                 if taint.is_empty() { String::new() } else { format!("taints: [(key: \"odd\", effect: {taint})], ") };
             format!(
@@ -174,7 +185,7 @@ impl Cluster {
     }
 
     fn service(&mut self, index: usize) -> String {
-        let size = if self.author.keeps_data(index) { self.size_of_data() } else { self.size() };
+        let size = if self.generator.hosts_database(index) { self.database_size() } else { self.size() };
         if size.starts_with("replicas") && size.contains("autoscaler: Hpa") {
             self.changes.push(format!("services.s{index}.autoscaler.sync_period=7s"));
         }
@@ -182,8 +193,8 @@ impl Cluster {
         let queue = self.pick(&["0", "5", "1000"]);
         let discipline = self.pick(&["Fifo", "Lifo", "Priority", "Sharing(cores: 2)"]);
         let health = self.pick(&["None", "None", "(max_fails: 2, fail_timeout: \"10s\", counts: Any)"]);
-        let balancer = self.author.balancer(index);
-        let connections = self.author.connections(index);
+        let balancer = self.generator.balancer(index);
+        let connections = self.generator.connections(index);
         if size.starts_with("replicas") {
             self.uniform.push(index);
         }
@@ -197,13 +208,13 @@ impl Cluster {
         let pod = self.pod(workers == "None" && !discipline.starts_with("Sharing"));
         let probes = self.probes();
         // A disruption budget could block a drain indefinitely.
-        let lax = self.promise == Promise::Recovers;
+        let lax = self.guarantee == Guarantee::Recovers;
         let budget = self.pick(if lax {
             &["None"]
         } else {
             &["None", "MinAvailable(2)", "MinAvailable(\"60%\")", "MaxUnavailable(1)", "MaxUnavailable(\"30%\")"]
         });
-        let endpoints = self.author.endpoints(index, &[1, 2]);
+        let endpoints = self.generator.endpoints(index, &[1, 2]);
         format!(
             "\"s{index}\": ({size}, workers: {workers}, queue: {queue}, discipline: {discipline}, health: {health}, \
              balancer: {balancer}, {connections}memory: (base: \"{base}\", per_request: \"{held}\", limit: \"{limit}\"), {pod}{probes}\
@@ -213,13 +224,13 @@ impl Cluster {
 
     /// Generates a service's replica counts and autoscalers.
     fn size(&mut self) -> String {
-        match self.below(if self.promise == Promise::Calm { 2 } else { 3 }) {
+        match self.below(if self.guarantee == Guarantee::RespectsBudgets { 2 } else { 3 }) {
             0 => format!("replicas: {}, autoscaler: {}", 1 + self.below(8), self.autoscaler()),
             1 => {
-                let (one, other) = (self.autoscaler(), self.autoscaler());
+                let (first, second) = (self.autoscaler(), self.autoscaler());
                 let (few, many) = (1 + self.below(2), 1 + self.below(4));
                 format!(
-                    "groups: [(replicas: {few}, speed: 0.5, autoscaler: {one}), (replicas: {many}, weight: 3, autoscaler: {other})]"
+                    "groups: [(replicas: {few}, speed: 0.5, autoscaler: {first}), (replicas: {many}, weight: 3, autoscaler: {second})]"
                 )
             }
             _ => format!(
@@ -230,8 +241,8 @@ impl Cluster {
     }
 
     /// Replica settings for the database service, with enough servers for every shard at all times.
-    fn size_of_data(&mut self) -> String {
-        let servers = self.author.servers_of_data();
+    fn database_size(&mut self) -> String {
+        let servers = self.generator.database_servers();
         let autoscaler = match self.below(3) {
             0 if self.autoscalers => {
                 format!("Hpa(min: {servers}, max: {}, cpu: \"60%\", sync_period: \"20s\")", 2 * servers)
@@ -280,7 +291,7 @@ impl Cluster {
     }
 
     fn pod(&mut self, unlimited: bool) -> String {
-        let cpu = if unlimited || self.author.rng.chance(0.3) { "cpu: \"1\", " } else { "" };
+        let cpu = if unlimited || self.generator.rng.chance(0.3) { "cpu: \"1\", " } else { "" };
         let limit = if unlimited { "" } else { self.pick(&["", "", "cpu_limit: \"1500m\", "]) };
         let (pull, startup) = if self.slow_starts {
             let pull = self.pick(&["None", "\"5s\"", "Exponential(mean: \"20s\")"]);
@@ -297,30 +308,31 @@ impl Cluster {
             "(on_term: Exit)",
         ]);
         // A pod that depends on its own service, or stays down, would break the guarantee.
-        let needs = match self.promise {
-            Promise::None => {
+        let needs = match self.guarantee {
+            Guarantee::None => {
                 self.pick(&["", "stays_down: true, ", "needs: [\"s0\"], ", "needs: [\"s0\"], waits: true, "])
             }
             _ => "",
         };
-        let wishes = if self.nodes && self.promise == Promise::None { self.wishes() } else { String::new() };
-        format!("pod: ({wishes}{needs}{cpu}{limit}pull: {pull}, startup: {startup}, termination: {termination}), ")
+        let scheduling =
+            if self.nodes && self.guarantee == Guarantee::None { self.scheduling() } else { String::new() };
+        format!("pod: ({scheduling}{needs}{cpu}{limit}pull: {pull}, startup: {startup}, termination: {termination}), ")
     }
 
     /// Generates a pod's scheduling constraints.
-    fn wishes(&mut self) -> String {
-        let priority = self.maybe(0.5, |it| format!("priority: {}, ", it.pick(&["10", "5", "-5", "-20"])));
+    fn scheduling(&mut self) -> String {
+        let priority = self.maybe(0.5, |this| format!("priority: {}, ", this.pick(&["10", "5", "-5", "-20"])));
         let memory = self.maybe(0.5, |_| "memory: \"4MiB\", ".to_owned());
         let tolerations = self.maybe(0.4, |_| "tolerations: [(key: \"odd\")], ".to_owned());
-        let spread = self.maybe(0.3, |it| {
-            let otherwise = it.pick(&["DoNotSchedule", "ScheduleAnyway"]);
-            format!("spread: [(over: {}, otherwise: {otherwise})], ", it.pick(&["Zone", "Node"]))
+        let spread = self.maybe(0.3, |this| {
+            let otherwise = this.pick(&["DoNotSchedule", "ScheduleAnyway"]);
+            format!("spread: [(over: {}, otherwise: {otherwise})], ", this.pick(&["Zone", "Node"]))
         });
-        let near = self.maybe(0.2, |it| {
-            format!("near: [(labels: {{\"app\": \"s0\"}}, on: Zone, {})], ", it.pick(&["", "weight: 50"]))
+        let near = self.maybe(0.2, |this| {
+            format!("near: [(labels: {{\"app\": \"s0\"}}, on: Zone, {})], ", this.pick(&["", "weight: 50"]))
         });
-        let apart = self.maybe(0.2, |it| {
-            format!("apart: [(labels: {{\"app\": \"s0\"}}, on: Node, {})], ", it.pick(&["", "weight: 50"]))
+        let apart = self.maybe(0.2, |this| {
+            format!("apart: [(labels: {{\"app\": \"s0\"}}, on: Node, {})], ", this.pick(&["", "weight: 50"]))
         });
         format!("{priority}{memory}{tolerations}{spread}{near}{apart}")
     }
@@ -331,11 +343,11 @@ impl Cluster {
                 if self.slow_starts { "probes: (readiness: (period: \"1s\", failure_threshold: 1)), " } else { "" };
             return readiness.to_owned();
         }
-        let startup = self.maybe(0.4, |it| format!("startup: {}, ", it.probe(&["3", "20", "60"])));
-        let liveness = self.maybe(0.5, |it| format!("liveness: {}, ", it.probe(&["1", "3"])));
-        let readiness = self.maybe(0.6, |it| format!("readiness: {}, ", it.probe(&["1", "3"])));
-        let deep = self.maybe(0.3, |it| {
-            let timeout = it.pick(&["500ms", "5s"]);
+        let startup = self.maybe(0.4, |this| format!("startup: {}, ", this.probe(&["3", "20", "60"])));
+        let liveness = self.maybe(0.5, |this| format!("liveness: {}, ", this.probe(&["1", "3"])));
+        let readiness = self.maybe(0.6, |this| format!("readiness: {}, ", this.probe(&["1", "3"])));
+        let deep = self.maybe(0.3, |this| {
+            let timeout = this.pick(&["500ms", "5s"]);
             format!("deep: (endpoint: \"e0\", period: \"7s\", timeout: \"{timeout}\", success_threshold: 2), ")
         });
         format!("probes: ({startup}{liveness}{readiness}{deep}), ")
@@ -364,12 +376,12 @@ impl Cluster {
         let policies = if arrivals.contains("\"0s\")") && arrivals.starts_with("users") {
             "Retry(attempts: 1000, first: \"500ms\", max: \"1s\")".to_owned()
         } else {
-            let policies = self.author.policies();
+            let policies = self.generator.policies();
             self.changes.extend(changes(&policies).map(|change| format!("workloads.w{index}.policies{change}")));
             policies
         };
-        let keys = self.author.keys();
-        let from = match self.author.regions {
+        let keys = self.generator.keys();
+        let from = match self.generator.regions {
             0 => String::new(),
             regions => format!("from: \"r{}\", ", self.below(regions)),
         };
@@ -380,39 +392,39 @@ impl Cluster {
     /// Generates releases, which may overlap, of services without replica groups.
     fn releases(&mut self) -> String {
         // A release ignores disruption budgets, and a bad version does not recover.
-        if self.promise != Promise::None || self.uniform.is_empty() || !self.author.rng.chance(0.6) {
+        if self.guarantee != Guarantee::None || self.uniform.is_empty() || !self.generator.rng.chance(0.6) {
             return String::new();
         }
-        let one = |it: &mut Cluster, number: usize| {
-            let index = it.below(it.uniform.len());
-            let service = it.uniform[index];
-            let (rollout, version) = (it.rollout(it.author.keeps_data(service)), it.version());
+        let release = |this: &mut Cluster, number: usize| {
+            let index = this.below(this.uniform.len());
+            let service = this.uniform[index];
+            let (rollout, version) = (this.rollout(this.generator.hosts_database(service)), this.version());
             // Names of migrations start with `m`, so that pipelines do not repeat them.
             let kind = if version.starts_with("migration") { "m" } else { "n" };
             let name = format!("s{service} {kind}{number}");
-            it.released.push(name.clone());
-            let when = if it.author.rng.chance(0.3) {
-                it.deployed.push(name);
+            this.released.push(name.clone());
+            let when = if this.generator.rng.chance(0.3) {
+                this.deployed.push(name);
                 String::new()
             } else {
-                format!("when: At(\"{}s\"), ", 5 + it.below(400))
+                format!("when: At(\"{}s\"), ", 5 + this.below(400))
             };
             format!(
                 "(service: \"s{service}\", {when}version: (name: \"{kind}{number}\", {version}), \
                  slow: \"200ms\", rollout: {rollout}), "
             )
         };
-        (0..1 + self.below(4)).map(|number| one(self, number)).collect()
+        (0..1 + self.below(4)).map(|number| release(self, number)).collect()
     }
 
     fn version(&mut self) -> &'static str {
-        if self.author.data.is_some() && self.author.rng.chance(0.2) {
+        if self.generator.database.is_some() && self.generator.rng.chance(0.2) {
             return self.pick(&[
                 "migration: (of: \"rows\")",
                 "migration: (of: \"rows\", takes: \"5s\", locks: false, expands: true)",
             ]);
         }
-        self.author.pick(&[
+        self.generator.pick(&[
             "",
             "",
             "latency: 3.0",
@@ -428,7 +440,7 @@ impl Cluster {
     /// Sometimes adds a pipeline that repeatedly deploys a release without a start time.
     fn pipelines(&mut self) -> String {
         let pushed = self.deployed.iter().find(|release| !release.contains(" m")).cloned();
-        let Some(change) = pushed.filter(|_| self.author.rng.chance(0.7)) else {
+        let Some(change) = pushed.filter(|_| self.generator.rng.chance(0.7)) else {
             return String::new();
         };
         let group = self.pick(&["", "concurrency: (group: \"g\", cancel_in_progress: true), ", "runners: 1, "]);
@@ -443,7 +455,7 @@ impl Cluster {
     }
 
     /// Generates a rollout strategy. A database service gets none that splits traffic by version.
-    fn rollout(&mut self, is_whole: bool) -> String {
+    fn rollout(&mut self, hosts_database: bool) -> String {
         let checks = self.pick(&[
             "[ErrorRate(max: \"5%\")]",
             "[ErrorRate(above_stable: \"3%\"), Latency(times_stable: 2.0)]",
@@ -457,7 +469,7 @@ impl Cluster {
         let late = self.pick(&["", "progress_deadline_abort: true, "]);
         let min_ready = self.pick(&["0s", "3s"]);
         let common = format!("min_ready: \"{min_ready}\", progress_deadline: \"{deadline}\"");
-        match self.below(if is_whole { 4 } else { 9 }) {
+        match self.below(if hosts_database { 4 } else { 9 }) {
             0 => format!("Rolling({common})"),
             1 => format!("Rolling({common}, max_surge: 1, max_unavailable: 0, undo: true, analysis: {analysis})"),
             2 => format!("Rolling({common}, max_surge: 0, max_unavailable: 2, pod_replacement: TerminationComplete)"),
@@ -513,6 +525,6 @@ fn changes(policies: &str) -> impl Iterator<Item = String> {
     let found = KINDS.iter().flat_map(|(kind, change)| policies.match_indices(kind).map(move |(at, _)| (at, change)));
     let mut found: Vec<_> = found.collect();
     found.sort_unstable();
-    let places = found.into_iter().enumerate().filter(|(_, (_, change))| !change.is_empty());
-    places.map(|(place, (_, change))| format!("[{place}].{change}"))
+    let indexed = found.into_iter().enumerate().filter(|(_, (_, change))| !change.is_empty());
+    indexed.map(|(index, (_, change))| format!("[{index}].{change}"))
 }

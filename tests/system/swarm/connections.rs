@@ -22,7 +22,7 @@ const ROUTES: &[&str] = &[
     r#"resolve: Every("5s")"#,
     "resolve: OnReconnect",
 ];
-const OF_CLIENTS: &[&str] = &[
+const CLIENT_SETTINGS: &[&str] = &[
     r#"idle_timeout: "1s""#,
     "max_connections: 3",
     "max_requests: 5",
@@ -30,7 +30,7 @@ const OF_CLIENTS: &[&str] = &[
     "round_trips: 3",
     r#"connect_time: "20ms""#,
 ];
-const OF_SERVERS: &[&str] = &[
+const SERVER_SETTINGS: &[&str] = &[
     r#"idle_timeout: "300ms""#,
     "max_streams: 2",
     r#"max_age: "3s""#,
@@ -40,7 +40,7 @@ const OF_SERVERS: &[&str] = &[
 
 fn client(rng: &mut RequestRng) -> String {
     let mut fields = vec![PROTOCOLS[rng.below(PROTOCOLS.len())], ROUTES[rng.below(ROUTES.len())]];
-    fields.extend(OF_CLIENTS.iter().filter(|_| rng.chance(0.3)));
+    fields.extend(CLIENT_SETTINGS.iter().filter(|_| rng.chance(0.3)));
     fields.join(", ")
 }
 
@@ -62,7 +62,7 @@ pub(super) fn extend(seed: u64, text: &str) -> String {
     for name in scenario.services.keys() {
         // Each choice that is valid replaces the previous one.
         for _ in 0..2 {
-            let fields: Vec<&str> = OF_SERVERS.iter().copied().filter(|_| rng.chance(0.4)).collect();
+            let fields: Vec<&str> = SERVER_SETTINGS.iter().copied().filter(|_| rng.chance(0.4)).collect();
             overrides.push(format!("services.{name}.server=({})", fields.join(", ")));
         }
     }

@@ -7,14 +7,14 @@ use std::path::Path;
 use scenarios::text::Source;
 use sim_core::{Draw, RequestRng};
 
-const ANY: &[&[&str]] = &[
+const COMMON_SETTINGS: &[&[&str]] = &[
     &["", "", r#"cpu: "10m","#, r#"cpu: "10m", cpu_limit: "50m","#],
     &["", r#"startup: "2s","#, r#"startup: Exponential(mean: "10s"),"#, r#"startup: "500ms", startup_busy: true,"#],
     &["", "", "", r#"failure_rate: "50%","#, r#"needs: ["s0"],"#],
     &["", "", r#"pre_stop: "4s","#, r#"pre_stop: "1min","#],
     &["", "on_term: Exit,", "on_term: Ignore,"],
 ];
-const OF_SIDECARS: &[&[&str]] = &[
+const SIDECAR_SETTINGS: &[&[&str]] = &[
     &["", "kind: NativeSidecar,"],
     &[
         "",
@@ -37,8 +37,8 @@ fn pick<'a>(rng: &mut RequestRng, choices: &[&'a str]) -> &'a str {
 }
 
 fn container(rng: &mut RequestRng, index: usize) -> String {
-    let own = if rng.chance(0.3) { &[&["kind: Init,"][..]][..] } else { OF_SIDECARS };
-    let fields: Vec<&str> = ANY.iter().chain(own).map(|choices| pick(rng, choices)).collect();
+    let own = if rng.chance(0.3) { &[&["kind: Init,"][..]][..] } else { SIDECAR_SETTINGS };
+    let fields: Vec<&str> = COMMON_SETTINGS.iter().chain(own).map(|choices| pick(rng, choices)).collect();
     format!(r#"(name: "c{index}", memory: "1MiB", memory_limit: "5MiB", {})"#, fields.concat())
 }
 

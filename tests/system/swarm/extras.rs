@@ -8,7 +8,7 @@ use models::component::Component;
 use scenarios::text::Source;
 use sim_core::{Draw, RequestRng};
 
-const OF_SERVICES: &[&str] = &[
+const SERVICE_SETTINGS: &[&str] = &[
     "cores=1",
     "event_loop=true",
     r#"pod.cpu_limit="1""#,
@@ -22,11 +22,11 @@ const OF_SERVICES: &[&str] = &[
     r#"proxy=(hold: true, queue_timeout: "20s")"#,
     r#"autoscaler=Kpa(target: 2, max: 6, stable_window: "6s")"#,
 ];
-const OF_QUEUES: &[&str] = &["fifo=true", "prefetch=0", "queue_type=Quorum", "visibility_timeout=3s"];
-const OF_BROKERS: &[&str] = &[r#"publisher=(timeout: "1s")"#, r#"publisher=(timeout: "1s", buffer: 20)"#];
-const OF_CACHES: &[&str] = &["shared=true", "timeout=50ms", "required=true", "preloaded=5"];
-const OF_LOCKS: &[&str] = &["session_timeout=3s"];
-const OF_REMOTE: &[&str] = &["location=(zone: 0)"];
+const QUEUE_SETTINGS: &[&str] = &["fifo=true", "prefetch=0", "queue_type=Quorum", "visibility_timeout=3s"];
+const BROKER_SETTINGS: &[&str] = &[r#"publisher=(timeout: "1s")"#, r#"publisher=(timeout: "1s", buffer: 20)"#];
+const CACHE_SETTINGS: &[&str] = &["shared=true", "timeout=50ms", "required=true", "preloaded=5"];
+const LOCK_SETTINGS: &[&str] = &["session_timeout=3s"];
+const REMOTE_SETTINGS: &[&str] = &["location=(zone: 0)"];
 const FAULTS: &[&str] = &[
     "Partition",
     "LoseNodes",
@@ -45,15 +45,15 @@ pub(super) fn extend(seed: u64, text: &str) -> String {
     let scenario = load(&source).expect("a generated scenario is valid").scenario;
     let mut overrides = Vec::new();
     for name in scenario.services.keys() {
-        overrides.extend(OF_SERVICES.iter().map(|setting| format!("services.{name}.{setting}")));
+        overrides.extend(SERVICE_SETTINGS.iter().map(|setting| format!("services.{name}.{setting}")));
     }
     let mut faults = Vec::new();
     for (name, component) in &scenario.components {
         let settings = match component {
-            Component::Queue(_) => [OF_QUEUES, OF_BROKERS, OF_REMOTE].concat(),
-            Component::Stream(_) => [OF_BROKERS, OF_REMOTE].concat(),
-            Component::Cache(_) => [OF_CACHES, OF_REMOTE].concat(),
-            Component::Lock(_) => [OF_LOCKS, OF_REMOTE].concat(),
+            Component::Queue(_) => [QUEUE_SETTINGS, BROKER_SETTINGS, REMOTE_SETTINGS].concat(),
+            Component::Stream(_) => [BROKER_SETTINGS, REMOTE_SETTINGS].concat(),
+            Component::Cache(_) => [CACHE_SETTINGS, REMOTE_SETTINGS].concat(),
+            Component::Lock(_) => [LOCK_SETTINGS, REMOTE_SETTINGS].concat(),
             _ => continue,
         };
         overrides.extend(settings.iter().map(|setting| format!("components.{name}.{setting}")));

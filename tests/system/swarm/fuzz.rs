@@ -14,20 +14,20 @@ use rayon::prelude::*;
 use scenarios::run::{Progress, Run, run};
 use scenarios::text::Source;
 
-use super::author::Author;
 use super::cluster::Cluster;
-use super::mutant::{Pieces, mutant};
+use super::generator::Generator;
+use super::mutant::{Tokens, mutant};
 use super::seeds;
 
 const MUTANTS: u64 = 3_000;
 /// The number of seeds whose generated scenarios are mutated, to cover every feature of the file format.
-const AUTHORS: u64 = 60;
+const GENERATOR_SEEDS: u64 = 60;
 
 /// Stops a run at its first progress report.
 #[derive(Default)]
-struct Glance(AtomicBool);
+struct StopEarly(AtomicBool);
 
-impl Progress for Glance {
+impl Progress for StopEarly {
     fn advanced(&self, _replication: u32, _share: f64, _events: u64) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -40,35 +40,35 @@ fn library() -> PathBuf {
 /// Loads a file and runs it briefly. Returns the diagnostics if it is rejected.
 fn attempt(text: &str) -> Result<Run, String> {
     let source = Source::new("file.ron", text);
-    let mut loaded = scenarios::parse(&source, &library()).map_err(|refused| {
-        let placed = refused.0.iter().all(|one| one.line.is_some() && one.column.is_some());
-        assert!(placed && !refused.0.is_empty(), "refused without a place: {refused}");
-        refused.render(false)
+    let mut loaded = scenarios::parse(&source, &library()).map_err(|errors| {
+        let has_locations = errors.0.iter().all(|diagnostic| diagnostic.line.is_some() && diagnostic.column.is_some());
+        assert!(has_locations && !errors.0.is_empty(), "refused without a place: {errors}");
+        errors.render(false)
     })?;
     loaded.scenario.replications = 1;
-    let glance = Glance::default();
-    let run = run(&loaded.scenario, &loaded.inputs, &glance, &glance.0);
-    for figure in &run.results.figures {
-        assert!(!figure.value.is_infinite(), "{} {} is {}", figure.metric.subject, figure.metric.name, figure.value);
+    let stop = StopEarly::default();
+    let run = run(&loaded.scenario, &loaded.inputs, &stop, &stop.0);
+    for result in &run.results.figures {
+        assert!(!result.value.is_infinite(), "{} {} is {}", result.metric.subject, result.metric.name, result.value);
     }
     Ok(run)
 }
 
 /// Valid files, each as it is written and as `explain` prints it.
-fn valid_files() -> Vec<Pieces> {
+fn valid_files() -> Vec<Tokens> {
     let library = scenarios::library(&library()).into_iter().map(|(file, _)| fs::read_to_string(file).expect("a file"));
-    let swarm = (0..AUTHORS).flat_map(|seed| [Author::new(seed).scenario(), Cluster::new(seed).scenario()]);
+    let swarm = (0..GENERATOR_SEEDS).flat_map(|seed| [Generator::new(seed).scenario(), Cluster::new(seed).scenario()]);
     let both = |text: String| {
         let source = Source::new("file.ron", text);
         let loaded = scenarios::parse(&source, &self::library()).expect("a valid scenario");
         let resolved = loaded.scenario.written();
-        [Pieces::new(source.text()), Pieces::new(&resolved)]
+        [Tokens::new(source.text()), Tokens::new(&resolved)]
     };
     library.chain(swarm).flat_map(both).collect()
 }
 
 #[test]
-fn mutants_are_refused_with_a_place_or_run() {
+fn mutants_run_or_are_rejected_with_a_location() {
     let files = valid_files();
     let range = seeds(MUTANTS);
     let ran = AtomicU64::new(0);
@@ -86,13 +86,13 @@ fn mutants_are_refused_with_a_place_or_run() {
 }
 
 #[test]
-fn what_was_found_stays_cured() {
+fn files_that_exposed_bugs_have_their_expected_outcome() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/mistakes");
     for (path, _) in scenarios::library(&folder) {
         let text = fs::read_to_string(&path).expect("a file");
         let expected = text.lines().next().and_then(|line| line.strip_prefix("// ")).expect("a first line that tells");
         let found = match attempt(&text) {
-            Err(refused) => refused,
+            Err(errors) => errors,
             Ok(Run { overload: Some(overload), .. }) => overload,
             Ok(_) => "runs".to_owned(),
         };

@@ -4,13 +4,13 @@
 //! combinations occur. A failure prints the file that reproduces it. To choose the range of seeds, run
 //! `GAMEDAY_SEEDS=5000..6000 cargo test --release --test system swarm`.
 
-mod author;
 mod chaos;
 mod cluster;
 mod connections;
 mod containers;
 mod extras;
 mod fuzz;
+mod generator;
 mod mutant;
 mod pools;
 mod stateful;
@@ -20,11 +20,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use author::Author;
-use cluster::{Cluster, Promise};
+use cluster::{Cluster, Guarantee};
+use generator::Generator;
 use models::check::Ledger;
-use models::component::database::copies::{Commit, Synchronous};
 use models::component::database::failover::Failover;
+use models::component::database::log_replication::{Commit, Synchronous};
 use models::component::database::merge::Conflicts;
 use models::component::database::replication::Replication;
 use models::component::{Component, ComponentId, Database};
@@ -40,14 +40,14 @@ const SEEDS: u64 = 300;
 const CLUSTER_SEEDS: u64 = 500;
 
 /// Long enough for endpoint changes to reach the balancers: 30 times the largest mean lag.
-const LONG: SimDuration = SimDuration::from_secs(60);
+const PROPAGATION: SimDuration = SimDuration::from_secs(60);
 
 /// Long enough for every pod to become ready again, after the longest back-off and the slowest start.
 const RECOVERY: SimDuration = SimDuration::from_secs(1_800);
 
 /// The fewest and the most replicas that each replica set's autoscaler may want.
 fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
-    let of = |autoscaler: &Autoscaler| match autoscaler {
+    let limits_of = |autoscaler: &Autoscaler| match autoscaler {
         Autoscaler::None(_) => None,
         Autoscaler::Script(_) | Autoscaler::Custom(_) => autoscaler.limits().map(|limits| (limits.min, limits.max)),
         Autoscaler::Kpa(kpa) => Some((kpa.min, kpa.max)),
@@ -61,11 +61,11 @@ fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
     let services = loaded.scenario.services.values();
     services
         .flat_map(|service| match service.groups.is_empty() {
-            true => vec![of(&service.autoscaler)],
+            true => vec![limits_of(&service.autoscaler)],
             false => service
                 .groups
                 .iter()
-                .map(|group| of(group.autoscaler.as_ref().unwrap_or(&service.autoscaler)))
+                .map(|group| limits_of(group.autoscaler.as_ref().unwrap_or(&service.autoscaler)))
                 .collect(),
         })
         .collect()
@@ -73,7 +73,7 @@ fn bounds(loaded: &Loaded) -> Vec<Option<(u32, u32)>> {
 
 /// The `lost` readings of the databases that must never lose a write. These wait for a majority or for the old leader,
 /// or never overwrite a concurrent write.
-fn lost(loaded: &Loaded) -> impl Iterator<Item = (ComponentId, u8)> {
+fn forbidden_loss_readings(loaded: &Loaded) -> impl Iterator<Item = (ComponentId, u8)> {
     let keeps_all = |database: &Database| match &database.replication {
         // Restoring a backup loses the writes made since.
         _ if !database.volumes || database.backup.is_some() => false,
@@ -96,33 +96,34 @@ fn lost(loaded: &Loaded) -> impl Iterator<Item = (ComponentId, u8)> {
 
 fn start(loaded: &Loaded) -> Sim<World, Ledger> {
     let world = assemble(&loaded.scenario, &loaded.inputs, Seed::new(loaded.scenario.seed));
-    let ledger = lost(loaded).fold(Ledger::new(bounds(loaded)), |ledger, (of, reading)| ledger.never(of, reading));
+    let ledger = forbidden_loss_readings(loaded)
+        .fold(Ledger::new(bounds(loaded)), |ledger, (component, reading)| ledger.never(component, reading));
     let mut sim = Sim::new(world, ledger);
     sim.prime(World::start);
     sim
 }
 
 /// Runs a scenario, checking its invariants at regular intervals. Returns its digest and event count.
-fn run_checked(loaded: &Loaded, promise: Promise) -> (u64, u64) {
-    const LOOKS: u64 = 2_000;
+fn run_checked(loaded: &Loaded, guarantee: Guarantee) -> (u64, u64) {
+    const CHECKS: u64 = 2_000;
     let mut sim = start(loaded);
     let duration = loaded.scenario.duration.as_nanos();
-    for look in 1..=LOOKS {
-        sim.run_until(Time::from_nanos(duration / LOOKS * look));
+    for check in 1..=CHECKS {
+        sim.run_until(Time::from_nanos(duration / CHECKS * check));
         let world = sim.world();
         sim.observer().check(world);
         world.check();
-        world.check_endpoints(sim.now(), LONG);
+        world.check_endpoints(sim.now(), PROPAGATION);
         world.check_shares();
-        if promise == Promise::Calm {
+        if guarantee == Guarantee::RespectsBudgets {
             world.check_budgets();
         }
     }
     let found = (sim.digest(), sim.events());
-    if promise == Promise::Recovers {
+    if guarantee == Guarantee::Recovers {
         sim.run_until(sim.now() + RECOVERY);
         sim.world().check();
-        sim.world().check_recovered(sim.now(), LONG);
+        sim.world().check_recovered(sim.now(), PROPAGATION);
     }
     found
 }
@@ -145,16 +146,16 @@ fn seeds(first: u64) -> Vec<u64> {
 }
 
 /// Generates and checks one scenario per seed.
-fn try_all(seeds: u64, write: impl Fn(u64) -> (String, Promise) + Sync) {
+fn check_seeds(seeds: u64, generate: impl Fn(u64) -> (String, Guarantee) + Sync) {
     let range = self::seeds(seeds);
     let (seeds, is_chosen) = (range.len() as u64, std::env::var_os("GAMEDAY_SEEDS").is_some());
     let events = AtomicU64::new(0);
     let failed = range.into_par_iter().find_map_first(|seed| {
-        let (text, promise) = write(seed);
+        let (text, guarantee) = generate(seed);
         let outcome = catch_unwind(AssertUnwindSafe(|| {
             let source = Source::new(format!("swarm seed {seed}"), text.clone());
-            let loaded = scenarios::parse(&source, Path::new(".")).unwrap_or_else(|wrong| panic!("{wrong}"));
-            let checked = run_checked(&loaded, promise);
+            let loaded = scenarios::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}"));
+            let checked = run_checked(&loaded, guarantee);
             assert_eq!(
                 checked,
                 run(&loaded),
@@ -172,75 +173,75 @@ fn try_all(seeds: u64, write: impl Fn(u64) -> (String, Promise) + Sync) {
 }
 
 #[test]
-fn random_scenarios_hold_together() {
-    try_all(SEEDS, |seed| (Author::new(seed).scenario(), Promise::None));
+fn random_scenarios_keep_invariants() {
+    check_seeds(SEEDS, |seed| (Generator::new(seed).scenario(), Guarantee::None));
 }
 
 #[test]
-fn random_clusters_hold_together() {
-    try_all(CLUSTER_SEEDS, |seed| {
+fn random_clusters_keep_invariants() {
+    check_seeds(CLUSTER_SEEDS, |seed| {
         let mut cluster = Cluster::new(seed);
-        (cluster.scenario(), cluster.promise)
+        (cluster.scenario(), cluster.guarantee)
     });
 }
 
 #[test]
-fn random_scenarios_hold_together_with_mirrored_calls() {
-    try_all(SEEDS / 6, |seed| {
-        let text = Author::new(seed).scenario();
+fn random_scenarios_keep_invariants_with_mirrored_calls() {
+    check_seeds(SEEDS / 6, |seed| {
+        let text = Generator::new(seed).scenario();
         let mirrored = text.replacen("Call(", "Mirror(", 1 + seed as usize % 4);
         let is_valid = scenarios::parse(&Source::new("swarm", &mirrored), Path::new(".")).is_ok();
-        (if is_valid { mirrored } else { text }, Promise::None)
+        (if is_valid { mirrored } else { text }, Guarantee::None)
     });
 }
 
 #[test]
-fn random_scenarios_hold_together_with_error_statuses() {
-    try_all(SEEDS / 6, |seed| (statuses::extend(seed, &Author::new(seed).scenario()), Promise::None));
+fn random_scenarios_keep_invariants_with_error_statuses() {
+    check_seeds(SEEDS / 6, |seed| (statuses::extend(seed, &Generator::new(seed).scenario()), Guarantee::None));
 }
 
 #[test]
-fn random_scenarios_hold_together_with_cpu_routing_and_remote_components() {
-    try_all(SEEDS / 3, |seed| {
-        let text = if seed % 2 == 0 { Author::new(seed).scenario() } else { Cluster::new(seed).scenario() };
-        (extras::extend(seed, &text), Promise::None)
+fn random_scenarios_keep_invariants_with_cpu_routing_and_remote_components() {
+    check_seeds(SEEDS / 3, |seed| {
+        let text = if seed % 2 == 0 { Generator::new(seed).scenario() } else { Cluster::new(seed).scenario() };
+        (extras::extend(seed, &text), Guarantee::None)
     });
 }
 
 #[test]
-fn random_clusters_hold_together_with_stateful_sets() {
-    try_all(SEEDS / 6, |seed| (stateful::extend(seed, &Cluster::new(seed).scenario()), Promise::None));
+fn random_clusters_keep_invariants_with_stateful_sets() {
+    check_seeds(SEEDS / 6, |seed| (stateful::extend(seed, &Cluster::new(seed).scenario()), Guarantee::None));
 }
 
 #[test]
-fn random_clusters_hold_together_with_pools_and_caches_in_front_of_a_database() {
-    try_all(SEEDS / 5, |seed| {
+fn random_clusters_keep_invariants_with_pools_and_caches_in_front_of_a_database() {
+    check_seeds(SEEDS / 5, |seed| {
         let text = (0..100).find_map(|attempt| pools::extend(seed, &Cluster::new(seed + 10_000 * attempt).scenario()));
         let text = text.expect("some cluster has a database");
-        (if seed % 3 == 0 { stateful::extend(seed, &text) } else { text }, Promise::None)
+        (if seed % 3 == 0 { stateful::extend(seed, &text) } else { text }, Guarantee::None)
     });
 }
 
 #[test]
-fn random_scenarios_hold_together_with_connections() {
-    try_all(SEEDS / 3, |seed| {
-        let text = if seed % 2 == 0 { Author::new(seed).scenario() } else { Cluster::new(seed).scenario() };
+fn random_scenarios_keep_invariants_with_connections() {
+    check_seeds(SEEDS / 3, |seed| {
+        let text = if seed % 2 == 0 { Generator::new(seed).scenario() } else { Cluster::new(seed).scenario() };
         let text = if seed % 4 < 2 { text } else { extras::extend(seed, &text) };
-        (connections::extend(seed, &text), Promise::None)
+        (connections::extend(seed, &text), Guarantee::None)
     });
 }
 
 #[test]
-fn random_clusters_hold_together_with_sidecars_and_init_containers() {
-    try_all(SEEDS / 10, |seed| (containers::extend(seed, &Cluster::new(seed).scenario()), Promise::None));
+fn random_clusters_keep_invariants_with_sidecars_and_init_containers() {
+    check_seeds(SEEDS / 10, |seed| (containers::extend(seed, &Cluster::new(seed).scenario()), Guarantee::None));
 }
 
 #[test]
-fn random_clusters_hold_together_with_sidecars_stateful_sets_and_connections_at_once() {
-    try_all(SEEDS / 15, |seed| {
+fn random_clusters_keep_invariants_with_sidecars_stateful_sets_and_connections_at_once() {
+    check_seeds(SEEDS / 15, |seed| {
         let text = containers::extend(seed, &Cluster::new(seed).scenario());
         let text = if seed % 4 == 0 { text } else { stateful::extend(seed, &text) };
         let text = if seed % 3 == 0 { extras::extend(seed, &text) } else { text };
-        (connections::extend(seed, &text), Promise::None)
+        (connections::extend(seed, &text), Guarantee::None)
     });
 }

@@ -39,7 +39,7 @@ const NUMBERS: &[&str] = &[
     "None",
     "true",
 ];
-const SPANS: &[&str] =
+const DURATIONS: &[&str] =
     &["0s", "1ns", "1us", "1ms", "1s", "10s", "1min", "1h", "1d", "365d", "213503d", "18446744073709551615ns", "-1s"];
 const RATES: &[&str] =
     &["0/s", "1/d", "1/s", "0.000000001/d", "1000/s", "1000000/s", "1000000000/s", "99999999999999999999/s"];
@@ -78,27 +78,27 @@ const NAMES: &[&str] = &[
 
 /// A file split into tokens: white space, words, quoted strings and punctuation.
 #[derive(Clone)]
-pub(crate) struct Pieces(Vec<String>);
+pub(crate) struct Tokens(Vec<String>);
 
-impl Pieces {
-    pub(crate) fn new(text: &str) -> Pieces {
-        let mut pieces = Vec::new();
+impl Tokens {
+    pub(crate) fn new(text: &str) -> Tokens {
+        let mut tokens = Vec::new();
         let mut rest = text;
         while let Some(first) = rest.chars().next() {
             let is_word = |letter: char| letter.is_alphanumeric() || "_.+-".contains(letter);
             let length = match first {
                 '/' if rest.starts_with("//") => rest.find('\n').unwrap_or(rest.len()),
-                '"' => text_length(rest),
+                '"' => string_length(rest),
                 _ if is_word(first) => rest.find(|letter| !is_word(letter)).unwrap_or(rest.len()),
                 _ => first.len_utf8(),
             };
-            let (piece, after) = rest.split_at(length);
-            if !piece.starts_with("//") {
-                pieces.push(piece.to_owned());
+            let (token, after) = rest.split_at(length);
+            if !token.starts_with("//") {
+                tokens.push(token.to_owned());
             }
             rest = after;
         }
-        Pieces(pieces)
+        Tokens(tokens)
     }
 
     pub(crate) fn text(&self) -> String {
@@ -108,8 +108,8 @@ impl Pieces {
     /// The token ranges of all comma-separated elements, at any depth.
     fn elements(&self) -> Vec<Range<usize>> {
         let (mut begins, mut found) = (Vec::new(), Vec::new());
-        for (index, piece) in self.0.iter().enumerate() {
-            match piece.as_str() {
+        for (index, token) in self.0.iter().enumerate() {
+            match token.as_str() {
                 "(" | "[" | "{" => begins.push(index + 1),
                 "," => found.extend(begins.last_mut().map(|begin| std::mem::replace(begin, index + 1)..index)),
                 ")" | "]" | "}" => found.extend(begins.pop().map(|begin| begin..index)),
@@ -123,12 +123,12 @@ impl Pieces {
     /// The name of a field, and where its value begins.
     fn field(&self, element: &Range<usize>) -> Option<(&str, usize)> {
         let colon = element.clone().find(|&index| self.0[index] == ":")?;
-        let name = self.0[element.start..colon].iter().find(|piece| !piece.trim().is_empty())?;
+        let name = self.0[element.start..colon].iter().find(|token| !token.trim().is_empty())?;
         (!name.starts_with('"')).then_some((name, colon + 1))
     }
 
     /// Applies one random mutation. Does nothing if the chosen mutation is not applicable.
-    fn mutate(&mut self, rng: &mut Rng, others: &[Pieces]) {
+    fn mutate(&mut self, rng: &mut Rng, others: &[Tokens]) {
         let elements = self.elements();
         let Some(element) = pick(rng, &elements) else { return };
         match rng.below(12) {
@@ -152,12 +152,12 @@ impl Pieces {
             }
             3..6 => self.transplant(rng, others, &element),
             6 => self.rename(rng),
-            _ => self.exaggerate(rng),
+            _ => self.use_extreme_value(rng),
         }
     }
 
     /// Gives a field the value that it has in another file.
-    fn transplant(&mut self, rng: &mut Rng, others: &[Pieces], element: &Range<usize>) {
+    fn transplant(&mut self, rng: &mut Rng, others: &[Tokens], element: &Range<usize>) {
         let Some((name, value)) = self.field(element) else { return };
         let Some(donor) = pick(rng, others) else { return };
         let same: Vec<Range<usize>> = donor
@@ -175,14 +175,14 @@ impl Pieces {
 
     /// Replaces every occurrence of one string with an awkward name.
     fn rename(&mut self, rng: &mut Rng) {
-        let names: Vec<String> = self.0.iter().filter(|piece| piece.starts_with('"')).cloned().collect();
+        let names: Vec<String> = self.0.iter().filter(|token| token.starts_with('"')).cloned().collect();
         let (Some(old), Some(new)) = (pick(rng, &names), pick(rng, NAMES)) else { return };
-        self.0.iter_mut().filter(|piece| **piece == old).for_each(|piece| *piece = format!("\"{new}\""));
+        self.0.iter_mut().filter(|token| **token == old).for_each(|token| *token = format!("\"{new}\""));
     }
 
     /// Replaces a number or a quantity with an extreme value of its type.
-    fn exaggerate(&mut self, rng: &mut Rng) {
-        let values = self.0.iter().enumerate().filter_map(|(index, piece)| Some((index, extremes(piece)?)));
+    fn use_extreme_value(&mut self, rng: &mut Rng) {
+        let values = self.0.iter().enumerate().filter_map(|(index, token)| Some((index, extremes(token)?)));
         let Some((index, extremes)) = pick(rng, &values.collect::<Vec<_>>()) else { return };
         let quote = if self.0[index].starts_with('"') { "\"" } else { "" };
         let new = pick(rng, extremes).unwrap_or_default();
@@ -195,7 +195,7 @@ fn pick<T: Clone>(rng: &mut Rng, from: &[T]) -> Option<T> {
 }
 
 /// The length of the string literal at the start of `rest`, including its quotes.
-fn text_length(rest: &str) -> usize {
+fn string_length(rest: &str) -> usize {
     let mut escaped = true;
     let end = rest.char_indices().find(|&(_, letter)| {
         let ends = letter == '"' && !escaped;
@@ -206,13 +206,13 @@ fn text_length(rest: &str) -> usize {
 }
 
 /// The extreme values for a token's type, if it is a number or a quantity.
-fn extremes(piece: &str) -> Option<&'static [&'static str]> {
+fn extremes(token: &str) -> Option<&'static [&'static str]> {
     fn is<T: FromStr>(text: &str) -> bool {
         text.parse::<T>().is_ok()
     }
-    match piece.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
-        None => is::<f64>(piece).then_some(NUMBERS),
-        Some(text) if is::<SimDuration>(text) => Some(SPANS),
+    match token.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
+        None => is::<f64>(token).then_some(NUMBERS),
+        Some(text) if is::<SimDuration>(text) => Some(DURATIONS),
         Some(text) if is::<Rate>(text) => Some(RATES),
         Some(text) if is::<Ratio>(text) => Some(RATIOS),
         Some(text) if is::<Bytes>(text) => Some(BYTES),
@@ -222,7 +222,7 @@ fn extremes(piece: &str) -> Option<&'static [&'static str]> {
 }
 
 /// The mutant of this number: one of the files, changed in one to five places.
-pub(crate) fn mutant(number: u64, files: &[Pieces]) -> String {
+pub(crate) fn mutant(number: u64, files: &[Tokens]) -> String {
     let mut rng = Seed::new(number).stream("fuzz");
     let mut mutant = files[rng.below(files.len())].clone();
     for _ in 0..1 + rng.below(5) {

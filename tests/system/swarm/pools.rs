@@ -37,7 +37,7 @@ pub(super) fn extend(seed: u64, text: &str) -> Option<String> {
     ];
     overrides.extend(scenario.regions.keys().next().map(|region| format!("workloads.queries.from={region}")));
     let set = |source: Source, change: &String| {
-        source.set(&change.replace("DATABASE", database)).unwrap_or_else(|wrong| panic!("{}", wrong.message))
+        source.set(&change.replace("DATABASE", database)).unwrap_or_else(|error| panic!("{}", error.message))
     };
     let changed = overrides.iter().fold(source, set);
     load(&changed).map(|_| changed.text().to_owned())

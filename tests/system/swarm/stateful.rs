@@ -10,7 +10,7 @@ const ROLLOUTS: &[&str] = &[
     r#"Rolling(max_surge: 0, max_unavailable: "60%", min_ready: "5s")"#,
     r#"Rolling(max_surge: 0, max_unavailable: 1, progress_deadline: "30s", undo: true)"#,
 ];
-const OF_STATEFUL_SETS: &[&str] = &[
+const STATEFUL_SET_SETTINGS: &[&str] = &[
     "pod_management=Parallel",
     "update=OnDelete",
     "partition=2",
@@ -18,7 +18,7 @@ const OF_STATEFUL_SETS: &[&str] = &[
     r#"volume=(scope: Region, attach: "0s")"#,
     "volume=(scope: Node)",
 ];
-const OF_CLUSTER: &[&str] = &["out_of_service_after=10s", "delete_after=30s", "toleration=5s"];
+const NODE_LIFECYCLE_SETTINGS: &[&str] = &["out_of_service_after=10s", "delete_after=30s", "toleration=5s"];
 const ACTIONS: &[&str] = &["OutOfService", "DeleteNodes", "ForceDeletePods"];
 
 /// The scenario with a random choice of those additions that are valid in it.
@@ -35,10 +35,10 @@ pub(super) fn extend(seed: u64, text: &str) -> String {
         let own = releases.map(|(index, _)| format!("releases[{index}].rollout=None"));
         let settings = [format!("services.{name}.stateful=(volume: ())"), format!("services.{name}.rollout={rollout}")];
         changes.push(own.chain(settings).collect());
-        let chosen = OF_STATEFUL_SETS.iter().filter(|_| rng.chance(0.25));
+        let chosen = STATEFUL_SET_SETTINGS.iter().filter(|_| rng.chance(0.25));
         changes.extend(chosen.map(|setting| vec![format!("services.{name}.stateful.{setting}")]));
     }
-    let chosen = OF_CLUSTER.iter().filter(|_| rng.chance(0.25));
+    let chosen = NODE_LIFECYCLE_SETTINGS.iter().filter(|_| rng.chance(0.25));
     changes.extend(chosen.map(|setting| vec![format!("cluster.node_lifecycle.{setting}")]));
     let action = |what: &&str| {
         let takes = rng.below(90);

@@ -14,7 +14,7 @@ const REWRITES: &[(&str, &str)] = &[
     ("(what: Errors(", "(status: 503, what: Errors("),
     ("(what: Script(", "(status: 429, what: Script("),
 ];
-const OF_SERVICES: &[&str] = &[
+const SERVICE_SETTINGS: &[&str] = &[
     "statuses=(dependency: Nginx)",
     "statuses=(error: 503, overload: 429, dependency: Envoy)",
     "health=(statuses: [502, 503])",
@@ -34,7 +34,9 @@ pub(super) fn extend(seed: u64, text: &str) -> String {
             text = changed;
         }
     }
-    let settings = services.keys().flat_map(|name| OF_SERVICES.iter().map(move |one| format!("services.{name}.{one}")));
+    let settings = services
+        .keys()
+        .flat_map(|name| SERVICE_SETTINGS.iter().map(move |setting| format!("services.{name}.{setting}")));
     for setting in settings.filter(|_| rng.chance(0.3)) {
         let changed = Source::new("swarm", &text).set(&setting).ok();
         if let Some(changed) = changed.filter(|changed| load(changed.text()).is_some()) {

@@ -41,8 +41,8 @@ pub(super) fn commands(arguments: Vec<Word>, files: &[MountedFile]) -> Vec<Comma
             None => vec![command],
         }
     };
-    let is_telling = |command: &Command| command.first().is_some_and(|word| !TRIVIAL.contains(&word.text.as_str()));
-    direct.flat_map(inline).filter(is_telling).collect()
+    let is_significant = |command: &Command| command.first().is_some_and(|word| !TRIVIAL.contains(&word.text.as_str()));
+    direct.flat_map(inline).filter(is_significant).collect()
 }
 
 /// The commands of the script in `sh -c SCRIPT`, or else the command itself.
@@ -68,7 +68,7 @@ pub(super) fn append(arguments: &mut Vec<Word>, more: &[Sourced<String>]) {
             [command] => arguments.extend(command.iter().cloned()),
             _ => arguments.extend(["sh", "-c", &line.value].map(|text| Word::new(text, &line.origin))),
         },
-        _ => arguments.extend(more.iter().map(|one| Word::new(&one.value, &one.origin))),
+        _ => arguments.extend(more.iter().map(|argument| Word::new(&argument.value, &argument.origin))),
     }
 }
 

@@ -37,7 +37,7 @@ pub(super) struct Match {
 }
 
 impl<'a> Launch<'a> {
-    pub(super) fn of(program: &'a Program) -> Launch<'a> {
+    pub(super) fn new(program: &'a Program) -> Launch<'a> {
         let stage = program.dockerfile.as_ref().map(|file| dockerfile::read(&file.text, &file.origin));
         let stage = stage.unwrap_or_default();
         // An entry point replaces the image's entry point and its command; arguments replace only the command.
@@ -71,18 +71,20 @@ impl<'a> Launch<'a> {
             running.map(|product| Match { product, command: Some(at), origin: command[0].origin.clone() }).collect()
         };
         let mut all: Vec<Vec<Match>> = self.commands.iter().enumerate().map(matches).collect();
-        let is_lasting = |found: &Vec<Match>| {
-            found.first().is_some_and(|one| !one.product.has("is_language") && one.product.role() != Some(Role::Job))
+        let is_long_running = |found: &Vec<Match>| {
+            found
+                .first()
+                .is_some_and(|first| !first.product.has("is_language") && first.product.role() != Some(Role::Job))
         };
-        match all.iter().rposition(is_lasting) {
+        match all.iter().rposition(is_long_running) {
             Some(at) => all.swap_remove(at),
             None => all.pop().unwrap_or_default(),
         }
     }
 
     fn by_image(&self) -> Vec<Match> {
-        let builders = self.stage.builders.iter().filter_map(|image| of_image(image));
-        let own = [self.program.image.as_str(), &self.stage.base].into_iter().filter_map(of_image);
+        let builders = self.stage.builders.iter().filter_map(|image| product_for_image(image));
+        let own = [self.program.image.as_str(), &self.stage.base].into_iter().filter_map(product_for_image);
         let found = own.chain(builders.filter(|product| product.has("is_language")));
         found.map(|product| Match { product, command: None, origin: Origin::Default(product.name) }).collect()
     }
@@ -91,10 +93,10 @@ impl<'a> Launch<'a> {
         let own = || self.program.variables.iter().map(|variable| &variable.name).chain(self.stage.variables.keys());
         let shared = || self.program.lists.iter().flat_map(|list| list.iter()).map(|variable| &variable.name);
         let matching = |product: &'static Product| {
-            let is_telling = |name: &&String| product.matches("variables", name);
+            let is_identifying = |name: &&String| product.matches("variables", name);
             // Clients share lists of variables with the products that they use.
             let is_runtime = product.role().is_none_or(|role| role == Role::Server);
-            let name = own().find(is_telling).or_else(|| shared().filter(|_| is_runtime).find(is_telling))?;
+            let name = own().find(is_identifying).or_else(|| shared().filter(|_| is_runtime).find(is_identifying))?;
             Some(weak(product, &format!("its variable {name}")))
         };
         let names: Vec<&str> = own().chain(shared()).map(String::as_str).collect();
@@ -131,7 +133,7 @@ fn is_repository(pattern: &str, (repository, tag): (&str, &str)) -> bool {
     glob(pattern, &repository[start..]) && glob(wanted_tag, tag)
 }
 
-pub(super) fn of_image(image: &str) -> Option<&'static Product> {
+pub(super) fn product_for_image(image: &str) -> Option<&'static Product> {
     let image = split_image(image);
     let is_companion = base_name(image.0).split(['-', '_']).any(|word| COMPANIONS.contains(&word));
     let named = candidates("images", &[base_name(image.0)]).into_iter();
@@ -141,15 +143,17 @@ pub(super) fn of_image(image: &str) -> Option<&'static Product> {
 }
 
 /// The product that the end of a name stands for, such as `orders-postgres`, `redis-cache` or `mail-worker`.
-pub(super) fn of_name(name: &str) -> Option<&'static Product> {
+pub(super) fn product_for_name(name: &str) -> Option<&'static Product> {
     let name = name.to_ascii_lowercase();
     let words = name.split(['-', '_', '.']).map(|word| word.trim_end_matches(|c: char| c.is_ascii_digit()));
     let named = |word: &str| candidates("names", &[word]).first().copied();
     let mut words = words.rev().filter(|word| !word.is_empty()).skip_while(|word| QUALIFIERS.contains(word));
     let (last, before) = (words.next()?, words.next());
-    let specific = before.filter(|_| GENERIC.contains(&last)).and_then(named).filter(|one| one.engine().is_some());
+    let specific =
+        before.filter(|_| GENERIC.contains(&last)).and_then(named).filter(|product| product.engine().is_some());
     // `worker-mail` is as common as `mail-worker`.
-    let worker = || before.into_iter().chain(words).filter_map(named).find(|one| one.role() == Some(Role::Worker));
+    let worker =
+        || before.into_iter().chain(words).filter_map(named).find(|product| product.role() == Some(Role::Worker));
     specific.or_else(|| named(&format!("{}-{last}", before?))).or_else(|| named(last)).or_else(worker)
 }
 
@@ -160,7 +164,8 @@ pub(super) fn identify(workload: &Workload, launch: &Launch<'_>) -> (Option<Matc
     let port = launch.first_port().map(|port| port.to_string());
     let port = port.and_then(|port| products().iter().find(|product| product.matches("ports", &port)));
     let names = [(workload.name.as_str(), "its name"), (base_name(split_image(launch.image()).0), "its image's name")];
-    let mut names: Vec<Match> = names.iter().filter_map(|(name, what)| Some(weak(of_name(name)?, what))).collect();
+    let mut names: Vec<Match> =
+        names.iter().filter_map(|(name, what)| Some(weak(product_for_name(name)?, what))).collect();
     // The image `shop-mysql` says more than the name `db`.
     if names.first().is_some_and(|found| found.product.engine() == Some(crate::system::Engine::OtherDatabase)) {
         names.reverse();
@@ -180,9 +185,9 @@ pub(super) fn identify(workload: &Workload, launch: &Launch<'_>) -> (Option<Matc
     };
     let can_be_job = workload.exposed.is_empty() && (workload.kind == "Container" || launch.first_port().is_none());
     let has_role = |found: &&Match| found.product.role().is_some_and(|role| role != Role::Job || can_be_job);
-    let telling_variables = variables.iter().filter(|found| found.product.role() != Some(Role::Server));
+    let identifying_variables = variables.iter().filter(|found| found.product.role() != Some(Role::Server));
     let strong = || commands.iter().chain(&images);
-    let role = images.iter().filter(is_tool).chain(strong()).chain(telling_variables).chain(&hints).find(has_role);
+    let role = images.iter().filter(is_tool).chain(strong()).chain(identifying_variables).chain(&hints).find(has_role);
 
     // Variables can refine the language of an image, but not the program that a command names.
     let refinements = variables.iter().filter(|_| commands.iter().all(|found| !found.product.has("threads")));

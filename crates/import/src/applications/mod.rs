@@ -45,17 +45,17 @@ pub(crate) fn recognise(system: &mut System) {
 
 /// The role of a container that has this image.
 pub(crate) fn role_of_image(image: &str) -> Option<Role> {
-    evidence::of_image(image)?.role()
+    evidence::product_for_image(image)?.role()
 }
 
 /// The role that the name of a workload suggests.
 pub(crate) fn role_of_name(name: &str) -> Option<Role> {
-    evidence::of_name(name)?.role()
+    evidence::product_for_name(name)?.role()
 }
 
 fn application(workload: &Workload, is_job: bool, has_routes: bool, report: &mut Report) -> Application {
     let bare = Program { image: workload.image.clone(), ..Program::default() };
-    let launch = Launch::of(workload.process.main().unwrap_or(&bare));
+    let launch = Launch::new(workload.process.main().unwrap_or(&bare));
     let (product, runtime) = evidence::identify(workload, &launch);
     let role = product.as_ref().and_then(|found| Some(Sourced::new(found.product.role()?, found.origin.clone())));
     let is_queue = |trigger: &String| QUEUE_TRIGGERS.iter().any(|part| trigger.contains(part));
@@ -77,7 +77,7 @@ fn application(workload: &Workload, is_job: bool, has_routes: bool, report: &mut
     if is_on_request_path(application.role.value) {
         report.add(workload, &settings.inputs);
         for sidecar in sidecars.filter(|sidecar| role_of_image(&sidecar.image).is_none_or(is_on_request_path)) {
-            report.add(workload, &Settings::new(&Launch::of(sidecar), None).inputs);
+            report.add(workload, &Settings::new(&Launch::new(sidecar), None).inputs);
         }
     }
     application

@@ -45,7 +45,9 @@ impl Settings {
         all.extend(files().flat_map(inputs::keys));
         let holds_options = |input: &&Input| product.list("options").iter().any(|source| source[1..] == input.name);
         for Input { value, origin, .. } in variables.iter().filter(holds_options) {
-            all.extend(split(value.as_deref().unwrap_or_default(), origin).iter().flat_map(|one| inputs::options(one)));
+            all.extend(
+                split(value.as_deref().unwrap_or_default(), origin).iter().flat_map(|words| inputs::options(words)),
+            );
         }
         let is_hidden = (config.is_some() && !files().any(|file| is_named(&file)))
             || files().any(|file| file.secret.is_some())
@@ -131,7 +133,7 @@ impl Settings {
 /// Whether `input` is what a source such as `--workers`, `@max_connections` or `$WEB_CONCURRENCY` names.
 fn is_source(source: &str, input: &Input) -> bool {
     let fold = |byte: u8| if byte == b'_' { b'-' } else { byte.to_ascii_lowercase() };
-    let is_same = |one: &str, other: &str| one.bytes().map(fold).eq(other.bytes().map(fold));
+    let is_same = |left: &str, right: &str| left.bytes().map(fold).eq(right.bytes().map(fold));
     let name = input.name.as_str();
     match (source.split_at(1), &input.kind) {
         (("$", wanted), Kind::Variable) => wanted == name,
@@ -149,5 +151,5 @@ fn is_source(source: &str, input: &Input) -> bool {
 /// A number, or the larger of a range such as Puma's `5:16` and Celery's `10,3`. Sizes beyond a million are mistakes.
 pub(super) fn count(text: &str) -> Option<u32> {
     let parts = text.split([':', ',']).map(|part| part.trim().parse::<u32>().ok().filter(|count| *count <= 1_000_000));
-    parts.reduce(|one, other| Some(one?.max(other?)))?
+    parts.reduce(|left, right| Some(left?.max(right?)))?
 }

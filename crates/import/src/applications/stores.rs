@@ -3,7 +3,7 @@
 //! The defaults in `products.txt` are those of PostgreSQL, MySQL, Redis, Memcached and Kafka. Replicas count as a
 //! cluster only if the files configure replication: Kubernetes and Compose copy a container, not its data.
 
-use super::evidence::of_name;
+use super::evidence::product_for_name;
 use super::settings::Settings;
 use super::table::{Product, products};
 use crate::origin::{Origin, Sourced};
@@ -125,7 +125,8 @@ fn product_at(variable: &str, scheme: &str, host: &str, port: Option<u16>) -> Op
     let by_port = stores().find(|product| product.matches("ports", &port));
     let by_host = || MANAGED.iter().find(|(part, _)| host.contains(part)).and_then(|(_, scheme)| with_scheme(scheme));
     let words = variable.strip_suffix("HOST").unwrap_or(variable).split(['_', '.', '-']);
-    let named: Vec<&Product> = words.filter_map(of_name).filter(|product| product.engine().is_some()).collect();
+    let named: Vec<&Product> =
+        words.filter_map(product_for_name).filter(|product| product.engine().is_some()).collect();
     let by_variable = named.iter().min_by_key(|product| product.engine() == Some(Engine::OtherDatabase)).copied();
     let is_broker =
         variable.to_ascii_uppercase().contains("BROKER") || variable.to_ascii_uppercase().contains("BOOTSTRAP");

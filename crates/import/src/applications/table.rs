@@ -10,7 +10,7 @@ use crate::system::{Engine, Role};
 static PRODUCTS: LazyLock<Vec<Product>> = LazyLock::new(|| parse(include_str!("products.txt")));
 
 static INDEX: LazyLock<BTreeMap<&'static str, Patterns>> =
-    LazyLock::new(|| ["images", "commands", "variables", "names"].map(|key| (key, Patterns::of(key))).into());
+    LazyLock::new(|| ["images", "commands", "variables", "names"].map(|key| (key, Patterns::for_key(key))).into());
 
 /// The keys that identify a product. `extends` does not inherit them.
 const EVIDENCE: [&str; 5] = ["images", "commands", "variables", "names", "classes"];
@@ -97,7 +97,7 @@ struct Patterns {
 }
 
 impl Patterns {
-    fn of(key: &str) -> Patterns {
+    fn for_key(key: &str) -> Patterns {
         let mut patterns = Patterns::default();
         for (at, product) in products().iter().enumerate() {
             for pattern in product.list(key) {

@@ -63,7 +63,7 @@ type CodeCache = BTreeMap<String, Arc<[Sourced<String>]>>;
 
 /// Adds the files that the Dockerfile copies, unless a mount hides them. Returns notes on files that are too large.
 fn add_dockerfile(program: &mut Program, build: &Build, files: &dyn FileSystem) -> Vec<String> {
-    let Mounts { all: mut copied, notes, .. } = Mounts::of_image(build.dockerfile.as_ref(), files);
+    let Mounts { all: mut copied, notes, .. } = Mounts::from_image(build.dockerfile.as_ref(), files);
     // A mounted file replaces the image's configuration in the same folder: ConfigMaps are mostly mounted as folders.
     let folders: BTreeSet<&str> = program.files.iter().map(|file| crate::files::folder(&file.path)).collect();
     copied.retain(|file| !folders.contains(crate::files::folder(&file.path)));

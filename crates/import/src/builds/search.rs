@@ -67,13 +67,18 @@ pub(super) fn builds(
         }
     }
     let mut by_last_word: BTreeMap<Option<&String>, Vec<&Candidate<'_>>> = BTreeMap::new();
-    candidates.iter().for_each(|one| by_last_word.entry(one.words.last()).or_default().push(one));
+    candidates.iter().for_each(|candidate| by_last_word.entry(candidate.words.last()).or_default().push(candidate));
     let named = |image: &str| {
         let name = words(file_name(image));
-        let common =
-            |one: &Candidate<'_>| one.words.iter().rev().zip(name.iter().rev()).take_while(|(a, b)| a == b).count();
+        let common = |candidate: &Candidate<'_>| {
+            candidate.words.iter().rev().zip(name.iter().rev()).take_while(|(a, b)| a == b).count()
+        };
         let alike = by_last_word.get(&name.last())?.iter().copied();
-        best(alike.filter(|one| common(one) >= one.name_length).map(|one| (common(one), one)))
+        best(
+            alike
+                .filter(|candidate| common(candidate) >= candidate.name_length)
+                .map(|candidate| (common(candidate), candidate)),
+        )
     };
     let mut found: Vec<(&str, &Candidate<'_>)> =
         images.iter().filter_map(|image| Some((*image, named(image)?))).collect();
@@ -81,17 +86,20 @@ pub(super) fn builds(
     let is_unknown = |image: &&&str| role_of_image(image).is_none() && found.iter().all(|(known, _)| known != *image);
     if let [only] = images.iter().filter(is_unknown).take(2).collect::<Vec<_>>()[..] {
         let unnamed = by_last_word.get(&None).filter(|_| !has_builds).into_iter().flatten();
-        found.extend(best(unnamed.map(|one| (0, *one))).map(|one| (*only, one)));
+        found.extend(best(unnamed.map(|candidate| (0, *candidate))).map(|candidate| (*only, candidate)));
     }
-    found.into_iter().filter_map(|(image, one)| Some((image.to_owned(), build(image, one, files, notes)?))).collect()
+    found
+        .into_iter()
+        .filter_map(|(image, candidate)| Some((image.to_owned(), build(image, candidate, files, notes)?)))
+        .collect()
 }
 
 /// The candidate with the most words in common and the lowest rank, unless there are several.
 fn best<'a>(scored: impl Iterator<Item = (usize, &'a Candidate<'a>)>) -> Option<&'a Candidate<'a>> {
-    let scored: Vec<_> = scored.map(|(common, one)| ((common, u8::MAX - one.rank), one)).collect();
+    let scored: Vec<_> = scored.map(|(common, candidate)| ((common, u8::MAX - candidate.rank), candidate)).collect();
     let highest = scored.iter().map(|(score, _)| *score).max()?;
     let mut best = scored.into_iter().filter(|(score, _)| *score == highest);
-    best.next().filter(|_| best.next().is_none()).map(|(_, one)| one)
+    best.next().filter(|_| best.next().is_none()).map(|(_, candidate)| candidate)
 }
 
 fn words(name: &str) -> Vec<String> {
@@ -184,6 +192,6 @@ fn context(candidate: &Candidate<'_>, text: &str, files: &dyn FileSystem) -> Str
     let root = join(candidate.root, "");
     let above = |path: &String| (path.len() > root.len()).then(|| join(folder(path), ""));
     let folders = std::iter::successors(Some(join(folder(&candidate.file), "")), above);
-    let missing = |context: &String| sources.iter().filter(|one| !exists(join(context, &one.source))).count();
+    let missing = |context: &String| sources.iter().filter(|copy| !exists(join(context, &copy.source))).count();
     folders.min_by_key(missing).unwrap_or_default()
 }

@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hosts_stand_where_addresses_have_them() {
+    fn hosts_are_extracted_only_from_addresses() {
         let found = |key, text| find(key, text).iter().map(|address| address.host).collect::<Vec<_>>().join(" ");
         assert_eq!(found("DB", "postgres://me:secret@db.shop:5432/stock"), "db.shop");
         assert_eq!(found("BROKERS", "kafka-0.kafka:9092,kafka-1.kafka:9092"), "kafka-0.kafka kafka-1.kafka");

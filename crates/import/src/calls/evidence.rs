@@ -92,7 +92,7 @@ impl<'a> Scanner<'a> {
     }
 
     pub(super) fn clues(&mut self, workload: &'a Workload) -> Vec<Clue> {
-        let place = Place { hosts: self.hosts, namespace: &workload.namespace };
+        let resolver = Resolver { hosts: self.hosts, namespace: &workload.namespace };
         let mut clues = Vec::new();
         for (index, program) in workload.process.containers.iter().enumerate() {
             let is_telemetry = index > 0 && role_of_image(&program.image) == Some(Role::Telemetry);
@@ -102,25 +102,25 @@ impl<'a> Scanner<'a> {
                 let strength = if program.is_init { strength.max(Strength::Startup) } else { strength };
                 clues.push(Clue { mention, strength, container });
             };
-            for mention in place.variables(&program.variables) {
+            for mention in resolver.variables(&program.variables) {
                 add(Rc::new(mention), Strength::Own, Some((index, false)));
             }
-            for mention in self.listed(program, place) {
+            for mention in self.listed(program, resolver) {
                 add(mention, Strength::Listed, Some((index, true)));
             }
-            for mention in place.arguments(program) {
+            for mention in resolver.arguments(program) {
                 add(Rc::new(mention), Strength::Own, Some((index, false)));
             }
             for file in &program.files {
                 let text = file.secret.as_ref().map_or(Some(&*file.text), |secret| secret.expose()).unwrap_or_default();
-                let scan = || place.file(file, text).into_iter().map(Rc::new).collect();
-                let found = self.shared.entry((text.as_ptr().addr(), place.namespace)).or_insert_with(scan);
+                let scan = || resolver.file(file, text).into_iter().map(Rc::new).collect();
+                let found = self.shared.entry((text.as_ptr().addr(), resolver.namespace)).or_insert_with(scan);
                 found.iter().for_each(|mention| add(Rc::clone(mention), Strength::Mounted, None));
             }
-            for mention in self.built_in(program, place) {
+            for mention in self.built_in(program, resolver) {
                 add(mention, Strength::Mounted, None);
             }
-            place.awaited(program).into_iter().for_each(|mention| add(Rc::new(mention), Strength::Startup, None));
+            resolver.awaited(program).into_iter().for_each(|mention| add(Rc::new(mention), Strength::Startup, None));
         }
         let clue = |mention| Clue { mention: Rc::new(mention), strength: Strength::Startup, container: None };
         clues.extend(declared(workload).into_iter().map(clue));
@@ -128,11 +128,12 @@ impl<'a> Scanner<'a> {
     }
 
     /// The addresses in the source code of `program`, except the defaults of variables that it is given.
-    fn built_in(&mut self, program: &Program, place: Place<'a>) -> Vec<Rc<Mention>> {
+    fn built_in(&mut self, program: &Program, resolver: Resolver<'a>) -> Vec<Rc<Mention>> {
         let Some(code) = &program.code else { return Vec::new() };
-        let scan =
-            || code.iter().flat_map(|line| Some((line.clone(), place.code(line))).filter(|one| !one.1.is_empty()));
-        let found = self.code.entry((code.as_ptr().addr(), place.namespace)).or_insert_with(|| scan().collect());
+        let scan = || {
+            code.iter().flat_map(|line| Some((line.clone(), resolver.code(line))).filter(|entry| !entry.1.is_empty()))
+        };
+        let found = self.code.entry((code.as_ptr().addr(), resolver.namespace)).or_insert_with(|| scan().collect());
         let is_overridden = |line: &str| {
             let mut words = line.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
             words.any(|word| program.variable(word).is_some() && Name::new(word).holds_host())
@@ -141,13 +142,15 @@ impl<'a> Scanner<'a> {
     }
 
     /// The addresses in the lists of variables of `program` that nothing overrides.
-    fn listed(&mut self, program: &Program, place: Place<'a>) -> Vec<Rc<Mention>> {
+    fn listed(&mut self, program: &Program, resolver: Resolver<'a>) -> Vec<Rc<Mention>> {
         let mut overriding: BTreeSet<&str> = program.variables.iter().map(|variable| variable.name.as_str()).collect();
         let mut lists = Vec::new();
         for (index, list) in program.lists.iter().enumerate().rev() {
-            let scan = || place.variables(list).map(Rc::new).collect();
-            let found = self.shared.entry((list.as_ptr().addr(), place.namespace)).or_insert_with(scan);
-            lists.push(found.iter().filter(|one| !overriding.contains(one.by.as_str())).cloned().collect::<Vec<_>>());
+            let scan = || resolver.variables(list).map(Rc::new).collect();
+            let found = self.shared.entry((list.as_ptr().addr(), resolver.namespace)).or_insert_with(scan);
+            lists.push(
+                found.iter().filter(|mention| !overriding.contains(mention.by.as_str())).cloned().collect::<Vec<_>>(),
+            );
             if index > 0 {
                 overriding.extend(list.iter().map(|variable| variable.name.as_str()));
             }
@@ -191,12 +194,12 @@ impl Mention {
 
 /// The namespace and host table in which host names are resolved.
 #[derive(Clone, Copy)]
-struct Place<'a> {
+struct Resolver<'a> {
     hosts: &'a Hosts<'a>,
     namespace: &'a str,
 }
 
-impl Place<'_> {
+impl Resolver<'_> {
     /// The addresses in `variables`. The port of `DB_HOST` is in `DB_PORT`.
     fn variables(self, variables: &[Variable]) -> impl Iterator<Item = Mention> {
         let port = |variable: &Variable| {
@@ -252,7 +255,8 @@ impl Place<'_> {
             return Vec::new();
         }
         let mention = |address: Address<'_>| self.mention(&address, &Name::default(), &file.path, &file.origin);
-        let local = addresses::in_file(text).into_iter().filter_map(mention).filter(|one| one.service().is_some());
+        let local =
+            addresses::in_file(text).into_iter().filter_map(mention).filter(|mention| mention.service().is_some());
         local.map(|mention| if file.secret.is_some() { redact(mention) } else { mention }).collect()
     }
 
@@ -264,8 +268,8 @@ impl Place<'_> {
         let found = addresses::in_code(&line.value, is_settings).into_iter().filter_map(mention);
         // The port can be one for development, so it is not checked against the Service.
         found
-            .filter(|one| one.service().is_some())
-            .map(|one| Rc::new(Mention { port: None, is_in_code: true, ..one }))
+            .filter(|mention| mention.service().is_some())
+            .map(|mention| Rc::new(Mention { port: None, is_in_code: true, ..mention }))
             .collect()
     }
 

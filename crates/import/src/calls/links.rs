@@ -51,8 +51,8 @@ impl Link {
 
     /// The workloads that the call reaches, except stores.
     pub(super) fn workloads(&self) -> impl Iterator<Item = usize> {
-        let ways = if let Callee::Workloads(_, ways) = &self.callee { &ways[..] } else { &[] };
-        ways.iter().map(|(_, index)| *index)
+        let destinations = if let Callee::Workloads(_, destinations) = &self.callee { &destinations[..] } else { &[] };
+        destinations.iter().map(|(_, index)| *index)
     }
 
     /// Why the call is uncertain, or `None` if there is no doubt to add to its origin.
@@ -75,7 +75,7 @@ pub(super) fn nodes(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<Node> {
     let mut nodes = vec![Node::default(); clues.len()];
     for index in survey.serving() {
         let (workload, mut sinks) = (survey.workload(index), Vec::new());
-        let mut own: Vec<Clue> = clues[index].iter().cloned().chain(of_jobs(survey, clues, index)).collect();
+        let mut own: Vec<Clue> = clues[index].iter().cloned().chain(clues_from_jobs(survey, clues, index)).collect();
         own.sort_by_key(|clue| clue.strength);
         let mut builder = Builder { survey, index, node: Node::default(), seen: BTreeSet::new(), sinks: &mut sinks };
         own.iter().for_each(|clue| builder.add(clue));
@@ -91,11 +91,11 @@ pub(super) fn nodes(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<Node> {
 }
 
 /// Clues for the databases of the jobs that a workload waits for. It is assumed to use the database that they migrate.
-fn of_jobs(survey: &Survey<'_>, clues: &[Vec<Clue>], index: usize) -> Vec<Clue> {
+fn clues_from_jobs(survey: &Survey<'_>, clues: &[Vec<Clue>], index: usize) -> Vec<Clue> {
     let awaited = survey.workload(index).depends_on.iter().flat_map(|dependency| survey.backends(&dependency.service));
-    let theirs = awaited.filter(|job| survey.role(*job) == Role::Job).flat_map(|job| &clues[job]);
+    let job_clues = awaited.filter(|job| survey.role(*job) == Role::Job).flat_map(|job| &clues[job]);
     let is_store = |name| survey.backends(name).any(|store| survey.role(store) == Role::Database);
-    let stores = theirs.filter(|clue| clue.mention.service().is_some_and(is_store));
+    let stores = job_clues.filter(|clue| clue.mention.service().is_some_and(is_store));
     stores.map(|clue| Clue { strength: Strength::Startup, ..clue.clone() }).collect()
 }
 
@@ -103,8 +103,8 @@ fn of_jobs(survey: &Survey<'_>, clues: &[Vec<Clue>], index: usize) -> Vec<Clue> 
 fn routed(survey: &Survey<'_>, index: usize) -> Vec<Link> {
     let callees = survey.system.proxy_callees(&survey.workload(index).name);
     let link = |(_, name): (f64, String)| {
-        let ways = vec![(1.0, survey.system.workload_position(&name)?)];
-        let callee = Callee::Workloads(name, ways);
+        let destinations = vec![(1.0, survey.system.workload_position(&name)?)];
+        let callee = Callee::Workloads(name, destinations);
         Some(Link { strength: Strength::Routed, ..Link::guessed(callee, String::new()) })
     };
     callees.into_iter().flatten().filter_map(link).collect()
@@ -217,10 +217,10 @@ impl Builder<'_> {
     }
 }
 
-fn has_same_image(one: &Workload, other: &Workload) -> bool {
+fn has_same_image(first: &Workload, second: &Workload) -> bool {
     let dockerfile = |workload: &Workload| Some(workload.process.main()?.dockerfile.as_ref()?.origin.clone());
-    (!one.image.is_empty() && one.image == other.image)
-        || dockerfile(one).is_some_and(|own| Some(own) == dockerfile(other))
+    (!first.image.is_empty() && first.image == second.image)
+        || dockerfile(first).is_some_and(|own| Some(own) == dockerfile(second))
 }
 
 fn is_http_proxy(workload: &Workload) -> bool {
@@ -237,7 +237,8 @@ fn is_mail_server(mention: &Mention) -> bool {
 /// The workloads that the calls of `caller` to `host` reach.
 pub(super) fn callee(survey: &Survey<'_>, caller: usize, host: &str) -> Callee {
     let system = survey.system;
-    let ways = system.callees(survey.workload(caller), host).into_iter();
-    let ways = ways.filter_map(|(percent, name)| Some((percent / 100.0, system.workload_position(&name)?)));
-    Callee::Workloads(host.to_owned(), ways.collect())
+    let destinations = system.callees(survey.workload(caller), host).into_iter();
+    let destinations =
+        destinations.filter_map(|(percent, name)| Some((percent / 100.0, system.workload_position(&name)?)));
+    Callee::Workloads(host.to_owned(), destinations.collect())
 }

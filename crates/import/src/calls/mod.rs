@@ -10,17 +10,17 @@
 //! `docs/import/calls.md` lists the rules.
 
 mod addresses;
+mod bad_addresses;
 mod entries;
 mod evidence;
 mod hosts;
 mod links;
-mod mistakes;
 mod names;
 mod order;
 mod shape;
 mod shared;
-mod survey;
 mod unknown;
+mod workload_index;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -28,7 +28,7 @@ use std::rc::Rc;
 use self::evidence::{Clue, Mention, Scanner, Strength, Target};
 pub(crate) use self::hosts::{Host, Hosts, Known};
 use self::links::{Callee, Link, Node};
-use self::survey::{Exposure, Survey};
+use self::workload_index::{Exposure, Survey};
 use crate::applications::external_store;
 use crate::kubernetes::{UsedAddress, default_port};
 use crate::ledger::Omission;
@@ -53,11 +53,11 @@ pub(crate) fn infer(system: &mut System, known: &[Known]) {
     let survey = Survey::new(system);
     shared::mark(&survey, &mut clues);
     shared::check_against_code(&survey, &mut clues);
-    let unused_addresses = shared::thin(&survey, &mut clues);
+    let unused_addresses = shared::prune(&survey, &mut clues);
     let mut nodes = links::nodes(&survey, &clues);
     unknown::secret_stores(&survey, &mut nodes);
-    mistakes::unknown_hosts(&survey, &mut nodes);
-    mistakes::local_stores(&survey, &mut nodes);
+    bad_addresses::unknown_hosts(&survey, &mut nodes);
+    bad_addresses::local_stores(&survey, &mut nodes);
     let unused_stores = unknown::store_callers(&survey, &mut nodes);
     unknown::gateway_routes(&survey, &mut nodes);
     let mut entries: Vec<usize> =
@@ -137,7 +137,8 @@ fn list_calls(system: &mut System, clues: &[Vec<Clue>]) {
             }
             let workload = &mut system.workloads[index];
             let name = &workload.process.containers[container].name;
-            let proxy = workload.members.iter_mut().find(|one| one.is_egress_proxy() && one.container.name == *name);
+            let proxy =
+                workload.members.iter_mut().find(|member| member.is_egress_proxy() && member.container.name == *name);
             if let Some(proxy) = proxy.filter(|proxy| !proxy.egress.iter().any(|known| known == to)) {
                 proxy.egress.push(to.to_owned());
             }
@@ -169,8 +170,8 @@ fn record(system: &mut System, index: usize, node: Node, period: u32, clues: &[C
     let omission = |(mention, reason): (Rc<Mention>, String)| {
         Some(Omission::new(mention.origin.location()?.clone(), &kind, &caller, &mention.by).reason(reason))
     };
-    node.omitted.into_iter().filter_map(omission).for_each(|one| system.ledger.report(one));
-    node.mistakes.into_iter().filter_map(omission).for_each(|one| system.ledger.report_as_is(one));
+    node.omitted.into_iter().filter_map(omission).for_each(|entry| system.ledger.report(entry));
+    node.mistakes.into_iter().filter_map(omission).for_each(|entry| system.ledger.report_as_is(entry));
     let (edges, stores) = Default::default();
     let mut outgoing = Outgoing { edges, stores, is_router: node.is_router, period, remarks: node.remarks };
     for link in node.links {
@@ -236,9 +237,9 @@ fn outside_ports(mention: &Mention, clues: &[Clue]) -> Vec<u16> {
     let is_named = matches!(mention.target, Target::Outside { .. } | Target::Service(_));
     let others = clues.iter().filter(|clue| clue.strength < Strength::Startup).map(|clue| &*clue.mention);
     let others = others.filter(|other| is_named && other.target == mention.target && !other.is_telemetry);
-    let port = |one: &Mention| match &one.target {
-        Target::Outside { scheme, .. } => one.port.or_else(|| default_port(scheme)),
-        _ => one.port,
+    let port = |address: &Mention| match &address.target {
+        Target::Outside { scheme, .. } => address.port.or_else(|| default_port(scheme)),
+        _ => address.port,
     };
     others.chain([mention]).filter_map(port).collect()
 }

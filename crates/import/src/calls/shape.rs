@@ -101,8 +101,8 @@ pub(super) fn sampling(survey: &Survey<'_>, nodes: &[Node], roots: &[usize]) -> 
         }
         let each = visits[from] / f64::from(periods[from]) / if node.is_router { calls as f64 } else { 1.0 };
         for link in &node.links {
-            let Callee::Workloads(_, ways) = &link.callee else { continue };
-            for (share, to) in ways {
+            let Callee::Workloads(_, destinations) = &link.callee else { continue };
+            for (share, to) in destinations {
                 visits[*to] += each * share;
                 sources[*to].add_all(&own);
             }

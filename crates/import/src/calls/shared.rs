@@ -57,7 +57,7 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
         both.iter().for_each(|set| _ = sets.entry(set.clone()).or_default().insert(holder));
         own_sets.push(both);
     }
-    let verdicts = clues.iter().zip(&own_sets).map(|(own, own_sets)| {
+    let shared_flags = clues.iter().zip(&own_sets).map(|(own, own_sets)| {
         let is_identical = own_sets.iter().any(|set| sets[set].len() > 2);
         let is_shared = |clue: &Clue| {
             let Mention { origin, by, .. } = &*clue.mention;
@@ -69,8 +69,8 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
         };
         own.iter().map(is_shared).collect()
     });
-    let verdicts: Vec<Vec<bool>> = verdicts.collect();
-    for (clue, _) in clues.iter_mut().flatten().zip(verdicts.into_iter().flatten()).filter(|(_, shared)| *shared) {
+    let shared_flags: Vec<Vec<bool>> = shared_flags.collect();
+    for (clue, _) in clues.iter_mut().flatten().zip(shared_flags.into_iter().flatten()).filter(|(_, shared)| *shared) {
         clue.strength = Strength::Shared;
     }
 }
@@ -85,8 +85,9 @@ pub(super) fn check_against_code(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
     // Code that several services run, such as the modules of a monolith, does not tell them apart.
     let words = |index: usize| {
         let lines = code(index).filter(|code| users.get(&code.as_ptr().addr()).is_some_and(|all| all.len() == 1))?;
-        let words =
-            lines.iter().flat_map(|line| line.value.split(|one: char| !one.is_ascii_alphanumeric() && one != '_'));
+        let words = lines
+            .iter()
+            .flat_map(|line| line.value.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_'));
         Some(words.collect::<BTreeSet<&str>>())
     };
     let words: Vec<Option<BTreeSet<&str>>> = (0..clues.len()).map(words).collect();
@@ -119,7 +120,7 @@ fn is_leaf(survey: &Survey<'_>, mention: &Mention) -> bool {
 }
 
 /// Removes the shared clues that are not treated as calls. Returns the number of targets removed per workload.
-pub(super) fn thin(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> {
+pub(super) fn prune(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> {
     let is_spread = |clue: &&Clue| clue.strength == Strength::Shared && !is_leaf(survey, &clue.mention);
     let lists: Vec<BTreeSet<&Target>> =
         clues.iter().map(|own| own.iter().filter(is_spread).map(|clue| &clue.mention.target).collect()).collect();
@@ -133,9 +134,9 @@ pub(super) fn thin(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> {
         let ((rank, is_outsider), holder) = (ranks[index], survey.front(index));
         for target in &lists[index] {
             let (best, chosen) = callers.entry(target).or_insert((rank, BTreeSet::new()));
-            let most = if matches!(rank, Rank::Entry | Rank::Uncalled) { CALLERS_MAX } else { 1 };
+            let max_callers = if matches!(rank, Rank::Entry | Rank::Uncalled) { CALLERS_MAX } else { 1 };
             let is_short = is_outsider && lists[index].len() <= SHORT_LIST;
-            if (rank == *best && chosen.len() < most) || is_short || chosen.contains(holder) {
+            if (rank == *best && chosen.len() < max_callers) || is_short || chosen.contains(holder) {
                 chosen.insert(holder);
                 kept[index].insert((*target).clone());
             }

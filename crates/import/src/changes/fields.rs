@@ -41,10 +41,12 @@ impl Difference<'_> {
         let Some(node) = self.new.or(self.old) else { return (0, 0) };
         let first = match (self.old.map(|old| &old.value), self.new.map(|new| &new.value)) {
             (Some(Value::Plain(old)), Some(Value::Plain(new))) if old.contains('\n') && new.contains('\n') => {
-                node.line() + 1 + old.lines().zip(new.lines()).take_while(|(one, other)| one == other).count() as u64
+                node.line()
+                    + 1
+                    + old.lines().zip(new.lines()).take_while(|(before, after)| before == after).count() as u64
             }
             (Some(Value::List(old)), Some(Value::List(new))) => {
-                let equal = old.iter().zip(new).take_while(|(one, other)| is_same(one, other)).count();
+                let equal = old.iter().zip(new).take_while(|(before, after)| is_same(before, after)).count();
                 new.get(equal).unwrap_or(node).line()
             }
             _ => node.line(),
@@ -106,8 +108,8 @@ fn pair_renamed_services<'a>(services: &mut Pairs<'a>) -> Pairs<'a> {
     // Removed services come last, so deleting their entries does not shift the index of an added service.
     for at in 0..services.len() {
         let Some((Step::Key(name), None, Some(new))) = services.get(at).cloned() else { continue };
-        let is_alike = |one: &(Step, Option<&'a Node>, Option<&'a Node>)| {
-            one.2.is_none() && one.1.and_then(program).is_some_and(|own| Some(own) == program(new))
+        let is_alike = |entry: &(Step, Option<&'a Node>, Option<&'a Node>)| {
+            entry.2.is_none() && entry.1.and_then(program).is_some_and(|own| Some(own) == program(new))
         };
         let alike: Vec<usize> = (0..services.len()).filter(|other| is_alike(&services[*other])).collect();
         if let [other] = alike[..]

@@ -18,7 +18,7 @@ pub(super) fn changes(old: (&str, &str), new: (&str, &str)) -> Vec<(Change, Edit
     }
     let [before, after] = [old.1, new.1].map(|text| text.lines().map(str::trim_end).collect::<Vec<_>>());
     let operations = capture_diff_slices(Algorithm::Patience, &before, &after);
-    let hunks = operations.iter().map(|one| one.as_tag_tuple()).filter(|(tag, ..)| *tag != DiffTag::Equal);
+    let hunks = operations.iter().map(|operation| operation.as_tag_tuple()).filter(|(tag, ..)| *tag != DiffTag::Equal);
     let mut found = Vec::new();
     for (from, to) in hunks.flat_map(|(_, from, to)| split(&before, &after, from, to)) {
         let (was, is) = (first_setting(&before, &from), first_setting(&after, &to));

@@ -99,8 +99,8 @@ pub struct Comparison<'a> {
 impl<'a> Comparison<'a> {
     /// Compares the new version `head` with the old one, `base`.
     pub fn new(base: &'a Snapshot, head: &'a Snapshot) -> Comparison<'a> {
-        let documents = Documents::of(&head.files);
-        let mut found = objects::changes(&Documents::of(&base.files), &documents);
+        let documents = Documents::from_files(&head.files);
+        let mut found = objects::changes(&Documents::from_files(&base.files), &documents);
         found.extend(text_changes(base, head));
         let (mut changes, edits): (Vec<Change>, _) = found.into_iter().unzip();
         let drafts = [base, head].map(|side| side.imported.system.draft("", &[]));
@@ -183,20 +183,27 @@ fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
 /// The reason of the first omission that overlaps a change and can affect traffic.
 fn omitted(change: &Change, omissions: &[Omission]) -> Option<String> {
     let first = change.position.line.unwrap_or(0);
-    let overlaps = |one: &&Omission| {
-        let line = u64::from(one.location.line());
+    let overlaps = |omission: &&Omission| {
+        let line = u64::from(omission.location.line());
         let is_inside = |outer: &str, inner: &str| {
             inner
                 .strip_prefix(outer)
                 .is_some_and(|rest| outer.is_empty() || rest.is_empty() || rest.starts_with(['.', '[']))
         };
         let is_same_object =
-            change.object.strip_prefix(&one.kind).is_some_and(|name| one.name.starts_with(name.trim()));
+            change.object.strip_prefix(&omission.kind).is_some_and(|name| omission.name.starts_with(name.trim()));
         match change.object.is_empty() {
             true => first == 0 || line == 0 || (first..=change.end_line.unwrap_or(first)).contains(&line),
-            false => is_same_object && (is_inside(&one.field, &change.field) || is_inside(&change.field, &one.field)),
+            false => {
+                is_same_object
+                    && (is_inside(&omission.field, &change.field) || is_inside(&change.field, &omission.field))
+            }
         }
     };
-    let mut in_file = omissions.iter().filter(|one| one.affects_traffic && one.location.file() == change.position.file);
-    in_file.find(overlaps).map(|one| one.reason.clone().unwrap_or_else(|| "gameday has no such setting".to_owned()))
+    let mut in_file = omissions
+        .iter()
+        .filter(|omission| omission.affects_traffic && omission.location.file() == change.position.file);
+    in_file
+        .find(overlaps)
+        .map(|omission| omission.reason.clone().unwrap_or_else(|| "gameday has no such setting".to_owned()))
 }

@@ -16,7 +16,7 @@ const RENAMES_MAX: usize = 40_000;
 pub(super) struct Documents(pub(super) Vec<(usize, Node)>);
 
 impl Documents {
-    pub(super) fn of(files: &[File]) -> Documents {
+    pub(super) fn from_files(files: &[File]) -> Documents {
         let mut all = Vec::new();
         for (index, file) in files.iter().enumerate().filter(|(_, file)| reading::is_yaml(file)) {
             for document in yaml::documents(&file.name, &file.text).unwrap_or_default() {
@@ -80,11 +80,12 @@ fn distance(old: &Node, new: &Node) -> Option<usize> {
     if kind.is_empty() || kind != other_kind || before.is_empty() {
         return None;
     }
-    let is_due_to_name = |one: &Difference<'_>| {
-        let texts = one.old.and_then(Node::peek).zip(one.new.and_then(Node::peek));
+    let is_due_to_name = |difference: &Difference<'_>| {
+        let texts = difference.old.and_then(Node::peek).zip(difference.new.and_then(Node::peek));
         texts.is_some_and(|(old, new)| old.replace(before, after) == new)
     };
-    let others = fields::differences(Some(old), Some(new)).iter().filter(|one| !is_due_to_name(one)).count();
+    let others =
+        fields::differences(Some(old), Some(new)).iter().filter(|difference| !is_due_to_name(difference)).count();
     (3 * others <= scalars(old).min(scalars(new))).then_some(others)
 }
 

@@ -16,12 +16,12 @@ pub(super) fn attribute(changes: &mut [Change], base: &Snapshot, head: &Snapshot
     };
     let mut open = Vec::new();
     let mut is_used = vec![false; settings.len()];
-    for change in changes.iter_mut().filter(|one| one.position.rendered_line.is_some()) {
+    for change in changes.iter_mut().filter(|change| change.position.rendered_line.is_some()) {
         if is_edited(&change.position.file) {
             (0..settings.len()).for_each(|at| is_used[at] |= settings[at].position.file == change.position.file);
             continue;
         }
-        let scores: Vec<usize> = settings.iter().map(|setting| likeness(change, setting)).collect();
+        let scores: Vec<usize> = settings.iter().map(|setting| similarity(change, setting)).collect();
         let best = scores.iter().max().filter(|score| **score > 0);
         match (0..settings.len()).filter(|at| Some(&scores[*at]) == best).collect::<Vec<_>>()[..] {
             [at] => (change.set_by, is_used[at]) = (Some(settings[at].position.clone()), true),
@@ -30,7 +30,7 @@ pub(super) fn attribute(changes: &mut [Change], base: &Snapshot, head: &Snapshot
     }
     // If no template was edited and only one setting is left, attribute all remaining changes to it.
     let has_edited_template = new.values().any(|(name, text)| is_template(text) && is_edited(name));
-    let unused: Vec<&Change> = settings.iter().zip(is_used).filter(|one| !one.1).map(|one| one.0).collect();
+    let unused: Vec<&Change> = settings.iter().zip(is_used).filter(|entry| !entry.1).map(|entry| entry.0).collect();
     let only =
         if settings.len() == 1 { settings.first() } else { unused.first().copied().filter(|_| unused.len() == 1) };
     if let Some(setting) = only.filter(|_| !has_edited_template) {
@@ -57,12 +57,12 @@ fn changed_settings(old: &Texts<'_>, new: &Texts<'_>) -> Vec<Change> {
 }
 
 /// Scores the similarity of two changes: the number of shared words in their names, plus the number of equal values.
-fn likeness(change: &Change, setting: &Change) -> usize {
+fn similarity(change: &Change, setting: &Change) -> usize {
     let rendered = format!("{} {}", change.object, change.field).to_ascii_lowercase();
     let words = setting.field.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| word.len() > 2);
     // The first word of `replicaCount` is in `replicas`.
     let stem = |word: &str| word[..word[1..].find(char::is_uppercase).map_or(word.len(), |at| at + 1)].to_lowercase();
-    let is_equal = |(one, other): (&Option<String>, &Option<String>)| one.is_some() && one == other;
+    let is_equal = |(left, right): (&Option<String>, &Option<String>)| left.is_some() && left == right;
     let values = [(&change.before, &setting.before), (&change.after, &setting.after)];
     // Also match the initials of the kind, such as `pdb` and `hpa`.
     let initials = change.object.split(' ').take(1).flat_map(str::chars).filter(char::is_ascii_uppercase);

@@ -61,7 +61,7 @@ impl Started<'_> {
 }
 
 /// A dependency on another service: the YAML node, the field name and the service name.
-type Need<'a> = (&'a Node, &'static str, &'a str);
+type ServiceReference<'a> = (&'a Node, &'static str, &'a str);
 
 /// Reports the mistakes of the project `root`, whose services are in `system`.
 pub(super) fn report(root: &Node, system: &mut System) {
@@ -72,7 +72,7 @@ pub(super) fn report(root: &Node, system: &mut System) {
         Some(Started { name, node, replicas: workload.replicas, health: health(node, workload), tool })
     });
     let started: Vec<Started<'_>> = started.collect();
-    let by_name: BTreeMap<&str, &Started<'_>> = started.iter().map(|one| (one.name, one)).collect();
+    let by_name: BTreeMap<&str, &Started<'_>> = started.iter().map(|service| (service.name, service)).collect();
     let mut mistakes = ports::conflicts(&started);
     for service in &started {
         mistakes.extend(own_settings(service));
@@ -110,7 +110,7 @@ fn health(service: &Node, workload: &Workload) -> Health {
 
 /// Whether an image is one of Docker's official ones, which have no health checks.
 fn is_official(image: &str) -> bool {
-    const HOMES: [&str; 6] = [
+    const PREFIXES: [&str; 6] = [
         "",
         "library/",
         "docker.io/",
@@ -118,7 +118,7 @@ fn is_official(image: &str) -> bool {
         "mirror.gcr.io/library/",
         "public.ecr.aws/docker/library/",
     ];
-    !image.is_empty() && HOMES.contains(&crate::files::folder(image))
+    !image.is_empty() && PREFIXES.contains(&crate::files::folder(image))
 }
 
 fn tool(root: &Node) -> Tool {
@@ -176,38 +176,39 @@ fn undefined_resources(service: &Started<'_>, root: &Node) -> Vec<Omission> {
 }
 
 /// The services that Compose starts before this one.
-fn needs(service: &Node) -> Vec<Need<'_>> {
+fn dependencies(service: &Node) -> Vec<ServiceReference<'_>> {
     let explicit = service.key("depends_on").entries().unwrap_or_default().iter();
-    let mut needs: Vec<Need<'_>> = explicit.map(|(name, node)| (node, "depends_on", name.as_str())).collect();
+    let mut dependencies: Vec<ServiceReference<'_>> =
+        explicit.map(|(name, node)| (node, "depends_on", name.as_str())).collect();
     for field in ["links", "volumes_from"] {
         for node in one_or_more(service.key(field)).unwrap_or_default() {
             let name =
                 node.peek().filter(|text| !text.starts_with("container:")).and_then(|text| text.split(':').next());
-            needs.extend(name.map(|name| (node, field, name)));
+            dependencies.extend(name.map(|name| (node, field, name)));
         }
     }
     for field in ["network_mode", "ipc", "pid"] {
         let node = service.key(field);
-        needs.extend(node.peek().and_then(|text| text.strip_prefix("service:")).map(|name| (node, field, name)));
+        dependencies.extend(node.peek().and_then(|text| text.strip_prefix("service:")).map(|name| (node, field, name)));
     }
-    needs
+    dependencies
 }
 
 fn missing_services(service: &Started<'_>, root: &Node, disabled: &[String]) -> Vec<Omission> {
-    let mistake = |(node, field, name): Need<'_>| {
+    let mistake = |(node, field, name): ServiceReference<'_>| {
         let is_undefined = root.key("services").key(name).is_null();
         let reason = if is_undefined && node.is_interpolated {
             "the service that its variable names is not defined".to_owned()
         } else if is_undefined {
             format!("the service {name} is not defined")
-        } else if disabled.iter().any(|one| one == name) && !node.key("required").is_false() {
+        } else if disabled.iter().any(|other| other == name) && !node.key("required").is_false() {
             format!("the service {name} is disabled by its profiles; enable it with --profile")
         } else {
             return None;
         };
         Some(service.wrong_dependency(node, field, &reason))
     };
-    needs(service.node).into_iter().filter_map(mistake).collect()
+    dependencies(service.node).into_iter().filter_map(mistake).collect()
 }
 
 /// The `service_healthy` dependencies that have no known health check. Swarm rejects any `condition`.
@@ -245,7 +246,7 @@ fn cycles(services: &BTreeMap<&str, &Started<'_>>) -> Vec<Omission> {
         let mut path = Vec::new();
         if seen.insert(first.name) {
             open.insert(first.name);
-            path.push((*first, needs(first.node)));
+            path.push((*first, dependencies(first.node)));
         }
         while let Some((service, rest)) = path.last_mut() {
             let Some((node, field, name)) = rest.pop() else {
@@ -257,7 +258,7 @@ fn cycles(services: &BTreeMap<&str, &Started<'_>>) -> Vec<Omission> {
                 found.push(service.wrong_dependency(node, field, &format!("the dependency on {name} forms a cycle")));
             } else if let Some(next) = services.get(name).filter(|next| seen.insert(next.name)) {
                 open.insert(next.name);
-                path.push((*next, needs(next.node)));
+                path.push((*next, dependencies(next.node)));
             }
         }
     }

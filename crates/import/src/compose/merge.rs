@@ -20,7 +20,7 @@ pub(super) fn normalise(service: &mut Node, folder: &str) {
             "environment" | "labels" | "annotations" | "sysctls" | "networks" => by_name(node),
             "depends_on" => {
                 by_name(node);
-                for (_, dependency) in entries_mut(node).iter_mut().filter(|(_, one)| one.is_null()) {
+                for (_, dependency) in entries_mut(node).iter_mut().filter(|(_, value)| value.is_null()) {
                     dependency.value = Value::Map(Vec::new());
                 }
             }

@@ -10,7 +10,7 @@ mod merge;
 mod mounts;
 mod networks;
 mod ports;
-mod private;
+mod private_hosts;
 mod process;
 mod project;
 mod service;
@@ -19,10 +19,10 @@ mod variables;
 use std::collections::BTreeSet;
 
 use self::networks::Networks;
-use self::private::PrivateHosts;
+use self::private_hosts::PrivateHosts;
 use crate::calls::{Hosts, Known};
 use crate::system::System;
-use crate::yaml::{Node, Value, Wrong};
+use crate::yaml::{Node, ParseError, Value};
 use crate::{File, Reading};
 
 /// The kind of Compose services in omissions and in `fields/`.
@@ -66,8 +66,8 @@ pub(crate) fn read(documents: &[(&str, &Node)], env_files: &[&File], reading: &m
         }
         if reading.system.workload(name).is_some() {
             node.omit("the manifests define a workload of the same name, which is used instead");
-        } else if let Err(wrong) = service::read(name, node, &project, &mut shared, reading) {
-            reading.check(file_of(node, wrong.line).unwrap_or(node.location.file()), Err(wrong));
+        } else if let Err(error) = service::read(name, node, &project, &mut shared, reading) {
+            reading.check(file_of(node, error.line).unwrap_or(node.location.file()), Err(error));
             node.omit("it has an error");
         }
         reading.system.ledger.audit(KIND, name, node);
@@ -76,7 +76,7 @@ pub(crate) fn read(documents: &[(&str, &Node)], env_files: &[&File], reading: &m
     project.root.key("services").accept();
     reading.system.ledger.audit("compose-file", "", &project.root);
     checks::report(&project.root, &mut reading.system);
-    Networks::of(&project.root)
+    Networks::from_project(&project.root)
 }
 
 /// The names of all `services`, including those that are not started, and the `others` that are known.
@@ -102,7 +102,7 @@ fn file_of(node: &Node, line: u64) -> Option<&str> {
 }
 
 /// A list, or a single value in its place.
-fn one_or_more(node: &Node) -> Result<&[Node], Wrong> {
+fn one_or_more(node: &Node) -> Result<&[Node], ParseError> {
     match node.value {
         Value::Plain(_) => Ok(std::slice::from_ref(node)),
         _ => node.items(),

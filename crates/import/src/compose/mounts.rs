@@ -31,7 +31,7 @@ pub(super) fn files(
     files: &dyn FileSystem,
     notes: &mut Vec<String>,
 ) -> Vec<MountedFile> {
-    let mut found = Mounts::of_image(dockerfile, files);
+    let mut found = Mounts::from_image(dockerfile, files);
     for volume in service.key("volumes").items().unwrap_or_default() {
         // An absolute path refers to the Docker host, unless it starts with the same folders as the Compose file's
         // path.

@@ -13,7 +13,7 @@ use crate::yaml::Node;
 pub(crate) struct Networks(BTreeMap<String, (BTreeSet<String>, Location)>);
 
 impl Networks {
-    pub(super) fn of(root: &Node) -> Networks {
+    pub(super) fn from_project(root: &Node) -> Networks {
         let services = root.key("services");
         let entry = |(name, service): &(String, Node)| {
             let shared = service.key("network_mode").peek().and_then(|mode| mode.strip_prefix("service:"));
@@ -35,8 +35,8 @@ impl Networks {
         Networks(services.entries().unwrap_or_default().iter().filter_map(entry).collect())
     }
 
-    fn are_apart(&self, one: &str, other: &str) -> bool {
-        self.0.get(one).zip(self.0.get(other)).is_some_and(|(one, other)| one.0.is_disjoint(&other.0))
+    fn are_apart(&self, first: &str, second: &str) -> bool {
+        self.0.get(first).zip(self.0.get(second)).is_some_and(|(first, second)| first.0.is_disjoint(&second.0))
     }
 
     /// Reports each call in `system` between services that share no network.
@@ -45,10 +45,12 @@ impl Networks {
     /// use may not be made at all. Its report is minor.
     pub(crate) fn check(&self, system: &mut System) {
         let addresses = system.used_addresses.iter().filter(|address| !address.is_guess);
-        let (blocked, open): (Vec<_>, Vec<_>) = addresses.partition(|one| self.are_apart(&one.caller, &one.service));
+        let (blocked, open): (Vec<_>, Vec<_>) =
+            addresses.partition(|address| self.are_apart(&address.caller, &address.service));
         let open: BTreeSet<_> = open.iter().map(|address| (address.origin.location(), &address.service)).collect();
         let needed = blocked.iter().filter(|address| !open.contains(&(address.origin.location(), &address.service)));
-        let needed: BTreeSet<(&str, &str)> = needed.map(|one| (one.caller.as_str(), one.service.as_str())).collect();
+        let needed: BTreeSet<(&str, &str)> =
+            needed.map(|address| (address.caller.as_str(), address.service.as_str())).collect();
         let mut mistakes = Vec::new();
         for (caller, (_, location)) in &self.0 {
             for callee in system.called_by(caller).filter(|callee| self.are_apart(caller, callee)) {

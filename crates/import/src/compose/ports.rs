@@ -28,7 +28,7 @@ pub(super) fn range(text: &str) -> Option<RangeInclusive<u16>> {
 
 impl<'a> Mapping<'a> {
     /// Reads `[[IP:]HOST:]CONTAINER[/PROTOCOL]` or the long form.
-    pub(super) fn of(node: &'a Node) -> Mapping<'a> {
+    pub(super) fn parse(node: &'a Node) -> Mapping<'a> {
         let (address, outer, inner, protocol) = match node.peek() {
             Some(short) => {
                 let mut parts = short.rsplitn(3, ':');
@@ -67,10 +67,12 @@ impl<'a> Mapping<'a> {
 /// The mappings whose host port is taken. In Swarm, the replicas of a service share its ports.
 pub(super) fn conflicts(services: &[Started<'_>]) -> Vec<Omission> {
     let (mut taken, mut found) = (BTreeMap::<u16, Vec<(&str, Mapping<'_>)>>::new(), Vec::new());
-    for service in services.iter().filter(|one| one.replicas > 0 && one.node.key("network_mode").peek() != Some("host"))
+    for service in services
+        .iter()
+        .filter(|service| service.replicas > 0 && service.node.key("network_mode").peek() != Some("host"))
     {
         for node in service.node.key("ports").items().unwrap_or_default() {
-            let mapping = Mapping::of(node);
+            let mapping = Mapping::parse(node);
             let Some(outer) = mapping.outer.clone() else { continue };
             // Docker chooses among a range of host ports for a single port of the container.
             let choices = if mapping.inner.as_ref().is_some_and(|inner| inner.len() == 1) { outer.len() } else { 1 };
@@ -82,15 +84,15 @@ pub(super) fn conflicts(services: &[Started<'_>]) -> Vec<Omission> {
             for port in outer.filter(|_| choices == 1) {
                 let owners = taken.entry(port).or_default();
                 // Compose drops a mapping that a service repeats.
-                let is_rival = |(owner, other): &&(&str, Mapping<'_>)| {
+                let is_conflict = |(owner, other): &&(&str, Mapping<'_>)| {
                     mapping.overlaps(other) && (*owner != service.name || other.inner != mapping.inner)
                 };
-                if let Some((owner, other)) = owners.iter().find(is_rival) {
+                if let Some((owner, other)) = owners.iter().find(is_conflict) {
                     let port = shown(port, mapping.is_private || other.is_private);
                     mistake = Some(service.mistake(node, "ports", &format!("{owner} already publishes {port}")));
                     break;
                 }
-                owners.push((service.name, Mapping::of(node)));
+                owners.push((service.name, Mapping::parse(node)));
             }
             found.extend(mistake);
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::ports::{Mapping, range};
-use super::private::PrivateHosts;
+use super::private_hosts::PrivateHosts;
 use super::project::{EnvFile, Project, env_file};
 use super::{KIND, mounts, one_or_more, variables};
 use crate::Reading;
@@ -13,7 +13,7 @@ use crate::files::folder;
 use crate::ledger::Omission;
 use crate::origin::{Location, Sourced};
 use crate::system::{ListeningPort, Process, Program, PublishedPort, Role, System, Variable};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The variables of an `env_file`, and whether they come from its sample.
 type Listed = (Arc<[Variable]>, bool);
@@ -31,7 +31,7 @@ pub(super) fn read(
     project: &Project,
     shared: &mut Shared<'_>,
     reading: &mut Reading<'_>,
-) -> Result<Process, Wrong> {
+) -> Result<Process, ParseError> {
     let mut notes = Vec::new();
     let dockerfile = mounts::dockerfile(node.key("build"), folder(node.location.file()), reading.files, &mut notes);
     let mut program = Program {
@@ -64,7 +64,7 @@ pub(super) fn read(
     let mut published = Vec::new();
     for port in node.key("ports").items()? {
         port.accept();
-        let mapping = Mapping::of(port);
+        let mapping = Mapping::parse(port);
         let is_loopback = mapping.is_loopback();
         program.ports.extend(mapping.inner.map(|ports| ListeningPort { number: *ports.start() }));
         published.push(PublishedPort {
@@ -89,7 +89,7 @@ pub(super) fn read(
 }
 
 /// The service's variables, sorted by name. A variable without a value takes the project's value, if there is one.
-fn environment(service: &Node, project: &Project, private: &mut PrivateHosts<'_>) -> Result<Vec<Variable>, Wrong> {
+fn environment(service: &Node, project: &Project, private: &mut PrivateHosts<'_>) -> Result<Vec<Variable>, ParseError> {
     let is_proxy = service.key("image").peek().and_then(role_of_image) == Some(Role::Proxy);
     let mut conceal = |name: &str, text: &str| match is_proxy {
         true => private.conceal_for_proxy(name, text),
@@ -104,7 +104,7 @@ fn environment(service: &Node, project: &Project, private: &mut PrivateHosts<'_>
         Some(Variable::new(name, value))
     };
     let mut all: Vec<Variable> = service.key("environment").entries()?.iter().filter_map(variable).collect();
-    all.sort_by(|one, other| one.name.cmp(&other.name));
+    all.sort_by(|left, right| left.name.cmp(&right.name));
     Ok(all)
 }
 
@@ -128,7 +128,7 @@ fn variables_of(
 }
 
 /// The elements of a command. A string stays one element.
-fn arguments(node: &Node, private: &mut PrivateHosts<'_>) -> Result<Vec<Sourced<String>>, Wrong> {
+fn arguments(node: &Node, private: &mut PrivateHosts<'_>) -> Result<Vec<Sourced<String>>, ParseError> {
     let (mut words, mut option) = (Vec::new(), "");
     for word in one_or_more(node)? {
         let Some(text) = word.peek() else { continue };
@@ -139,7 +139,7 @@ fn arguments(node: &Node, private: &mut PrivateHosts<'_>) -> Result<Vec<Sourced<
 }
 
 /// The other host names of a service.
-pub(super) fn aliases(node: &Node) -> Result<Vec<String>, Wrong> {
+pub(super) fn aliases(node: &Node) -> Result<Vec<String>, ParseError> {
     let mut names = vec![node.key("container_name"), node.key("hostname")];
     for (_, network) in node.key("networks").entries()? {
         names.extend(network.key("aliases").items()?);

@@ -11,7 +11,7 @@ use super::{entries_mut, key_mut, one_or_more, take};
 use crate::files::{folder, join};
 use crate::ledger::Omission;
 use crate::origin::Location;
-use crate::yaml::{self, Node, Value, Wrong};
+use crate::yaml::{self, Node, ParseError, Value};
 use crate::{File, Reading};
 
 /// The longest chain of `extends` or `include`.
@@ -46,7 +46,7 @@ pub(super) fn load(documents: &[(&str, &Node)], env_files: &[&File], reading: &m
     for path in &reading.options.env_files {
         match reading.files.read(path) {
             Ok(text) => variables::define(path, &text, &mut variables, &mut reading.system.ledger),
-            Err(error) => reading.check(path, Err(Wrong { line: 0, message: format!("cannot be read: {error}") })),
+            Err(error) => reading.check(path, Err(ParseError { line: 0, message: format!("cannot be read: {error}") })),
         }
     }
     if env_files.is_empty()
@@ -73,7 +73,7 @@ pub(super) fn env_file(path: &str, reading: &mut Reading<'_>) -> Option<EnvFile>
         // A folder called `.env` is a Python environment.
         Err(error) if error.kind() == ErrorKind::NotFound || !reading.files.list(path).is_empty() => {}
         Err(error) => {
-            reading.check(path, Err(Wrong { line: 0, message: format!("cannot be read: {error}") }));
+            reading.check(path, Err(ParseError { line: 0, message: format!("cannot be read: {error}") }));
             return None;
         }
     }
@@ -238,7 +238,7 @@ impl Loader<'_, '_> {
 
     fn documents(&self, path: &str) -> Result<Vec<Node>, String> {
         let text = self.reading.files.read(path).map_err(|error| format!("cannot read {path}: {error}"))?;
-        yaml::documents(path, &text).map_err(|wrong| format!("{path}:{}: {}", wrong.line, wrong.message))
+        yaml::documents(path, &text).map_err(|error| format!("{path}:{}: {}", error.line, error.message))
     }
 
     fn omit(&mut self, node: &Node, name: &str, field: &str, reason: String) {

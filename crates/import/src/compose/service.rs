@@ -10,7 +10,7 @@ use crate::Reading;
 use crate::origin::{Origins, Sourced};
 use crate::system::{Container, Dependency, Probe, Resources, Service, Workload};
 use crate::units::{docker_bytes, seconds};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 const COMPOSE: &str = "Compose";
 /// Settings of `deploy` that only Swarm applies.
@@ -24,7 +24,7 @@ pub(super) fn read(
     project: &Project,
     shared: &mut Shared<'_>,
     reading: &mut Reading<'_>,
-) -> Result<(), Wrong> {
+) -> Result<(), ParseError> {
     node.entries()?;
     let mut origins = Origins::default();
     origins.keep("", Sourced::new((), node.place()));
@@ -48,7 +48,7 @@ pub(super) fn read(
         progress_deadline_seconds: 600.0,
         containers: vec![Container { name: name.to_owned(), requests, limits, probes }],
         depends_on: dependencies(node.key("depends_on"), &mut origins)?,
-        exposed: process.published.iter().filter_map(|one| Some(format!("port {}", one.port?))).collect(),
+        exposed: process.published.iter().filter_map(|published| Some(format!("port {}", published.port?))).collect(),
         restart: origins.keep("restart", restart(node)),
         process,
         origins,
@@ -73,8 +73,8 @@ pub(super) fn read(
 /// Reads the first of several equivalent settings that is present. Reports any that an unset variable left empty.
 fn first<T, const N: usize>(
     nodes: [&Node; N],
-    read: impl Fn(&Node) -> Result<Option<Sourced<T>>, Wrong>,
-) -> Result<Option<Sourced<T>>, Wrong> {
+    read: impl Fn(&Node) -> Result<Option<Sourced<T>>, ParseError>,
+) -> Result<Option<Sourced<T>>, ParseError> {
     let mut found = None;
     for node in nodes {
         if node.is_interpolated && node.peek() == Some("") {
@@ -89,7 +89,7 @@ fn first<T, const N: usize>(
 }
 
 /// The reservations and the limits.
-fn resources(node: &Node, origins: &mut Origins) -> Result<(Resources, Resources), Wrong> {
+fn resources(node: &Node, origins: &mut Origins) -> Result<(Resources, Resources), ParseError> {
     let bytes = |node: &Node| node.setting("a size, such as 300M", docker_bytes);
     let number = |text: &str| text.parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0);
     let millis = |node: &Node| node.setting("a number of CPUs", |text| Some((number(text)? * 1e3).round()));
@@ -140,7 +140,7 @@ pub(super) fn is_swarm(node: &Node) -> bool {
     SWARM.iter().any(|key| !node.key("deploy").key(key).is_null())
 }
 
-fn health_check(service: &Node) -> Result<Option<Probe>, Wrong> {
+fn health_check(service: &Node) -> Result<Option<Probe>, ParseError> {
     let node = service.key("healthcheck");
     let time = |key| node.key(key).read("a duration, such as 1m30s", seconds);
     let test = one_or_more(node.key("test"))?;
@@ -163,7 +163,7 @@ fn health_check(service: &Node) -> Result<Option<Probe>, Wrong> {
     }))
 }
 
-fn dependencies(node: &Node, origins: &mut Origins) -> Result<Vec<Dependency>, Wrong> {
+fn dependencies(node: &Node, origins: &mut Origins) -> Result<Vec<Dependency>, ParseError> {
     let dependency = |(name, value): &(String, Node)| {
         let condition = value.key("condition").text_or("service_started");
         // Both apply only to commands of the Compose CLI.

@@ -70,7 +70,7 @@ impl ServerLines<'_> {
 impl Section<'_> {
     pub(super) fn pool(&self) -> ServerPool {
         let mut defaults: Vec<&Directive> =
-            self.defaults.iter().rev().flat_map(|one| one.all("default-server")).collect();
+            self.defaults.iter().rev().flat_map(|section| section.all("default-server")).collect();
         let (mut servers, mut has_backup) = (Vec::new(), false);
         for line in self.block.inner() {
             let address = match line.name() {
@@ -133,7 +133,7 @@ impl Section<'_> {
         let timeout = |name| self.find(name).map_or(default(f64::INFINITY), limit);
         let option = self.find("option.redispatch");
         let redispatches = option.is_some_and(|option| !matches!(option.first(), "no" | "0"));
-        let retries = self.find("retries").and_then(|one| one.value(&COUNT)).unwrap_or(default(3));
+        let retries = self.find("retries").and_then(|directive| directive.value(&COUNT)).unwrap_or(default(3));
         Forward {
             pool,
             share: 1.0,

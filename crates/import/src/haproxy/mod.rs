@@ -104,7 +104,7 @@ pub(crate) fn read(inputs: &[&File], reading: &mut Reading<'_>) {
     let runs_haproxy = |image: &str| image::name_and_tag(image).0.starts_with("haproxy");
     let mut free = Vec::new();
     for workload in &reading.system.workloads {
-        let environment = Environment::of(workload.process.main());
+        let environment = Environment::new(workload.process.main());
         let files =
             environment.program.filter(|_| !environment.is_store()).into_iter().flat_map(|program| &program.files);
         let is_own =
@@ -128,10 +128,16 @@ pub(crate) fn read(inputs: &[&File], reading: &mut Reading<'_>) {
     for file in &inputs {
         let host = free.first().filter(|_| free.len() == 1 && inputs.len() == 1);
         let start = Location::new(&file.name, 1, 0);
-        let sections =
-            syntax::parse(&file.text, &start, &Environment::of(host.and_then(|one| one.process.main())), &mut used);
-        configurations
-            .push((host.map_or(Runner::Unknown(&file.name), |one| Runner::Workload(one.name.clone())), sections));
+        let sections = syntax::parse(
+            &file.text,
+            &start,
+            &Environment::new(host.and_then(|workload| workload.process.main())),
+            &mut used,
+        );
+        configurations.push((
+            host.map_or(Runner::Unknown(&file.name), |workload| Runner::Workload(workload.name.clone())),
+            sections,
+        ));
     }
     if configurations.is_empty() {
         return;
@@ -147,7 +153,8 @@ pub(crate) fn read(inputs: &[&File], reading: &mut Reading<'_>) {
 fn add(host: Runner<'_>, sections: &[Directive], mut proxy: Proxy, resolver: &mut Resolver, system: &mut System) {
     let binds = sections.iter().flat_map(|section| section.all("bind"));
     let ports = binds.filter_map(|bind| bind.first().rsplit(':').next()?.parse().ok()).collect();
-    let has_neighbours = |name: &String| system.workload(name).is_some_and(|one| one.process.containers.len() > 1);
+    let has_neighbours =
+        |name: &String| system.workload(name).is_some_and(|workload| workload.process.containers.len() > 1);
     let is_local = proxy.forwards().any(|forward| servers::is_in_same_pod(&proxy.pools[forward.pool], &ports));
     let rejection = match &host {
         Runner::Workload(name) => (is_local && has_neighbours(name)).then_some(servers::SAME_POD),
@@ -190,14 +197,18 @@ fn proxy_sections(sections: &[Directive]) -> Vec<Section<'_>> {
 }
 
 fn describe(sections: &[Directive]) -> Proxy {
-    let limit = sections.iter().filter(|one| one.name() == "global").flat_map(|one| one.all("maxconn")).last();
+    let limit =
+        sections.iter().filter(|section| section.name() == "global").flat_map(|section| section.all("maxconn")).last();
     let connections = limit.and_then(|limit| limit.value(&COUNT)).unwrap_or(default(0));
     let mut proxy = Proxy { product: Product::HaProxy, processes: default(1), connections, ..Proxy::default() };
     let all = proxy_sections(sections);
-    let backends: BTreeMap<&str, &Section<'_>> =
-        all.iter().filter(|one| one.block.name() != "frontend").map(|one| (one.block.first(), one)).collect();
+    let backends: BTreeMap<&str, &Section<'_>> = all
+        .iter()
+        .filter(|section| section.block.name() != "frontend")
+        .map(|section| (section.block.first(), section))
+        .collect();
     let mut forwards = BTreeMap::new();
-    for frontend in all.iter().filter(|one| one.block.name() != "backend") {
+    for frontend in all.iter().filter(|section| section.block.name() != "backend") {
         let own = (frontend.block.name() == "listen").then_some(frontend.block);
         let usual = frontend.find("default_backend").or(own);
         for rule in usual.into_iter().chain(frontend.block.all("use_backend")) {

@@ -3,12 +3,12 @@
 use super::{Object, ingress};
 use crate::origin::Sourced;
 use crate::system::{Access, Port, Protocol, Service, System};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The ports of MySQL, PostgreSQL, RabbitMQ, Redis, Kafka, Memcached, MongoDB and HTTPS, which are not plain HTTP.
 const OPAQUE_PORTS: [&str; 8] = ["3306", "5432", "5672", "6379", "9092", "11211", "27017", "443"];
 
-pub(super) fn access(object: &Object<'_>, service: &Service, system: &System) -> Result<Access, Wrong> {
+pub(super) fn access(object: &Object<'_>, service: &Service, system: &System) -> Result<Access, ParseError> {
     let spec = object.node.key("spec");
     let mut ports = Vec::new();
     for (node, port) in spec.key("ports").items()?.iter().zip(&service.ports) {
@@ -45,7 +45,8 @@ fn protocol(node: &Node, port: &Port, service: &Service, system: &System) -> Pro
     if let Some(declared) = node.key("appProtocol").text() {
         return Protocol::named(declared).unwrap_or_default();
     }
-    let mut members = service.workloads.iter().filter_map(|name| system.workload(name)).flat_map(|one| &one.members);
+    let mut members =
+        service.workloads.iter().filter_map(|name| system.workload(name)).flat_map(|workload| &workload.members);
     let target = Protocol::named(&port.target_port).filter(|protocol| protocol.is_multiplexed());
     match (Protocol::named(&node.key("name").text_or("")), target) {
         (Some(protocol), _) if protocol.is_multiplexed() => protocol,

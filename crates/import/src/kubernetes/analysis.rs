@@ -11,7 +11,7 @@ use super::settings::{OrDefault, count, from, number, seconds, unmodelled};
 use crate::Reading;
 use crate::origin::{Origin, Sourced};
 use crate::system::{Analysis, Check, Schedule, System, Workload};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The namespace under which ClusterAnalysisTemplates are kept; no real one has this name.
 const CLUSTER_SCOPE: &str = "*";
@@ -44,12 +44,12 @@ fn scope(object: &Object<'_>) -> String {
     if object.kind() == "ClusterAnalysisTemplate" { CLUSTER_SCOPE.to_owned() } else { object.namespace() }
 }
 
-pub(super) fn template(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn template(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     let mut metrics = Vec::new();
     let dry = spec.key("dryRun").items()?;
     let is_dry = |node: &Node| {
-        let mut names = dry.iter().filter_map(|one| one.key("metricName").text());
+        let mut names = dry.iter().filter_map(|item| item.key("metricName").text());
         names.any(|name| name == ".*" || Some(name) == node.key("name").peek())
     };
     for node in spec.key("metrics").items()? {
@@ -72,13 +72,13 @@ pub(super) fn close(object: &Object<'_>, reading: &Reading<'_>) {
 }
 
 /// The arguments that have a literal value. Others select the series of a query, which is not evaluated.
-fn arguments(node: &Node) -> Result<Vec<(String, String)>, Wrong> {
+fn arguments(node: &Node) -> Result<Vec<(String, String)>, ParseError> {
     node.accept();
-    let argument = |one: &Node| Some((one.key("name").peek()?.to_owned(), one.key("value").peek()?.to_owned()));
+    let argument = |item: &Node| Some((item.key("name").peek()?.to_owned(), item.key("value").peek()?.to_owned()));
     Ok(node.items()?.iter().filter_map(argument).collect())
 }
 
-fn metric(node: &Node) -> Result<Metric, Wrong> {
+fn metric(node: &Node) -> Result<Metric, ParseError> {
     let provider = node.key("provider");
     provider.accept();
     let query = provider.entries()?.iter().find_map(|(_, provider)| provider.key("query").peek());
@@ -108,11 +108,11 @@ fn metric(node: &Node) -> Result<Metric, Wrong> {
         (count, None) => count.map(|count| count.with(Some(1))).or_default_of(ARGO, Some(1)),
         (count, Some(_)) => count.map(|count| count.with(None)).or_default_of(ARGO, None),
     };
-    let most = count.value.map_or(f64::from(i32::MAX), f64::from);
+    let max_limit = count.value.map_or(f64::from(i32::MAX), f64::from);
     let schedule = Schedule {
         interval_seconds: interval,
-        failure_limit: number(literal("failureLimit"), -1.0..=most)?.map(|limit| limit.map(|limit| limit as i32)),
-        inconclusive_limit: self::count(literal("inconclusiveLimit"), 0.0..=most)?,
+        failure_limit: number(literal("failureLimit"), -1.0..=max_limit)?.map(|limit| limit.map(|limit| limit as i32)),
+        inconclusive_limit: self::count(literal("inconclusiveLimit"), 0.0..=max_limit)?,
         success_limit: self::count(literal("consecutiveSuccessLimit"), from(1.0))?,
         count,
     };
@@ -133,7 +133,7 @@ pub(super) fn analysis(
     must_end: bool,
     workload: &Workload,
     reading: &mut Reading<'_>,
-) -> Result<Option<Analysis>, Wrong> {
+) -> Result<Option<Analysis>, ParseError> {
     let own = arguments(node.key("args"))?;
     let mut found: Option<Analysis> = None;
     // Early versions name one template in the analysis itself.
@@ -170,9 +170,9 @@ fn find(reference: &Node, namespace: &str, templates: &mut Templates) -> Option<
     let all = templates.all.get(name)?;
     let (scope, template) = match reference.key("clusterScope").is_true() {
         true => all.get_key_value(CLUSTER_SCOPE),
-        false => all
-            .get_key_value(namespace)
-            .or_else(|| all.iter().find(|(scope, _)| *scope != CLUSTER_SCOPE && super::is_together(scope, namespace))),
+        false => all.get_key_value(namespace).or_else(|| {
+            all.iter().find(|(scope, _)| *scope != CLUSTER_SCOPE && super::namespaces_match(scope, namespace))
+        }),
     }?;
     templates.used.insert((name.to_owned(), scope.clone()));
     Some(template.clone())

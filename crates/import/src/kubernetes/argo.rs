@@ -8,7 +8,7 @@ use super::strategy::bounds;
 use crate::Reading;
 use crate::origin::Sourced;
 use crate::system::{Step, Strategy, Workload};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 pub(super) const ARGO: &str = "Argo Rollouts";
 /// The value of `traffic_routing` for a canary without a traffic router.
@@ -17,7 +17,7 @@ pub(crate) const BY_REPLICA_COUNT: &str = "by replica count";
 pub(crate) const MATCH_TRAFFIC: &str = "setCanaryScale";
 
 /// Reads the strategy in the `spec` of a Rollout.
-pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let (blue_green, canary) = (spec.at("strategy.blueGreen"), spec.at("strategy.canary"));
     let node = if blue_green.is_null() { canary } else { blue_green };
     workload.origins.keep("strategy", Sourced::new((), node.origin_or(ARGO)));
@@ -32,7 +32,7 @@ pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'
     Ok(())
 }
 
-fn blue_green(node: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<Strategy, Wrong> {
+fn blue_green(node: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<Strategy, ParseError> {
     workload.release.preview_replicas = count(node.key("previewReplicaCount"), from(1.0))?;
     workload.release.before = analysis(node.key("prePromotionAnalysis"), true, workload, reading)?;
     workload.release.after = analysis(node.key("postPromotionAnalysis"), true, workload, reading)?;
@@ -53,7 +53,7 @@ fn blue_green(node: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -
     })
 }
 
-fn canary(node: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<Strategy, Wrong> {
+fn canary(node: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<Strategy, ParseError> {
     let routing = node.key("trafficRouting");
     let is_router = |name: &&String| !matches!(name.as_str(), "managedRoutes" | "maxTrafficWeight");
     let router = routing.entries()?.iter().map(|(name, _)| name).find(is_router);
@@ -83,7 +83,12 @@ fn canary(node: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Re
     Ok(Strategy::Canary { steps, max_surge, max_unavailable, traffic_routing })
 }
 
-fn step(item: &Node, index: usize, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<Option<Step>, Wrong> {
+fn step(
+    item: &Node,
+    index: usize,
+    workload: &mut Workload,
+    reading: &mut Reading<'_>,
+) -> Result<Option<Step>, ParseError> {
     let Some((name, value)) = item.entries()?.first() else { return Ok(None) };
     let percent = |node: &Node| {
         let weight = node.count()?;

@@ -8,9 +8,9 @@ use super::selectors::selector;
 use super::settings::{amount, choice};
 use crate::Reading;
 use crate::system::{Budget, BudgetDetails};
-use crate::yaml::Wrong;
+use crate::yaml::ParseError;
 
-pub(super) fn budget(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn budget(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let name = object.name(reading);
     let spec = object.node.key("spec");
     let is_beta = object.node.key("apiVersion").peek() == Some("policy/v1beta1");
@@ -19,7 +19,7 @@ pub(super) fn budget(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
     let policy = choice(spec.key("unhealthyPodEvictionPolicy"), &["IfHealthyBudget", "AlwaysAllow"])?;
     let system = &mut reading.system;
     let mut details = BudgetDetails {
-        pods: workloads.iter().filter_map(|name| system.workload(name)).map(|one| system.replicas(one)).sum(),
+        pods: workloads.iter().filter_map(|name| system.workload(name)).map(|workload| system.replicas(workload)).sum(),
         evicts_unready: policy.map(|policy| policy.map(|policy| policy == "AlwaysAllow")),
         ..BudgetDetails::default()
     };

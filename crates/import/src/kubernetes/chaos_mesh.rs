@@ -10,7 +10,7 @@ use super::selectors::{equal, expressions, labels};
 use super::settings::choice;
 use crate::Reading;
 use crate::system::{Disruption, Experiment, Injection, Selection};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The kinds of experiments, each with its field in a Schedule and a Workflow.
 const KINDS: [(&str, &str); 3] =
@@ -25,7 +25,7 @@ struct Reader<'a, 'b> {
     steps: usize,
 }
 
-pub(super) fn experiment(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn experiment(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let mut reader = Reader { reading, namespace: object.namespace(), injections: Vec::new(), steps: 0 };
     let (spec, mut every_seconds) = (object.node.key("spec"), None);
     match object.kind() {
@@ -48,20 +48,23 @@ pub(super) fn experiment(object: &Object<'_>, reading: &mut Reading<'_>) -> Resu
     Ok(())
 }
 
-fn seconds(node: &Node) -> Result<Option<f64>, Wrong> {
+fn seconds(node: &Node) -> Result<Option<f64>, ParseError> {
     let seconds = node.read("a duration, such as 30s or 1m30s", crate::units::seconds)?;
     Ok(seconds.map(|seconds| seconds.min(crate::units::SECONDS_MAX)))
 }
 
 impl Reader<'_, '_> {
     /// Reads the step of a Workflow that `name` refers to, which begins at `start`. Returns how long it takes.
-    fn step(&mut self, workflow: &Node, name: &Node, start: f64) -> Result<f64, Wrong> {
+    fn step(&mut self, workflow: &Node, name: &Node, start: f64) -> Result<f64, ParseError> {
         let is_named = |template: &&Node| template.key("name").text() == name.text();
         let template = workflow.key("templates").items()?.iter().find(is_named);
-        let template = template.ok_or_else(|| name.wrong("the name of a template"))?;
+        let template = template.ok_or_else(|| name.error("the name of a template"))?;
         self.steps += 1;
         if self.steps > STEPS_MAX {
-            return Err(Wrong { line: name.line(), message: format!("the workflow has more than {STEPS_MAX} steps") });
+            return Err(ParseError {
+                line: name.line(),
+                message: format!("the workflow has more than {STEPS_MAX} steps"),
+            });
         }
         let (kind, deadline) = (template.key("templateType"), seconds(template.key("deadline"))?);
         let mut length: f64 = 0.0;
@@ -82,7 +85,7 @@ impl Reader<'_, '_> {
     }
 
     /// Reads the experiment of type `kind` in a Schedule or a template. Returns how long it lasts.
-    fn embedded(&mut self, kind: &Node, holder: &Node, start: f64, deadline: Option<f64>) -> Result<f64, Wrong> {
+    fn embedded(&mut self, kind: &Node, holder: &Node, start: f64, deadline: Option<f64>) -> Result<f64, ParseError> {
         let Some((name, field)) = KINDS.iter().find(|(name, _)| kind.text() == Some(name)) else {
             holder.omit("only pod, network and stress experiments are imported");
             return Ok(deadline.unwrap_or(0.0));
@@ -90,7 +93,7 @@ impl Reader<'_, '_> {
         self.chaos(name, holder.key(field), start, deadline)
     }
 
-    fn chaos(&mut self, kind: &str, spec: &Node, start: f64, deadline: Option<f64>) -> Result<f64, Wrong> {
+    fn chaos(&mut self, kind: &str, spec: &Node, start: f64, deadline: Option<f64>) -> Result<f64, ParseError> {
         let lasts = deadline.or(seconds(spec.key("duration"))?).filter(|seconds| *seconds > 0.0);
         let selected = self.selection(spec)?;
         let mut template = Injection { start_seconds: start, lasts_seconds: lasts, ..Injection::default() };
@@ -101,31 +104,37 @@ impl Reader<'_, '_> {
         };
         let containers = spec.key("containerNames").items()?;
         template.container = containers.first().and_then(Node::text).map(str::to_owned);
-        for (target, what) in selected.iter().flat_map(|one| disruptions.iter().map(move |what| (one, what))) {
+        for (target, disruption) in
+            selected.iter().flat_map(|selection| disruptions.iter().map(move |disruption| (selection, disruption)))
+        {
             let workload = self.reading.system.workload(&target.workload);
-            let limit = workload.and_then(|one| one.main()?.effective_limits().memory_bytes);
-            if matches!(what, Disruption::Memory { .. }) && limit.is_none() {
+            let limit = workload.and_then(|workload| workload.main()?.effective_limits().memory_bytes);
+            if matches!(disruption, Disruption::Memory { .. }) && limit.is_none() {
                 spec.at("stressors.memory").omit("the pods have no memory limit, so their memory is not modelled");
                 continue;
             }
-            self.injections.push(Injection { what: what.clone(), target: Some(target.clone()), ..template.clone() });
+            self.injections.push(Injection {
+                what: disruption.clone(),
+                target: Some(target.clone()),
+                ..template.clone()
+            });
         }
         Ok(lasts.unwrap_or(0.0))
     }
 
     /// The workloads that the `selector` and the `mode` in `node` select.
-    fn selection(&self, node: &Node) -> Result<Vec<Selection>, Wrong> {
+    fn selection(&self, node: &Node) -> Result<Vec<Selection>, ParseError> {
         const MODES: [&str; 5] = ["one", "all", "fixed", "fixed-percent", "random-max-percent"];
         let (selector, mode) = (node.key("selector"), choice(node.key("mode"), &MODES)?);
-        let mode = mode.ok_or_else(|| node.wrong("an experiment with a mode"))?.value;
+        let mode = mode.ok_or_else(|| node.error("an experiment with a mode"))?.value;
         node.key("mode").accept();
         let mut requirements = equal(&labels(selector.key("labelSelectors"))?);
         requirements.extend(expressions(selector.key("expressionSelectors"))?);
         let mut namespaces: Vec<String> =
-            selector.key("namespaces").items()?.iter().map(|one| one.text_or("")).collect();
+            selector.key("namespaces").items()?.iter().map(|namespace| namespace.text_or("")).collect();
         namespaces.extend(namespaces.is_empty().then(|| self.namespace.clone()));
         let mut names: Vec<String> =
-            namespaces.iter().flat_map(|one| self.reading.matching(one, &requirements)).collect();
+            namespaces.iter().flat_map(|namespace| self.reading.matching(namespace, &requirements)).collect();
         if !selector.key("pods").is_null() {
             selector.key("pods").omit("pods are selected only by their labels, so the experiment is left out");
             return Ok(Vec::new());
@@ -133,7 +142,7 @@ impl Reader<'_, '_> {
             node.omit("it selects no pod in these files");
         }
         let value =
-            || node.key("value").count()?.filter(|value| *value > 0).ok_or_else(|| node.wrong("a value above 0"));
+            || node.key("value").count()?.filter(|value| *value > 0).ok_or_else(|| node.error("a value above 0"));
         let (count, percent) = match mode {
             "one" => (Some(1), None),
             "all" => (None, None),
@@ -150,7 +159,7 @@ impl Reader<'_, '_> {
     }
 }
 
-fn pod_action(spec: &Node) -> Result<Disruption, Wrong> {
+fn pod_action(spec: &Node) -> Result<Disruption, ParseError> {
     let action = spec.key("action");
     match action.text() {
         Some("pod-kill") if spec.key("gracePeriod").count()?.is_some_and(|seconds| seconds > 0) => {
@@ -161,11 +170,11 @@ fn pod_action(spec: &Node) -> Result<Disruption, Wrong> {
             action.omit("it is imported as a pause: calls hang instead of being refused, and a restart ends it");
             Ok(Disruption::Pause)
         }
-        _ => Err(action.wrong("pod-kill, pod-failure or container-kill")),
+        _ => Err(action.error("pod-kill, pod-failure or container-kill")),
     }
 }
 
-fn stressors(node: &Node) -> Result<Vec<Disruption>, Wrong> {
+fn stressors(node: &Node) -> Result<Vec<Disruption>, ParseError> {
     let mut all = Vec::new();
     if let Some(workers) = node.at("cpu.workers").count()?.filter(|workers| *workers > 0) {
         let load = node.at("cpu.load").count()?.unwrap_or(100).min(100);
@@ -173,7 +182,7 @@ fn stressors(node: &Node) -> Result<Vec<Disruption>, Wrong> {
     }
     if node.at("memory.workers").count()?.is_some_and(|workers| workers > 0) {
         let size = |text: &str| match text.strip_suffix('%') {
-            Some(percent) => Some((0.0, percent.trim().parse::<f64>().ok().filter(|one| *one >= 0.0)? / 100.0)),
+            Some(percent) => Some((0.0, percent.trim().parse::<f64>().ok().filter(|percent| *percent >= 0.0)? / 100.0)),
             None => {
                 let text = text.to_ascii_uppercase().replace([' ', 'B'], "").replace('I', "i");
                 Some((crate::units::quantity(&if text.ends_with('K') { text.replace('K', "k") } else { text })?, 0.0))

@@ -12,7 +12,7 @@ use crate::Reading;
 use crate::connections::is_multiplexed;
 use crate::origin::Origins;
 use crate::system::{Container, System, Workload};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// Proxies that receive the pod's requests, by the name of their container or image.
 const PROXIES: &[&str] = &[
@@ -140,40 +140,47 @@ impl Member {
 }
 
 /// Reads the init containers and then the regular containers of `template`. Only `workload`'s identity is set so far.
-pub(super) fn members(template: &Node, workload: &Workload, reading: &mut Reading<'_>) -> Result<Vec<Member>, Wrong> {
+pub(super) fn members(
+    template: &Node,
+    workload: &Workload,
+    reading: &mut Reading<'_>,
+) -> Result<Vec<Member>, ParseError> {
     let pod = template.key("spec");
-    let (first, regular) = (pod.key("initContainers").items()?, pod.key("containers").items()?);
+    let (init, regular) = (pod.key("initContainers").items()?, pod.key("containers").items()?);
     let mut members: Vec<Member> = Vec::new();
-    for (index, node) in first.iter().chain(regular).enumerate() {
-        let mut member = member(node, index < first.len(), workload, reading)?;
+    for (index, node) in init.iter().chain(regular).enumerate() {
+        let mut member = member(node, index < init.len(), workload, reading)?;
         let name = &mut member.container.name;
-        if name.is_empty() && first.len() + regular.len() > 1 {
+        if name.is_empty() && init.len() + regular.len() > 1 {
             if workload.kind != KNATIVE_SERVICE {
-                return Err(Wrong { line: node.line(), message: "the container has no name".to_owned() });
+                return Err(ParseError { line: node.line(), message: "the container has no name".to_owned() });
             }
             *name = format!("user-container-{index}");
         }
         if members.iter().any(|other| other.container.name == *name) {
-            return Err(Wrong { line: node.line(), message: format!("the pod has two containers called {name:?}") });
+            return Err(ParseError {
+                line: node.line(),
+                message: format!("the pod has two containers called {name:?}"),
+            });
         }
         members.push(member);
     }
-    if let Some(main) = find_main(template, &workload.name, &members[first.len()..], regular) {
-        members[first.len() + main].role = Role::Main;
+    if let Some(main) = find_main(template, &workload.name, &members[init.len()..], regular) {
+        members[init.len() + main].role = Role::Main;
     }
     note_injection(template, &workload.name, &members, &mut reading.system);
     Ok(members)
 }
 
-fn member(node: &Node, is_first: bool, workload: &Workload, reading: &mut Reading<'_>) -> Result<Member, Wrong> {
+fn member(node: &Node, is_init: bool, workload: &Workload, reading: &mut Reading<'_>) -> Result<Member, ParseError> {
     let mut origins = Origins::default();
     let restart = choice(node.key("restartPolicy"), &["Always", "OnFailure", "Never"])?;
     let role = match restart.map(|policy| origins.keep("role", policy)) {
-        Some("OnFailure" | "Never") if !is_first => {
+        Some("OnFailure" | "Never") if !is_init => {
             node.key("restartPolicy").omit("containers are always restarted");
             Role::Sidecar
         }
-        _ if !is_first => Role::Sidecar,
+        _ if !is_init => Role::Sidecar,
         Some("Always") => Role::NativeSidecar,
         _ => Role::Init,
     };
@@ -189,7 +196,7 @@ fn member(node: &Node, is_first: bool, workload: &Workload, reading: &mut Readin
         container.probes.insert(kind, probe);
         details.insert(kind, more);
     }
-    let script = (role == Role::Init).then(|| Script::of(&[node.key("command"), node.key("args")]));
+    let script = (role == Role::Init).then(|| Script::parse(&[node.key("command"), node.key("args")]));
     if script.as_ref().is_some_and(|script| script.has_loop) {
         let name = &container.name;
         let text = format!("the init container {name} waits in a loop; if it waits for a service, add `pod.needs`");
@@ -233,12 +240,12 @@ fn find_main(template: &Node, workload: &str, members: &[Member], nodes: &[Node]
 
 /// Notes the sidecars that the cluster adds to the pod.
 fn note_injection(template: &Node, workload: &str, members: &[Member], system: &mut System) {
-    let says = |key: &str, value: &str| {
+    let has_setting = |key: &str, value: &str| {
         ["metadata.annotations", "metadata.labels"].iter().any(|at| template.at(at).key(key).text() == Some(value))
     };
     for (mesh, is_injected, command) in [
-        ("istio-proxy", says("sidecar.istio.io/inject", "true"), "istioctl kube-inject"),
-        ("linkerd-proxy", says("linkerd.io/inject", "enabled"), "linkerd inject --manual"),
+        ("istio-proxy", has_setting("sidecar.istio.io/inject", "true"), "istioctl kube-inject"),
+        ("linkerd-proxy", has_setting("linkerd.io/inject", "enabled"), "linkerd inject --manual"),
     ] {
         if is_injected && !members.iter().any(|member| member.container.name == mesh) {
             let text = format!("the injected sidecar {mesh} is not in the files; import the output of `{command}`");

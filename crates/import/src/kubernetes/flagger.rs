@@ -9,7 +9,7 @@ use crate::Reading;
 use crate::calls::Known;
 use crate::origin::Origins;
 use crate::system::{Port, Service, Strategy, Threshold, Workload};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 const FLAGGER: &str = "Flagger";
 /// Flagger's minimum analysis interval, in seconds.
@@ -17,12 +17,12 @@ const INTERVAL_MIN: f64 = 10.0;
 /// The fields whose origins are kept when a workload's release strategy is replaced.
 const POD_FIELDS: [&str; 3] = ["", "replicas", "termination_grace_period_seconds"];
 
-pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let name = object.name(reading);
     let spec = object.node.key("spec");
     let position = match target(spec.key("targetRef"), &object.namespace(), reading) {
         Ok(position) if reading.system.workloads[position].stateful.is_none() => position,
-        Ok(_) => return Err(spec.at("targetRef.kind").wrong("Deployment or DaemonSet")),
+        Ok(_) => return Err(spec.at("targetRef.kind").error("Deployment or DaemonSet")),
         Err(missing) => {
             reading.system.note(&name, format!("the Canary {name} targets {missing}, which is not in the files"));
             spec.omit("its target is not in the files");
@@ -55,8 +55,8 @@ pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
     }
     unmodelled(analysis.key("match"), "the percentage of requests that match is a guess");
     for webhook in analysis.key("webhooks").items()? {
-        let (what, kind) = (webhook.key("name").text_or("unnamed"), webhook.key("type").text_or("rollout"));
-        reading.system.note(&target, format!("the Flagger webhook {what} ({kind}) is not modelled"));
+        let (webhook_name, kind) = (webhook.key("name").text_or("unnamed"), webhook.key("type").text_or("rollout"));
+        reading.system.note(&target, format!("the Flagger webhook {webhook_name} ({kind}) is not modelled"));
         webhook.omit("webhooks always succeed at once, and send no traffic");
     }
     Ok(())
@@ -74,11 +74,11 @@ fn replace_origins(workload: &mut Workload, mut origins: Origins) -> Origins {
 }
 
 /// Adds the Service that Flagger creates for the workload at `position`.
-fn service(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+fn service(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let node = object.node.at("spec.service");
     let workloads = vec![reading.system.workloads[position].name.clone()];
     let host = node.key("name").text_or(&reading.system.workloads[position].own_name);
-    let name = reading.called(&host, &object.namespace());
+    let name = reading.qualified_name(&host, &object.namespace());
     let port = node
         .key("port")
         .text()
@@ -86,8 +86,8 @@ fn service(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> R
     let gateways: Vec<_> = node.key("gateways").items()?.iter().filter_map(Node::text).collect();
     node.key("gatewayRefs").accept();
     if gateways.iter().any(|gateway| *gateway != "mesh") || !node.key("gatewayRefs").items()?.is_empty() {
-        let way = format!("Canary {}", object.name(reading));
-        expose(&mut reading.system, &workloads, &way);
+        let source = format!("Canary {}", object.name(reading));
+        expose(&mut reading.system, &workloads, &source);
     }
     if reading.system.service(&name).is_none() {
         let namespace = object.namespace();
@@ -98,7 +98,7 @@ fn service(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> R
     Ok(())
 }
 
-fn progressive(analysis: &Node, origins: &mut Origins) -> Result<Strategy, Wrong> {
+fn progressive(analysis: &Node, origins: &mut Origins) -> Result<Strategy, ParseError> {
     let mut metrics = Vec::new();
     for node in analysis.key("metrics").items()? {
         origins.keep(&format!("metrics[{}]", metrics.len()), node.sourced(()));
@@ -111,8 +111,8 @@ fn progressive(analysis: &Node, origins: &mut Origins) -> Result<Strategy, Wrong
         step_weights.extend(weight.map(|weight| origins.keep("step_weights", weight)));
     }
     // Flagger treats zero as unset.
-    let mut positive = |key: &str, field: &str, most: f64| {
-        Ok(count(analysis.key(key), 0.0..=most)?.map(|count| origins.keep(field, count)).filter(|count| *count > 0))
+    let mut positive = |key: &str, field: &str, max: f64| {
+        Ok(count(analysis.key(key), 0.0..=max)?.map(|count| origins.keep(field, count)).filter(|count| *count > 0))
     };
     let (step_weight, max_weight) =
         (positive("stepWeight", "step_weight", 100.0)?, positive("maxWeight", "max_weight", 100.0)?);
@@ -135,7 +135,7 @@ fn progressive(analysis: &Node, origins: &mut Origins) -> Result<Strategy, Wrong
     })
 }
 
-fn threshold(node: &Node, origins: &mut Origins, index: usize) -> Result<Threshold, Wrong> {
+fn threshold(node: &Node, origins: &mut Origins, index: usize) -> Result<Threshold, ParseError> {
     let name = node.key("name").text_or("");
     let is_minimum = name == "request-success-rate";
     let is_built_in = is_minimum || name == "request-duration";

@@ -10,9 +10,9 @@ use crate::Reading;
 use crate::origin::{Origin, Origins, Sourced};
 use crate::system::{Autoscaler, Behavior, Measure, Metric, Pace, Rules, ScalerDetails, System, Target, Workload};
 use crate::units::quantity;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
-pub(super) fn autoscaler(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn autoscaler(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     let mut details = ScalerDetails::default();
     let mut metrics = Vec::new();
@@ -100,7 +100,7 @@ fn failing(workload: &Workload, metric: &Metric) -> Option<String> {
 }
 
 /// A target utilisation.
-pub(super) fn percent(node: &Node) -> Result<Option<u32>, Wrong> {
+pub(super) fn percent(node: &Node) -> Result<Option<u32>, ParseError> {
     const PERCENT_MAX: u32 = 1_000_000;
     if node.count()?.is_some_and(|percent| percent > PERCENT_MAX) {
         node.omit(format!("it is imported as {PERCENT_MAX}%"));
@@ -118,7 +118,7 @@ fn guessed(metric: &Metric) -> Option<String> {
     Some(format!("uses the metric {}, which needs a source; it is imported as {meaning}", metric.metric))
 }
 
-fn metric(node: &Node, index: usize, details: &mut ScalerDetails) -> Result<Metric, Wrong> {
+fn metric(node: &Node, index: usize, details: &mut ScalerDetails) -> Result<Metric, ParseError> {
     let kind = node.key("type").text_or("Resource");
     let mut key = kind.clone();
     if let Some(first) = key.get_mut(..1) {
@@ -155,7 +155,7 @@ fn metric(node: &Node, index: usize, details: &mut ScalerDetails) -> Result<Metr
 }
 
 /// Reads `behavior`, and fills in the defaults of the API server.
-pub(super) fn behavior(node: &Node, details: &mut ScalerDetails) -> Result<Behavior, Wrong> {
+pub(super) fn behavior(node: &Node, details: &mut ScalerDetails) -> Result<Behavior, ParseError> {
     details.has_behavior = !node.is_null();
     let Behavior { scale_up, scale_down } = Behavior::default();
     let mut direction = |index: usize, key: &str, name: &str, defaults: Rules| {
@@ -184,7 +184,7 @@ impl Default for Behavior {
     }
 }
 
-fn rules(node: &Node, name: &str, defaults: Rules, origins: &mut Origins) -> Result<Rules, Wrong> {
+fn rules(node: &Node, name: &str, defaults: Rules, origins: &mut Origins) -> Result<Rules, ParseError> {
     let (field, mut policies) = (format!("{name}.policies"), Vec::new());
     for policy in node.key("policies").items()? {
         let kind = choice(policy.key("type"), &["Pods", "Percent"])?.or_default_of(KUBERNETES, "Pods");

@@ -11,7 +11,7 @@ use crate::Reading;
 use crate::origin::Sourced;
 use crate::system::{Autoscaler, Controller, Keda, Measure, Metric, ScalerDetails};
 use crate::units::quantity;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 const KEDA: &str = "KEDA";
 
@@ -35,7 +35,7 @@ const QUEUES: &[(&str, &str, u32)] = &[
     ("artemis-queue", "queueLength", 10),
 ];
 
-pub(super) fn scaled_object(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn scaled_object(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     let whole = |node: &Node, low| Ok(seconds(node, from(low))?.map(|time| time.map(f64::round)));
     let mut keda = Keda {
@@ -74,7 +74,7 @@ pub(super) fn scaled_object(object: &Object<'_>, reading: &mut Reading<'_>) -> R
     Ok(())
 }
 
-fn trigger(node: &Node, index: usize, keda: &mut Keda, details: &mut ScalerDetails) -> Result<Metric, Wrong> {
+fn trigger(node: &Node, index: usize, keda: &mut Keda, details: &mut ScalerDetails) -> Result<Metric, ParseError> {
     let (kind, metadata) = (node.key("type").text().unwrap_or_default(), node.key("metadata"));
     let field = format!("metrics[{index}]");
     details.origins.keep(&field, node.sourced(()));
@@ -83,8 +83,8 @@ fn trigger(node: &Node, index: usize, keda: &mut Keda, details: &mut ScalerDetai
     } else {
         node.key("metricType")
     };
-    let target =
-        choice(target, &["Utilization", "AverageValue", "Value"])?.map(|one| details.origins.keep(&field, one));
+    let target = choice(target, &["Utilization", "AverageValue", "Value"])?
+        .map(|target_type| details.origins.keep(&field, target_type));
     let amount = |node: &Node| node.read("a quantity, such as 10", |text| quantity(text).map(|_| text.to_owned()));
     if is_resource(kind) {
         let mut metric = match target {
@@ -152,7 +152,7 @@ fn measured(query: &str) -> Option<&'static str> {
         let is_requests = outside.contains("request") && !outside.contains("error") && !outside.contains("fail");
         return (is_counter && is_requests).then_some("requests_per_second");
     }
-    match Measure::of_name(&outside)? {
+    match Measure::from_name(&outside)? {
         Measure::InFlight => Some("requests_in_flight"),
         Measure::Backlog => Some("queue_length"),
         _ => None,

@@ -46,7 +46,7 @@ use self::objects::Object;
 use self::selectors::{LabelIndex, labels};
 use crate::Reading;
 use crate::system::System;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// What is known of the objects that others refer to.
 #[derive(Debug, Default)]
@@ -69,7 +69,7 @@ pub(crate) struct State {
 
 /// The API groups and the kinds that a reader accepts.
 type Kinds = (&'static [&'static str], &'static [&'static str], Read);
-type Read = fn(&Object<'_>, &mut Reading<'_>) -> Result<(), Wrong>;
+type Read = fn(&Object<'_>, &mut Reading<'_>) -> Result<(), ParseError>;
 
 const CORE: &[&str] = &[""];
 
@@ -135,7 +135,7 @@ pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading<'_>) {
     reading.namespaces = objects::namespaces(&objects);
     let shared = reading.namespaces.iter().flat_map(|(name, all)| all.iter().map(move |namespace| (name, namespace)));
     reading.system.object_names =
-        shared.map(|(name, namespace)| (reading.called(name, namespace), name.clone())).collect();
+        shared.map(|(name, namespace)| (reading.qualified_name(name, namespace), name.clone())).collect();
     read_kinds(SETTINGS, &objects, reading);
     read_kinds(WORKLOADS, &objects, reading);
     reading.system.reindex();
@@ -147,7 +147,7 @@ pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading<'_>) {
     nodes::plan(reading);
     read_kinds(OPERATION, &objects, reading);
     mistakes::check_objects(&objects[..written], &objects, reading);
-    objects.iter().for_each(|object| close(object, reading));
+    objects.iter().for_each(|object| report_if_unmodelled(object, reading));
     for object in &replaced {
         let name = object.name(reading);
         if reading.system.workload(&name).is_some_and(|workload| workload.kind == object.kind()) {
@@ -162,7 +162,7 @@ pub(crate) fn read(documents: &[(&str, &Node)], reading: &mut Reading<'_>) {
 }
 
 /// Counts and reports an object if its kind is not modelled.
-fn close(object: &Object<'_>, reading: &mut Reading<'_>) {
+fn report_if_unmodelled(object: &Object<'_>, reading: &mut Reading<'_>) {
     let modelled = || [WORKLOADS, ROUTING, mesh::ROUTES, SCALING, OPERATION].into_iter().flatten();
     if modelled().any(|kinds| is_among(object, kinds)) {
         return;
@@ -194,17 +194,17 @@ fn read_kinds(stage: &[Kinds], objects: &[Object<'_>], reading: &mut Reading<'_>
 }
 
 /// Records that `workloads` can be reached from outside the cluster through `source`.
-fn expose(system: &mut System, workloads: &[String], way: &str) {
+fn expose(system: &mut System, workloads: &[String], source: &str) {
     for name in workloads {
         let Some(position) = system.workload_position(name) else { continue };
         let exposed = &mut system.workloads[position].exposed;
-        if !exposed.iter().any(|known| known == way) {
-            exposed.push(way.to_owned());
+        if !exposed.iter().any(|known| known == source) {
+            exposed.push(source.to_owned());
         }
     }
 }
 
 /// Whether objects in these two namespaces can refer to each other. An empty namespace matches any other.
-pub(crate) fn is_together(one: &str, other: &str) -> bool {
-    one == other || one.is_empty() || other.is_empty()
+pub(crate) fn namespaces_match(first: &str, second: &str) -> bool {
+    first == second || first.is_empty() || second.is_empty()
 }

@@ -53,7 +53,7 @@ impl<'a> Object<'a> {
 
     /// The object's name in the scenario.
     pub(super) fn name(&self, reading: &Reading<'_>) -> String {
-        reading.called(self.own_name(), &self.namespace())
+        reading.qualified_name(self.own_name(), &self.namespace())
     }
 
     /// Empty if the manifest leaves it to `kubectl apply`.

@@ -12,7 +12,7 @@ use super::{Object, labels};
 use crate::Reading;
 use crate::origin::Sourced;
 use crate::system::{Neighbours, Placement, Requirement, Scope, Spread, Toleration};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 pub(super) const ZONE: &str = "topology.kubernetes.io/zone";
 pub(super) const REGION: &str = "topology.kubernetes.io/region";
@@ -42,7 +42,7 @@ pub(super) fn label_key(key: &str) -> &str {
     }
 }
 
-pub(super) fn priority_class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn priority_class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let node = object.node.key("value");
     let value = Sourced::new(node.read("a whole number", priority)?.unwrap_or(0), node.place());
     only(object.node.key("preemptionPolicy"), "PreemptLowerPriority", "pods always preempt those of lower priority");
@@ -59,7 +59,7 @@ fn priority(text: &str) -> Option<i32> {
 }
 
 /// Reads the scheduling constraints of a pod spec.
-pub(super) fn read(pod: &Node, reading: &Reading<'_>) -> Result<Placement, Wrong> {
+pub(super) fn read(pod: &Node, reading: &Reading<'_>) -> Result<Placement, ParseError> {
     let mut placement = Placement { priority: pod_priority(pod, reading)?, ..Placement::default() };
     only(pod.key("schedulerName"), "default-scheduler", "pods are placed as kube-scheduler places them");
     only(pod.key("preemptionPolicy"), "PreemptLowerPriority", "pods always preempt those of lower priority");
@@ -97,7 +97,7 @@ pub(super) fn read(pod: &Node, reading: &Reading<'_>) -> Result<Placement, Wrong
     Ok(placement)
 }
 
-fn pod_priority(pod: &Node, reading: &Reading<'_>) -> Result<Option<Sourced<i32>>, Wrong> {
+fn pod_priority(pod: &Node, reading: &Reading<'_>) -> Result<Option<Sourced<i32>>, ParseError> {
     let class = pod.key("priorityClassName");
     let name = class.text().unwrap_or_default();
     let built_in = match name {
@@ -113,13 +113,16 @@ fn pod_priority(pod: &Node, reading: &Reading<'_>) -> Result<Option<Sourced<i32>
     Ok(found)
 }
 
-fn term(node: &Node) -> Result<Vec<Requirement>, Wrong> {
+fn term(node: &Node) -> Result<Vec<Requirement>, ParseError> {
     let mut all = expressions(node.key("matchExpressions"))?;
     all.extend(expressions(node.key("matchFields"))?);
-    Ok(all.into_iter().map(|one| Requirement { key: label_key(&one.key).to_owned(), ..one }).collect())
+    Ok(all
+        .into_iter()
+        .map(|requirement| Requirement { key: label_key(&requirement.key).to_owned(), ..requirement })
+        .collect())
 }
 
-fn weight(node: &Node) -> Result<u32, Wrong> {
+fn weight(node: &Node) -> Result<u32, ParseError> {
     let weight = node.key("weight").count()?.unwrap_or(1);
     if !(1..=100).contains(&weight) {
         node.key("weight").omit("it must be from 1 to 100");
@@ -141,7 +144,7 @@ fn scope(rule: &Node) -> Option<Scope> {
 }
 
 /// The `labelSelector` of a rule. Reports the rule if it has no selector.
-fn pods(rule: &Node) -> Result<Option<Vec<Requirement>>, Wrong> {
+fn pods(rule: &Node) -> Result<Option<Vec<Requirement>>, ParseError> {
     unmodelled(rule.key("matchLabelKeys"), "the pods of all versions are counted together");
     let selector = selector(rule.key("labelSelector"))?;
     if selector.is_none() {
@@ -150,7 +153,7 @@ fn pods(rule: &Node) -> Result<Option<Vec<Requirement>>, Wrong> {
     Ok(selector)
 }
 
-fn neighbours(node: &Node, is_apart: bool, weight: Option<u32>) -> Result<Option<Neighbours>, Wrong> {
+fn neighbours(node: &Node, is_apart: bool, weight: Option<u32>) -> Result<Option<Neighbours>, ParseError> {
     let (Some(on), Some(selector)) = (scope(node), pods(node)?) else { return Ok(None) };
     let mut namespaces: Vec<String> = node.key("namespaces").items()?.iter().map(|name| name.text_or("")).collect();
     let by_labels = node.key("namespaceSelector");
@@ -165,7 +168,7 @@ fn neighbours(node: &Node, is_apart: bool, weight: Option<u32>) -> Result<Option
     Ok(Some(Neighbours { is_apart, on, weight, namespaces, selector, label, workloads }))
 }
 
-fn spread(node: &Node) -> Result<Option<Spread>, Wrong> {
+fn spread(node: &Node) -> Result<Option<Spread>, ParseError> {
     let (Some(over), Some(selector)) = (scope(node), pods(node)?) else { return Ok(None) };
     only(node.key("minDomains"), "1", "only the domains that have nodes count");
     only(node.key("nodeAffinityPolicy"), "Honor", "only the nodes that the pod selects count");
@@ -177,10 +180,10 @@ fn spread(node: &Node) -> Result<Option<Spread>, Wrong> {
     Ok(Some(Spread { over, max_skew, is_required, selector }))
 }
 
-fn toleration(node: &Node, placement: &mut Placement) -> Result<(), Wrong> {
+fn toleration(node: &Node, placement: &mut Placement) -> Result<(), ParseError> {
     let key = node.key("key").text().filter(|key| !key.is_empty());
     let effect = choice(node.key("effect"), EFFECTS)?.map(|effect| effect.value);
-    let is_any = choice(node.key("operator"), &["Equal", "Exists"])?.is_some_and(|one| one.value == "Exists");
+    let is_any = choice(node.key("operator"), &["Equal", "Exists"])?.is_some_and(|operator| operator.value == "Exists");
     let value = node.key("value").text_or("");
     let (operator, seconds) = (node.key("operator"), node.key("tolerationSeconds").seconds_setting()?);
     let is_for_lost_nodes = effect.is_none_or(|effect| effect == "NoExecute")
@@ -210,13 +213,19 @@ pub(super) fn resolve(reading: &mut Reading<'_>) {
         let (mut spread, mut rules) =
             (std::mem::take(&mut placement.spread), std::mem::take(&mut placement.neighbours));
         let namespace = [reading.system.workloads[position].namespace.clone()];
-        spread.retain(|one| {
-            let selected = sets.find(&namespace, &one.value.selector, reading);
+        spread.retain(|constraint| {
+            let selected = sets.find(&namespace, &constraint.value.selector, reading);
             let is_own = selected.binary_search(&position).is_ok();
             if !is_own {
-                reading.system.ledger.omit(&one.origin, "its labelSelector does not select the workload's own pods");
+                reading
+                    .system
+                    .ledger
+                    .omit(&constraint.origin, "its labelSelector does not select the workload's own pods");
             } else if selected.len() > 1 {
-                reading.system.ledger.omit(&one.origin, "it selects several workloads, and each is spread by itself");
+                reading
+                    .system
+                    .ledger
+                    .omit(&constraint.origin, "it selects several workloads, and each is spread by itself");
             }
             is_own
         });
@@ -247,9 +256,9 @@ type Selection = (Vec<String>, Vec<Requirement>);
 impl Sets {
     fn find(&mut self, namespaces: &[String], selector: &[Requirement], reading: &Reading<'_>) -> Arc<[usize]> {
         let search = || {
-            let of =
+            let find_in =
                 |namespace: &String| reading.kubernetes.labels.find(&reading.system.workloads, namespace, selector);
-            namespaces.iter().flat_map(of).collect::<std::collections::BTreeSet<_>>().into_iter().collect()
+            namespaces.iter().flat_map(find_in).collect::<std::collections::BTreeSet<_>>().into_iter().collect()
         };
         Arc::clone(self.selected.entry((namespaces.to_vec(), selector.to_vec())).or_insert_with(search))
     }

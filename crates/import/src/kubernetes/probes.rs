@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::settings::{KUBERNETES, OrDefault, from, seconds, unmodelled};
 use crate::origin::{Origins, Sourced};
 use crate::system::Probe;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 const KINDS: [(&str, &str); 3] =
     [("startup", "startupProbe"), ("readiness", "readinessProbe"), ("liveness", "livenessProbe")];
@@ -30,7 +30,7 @@ pub(crate) struct ProbeDetails {
 pub(super) fn probes(
     container: &Node,
     origins: &mut Origins,
-) -> Result<BTreeMap<&'static str, (Probe, ProbeDetails)>, Wrong> {
+) -> Result<BTreeMap<&'static str, (Probe, ProbeDetails)>, ParseError> {
     let mut all = BTreeMap::new();
     for (kind, key) in KINDS {
         let node = container.key(key);
@@ -55,7 +55,7 @@ pub(super) fn probes(
     Ok(all)
 }
 
-fn timing(node: &Node, kind: &str, probe: &mut Probe, origins: &mut Origins) -> Result<(), Wrong> {
+fn timing(node: &Node, kind: &str, probe: &mut Probe, origins: &mut Origins) -> Result<(), ParseError> {
     // The API server replaces a zero with the default.
     let mut time = |key: &str, field: &str, default: f64| {
         let setting = node.key(key).seconds_setting()?.or_default_of(KUBERNETES, default);
@@ -85,11 +85,11 @@ pub(super) fn is_side_port(name: &str) -> bool {
 }
 
 /// Whether the `handler` of a probe sends a request to the server that handles the traffic of `container`.
-fn is_request(handler: &Node, how: &str, container: &Node) -> Result<Sourced<bool>, Wrong> {
+fn is_request(handler: &Node, how: &str, container: &Node) -> Result<Sourced<bool>, ParseError> {
     let ports = container.key("ports").items()?;
     let serving = ports.iter().find(|port| !port.key("name").peek().is_some_and(is_side_port));
     let is_serving = |probed: &str| match serving {
-        Some(port) => [port.key("name"), port.key("containerPort")].iter().any(|one| one.peek() == Some(probed)),
+        Some(port) => [port.key("name"), port.key("containerPort")].iter().any(|field| field.peek() == Some(probed)),
         None => ports.is_empty() && !is_side_port(probed),
     };
     let is_request = match how {
@@ -107,7 +107,7 @@ fn is_request(handler: &Node, how: &str, container: &Node) -> Result<Sourced<boo
 }
 
 /// Reads the hooks of a container, and returns the duration of `preStop`.
-pub(super) fn hooks(lifecycle: &Node) -> Result<Sourced<f64>, Wrong> {
+pub(super) fn hooks(lifecycle: &Node) -> Result<Sourced<f64>, ParseError> {
     unmodelled(lifecycle.key("postStart"), "the hook delays readiness and later containers; add its time to `startup`");
     let hook = lifecycle.key("preStop");
     if let Some(sleep) = hook.at("sleep.seconds").seconds_setting()? {
@@ -115,7 +115,7 @@ pub(super) fn hooks(lifecycle: &Node) -> Result<Sourced<f64>, Wrong> {
     }
     let command = hook.at("exec.command");
     command.items()?.iter().for_each(Node::accept);
-    let script = Script::of(&[command]);
+    let script = Script::parse(&[command]);
     if !script.only_sleeps {
         unmodelled(hook, "the hook takes an unknown time, apart from its sleeps; set `pre_stop`");
     }
@@ -134,7 +134,7 @@ pub(super) struct Script {
 
 impl Script {
     /// Looks at a command line that is given as lists of arguments.
-    pub(super) fn of(lists: &[&Node]) -> Script {
+    pub(super) fn parse(lists: &[&Node]) -> Script {
         let words = words(lists);
         let line = words.join(" ");
         let mut script = Script {

@@ -11,7 +11,7 @@ use super::Object;
 use crate::Reading;
 use crate::origin::Sourced;
 use crate::system::{ListeningPort, MountedFile, Program, Secret, Variable, Workload};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// References are not expanded beyond this length, since each can double a value.
 const VALUE_BYTES_MAX: usize = 16 * 1024;
@@ -34,7 +34,7 @@ struct Data {
 pub(super) struct Sources(BTreeMap<(Kind, String), BTreeMap<String, Data>>);
 
 /// Reads a ConfigMap or a Secret.
-pub(super) fn source(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn source(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let kind = if object.kind() == "Secret" { Kind::Secret } else { Kind::ConfigMap };
     let mut variables = BTreeMap::new();
     if kind == Kind::Secret {
@@ -64,7 +64,7 @@ pub(super) fn source(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
 }
 
 /// Reads the containers of the pod `spec` into `workload`, which has its namespace and members.
-pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &Reading<'_>) -> Result<(), ParseError> {
     let pod = Pod { spec, namespace: &workload.namespace, sources: &reading.kubernetes.sources };
     let main = workload.main_member().map_or("", |main| &main.container.name);
     let mut containers = Vec::new();
@@ -86,7 +86,7 @@ struct Pod<'a> {
 }
 
 impl Pod<'_> {
-    fn program(&self, node: &Node, is_init: bool) -> Result<Program, Wrong> {
+    fn program(&self, node: &Node, is_init: bool) -> Result<Program, ParseError> {
         let (name, image) = (node.key("name").text_or(""), node.key("image").text_or(""));
         let mut program = Program { name, image, is_init, ..Program::default() };
         for source in node.key("envFrom").items()? {
@@ -100,7 +100,7 @@ impl Pod<'_> {
                 _ => program.variables.push(variable),
             }
         }
-        let words = |field: &str| -> Result<Vec<Sourced<String>>, Wrong> {
+        let words = |field: &str| -> Result<Vec<Sourced<String>>, ParseError> {
             let word = |node: &Node| value(node, expand(node.peek().unwrap_or_default(), &program, public));
             Ok(node.key(field).items()?.iter().map(word).collect())
         };
@@ -171,9 +171,9 @@ impl Pod<'_> {
     }
 
     /// The files that an entry of `volumeMounts` puts into the container.
-    fn mounted(&self, mount: &Node) -> Result<Vec<MountedFile>, Wrong> {
-        let is_it = |volume: &&Node| volume.key("name").peek() == mount.key("name").peek();
-        let Some(volume) = self.spec.key("volumes").items()?.iter().find(is_it) else { return Ok(Vec::new()) };
+    fn mounted(&self, mount: &Node) -> Result<Vec<MountedFile>, ParseError> {
+        let is_mounted = |volume: &&Node| volume.key("name").peek() == mount.key("name").peek();
+        let Some(volume) = self.spec.key("volumes").items()?.iter().find(is_mounted) else { return Ok(Vec::new()) };
         let mut files = Vec::new();
         for source in std::iter::once(volume).chain(volume.at("projected.sources").items()?) {
             for (kind, reference) in [(Kind::ConfigMap, source.key("configMap")), (Kind::Secret, source.key("secret"))]
@@ -199,7 +199,7 @@ impl Pod<'_> {
     }
 
     /// The files of a volume, with relative paths.
-    fn volume(&self, kind: Kind, reference: &Node) -> Result<Vec<MountedFile>, Wrong> {
+    fn volume(&self, kind: Kind, reference: &Node) -> Result<Vec<MountedFile>, ParseError> {
         let files = self.data(kind, reference).map_or(&[][..], |data| &data.files);
         let items = reference.key("items").items()?;
         let chosen = |item: &Node| {

@@ -10,7 +10,7 @@ use crate::Reading;
 use crate::origin::{Origins, Sourced};
 use crate::system::{Resources, System};
 use crate::units::quantity;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// Each resource name, with its expected format for error messages.
 const RESOURCES: [(&str, &str); 2] =
@@ -33,14 +33,14 @@ struct Bounds {
 pub(super) struct LimitRanges(BTreeMap<String, [Bounds; 2]>);
 
 impl LimitRanges {
-    fn of(&self, namespace: &str) -> Option<&[Bounds; 2]> {
+    fn for_namespace(&self, namespace: &str) -> Option<&[Bounds; 2]> {
         // A workload without a namespace uses a namespaced LimitRange only if exactly one namespace has any.
         let only = || self.0.values().next().filter(|_| namespace.is_empty() && self.0.len() == 1);
         self.0.get(namespace).or_else(|| self.0.get("")).or_else(only)
     }
 }
 
-pub(super) fn limit_range(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn limit_range(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     for item in object.node.at("spec.limits").items()? {
         match item.key("type").text() {
             Some("Container") => {}
@@ -78,8 +78,8 @@ pub(super) fn read(
     namespace: &str,
     origins: &mut Origins,
     reading: &mut Reading<'_>,
-) -> Result<(Resources, Resources), Wrong> {
-    let ranges = reading.kubernetes.limit_ranges.of(namespace).cloned().unwrap_or_default();
+) -> Result<(Resources, Resources), ParseError> {
+    let ranges = reading.kubernetes.limit_ranges.for_namespace(namespace).cloned().unwrap_or_default();
     let (mut requests, mut limits) = ([None; 2], [None; 2]);
     for (index, ((name, expected), bounds)) in RESOURCES.into_iter().zip(ranges).enumerate() {
         let limit = node.key("limits").key(name).setting(expected, quantity)?;

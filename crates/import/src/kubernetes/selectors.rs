@@ -5,22 +5,22 @@
 
 use std::collections::BTreeMap;
 
-use super::is_together;
+use super::namespaces_match;
 use crate::Reading;
 use crate::system::{Operator, Requirement, Workload};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The labels by which a StatefulSet tells its pods apart.
 pub(super) const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 pub(super) const POD_INDEX: &str = "apps.kubernetes.io/pod-index";
 
 /// Reads a map of labels.
-pub(super) fn labels(node: &Node) -> Result<BTreeMap<String, String>, Wrong> {
+pub(super) fn labels(node: &Node) -> Result<BTreeMap<String, String>, ParseError> {
     Ok(node.entries()?.iter().map(|(name, value)| (name.clone(), value.text_or(""))).collect())
 }
 
 /// Reads `matchLabels` and `matchExpressions`. A missing selector, which selects nothing, is `None`.
-pub(super) fn selector(node: &Node) -> Result<Option<Vec<Requirement>>, Wrong> {
+pub(super) fn selector(node: &Node) -> Result<Option<Vec<Requirement>>, ParseError> {
     if node.is_null() {
         return Ok(None);
     }
@@ -36,11 +36,11 @@ pub(super) fn equal(labels: &BTreeMap<String, String>) -> Vec<Requirement> {
 }
 
 /// Reads a list of `matchExpressions`.
-pub(super) fn expressions(node: &Node) -> Result<Vec<Requirement>, Wrong> {
+pub(super) fn expressions(node: &Node) -> Result<Vec<Requirement>, ParseError> {
     const EXPECTED: &str = "In, NotIn, Exists, DoesNotExist, Gt or Lt";
     let expression = |node: &Node| {
         let operator = node.key("operator").read(EXPECTED, Operator::parse)?;
-        let operator = operator.ok_or_else(|| node.wrong("an expression with an operator"))?;
+        let operator = operator.ok_or_else(|| node.error("an expression with an operator"))?;
         let values = node.key("values").items()?.iter().map(|value| value.text_or("")).collect();
         Ok(Requirement { key: node.key("key").text_or(""), operator, values })
     };
@@ -72,16 +72,18 @@ impl LabelIndex {
 
     /// The positions of the workloads in `namespace` that meet all `requirements`, in ascending order.
     pub(super) fn find(&self, workloads: &[Workload], namespace: &str, requirements: &[Requirement]) -> Vec<usize> {
-        let candidates = requirements.iter().filter(|one| one.operator == Operator::In).map(|requirement| {
-            let values = self.by_label.get(&requirement.key);
-            let found = requirement.values.iter().filter_map(|value| values?.get(value));
-            found.flat_map(|by_namespace| within(by_namespace, namespace)).collect::<Vec<_>>()
-        });
+        let candidates =
+            requirements.iter().filter(|requirement| requirement.operator == Operator::In).map(|requirement| {
+                let values = self.by_label.get(&requirement.key);
+                let found = requirement.values.iter().filter_map(|value| values?.get(value));
+                found.flat_map(|by_namespace| within(by_namespace, namespace)).collect::<Vec<_>>()
+            });
         let fewest = candidates.min_by_key(|lists| lists.iter().map(|list| list.len()).sum::<usize>());
         let lists = fewest.unwrap_or_else(|| within(&self.all, namespace));
         let is_selected = |position: &usize| {
             let workload = &workloads[*position];
-            is_together(&workload.namespace, namespace) && requirements.iter().all(|one| one.is_met(&workload.labels))
+            namespaces_match(&workload.namespace, namespace)
+                && requirements.iter().all(|requirement| requirement.is_met(&workload.labels))
         };
         let found: std::collections::BTreeSet<usize> =
             lists.into_iter().flatten().copied().filter(is_selected).collect();

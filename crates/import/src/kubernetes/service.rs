@@ -4,12 +4,12 @@ use super::{Object, access, expose, labels};
 use crate::Reading;
 use crate::calls::Known;
 use crate::system::{Port, Service};
-use crate::yaml::Wrong;
+use crate::yaml::ParseError;
 
 /// A note names at most this many workloads.
 const NAMES_MAX: usize = 10;
 
-pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let (name, namespace) = (object.name(reading), object.namespace());
     let spec = object.node.key("spec");
     let selector = labels(spec.key("selector"))?;

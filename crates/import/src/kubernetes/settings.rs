@@ -6,12 +6,12 @@
 use std::ops::RangeInclusive;
 
 use crate::origin::Sourced;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 pub(super) const KUBERNETES: &str = "Kubernetes";
 
 /// A setting that the file may leave out.
-pub(super) type Given<T> = Result<Option<Sourced<T>>, Wrong>;
+pub(super) type Given<T> = Result<Option<Sourced<T>>, ParseError>;
 
 pub(super) trait OrDefault<T> {
     /// The setting, or else the default of `product`.

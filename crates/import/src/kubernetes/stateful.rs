@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 
 use super::settings::{choice, only};
-use super::{Object, is_together};
+use super::{Object, namespaces_match};
 use crate::Reading;
 use crate::origin::{Origin, Sourced};
 use crate::system::Workload;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The nodes that can use a volume, from the most restrictive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,7 +81,7 @@ fn reach_by_name(name: &str) -> Option<Reach> {
     NAMES.iter().find(|(parts, _)| parts.iter().any(has)).map(|(_, reach)| *reach)
 }
 
-pub(super) fn storage_class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn storage_class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let node = object.node;
     let is_replicated = node.key("parameters").entries()?.iter().any(|(key, value)| {
         let (key, value) = (key.to_lowercase(), value.text_or("").to_lowercase());
@@ -106,20 +106,25 @@ pub(super) fn storage_class(object: &Object<'_>, reading: &mut Reading<'_>) -> R
 /// The volumes of the PersistentVolumeClaims in the files, by name and namespace.
 pub(super) type Claims = BTreeMap<String, BTreeMap<String, Volume>>;
 
-pub(super) fn claim(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn claim(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let volume = volume(object.node, &reading.kubernetes.storage_classes)?;
     reading.kubernetes.claims.entry(object.own_name().to_owned()).or_default().insert(object.namespace(), volume);
     Ok(())
 }
 
 /// The most restrictive volume among the existing claims that a pod mounts, unless any node can mount them all.
-pub(super) fn mounted(pod: &Node, namespace: &str, reading: &Reading<'_>) -> Result<Option<Sourced<Volume>>, Wrong> {
+pub(super) fn mounted(
+    pod: &Node,
+    namespace: &str,
+    reading: &Reading<'_>,
+) -> Result<Option<Sourced<Volume>>, ParseError> {
     let mut all = Vec::new();
     for node in pod.key("volumes").items()?.iter().map(|volume| volume.key("persistentVolumeClaim")) {
         let Some(name) = node.key("claimName").text() else { continue };
         node.key("readOnly").accept();
         let known = reading.kubernetes.claims.get(name).and_then(|all| {
-            all.get(namespace).or_else(|| all.iter().find(|(own, _)| is_together(own, namespace)).map(|(_, one)| one))
+            all.get(namespace)
+                .or_else(|| all.iter().find(|(own, _)| namespaces_match(own, namespace)).map(|(_, volume)| volume))
         });
         let guess = || Volume {
             reach: Reach::Zone,
@@ -134,7 +139,7 @@ pub(super) fn mounted(pod: &Node, namespace: &str, reading: &Reading<'_>) -> Res
 }
 
 /// Reads the `spec` of a workload. Other kinds than StatefulSet have none of these settings.
-pub(super) fn read(workload: &Workload, spec: &Node, reading: &Reading<'_>) -> Result<Option<Stateful>, Wrong> {
+pub(super) fn read(workload: &Workload, spec: &Node, reading: &Reading<'_>) -> Result<Option<Stateful>, ParseError> {
     if workload.kind != "StatefulSet" {
         return Ok(None);
     }
@@ -151,7 +156,7 @@ pub(super) fn read(workload: &Workload, spec: &Node, reading: &Reading<'_>) -> R
     }))
 }
 
-fn volume(template: &Node, classes: &[StorageClass]) -> Result<Volume, Wrong> {
+fn volume(template: &Node, classes: &[StorageClass]) -> Result<Volume, ParseError> {
     let annotated = template.at("metadata.annotations").key("volume.beta.kubernetes.io/storage-class").text();
     let name = annotated.or(template.at("spec.storageClassName").text());
     let class = classes.iter().rfind(|class| name.map_or(class.is_default, |name| class.name == name));

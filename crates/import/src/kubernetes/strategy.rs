@@ -6,10 +6,10 @@ use super::settings::{KUBERNETES, OrDefault, amount, choice, from, seconds};
 use crate::Reading;
 use crate::origin::Origins;
 use crate::system::{Strategy, Workload};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// Reads the strategy and the release timing in the `spec` of a workload.
-pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let origins = &mut workload.origins;
     let min_ready = spec.key("minReadySeconds").seconds_setting()?.or_default_of(KUBERNETES, 0.0);
     workload.min_ready_seconds = origins.keep("min_ready_seconds", min_ready);
@@ -73,11 +73,11 @@ pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'
 }
 
 /// The `type` of a strategy; the first of `choices` is the default.
-fn kind(strategy: &Node, choices: &[&'static str], origins: &mut Origins) -> Result<&'static str, Wrong> {
+fn kind(strategy: &Node, choices: &[&'static str], origins: &mut Origins) -> Result<&'static str, ParseError> {
     Ok(origins.keep("strategy", choice(strategy.key("type"), choices)?.or_default_of(KUBERNETES, choices[0])))
 }
 
-fn rolling_update(node: &Node, defaults: [&str; 2], origins: &mut Origins) -> Result<Strategy, Wrong> {
+fn rolling_update(node: &Node, defaults: [&str; 2], origins: &mut Origins) -> Result<Strategy, ParseError> {
     let [max_surge, max_unavailable] = bounds(node, defaults, KUBERNETES, origins)?;
     Ok(Strategy::RollingUpdate { max_surge, max_unavailable })
 }
@@ -88,7 +88,7 @@ pub(super) fn bounds(
     defaults: [&str; 2],
     product: &'static str,
     origins: &mut Origins,
-) -> Result<[String; 2], Wrong> {
+) -> Result<[String; 2], ParseError> {
     let (surge, unavailable) = (node.key("maxSurge"), node.key("maxUnavailable"));
     let max_surge = amount(surge, u32::MAX)?.or_default_of(product, defaults[0].to_owned());
     let max_unavailable = amount(unavailable, 100)?.or_default_of(product, defaults[1].to_owned());

@@ -21,10 +21,10 @@ const KINDS: &[(&str, &[&str], &str)] = &[
 /// Reports an object that no reader accepts, if there is a reason to give. Otherwise its fields are reported.
 /// `is_namesake` says that a kind of this name is read from another API group.
 pub(super) fn report(object: &Object<'_>, is_namesake: bool, reading: &mut Reading<'_>) {
-    let is_it = |(group, kinds, _): &&(&str, &[&str], &str)| {
+    let is_match = |(group, kinds, _): &&(&str, &[&str], &str)| {
         *group == object.group() && (kinds.is_empty() || kinds.contains(&object.kind()))
     };
-    match KINDS.iter().find(is_it) {
+    match KINDS.iter().find(is_match) {
         Some((.., reason)) => object.leave_out(reason, reading),
         None if is_namesake => object.leave_out("this kind is not read from its API group", reading),
         None => {}

@@ -5,19 +5,19 @@
 
 use super::containers::{Role, members};
 use super::settings::{KUBERNETES, OrDefault, count, only, unmodelled};
-use super::{Object, is_together, labels, placement, strategy};
+use super::{Object, labels, namespaces_match, placement, strategy};
 use crate::Reading;
 use crate::ledger::Omission;
 use crate::origin::Sourced;
 use crate::system::Workload;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The maximum number of replicas of a service in a scenario.
 pub(super) const REPLICAS_MAX: f64 = 100_000.0;
 pub(super) const ONE_SHOT: &str = "one-shot work gets no traffic, and its load on other services is not modelled";
 
 /// Reads a controller that has a pod template.
-pub(super) fn workload(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn workload(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     let reference = spec.key("workloadRef");
     let adopted = reference.key("name").peek().and_then(|_| target(reference, &object.namespace(), reading).ok());
@@ -51,7 +51,7 @@ pub(super) fn workload(object: &Object<'_>, reading: &mut Reading<'_>) -> Result
 }
 
 /// Reads a Pod whose controller, if it has one, is not in the files. The pods of one controller become one workload.
-pub(super) fn pod(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn pod(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let is_hook = !object.node.at("metadata.annotations").key("helm.sh/hook").is_null();
     if is_hook || matches!(object.node.at("spec.restartPolicy").peek(), Some("Never" | "OnFailure")) {
         let omission = Omission::new(object.node.location.clone(), "Pod", &object.name(reading), "spec.restartPolicy");
@@ -86,7 +86,7 @@ pub(super) fn with_pods(
     kind: &str,
     template: &Node,
     reading: &mut Reading<'_>,
-) -> Result<Workload, Wrong> {
+) -> Result<Workload, ParseError> {
     let pod = template.key("spec");
     let mut workload = Workload {
         name: free_name(object, kind, reading),
@@ -121,7 +121,7 @@ pub(super) fn with_pods(
 }
 
 /// Reports the settings of a pod that are known not to be modelled.
-fn report(pod: &Node) -> Result<(), Wrong> {
+fn report(pod: &Node) -> Result<(), ParseError> {
     only(pod.key("restartPolicy"), "Always", "containers are always restarted");
     only(pod.key("hostNetwork"), "false", "pods that share the ports of their node are not kept apart");
     unmodelled(pod.key("resources"), "only the requests and limits of containers are modelled");
@@ -143,10 +143,10 @@ fn free_name(object: &Object<'_>, kind: &str, reading: &Reading<'_>) -> String {
 
 /// Takes over the pods of the Deployment that a Rollout refers to, which then runs none of its own.
 fn adopt(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> Workload {
-    let theirs = reading.system.workloads[position].clone();
+    let deployment = reading.system.workloads[position].clone();
     let is_of_pods = |field: &str| field == "termination_grace_period_seconds";
-    let mut workload = Workload { kind: object.kind().to_owned(), origins: Default::default(), ..theirs.clone() };
-    for (field, origin) in theirs.origins.iter() {
+    let mut workload = Workload { kind: object.kind().to_owned(), origins: Default::default(), ..deployment.clone() };
+    for (field, origin) in deployment.origins.iter() {
         match is_of_pods(field) {
             true => workload.origins.keep(field, Sourced::new((), origin.clone())),
             false => reading.system.ledger.accept(origin),
@@ -154,7 +154,7 @@ fn adopt(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> Wor
     }
     workload.origins.keep("", Sourced::new((), object.node.place()));
     workload.release = Default::default();
-    if object.name(reading) != theirs.name {
+    if object.name(reading) != deployment.name {
         workload.name = free_name(object, object.kind(), reading);
         object.own_name().clone_into(&mut workload.own_name);
     }
@@ -163,14 +163,15 @@ fn adopt(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> Wor
 
 /// The index of the workload that a `name` and `kind` reference points to. The error is the missing name.
 pub(super) fn target(reference: &Node, namespace: &str, reading: &Reading<'_>) -> Result<usize, String> {
-    let name = reading.called(&reference.key("name").text_or(""), namespace);
+    let name = reading.qualified_name(&reference.key("name").text_or(""), namespace);
     let kind = reference.key("kind").text();
     reference.key("apiVersion").accept();
     let find = |name: &str| {
         let position = reading.system.workload_position(name)?;
         let workload = &reading.system.workloads[position];
-        let is_it = kind.is_none_or(|kind| kind == workload.kind) && is_together(&workload.namespace, namespace);
-        is_it.then_some(position)
+        let is_match =
+            kind.is_none_or(|kind| kind == workload.kind) && namespaces_match(&workload.namespace, namespace);
+        is_match.then_some(position)
     };
     find(&name).or_else(|| find(&format!("{name}-{}", kind?.to_lowercase()))).ok_or(name)
 }

@@ -26,7 +26,7 @@ struct Failure {
 /// Adds the best project below `root` to `inputs`.
 pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Result<(), String> {
     let repository =
-        Repository::scan(root, &request.disk).map_err(|why| format!("cannot read {}: {why}", shown(root)))?;
+        Repository::scan(root, &request.disk).map_err(|reason| format!("cannot read {}: {reason}", shown(root)))?;
     let mut candidates = candidates(&repository, request);
     let mut failures: Vec<Failure> = Vec::new();
     while !candidates.is_empty() && failures.len() < MAX_ATTEMPTS {
@@ -57,15 +57,15 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
                     ));
                 }
                 inputs.append(gathered);
-                account(&project, &failures, repository, inputs);
+                record_unused(&project, &failures, repository, inputs);
                 return Ok(());
             }
-            Err((kind, why)) => {
+            Err((kind, reason)) => {
                 // Fall back to another project only if this one turned out to have no workloads.
                 candidates
                     .retain(|other| kind == SkipKind::Unused && other.workloads > 0 && other.path() != project.path());
                 let hint = working_command(&project, &repository, request).unwrap_or_default();
-                failures.push(Failure { project, kind, reason: why + &hint });
+                failures.push(Failure { project, kind, reason: reason + &hint });
             }
         }
     }
@@ -74,8 +74,9 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
         inputs.skipped.extend(repository.skipped);
         return Ok(());
     }
-    let is_other =
-        |one: &&Project| one.workloads > 0 && failures.iter().all(|failed| failed.project.path() != one.path());
+    let is_other = |project: &&Project| {
+        project.workloads > 0 && failures.iter().all(|failed| failed.project.path() != project.path())
+    };
     let others: Vec<Project> = repository.projects.iter().filter(is_other).cloned().collect();
     let list = if others.is_empty() {
         String::new()
@@ -149,8 +150,9 @@ fn values_for(folder: &Path, project: &Project, request: &Request) -> Vec<PathBu
 fn gather(project: &Project, repository: &Repository, request: &Request) -> Result<Inputs, (SkipKind, String)> {
     let mut inputs = Inputs::default();
     let mut paths: Vec<String> = repository.paths(project).into_iter().map(shown).collect();
-    paths.extend(render(project, request, &mut inputs).map_err(|why| (SkipKind::NotRendered, why))?);
-    let has_workload = |file: &File| Outline::of(&file.text).objects.iter().any(|(_, object)| object.is_workload());
+    paths.extend(render(project, request, &mut inputs).map_err(|reason| (SkipKind::NotRendered, reason))?);
+    let has_workload =
+        |file: &File| Outline::from_text(&file.text).objects.iter().any(|(_, object)| object.is_workload());
     if let Some(rendering) = inputs.renderings.first()
         && !repository.is_root(project)
         && !inputs.files.iter().any(has_workload)
@@ -165,7 +167,7 @@ fn gather(project: &Project, repository: &Repository, request: &Request) -> Resu
         inputs
             .env_files
             .extend(project.env_file.as_deref().filter(|_| request.options.env_files.is_empty()).map(shown));
-        check_compose(project, &inputs, request).map_err(|why| (SkipKind::Unreadable, why))?;
+        check_compose(project, &inputs, request).map_err(|reason| (SkipKind::Unreadable, reason))?;
     }
     let companions = repository.companions(project);
     paths.extend(companions.iter().map(|found| shown(&found.path)).chain(inputs.env_files.iter().cloned()));
@@ -210,7 +212,7 @@ fn render(project: &Project, request: &Request, inputs: &mut Inputs) -> Result<V
             }
         };
         inputs.add_rendered(
-            rendered.map_err(|why| format!("cannot render the {what} in {}: {why}", shown(part.path())))?,
+            rendered.map_err(|reason| format!("cannot render the {what} in {}: {reason}", shown(part.path())))?,
         );
     }
     Ok(used)
@@ -252,19 +254,19 @@ fn working_command(failed: &Project, repository: &Repository, request: &Request)
 }
 
 /// Records everything in the repository that `chosen` does not include.
-fn account(chosen: &Project, failures: &[Failure], repository: Repository, inputs: &mut Inputs) {
+fn record_unused(chosen: &Project, failures: &[Failure], repository: Repository, inputs: &mut Inputs) {
     for Failure { project, kind, reason } in failures {
         inputs.skipped.push(Skipped::new(project.path(), *kind, reason));
     }
-    let is_other = |one: &&Project| {
-        one.workloads > 0
-            && one.parts != chosen.parts
-            && failures.iter().all(|failed| failed.project.parts != one.parts)
+    let is_other = |project: &&Project| {
+        project.workloads > 0
+            && project.parts != chosen.parts
+            && failures.iter().all(|failed| failed.project.parts != project.parts)
     };
     let names: BTreeSet<&Path> = inputs.files.iter().map(|file| Path::new(&file.name)).collect();
     let is_included =
-        |one: &Project| one.kind == Kind::Nginx && one.parts.iter().all(|part| names.contains(part.path()));
-    let others = repository.projects.iter().filter(is_other).filter(|one| !is_included(one));
+        |project: &Project| project.kind == Kind::Nginx && project.parts.iter().all(|part| names.contains(part.path()));
+    let others = repository.projects.iter().filter(is_other).filter(|project| !is_included(project));
     inputs.alternatives.extend(others.map(|project| repository.alternative(project)));
     inputs.unsupported.extend(repository.unsupported(chosen));
     inputs.skipped.extend(repository.unused(&names));

@@ -31,7 +31,7 @@ struct Summary<'a> {
 }
 
 impl<'a> Summary<'a> {
-    fn of(found: &'a Found) -> Summary<'a> {
+    fn from_file(found: &'a Found) -> Summary<'a> {
         let mut summary = Summary {
             found,
             services: BTreeSet::new(),
@@ -73,11 +73,12 @@ impl<'a> Summary<'a> {
 
 /// The projects that the Compose `files` of a repository form.
 pub(super) fn projects(files: &[&Found], disk: &Disk) -> Vec<Project> {
-    let summaries: Vec<Summary<'_>> = files.iter().map(|file| Summary::of(file)).collect();
-    let by_path: BTreeMap<PathBuf, &Summary<'_>> = summaries.iter().map(|one| (real(&one.found.path), one)).collect();
-    let users = summaries.iter().filter(|one| !one.found.position.is_example);
+    let summaries: Vec<Summary<'_>> = files.iter().map(|file| Summary::from_file(file)).collect();
+    let by_path: BTreeMap<PathBuf, &Summary<'_>> =
+        summaries.iter().map(|summary| (real(&summary.found.path), summary)).collect();
+    let users = summaries.iter().filter(|summary| !summary.found.position.is_example);
     let used: BTreeSet<&PathBuf> =
-        users.flat_map(|one| one.uses.iter().filter(|path| **path != real(&one.found.path))).collect();
+        users.flat_map(|summary| summary.uses.iter().filter(|path| **path != real(&summary.found.path))).collect();
     let mut folders = BTreeMap::<&Path, Vec<&Summary<'_>>>::new();
     for summary in &summaries {
         folders.entry(parent(&summary.found.path)).or_default().push(summary);
@@ -162,16 +163,17 @@ fn stacks<'a>(
     disk: &Disk,
 ) -> Vec<Stack<'a>> {
     let first = |names: &[&str]| {
-        names.iter().find_map(|name| siblings.iter().copied().find(|one| file_name(&one.found.path) == *name))
+        names.iter().find_map(|name| siblings.iter().copied().find(|summary| file_name(&summary.found.path) == *name))
     };
-    let base = first(&DEFAULTS).or_else(|| siblings.iter().copied().find(|one| suffix(&one.found.path) == "base"));
+    let base =
+        first(&DEFAULTS).or_else(|| siblings.iter().copied().find(|summary| suffix(&summary.found.path) == "base"));
     let mut default: Vec<&Summary<'_>> =
         listed_files(folder, disk).iter().filter_map(|path| by_path.get(&real(path)).copied()).collect();
     if default.is_empty() {
         default.extend(base.into_iter().chain(base.and(first(&OVERRIDES))));
     }
     let mut stacks = vec![(default.clone(), None)];
-    for other in siblings.iter().copied().filter(|one| !default.iter().any(|used| std::ptr::eq(*used, *one))) {
+    for other in siblings.iter().copied().filter(|summary| !default.iter().any(|used| std::ptr::eq(*used, *summary))) {
         let name = file_name(&other.found.path);
         let stands_alone = |base: &&Summary<'_>| {
             DEFAULTS.contains(&name) || other.replaces(base) || other.uses.contains(&real(&base.found.path))

@@ -54,13 +54,13 @@ pub(super) struct Applications {
 impl Applications {
     pub(super) fn add(&mut self, name: &str, image: &str) {
         self.count += 1;
-        self.call(name);
+        self.add_name(name);
         // The registry, the owner and the tag are often the same for unrelated images.
-        self.call(image.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).unwrap_or_default());
+        self.add_name(image.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).unwrap_or_default());
     }
 
     /// Adds the words of a name, such as a chart's, without counting an application.
-    pub(super) fn call(&mut self, name: &str) {
+    pub(super) fn add_name(&mut self, name: &str) {
         self.words.extend(words(name));
     }
 

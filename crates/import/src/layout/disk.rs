@@ -75,7 +75,7 @@ impl Disk {
         let start = join(if path.is_dir() { path } else { parent(path) }, ".");
         let whole = real(&start);
         let folders = std::iter::successors(Some(start.clone()), |folder| Some(join(folder, "..")));
-        let mut folders = folders.take(whole.components().count()).take_while(|one| self.allow(one).is_ok());
+        let mut folders = folders.take(whole.components().count()).take_while(|folder| self.allow(folder).is_ok());
         let root = folders.find(|folder| folder.join(".git").exists());
         let below = root.as_ref().and_then(|root| whole.strip_prefix(real(root)).ok());
         let is_reached = below.is_some_and(|below| !below.iter().any(|name| is_auxiliary(&name.to_string_lossy())));
@@ -102,8 +102,8 @@ impl Disk {
                 return Err(format!("{} is a loop of symbolic links", shown(&folder)));
             }
             ancestors.push(identity);
-            for path in self.entries(&folder).map_err(|why| format!("cannot read {}: {why}", shown(&folder)))? {
-                self.allow(&path).map_err(|why| format!("cannot read {}: {why}", shown(&path)))?;
+            for path in self.entries(&folder).map_err(|reason| format!("cannot read {}: {reason}", shown(&folder)))? {
+                self.allow(&path).map_err(|reason| format!("cannot read {}: {reason}", shown(&path)))?;
                 if path.is_file() {
                     files.push(path);
                 } else if path.is_dir() && !path.ends_with(".git") {
@@ -118,7 +118,7 @@ impl Disk {
 impl FileSystem for Disk {
     fn read(&self, path: &str) -> io::Result<String> {
         let path = Path::new(path);
-        self.allow(path).map_err(|why| io::Error::new(io::ErrorKind::PermissionDenied, why))?;
+        self.allow(path).map_err(|reason| io::Error::new(io::ErrorKind::PermissionDenied, reason))?;
         // Keep the `NotFound` error kind, which readers use to detect a missing file.
         fs::metadata(path)?;
         self.text(path).map_err(io::Error::other)

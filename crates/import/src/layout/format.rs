@@ -114,25 +114,26 @@ fn objects(outline: Outline, text: &str) -> Format {
     let reference = |object: &Object| {
         BY_GROUP.iter().find(|(group, kind, ..)| object.api_version.starts_with(group) && object.kind == *kind)
     };
-    let is_support = |one: &Object| one.kind == "Namespace" || one.api_version.starts_with("source.toolkit.fluxcd.io");
-    let is_rules = |one: &Object| {
-        ["PrometheusRule", "PrometheusServiceLevel"].contains(&one.kind.as_str())
-            || one.api_version.starts_with("openslo")
+    let is_support =
+        |object: &Object| object.kind == "Namespace" || object.api_version.starts_with("source.toolkit.fluxcd.io");
+    let is_rules = |object: &Object| {
+        ["PrometheusRule", "PrometheusServiceLevel"].contains(&object.kind.as_str())
+            || object.api_version.starts_with("openslo")
     };
     match objects.iter().find_map(reference) {
-        Some((.., what, remedy)) if objects.iter().all(|one| reference(one).is_some() || is_support(one)) => {
+        Some((.., what, remedy)) if objects.iter().all(|object| reference(object).is_some() || is_support(object)) => {
             unsupported(what, remedy)
         }
-        _ if objects.iter().all(|one| misspelt::is_other_format(&one.api_version, &one.kind)) => {
+        _ if objects.iter().all(|object| misspelt::is_other_format(&object.api_version, &object.kind)) => {
             Format::Other(Vec::new())
         }
         // Alert annotations and dashboards have template actions too, but inside strings.
         _ if has_actions(text) => Format::Template,
-        _ if objects.iter().all(|one| misspelt::kind(&one.kind).is_some()) => {
+        _ if objects.iter().all(|object| misspelt::kind(&object.kind).is_some()) => {
             Format::Misspelt(misspelt::kind(&objects[0].kind).unwrap_or_default())
         }
         _ if objects.iter().all(is_rules) => Format::Rules,
-        _ if objects.iter().all(|one| one.api_version.starts_with("kustomize.config.k8s.io")) => {
+        _ if objects.iter().all(|object| object.api_version.starts_with("kustomize.config.k8s.io")) => {
             Format::Other(Vec::new())
         }
         _ => Format::Manifests(objects),

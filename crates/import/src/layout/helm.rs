@@ -55,8 +55,10 @@ impl Chart {
         let present = disk.entries(&folder.join("charts")).unwrap_or_default();
         let names: Vec<String> = present.iter().map(|path| text(&parse(path, CHART), "name")).collect();
         let mut dependencies = Vec::new();
-        for node in
-            chart.iter().chain(&requirements).flat_map(|one| one.key("dependencies").items().unwrap_or_default())
+        for node in chart
+            .iter()
+            .chain(&requirements)
+            .flat_map(|document| document.key("dependencies").items().unwrap_or_default())
         {
             let name = node.key("name").text_or("");
             let is_archive = |path: &PathBuf| {
@@ -83,7 +85,7 @@ impl Chart {
             .name
             .to_lowercase()
             .chars()
-            .map(|one| if one.is_ascii_alphanumeric() { one } else { '-' })
+            .map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '-' })
             .take(53)
             .collect();
         Some(name.trim_matches('-')).filter(|name| !name.is_empty()).unwrap_or("release").to_owned()
@@ -93,13 +95,13 @@ impl Chart {
     fn workloads(&self, disk: &Disk) -> Vec<String> {
         let (templates, mut names) = (join(&self.folder, "templates"), Vec::new());
         for path in disk.tree(&templates).unwrap_or_default().iter().filter(|path| !parent(path).ends_with("tests")) {
-            let objects = Outline::of(&disk.text(path).unwrap_or_default()).objects;
+            let objects = Outline::from_text(&disk.text(path).unwrap_or_default()).objects;
             let name = shown(path.strip_prefix(&templates).unwrap_or(path));
             names.extend(objects.iter().filter(|(_, object)| object.is_workload()).map(|_| name.clone()));
         }
         let subcharts = match self.dependencies.is_empty() {
             true => disk.entries(&self.folder.join("charts")).unwrap_or_default(),
-            false => self.dependencies.iter().map(|one| PathBuf::from(&one.alias)).collect(),
+            false => self.dependencies.iter().map(|dependency| PathBuf::from(&dependency.alias)).collect(),
         };
         // By convention, `common` is a library of templates.
         names.extend(subcharts.iter().map(|path| file_name(path).to_owned()).filter(|name| name != "common"));
@@ -113,7 +115,7 @@ impl Chart {
     fn applications(&self, workloads: &[String]) -> Applications {
         let mut applications = Applications::default();
         if is_application(role(&self.name, "")) {
-            applications.call(&self.name);
+            applications.add_name(&self.name);
             workloads.iter().filter(|name| is_application(role(name, ""))).for_each(|name| applications.add(name, ""));
             // The outline does not see the workloads that helpers generate.
             applications.count = applications.count.max(usize::from(self.folder.join("templates").is_dir()));
@@ -125,7 +127,7 @@ impl Chart {
     fn value_keys(&self, disk: &Disk) -> BTreeSet<String> {
         let own = outline(&disk.text(&self.folder.join("values.yaml")).unwrap_or_default()).keys;
         own.into_iter()
-            .chain(self.dependencies.iter().map(|one| one.alias.clone()))
+            .chain(self.dependencies.iter().map(|dependency| dependency.alias.clone()))
             .chain(["global".to_owned()])
             .collect()
     }
@@ -135,8 +137,10 @@ impl Chart {
 pub(super) fn projects(charts: &[&Found], found: &[Found], disk: &Disk) -> Vec<Project> {
     let read: Vec<Chart> = charts.iter().map(|file| Chart::read(parent(&file.path), disk)).collect();
     let users = charts.iter().zip(&read).filter(|(file, _)| !file.position.is_example);
-    let used: BTreeSet<PathBuf> =
-        users.flat_map(|(_, chart)| &chart.dependencies).filter_map(|one| one.folder.as_deref().map(real)).collect();
+    let used: BTreeSet<PathBuf> = users
+        .flat_map(|(_, chart)| &chart.dependencies)
+        .filter_map(|dependency| dependency.folder.as_deref().map(real))
+        .collect();
     let mut defaults = Vec::new();
     for (file, chart) in charts.iter().zip(&read).filter(|(_, chart)| !chart.is_library) {
         let part = Part::Chart { folder: chart.folder.clone(), values: Vec::new() };
@@ -197,7 +201,7 @@ pub(super) fn chart_of(file: &Path) -> Option<PathBuf> {
 /// The names of the dependencies that need downloading, and whether a local dependency is missing from `charts`.
 fn missing(chart: &Chart, disk: &Disk, depth: usize) -> (Vec<String>, bool) {
     let (mut remote, mut has_local) = (Vec::new(), false);
-    for dependency in chart.dependencies.iter().filter(|one| !one.is_present) {
+    for dependency in chart.dependencies.iter().filter(|dependency| !dependency.is_present) {
         match dependency.folder.as_deref().filter(|_| depth < MAX_DEPTH) {
             Some(folder) => {
                 has_local = true;
@@ -233,7 +237,7 @@ fn assemble(
         let bytes = fs::read(&path).map_err(|error| format!("cannot read {}: {error}", shown(&path)))?;
         files.push((to.join(path.strip_prefix(&chart.folder).unwrap_or(&path)), bytes));
     }
-    for dependency in chart.dependencies.iter().filter(|one| !one.is_present) {
+    for dependency in chart.dependencies.iter().filter(|dependency| !dependency.is_present) {
         let to = to.join("charts").join(file_name(Path::new(&dependency.name)));
         match dependency.folder.as_deref().filter(|_| depth < MAX_DEPTH) {
             Some(folder) => assemble(&Chart::read(folder, disk), &to, disk, depth + 1, files)?,
@@ -285,12 +289,12 @@ fn schema_option(helm: &Tool, files: &[PathBuf], request: &Request) -> Result<Op
 }
 
 /// Advice for the `error` from `command`, which ran without the `skipped` dependencies.
-fn advice(why: &str, skipped: &[String], build: &str, command: &str) -> String {
+fn advice(error: &str, skipped: &[String], build: &str, command: &str) -> String {
     let values = format!("Pass the values that it needs with `--values FILE`. For the full message, run:\n  {command}");
     let names = skipped.join(", ");
     if skipped.is_empty() {
         values
-    } else if why.contains("no template") {
+    } else if error.contains("no template") {
         format!(
             "It needs templates of dependencies that are not downloaded: {names}. To download them, run:\n  {build}"
         )
@@ -328,14 +332,14 @@ pub(super) fn render(folder: &Path, values: &[PathBuf], request: &Request) -> Re
         files.extend(disk.tree(&path)?);
     }
     let by_hand =
-        |why| format!("{why}. Upgrade Helm, or run:\n  {command} | gameday import -{}", request.command_suffix);
+        |error| format!("{error}. Upgrade Helm, or run:\n  {command} | gameday import -{}", request.command_suffix);
     let option = schema_option(&helm, &files, request).map_err(by_hand)?;
     let command = option.map_or(command.clone(), |option| format!("{command} {option}"));
     let mut arguments: Vec<OsString> =
         vec!["template".into(), chart.release().into(), path.into(), "--skip-tests".into()];
     arguments.extend(option.map(OsString::from));
     for file in values {
-        disk.text(file).map_err(|why| format!("cannot read {}: {why}", shown(file)))?;
+        disk.text(file).map_err(|error| format!("cannot read {}: {error}", shown(file)))?;
         // Helm reads the option as a CSV record, and would download a URL.
         arguments
             .push(format!("--values=\"{}\"", Path::new(".").join(file).to_string_lossy().replace('"', "\"\"")).into());
@@ -347,7 +351,7 @@ pub(super) fn render(folder: &Path, values: &[PathBuf], request: &Request) -> Re
         vocabulary
     };
     let text = helm.run(&arguments, request.timeout, &vocabulary);
-    let text = text.map_err(|why| format!("{why}\n{}", advice(&why, &remote, &build, &command)))?;
+    let text = text.map_err(|error| format!("{error}\n{}", advice(&error, &remote, &build, &command)))?;
     let mut folders = BTreeMap::new();
     source_folders(&chart, format!("{}/", chart.name), disk, 0, &mut folders);
     let template = |source: &str| {

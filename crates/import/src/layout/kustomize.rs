@@ -60,7 +60,7 @@ fn is_remote(reference: &str) -> bool {
 }
 
 impl Closure {
-    pub(super) fn of(folder: &Path, disk: &Disk) -> Closure {
+    pub(super) fn collect(folder: &Path, disk: &Disk) -> Closure {
         let mut closure = Closure::default();
         closure.folder(folder, Use::Resource, disk);
         closure
@@ -138,8 +138,8 @@ impl Closure {
             return self.block(format!("{from_line} refers to a URL, which would be downloaded"));
         }
         let path = join(parent(from), reference);
-        if let Err(why) = disk.allow(&path) {
-            self.block(format!("{from_line} refers to {name}, but {why}"));
+        if let Err(reason) = disk.allow(&path) {
+            self.block(format!("{from_line} refers to {name}, but {reason}"));
         } else if !path.exists() {
             let advice = if purpose == Use::Data { "; create it, for example from its sample" } else { "" };
             self.block(format!("{from_line} refers to {name}, which does not exist{advice}"));
@@ -159,11 +159,11 @@ impl Closure {
 
     /// The documents of a file whose references must be known before Kustomize may run.
     fn documents(&mut self, file: &Path, disk: &Disk) -> Vec<Node> {
-        let text = disk.text(file).map_err(|why| format!("cannot read {}: {why}", shown(file)));
+        let text = disk.text(file).map_err(|reason| format!("cannot read {}: {reason}", shown(file)));
         let parse = |text: String| {
-            yaml::documents("", &text).map_err(|wrong| format!("{}:{}: {}", shown(file), wrong.line, wrong.message))
+            yaml::documents("", &text).map_err(|error| format!("{}:{}: {}", shown(file), error.line, error.message))
         };
-        text.and_then(parse).map_err(|why| self.block(why)).unwrap_or_default()
+        text.and_then(parse).map_err(|reason| self.block(reason)).unwrap_or_default()
     }
 
     fn block(&mut self, reason: String) {
@@ -179,14 +179,14 @@ impl Closure {
 pub(super) fn patches_near(folder: &Path, disk: &Disk) -> BTreeMap<PathBuf, PathBuf> {
     let mut patches = BTreeMap::new();
     for overlay in ["../..", "..", "."].map(|up| join(folder, up)) {
-        patches.extend(Closure::of(&overlay, disk).patches.iter().map(|patch| (real(patch), overlay.clone())));
+        patches.extend(Closure::collect(&overlay, disk).patches.iter().map(|patch| (real(patch), overlay.clone())));
     }
     patches
 }
 
 /// A project for each of the `kustomizations`, and the canonical paths of all files that they use.
 pub(super) fn projects(kustomizations: &[&Found], found: &[Found], disk: &Disk) -> (Vec<Project>, BTreeSet<PathBuf>) {
-    let closures: Vec<Closure> = kustomizations.iter().map(|file| Closure::of(parent(&file.path), disk)).collect();
+    let closures: Vec<Closure> = kustomizations.iter().map(|file| Closure::collect(parent(&file.path), disk)).collect();
     let texts: BTreeMap<&Path, &str> = found.iter().map(|file| (file.path.as_path(), file.text.as_str())).collect();
     let mut objects = BTreeMap::<&Path, Vec<Object>>::new();
     let mut users = BTreeMap::<&Path, Vec<&Found>>::new();
@@ -209,8 +209,8 @@ pub(super) fn projects(kustomizations: &[&Found], found: &[Found], disk: &Disk) 
         if project.workloads == 0 && closure.obstacle.is_some() {
             // The workloads are remote, and the patches are the only sign of them.
             let patched =
-                closure.patches.iter().flat_map(|path| &objects[path.as_path()]).filter(|one| one.is_workload());
-            project.workloads = patched.map(|one| &one.name).collect::<BTreeSet<_>>().len().max(1);
+                closure.patches.iter().flat_map(|path| &objects[path.as_path()]).filter(|object| object.is_workload());
+            project.workloads = patched.map(|object| &object.name).collect::<BTreeSet<_>>().len().max(1);
             project.applications.count = project.workloads;
         }
         let is_named_base = folder.iter().any(|name| ["base", "bases", "common"].iter().any(|base| name == *base));
@@ -241,14 +241,14 @@ pub(super) fn projects(kustomizations: &[&Found], found: &[Found], disk: &Disk) 
 ///
 /// Why it cannot be rendered, with the command to run instead.
 pub(super) fn render(folder: &Path, request: &Request) -> Result<Rendered, String> {
-    let closure = Closure::of(folder, &request.disk);
+    let closure = Closure::collect(folder, &request.disk);
     let tool = Tool::find("kustomize").or_else(|| Tool::find("kubectl"));
-    let (program, verb) = match &tool {
+    let (program, subcommand) = match &tool {
         Some(tool) if tool.name == "kubectl" => ("kubectl", "kustomize"),
         _ => ("kustomize", "build"),
     };
     let flag = if closure.needs_helm { " --enable-helm" } else { "" };
-    let command = format!("{program} {verb}{flag} {}", quoted(folder));
+    let command = format!("{program} {subcommand}{flag} {}", quoted(folder));
     let by_hand = format!("{command} | gameday import -{}", request.command_suffix);
     if let Some(obstacle) = &closure.obstacle {
         return Err(format!("{obstacle}. To render it yourself, run:\n  {by_hand}"));
@@ -268,9 +268,9 @@ pub(super) fn render(folder: &Path, request: &Request) -> Result<Rendered, Strin
         vocabulary
     };
     // The leading `./` keeps a folder such as `github.com/x` from being taken for a URL.
-    let arguments = [OsString::from(verb), Path::new(".").join(folder).into()];
+    let arguments = [OsString::from(subcommand), Path::new(".").join(folder).into()];
     let text = tool.run(&arguments, request.timeout, &vocabulary);
-    let text = text.map_err(|why| format!("{why}\nFor the full message, run:\n  {command}"))?;
+    let text = text.map_err(|reason| format!("{reason}\nFor the full message, run:\n  {command}"))?;
     let sources = texts(&mut closure.resources.iter().chain(&closure.patches));
     Ok(Rendered::from_overlay(folder, command, text, &sources))
 }

@@ -31,10 +31,10 @@ pub(super) fn projects(files: &[&Found], root: &Path) -> Vec<Project> {
     while let Some(((level, folder), members)) = pending.pop_last() {
         let mut combined = combine(members.clone());
         let environments: BTreeSet<_> = combined.iter().map(|project| &project.environment).collect();
-        let has_rivals = environments.len() < combined.len() || divided.contains(&folder);
-        if has_rivals && !is_deployment_folder(&folder, root) {
+        let has_conflicts = environments.len() < combined.len() || divided.contains(&folder);
+        if has_conflicts && !is_deployment_folder(&folder, root) {
             // Subfolders with competing files are separate projects, such as the chapters of a book.
-            let is_own = |one: &Project| matches!(&one.parts[..], [part] if parent(part.path()) == folder);
+            let is_own = |member: &Project| matches!(&member.parts[..], [part] if parent(part.path()) == folder);
             let (own, nested): (Vec<Project>, Vec<Project>) = members.into_iter().partition(is_own);
             finished.extend(nested);
             divided.insert(parent(&folder).to_owned());
@@ -42,7 +42,7 @@ pub(super) fn projects(files: &[&Found], root: &Path) -> Vec<Project> {
         }
         let outer = parent(&folder);
         let is_apart = holds_examples(file_name(&folder)) || outer != root && holds_examples(file_name(outer));
-        if level == 0 || is_apart && Position::of(&folder, root).is_example {
+        if level == 0 || is_apart && Position::for_folder(&folder, root).is_example {
             finished.extend(combined);
         } else {
             pending.entry((depth(outer), outer.to_owned())).or_default().extend(combined);
@@ -105,11 +105,12 @@ fn combine(mut members: Vec<Project>) -> Vec<Project> {
     if members.len() < 2 {
         return members;
     }
-    let key = |one: &Project| (one.environment.is_none(), std::cmp::Reverse(one.workloads));
+    let key = |member: &Project| (member.environment.is_none(), std::cmp::Reverse(member.workloads));
     members.order_by_key(key);
-    let has_production = members.iter().any(|one| stage(one.environment.as_deref()) < Stage::Default);
+    let has_production = members.iter().any(|member| stage(member.environment.as_deref()) < Stage::Default);
     // Without a production environment, the shared files alone are the nearest thing to it.
-    let shared = members.iter().position(|one| one.environment.is_none() && one.workloads > 0 && !has_production);
+    let shared =
+        members.iter().position(|member| member.environment.is_none() && member.workloads > 0 && !has_production);
     let (mut combined, mut is_used) = (Vec::new(), vec![false; members.len()]);
     for (first, seed) in members.iter().enumerate() {
         if is_used[first] && shared != Some(first) {
@@ -124,11 +125,11 @@ fn combine(mut members: Vec<Project>) -> Vec<Project> {
                 && parent(member.path()) != parent(project.path())
                 && project.definitions.has_workloads_of(&member.definitions);
             // The files of different workloads often repeat a ConfigMap that they share.
-            let is_rival = match member.workloads > 0 && project.workloads > 0 {
+            let is_conflict = match member.workloads > 0 && project.workloads > 0 {
                 true => project.definitions.shares_workload(&member.definitions),
                 false => project.definitions.overlaps(&member.definitions),
             };
-            if fits && !is_copy && !is_rival {
+            if fits && !is_copy && !is_conflict {
                 project.absorb(member);
                 is_used[index] = true;
             }

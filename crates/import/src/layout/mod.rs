@@ -21,12 +21,12 @@ mod choose;
 mod compose;
 mod contents;
 mod disk;
+mod explicit_files;
 mod format;
 mod helm;
 mod kustomize;
 mod manifests;
 mod message;
-mod named;
 mod outline;
 mod paths;
 mod project;
@@ -250,19 +250,18 @@ impl Inputs {
     /// Enters the skipped files that could describe traffic in `system`, so that the scenario lists them.
     fn record_gaps(&mut self, system: &mut System) {
         self.unsupported.drain(..).for_each(|omission| system.ledger.report_as_is(omission));
-        system.unread.extend(self.skipped.iter().filter(|one| one.kind.is_error()).map(|one| ImportError {
-            file: one.file.clone(),
-            line: one.line.unwrap_or(0),
-            message: one.reason.clone(),
+        system.unread.extend(self.skipped.iter().filter(|skipped| skipped.kind.is_error()).map(|skipped| {
+            ImportError { file: skipped.file.clone(), line: skipped.line.unwrap_or(0), message: skipped.reason.clone() }
         }));
     }
 
     /// The error for an import without workloads and rules.
-    fn nothing(&self, mut reasons: Vec<String>) -> ImportError {
-        let skipped = self.skipped.iter().filter(|one| one.kind != SkipKind::Unused).map(|one| match one.line {
-            Some(line) => format!("{}:{line}: {}", one.file, one.reason),
-            None => format!("{}: {}", one.file, one.reason),
-        });
+    fn empty_import_error(&self, mut reasons: Vec<String>) -> ImportError {
+        let skipped =
+            self.skipped.iter().filter(|skipped| skipped.kind != SkipKind::Unused).map(|skipped| match skipped.line {
+                Some(line) => format!("{}:{line}: {}", skipped.file, skipped.reason),
+                None => format!("{}: {}", skipped.file, skipped.reason),
+            });
         reasons.extend(skipped);
         let mut message = "nothing to import: found no workload and no alert rule".to_owned();
         reasons.iter().take(MAX_REASONS).for_each(|reason| message += &format!("\n  {reason}"));
@@ -313,9 +312,9 @@ pub fn import(mut request: Request) -> Result<Imported, ImportError> {
 /// Finds and renders the files for the readers.
 fn gather(request: &mut Request) -> Result<(Inputs, Vec<File>), ImportError> {
     let mut inputs = Inputs::default();
-    let unreadable = |path: &Path, why: String| failure(format!("cannot read {}: {why}", shown(path)));
+    let unreadable = |path: &Path, reason: String| failure(format!("cannot read {}: {reason}", shown(path)));
     for path in request.values.iter().map(PathBuf::as_path).chain(request.options.env_files.iter().map(Path::new)) {
-        request.disk.text(path).map_err(|why| unreadable(path, why))?;
+        request.disk.text(path).map_err(|reason| unreadable(path, reason))?;
     }
     for index in 0..request.inputs.len() {
         let file = match &mut request.inputs[index] {
@@ -325,14 +324,14 @@ fn gather(request: &mut Request) -> Result<(Inputs, Vec<File>), ImportError> {
                 continue;
             }
             Input::Path(path) => {
-                File { name: shown(path), text: request.disk.text(path).map_err(|why| unreadable(path, why))? }
+                File { name: shown(path), text: request.disk.text(path).map_err(|reason| unreadable(path, reason))? }
             }
         };
-        named::file(file, request, &mut inputs).map_err(failure)?;
+        explicit_files::file(file, request, &mut inputs).map_err(failure)?;
     }
     inputs.skipped.order_by_key(|skipped| skipped.kind);
     if inputs.files.is_empty() {
-        return Err(inputs.nothing(Vec::new()));
+        return Err(inputs.empty_import_error(Vec::new()));
     }
     inputs.check_options(request).map_err(failure)?;
     let mut names = BTreeSet::new();
@@ -358,14 +357,14 @@ fn interpret(
     }
     let has_rules = system.groups.iter().any(|group| !group.rules.is_empty()) || !system.embedded_rules.is_empty();
     if system.workloads.is_empty() && !has_rules {
-        return Err(inputs.nothing(reasons_for_nothing(&system)));
+        return Err(inputs.empty_import_error(empty_import_reasons(&system)));
     }
     inputs.record_gaps(&mut system);
     Ok(Imported { system, inputs })
 }
 
 /// Explains why the files yielded no workloads.
-fn reasons_for_nothing(system: &System) -> Vec<String> {
+fn empty_import_reasons(system: &System) -> Vec<String> {
     let mut reasons: Vec<String> = system.errors.iter().map(ToString::to_string).collect();
     if !system.not_started.is_empty() {
         reasons.push(format!("to enable {}, add `--profile NAME`", system.not_started.join(", ")));

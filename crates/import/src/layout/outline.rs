@@ -131,7 +131,7 @@ pub(super) struct Outline {
 }
 
 impl Outline {
-    pub(super) fn of(text: &str) -> Outline {
+    pub(super) fn from_text(text: &str) -> Outline {
         let mut documents: Vec<(usize, Object, Vec<&str>)> = Vec::new();
         scan(text, &mut |key| {
             if documents.last().is_none_or(|(index, ..)| *index != key.document) {
@@ -181,20 +181,20 @@ impl Outline {
     }
 
     pub(super) fn has(&self, key: &str) -> bool {
-        self.keys.iter().any(|one| one == key)
+        self.keys.iter().any(|known| known == key)
     }
 }
 
 /// The outline of any YAML or JSON text. It is empty if the text needs a parser and is malformed.
 pub(super) fn outline(text: &str) -> Outline {
-    let scanned = Outline::of(text);
+    let scanned = Outline::from_text(text);
     let is_flow = text.lines().any(|line| {
         let line = line.strip_prefix("--- ").unwrap_or(line);
         line.starts_with('{') && !line.starts_with("{{")
     });
     if is_flow
         || text.trim_start().starts_with('{')
-        || scanned.objects.iter().any(|(_, one)| one.kind.ends_with("List"))
+        || scanned.objects.iter().any(|(_, object)| object.kind.ends_with("List"))
     {
         return crate::yaml::documents("", text).map_or(scanned, |documents| Outline::parsed(&documents));
     }
@@ -214,8 +214,11 @@ pub(super) fn missing_config_maps(files: &[File]) -> BTreeSet<String> {
     }
     let is_needed = !names.is_empty();
     for file in files.iter().filter(|file| is_needed && file.text.contains("ConfigMap")) {
-        let objects = Outline::of(&file.text).objects;
-        objects.iter().filter(|(_, one)| one.kind == "ConfigMap").for_each(|(_, one)| _ = names.remove(&one.name));
+        let objects = Outline::from_text(&file.text).objects;
+        objects
+            .iter()
+            .filter(|(_, object)| object.kind == "ConfigMap")
+            .for_each(|(_, object)| _ = names.remove(&object.name));
     }
     names
 }

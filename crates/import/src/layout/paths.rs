@@ -148,7 +148,7 @@ pub(super) fn is_for_tests(name: &str) -> bool {
 
 impl Position {
     /// The position of `folder`, which is `root` or below it.
-    pub(super) fn of(folder: &Path, root: &Path) -> Position {
+    pub(super) fn for_folder(folder: &Path, root: &Path) -> Position {
         let mut position = Position::default();
         let whole_root = real(root);
         let mut outer = file_name(&whole_root);

@@ -115,7 +115,9 @@ impl Project {
                 self.applications.add(&object.name, &object.image);
             }
         }
-        for object in objects.iter().filter(|one| !one.name.is_empty() && !REPEATED.contains(&one.kind.as_str())) {
+        for object in
+            objects.iter().filter(|object| !object.name.is_empty() && !REPEATED.contains(&object.kind.as_str()))
+        {
             let kind = if object.is_workload() { "workload" } else { &object.kind };
             self.definitions.add(kind, &object.name, &object.namespace);
         }

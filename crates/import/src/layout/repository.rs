@@ -50,18 +50,18 @@ impl Repository {
     pub(super) fn scan(root: &Path, disk: &Disk) -> Result<Repository, String> {
         let mut skipped = Vec::new();
         let found = walk(root, disk, &mut skipped)?;
-        let of =
+        let with_format =
             |is_format: fn(&Format) -> bool| found.iter().filter(|file| is_format(&file.format)).collect::<Vec<_>>();
-        let overlays = of(|format| matches!(format, Format::Kustomization));
+        let overlays = with_format(|format| matches!(format, Format::Kustomization));
         let (mut projects, used) = kustomize::projects(&overlays, &found, disk);
         projects.retain(|project| project.workloads > 0 || project.path() == root);
-        projects.extend(helm::projects(&of(|format| matches!(format, Format::Chart)), &found, disk));
+        projects.extend(helm::projects(&with_format(|format| matches!(format, Format::Chart)), &found, disk));
         let mut projects = with_groups(projects);
         let (plain, rendered) = plain_manifests(&found, &used, root, disk, &mut skipped);
         projects.extend(manifests::projects(&plain, root));
-        projects.extend(compose::projects(&of(|format| matches!(format, Format::Compose)), disk));
-        projects.extend(proxies(&of(|format| matches!(format, Format::Nginx))));
-        if let Some(file) = of(|format| matches!(format, Format::Rules)).first() {
+        projects.extend(compose::projects(&with_format(|format| matches!(format, Format::Compose)), disk));
+        projects.extend(proxies(&with_format(|format| matches!(format, Format::Nginx))));
+        if let Some(file) = with_format(|format| matches!(format, Format::Rules)).first() {
             projects.push(Project::new(Kind::Rules, Vec::new(), &file.position));
         }
         let is_monitoring =

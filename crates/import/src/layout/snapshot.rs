@@ -46,10 +46,11 @@ impl Snapshot {
         files.iter().for_each(|file| drop(opened.remove(&file.name)));
         let inputs = &imported.inputs;
         let read = |name: String| read_bounded(&request.disk, &name, &mut Vec::new()).map(|text| (name, text));
-        let skipped = inputs.skipped.iter().filter(|one| one.kind != SkipKind::Ignored).map(|one| one.file.clone());
+        let skipped =
+            inputs.skipped.iter().filter(|entry| entry.kind != SkipKind::Ignored).map(|entry| entry.file.clone());
         let is_other = |name: &String| !opened.contains_key(name) && files.iter().all(|file| file.name != *name);
         let skipped = skipped.filter(is_other).filter_map(read).collect();
-        let paths = inputs.deployments.iter().flat_map(|one| &one.paths).map(Path::new);
+        let paths = inputs.deployments.iter().flat_map(|deployment| &deployment.paths).map(Path::new);
         let settings = paths.chain(request.values.iter().map(PathBuf::as_path)).flat_map(|path| match path.is_dir() {
             true => SETTINGS.map(|name| shown(&join(path, name))).to_vec(),
             false => vec![shown(path)],
@@ -64,7 +65,7 @@ impl Snapshot {
     pub(crate) fn key(&self, name: &str) -> PathBuf {
         // The file itself need not exist.
         let path = real(&join(parent(Path::new(name)), ".")).join(file_name(Path::new(name)));
-        let common = self.root.components().zip(path.components()).take_while(|(one, other)| one == other).count();
+        let common = self.root.components().zip(path.components()).take_while(|(left, right)| left == right).count();
         let up = self.root.components().skip(common).map(|_| Component::ParentDir);
         up.chain(path.components().skip(common)).collect()
     }

@@ -49,7 +49,7 @@ impl Source<'_> {
 fn sources(file: usize, text: &str) -> Vec<Source<'_>> {
     let mut keys = keys(text);
     let source = |(index, object)| Source { file, object, keys: keys.remove(&index).unwrap_or_default() };
-    Outline::of(text).objects.into_iter().map(source).collect()
+    Outline::from_text(text).objects.into_iter().map(source).collect()
 }
 
 /// Which file each line of a rendered text comes from.
@@ -148,7 +148,7 @@ impl Rendered {
                 continue;
             };
             let same: Vec<&Source<'_>> =
-                templates[*file].iter().filter(|one| one.object.kind == document.object.kind).collect();
+                templates[*file].iter().filter(|source| source.object.kind == document.object.kind).collect();
             if same.len() == 1 {
                 map.add(&document.keys, &same);
             }
@@ -168,8 +168,8 @@ impl Rendered {
             let Object { kind, name, namespace, .. } = &document.object;
             let mut found =
                 original_names(name).find_map(|name| by_name.get(&(kind.as_str(), name))).cloned().unwrap_or_default();
-            if found.iter().any(|one| one.object.namespace == *namespace) {
-                found.retain(|one| one.object.namespace == *namespace || one.object.namespace.is_empty());
+            if found.iter().any(|source| source.object.namespace == *namespace) {
+                found.retain(|source| source.object.namespace == *namespace || source.object.namespace.is_empty());
             }
             map.documents.insert(first_line(&document.keys), found.first().map(|source| source.file));
             map.add(&document.keys, &found);

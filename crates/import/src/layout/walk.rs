@@ -68,7 +68,7 @@ pub(super) fn walk(root: &Path, disk: &Disk, skipped: &mut Vec<Skipped>) -> Resu
 impl Walk<'_> {
     fn folder(&mut self, folder: &Path, entries: Vec<PathBuf>) {
         let is_chart = entries.iter().any(|path| file_name(path) == CHART);
-        let position = Position::of(folder, self.root);
+        let position = Position::for_folder(folder, self.root);
         for path in entries {
             let name = file_name(&path);
             let is_folder = path.is_dir();
@@ -85,7 +85,7 @@ impl Walk<'_> {
             } else {
                 match self.disk.entries(&path) {
                     Ok(entries) => self.folder(&path, entries),
-                    Err(why) => self.skip(&path, SkipKind::Unreadable, &why),
+                    Err(reason) => self.skip(&path, SkipKind::Unreadable, &reason),
                 }
             }
         }
@@ -126,8 +126,8 @@ impl Walk<'_> {
         let problem = if position.is_example { SkipKind::Ignored } else { SkipKind::Unreadable };
         let text = match text {
             Ok(text) => text,
-            Err(why) if is_yaml || name.ends_with(".conf") => return self.skip(&path, problem, &why),
-            Err(why) => return self.skip(&path, SkipKind::Ignored, &why),
+            Err(reason) if is_yaml || name.ends_with(".conf") => return self.skip(&path, problem, &reason),
+            Err(reason) => return self.skip(&path, SkipKind::Ignored, &reason),
         };
         let format = format::detect(&path, &text);
         let is_template = || ["{{", "{%", "%{"].iter().any(|action| text.contains(action));
@@ -136,15 +136,15 @@ impl Walk<'_> {
         match &format {
             Format::Unsupported { reason, .. } => self.skip(&path, SkipKind::Unsupported, reason),
             Format::Template => return self.skip(&path, problem, "it is a template; render it and import the output"),
-            Format::Manifests(objects) if objects.iter().all(|one| one.kind == "CustomResourceDefinition") => {
+            Format::Manifests(objects) if objects.iter().all(|object| object.kind == "CustomResourceDefinition") => {
                 return self.skip(&path, SkipKind::Ignored, "custom resource definitions");
             }
             Format::Other(_) if !is_manifest => return,
             // Values files and templates of other tools need not be valid YAML for this parser.
             Format::Other(_) if !name.contains("values") && !is_template() && text.len() < MAX_CHECKED_BYTES => {
-                if let Err(wrong) = crate::yaml::documents("", &text) {
-                    let mut skipped = Skipped::new(&path, problem, &wrong.message);
-                    skipped.line = Some(wrong.line).filter(|line| *line > 0);
+                if let Err(error) = crate::yaml::documents("", &text) {
+                    let mut skipped = Skipped::new(&path, problem, &error.message);
+                    skipped.line = Some(error.line).filter(|line| *line > 0);
                     return self.skipped.push(skipped);
                 }
             }

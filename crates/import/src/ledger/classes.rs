@@ -53,7 +53,7 @@ fn row(line: &str) -> Row {
 pub(super) struct Classes(BTreeMap<String, Option<Class>>);
 
 impl Classes {
-    pub(super) fn of(&mut self, kind: &str, field: &str) -> Option<Class> {
+    pub(super) fn classify(&mut self, kind: &str, field: &str) -> Option<Class> {
         let key = [kind, field].join(" ").to_ascii_lowercase();
         *self.0.entry(key).or_insert_with_key(|key| {
             let (kind, field) = (&key.as_bytes()[..kind.len()], &key.as_bytes()[kind.len() + 1..]);
@@ -64,7 +64,7 @@ impl Classes {
 
     /// Sets `affects_traffic`; `None` for a harmless field, unless a reader has given a reason to report it.
     pub(super) fn apply(&mut self, omission: Omission) -> Option<Omission> {
-        let class = self.of(&omission.kind, &omission.field).unwrap_or(Class::Traffic);
+        let class = self.classify(&omission.kind, &omission.field).unwrap_or(Class::Traffic);
         let is_listed = class != Class::Harmless || omission.reason.is_some();
         is_listed.then_some(Omission { affects_traffic: class == Class::Traffic, ..omission })
     }

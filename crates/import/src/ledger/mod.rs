@@ -152,8 +152,8 @@ impl Ledger {
                 None => all.extend(classes.apply(setting.clone())),
             }
         }
-        all.sort_by(|one, other| {
-            (!one.is_mistake, &one.location, &one.name).cmp(&(!other.is_mistake, &other.location, &other.name))
+        all.sort_by(|left, right| {
+            (!left.is_mistake, &left.location, &left.name).cmp(&(!right.is_mistake, &right.location, &right.name))
         });
         all.dedup();
         all
@@ -185,7 +185,7 @@ impl Ledger {
             Value::Null => {}
             Value::Plain(_) if used != Use::Unread => {}
             Value::Plain(_) => {
-                let class = self.classes.of(object.0, path);
+                let class = self.classes.classify(object.0, path);
                 found.is_classified = class.is_some();
                 if class != Some(Class::Harmless) {
                     self.report(describe(object, path, node));
@@ -203,10 +203,10 @@ impl Ledger {
         }
         // Report a block that no reader has touched as a single omission.
         let below = &self.omissions[first..];
-        let is_uniform = || below.iter().all(|one| one.affects_traffic == below[0].affects_traffic);
+        let is_uniform = || below.iter().all(|omission| omission.affects_traffic == below[0].affects_traffic);
         if !found.is_touched && below.len() > 1 && is_uniform() {
             let affects_traffic = below[0].affects_traffic;
-            if !found.is_classified || self.classes.of(object.0, path).is_some() {
+            if !found.is_classified || self.classes.classify(object.0, path).is_some() {
                 self.omissions.truncate(first);
                 self.omissions.push(Omission { affects_traffic, ..describe(object, path, node) });
             }

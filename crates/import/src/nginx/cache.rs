@@ -39,8 +39,9 @@ impl<'a> Context<'a, '_> {
         let cache = scope.find(&name("")).filter(|cache| cache.first() != "off")?;
         let path = self.block.all(&name("_path")).find(|path| zone_name(path) == Some(cache.first()));
         let times = scope.list(&name("_valid"));
-        let is_for_success =
-            |one: &&&Directive| one.arguments.len() == 1 || one.words().any(|word| matches!(word, "200" | "any"));
+        let is_for_success = |directive: &&&Directive| {
+            directive.arguments.len() == 1 || directive.words().any(|word| matches!(word, "200" | "any"))
+        };
         let (Some(path), Some(valid), false) = (path, times.iter().find(is_for_success), recovers) else {
             cache.omit(match path {
                 None => "its zone is not defined in the files",
@@ -50,11 +51,13 @@ impl<'a> Context<'a, '_> {
             return None;
         };
         let ttl_seconds = valid.head.parse(valid.last(), &TIME)?;
-        let is_for_errors = |one: &&&Directive| {
-            one.words()
+        let is_for_errors = |directive: &&&Directive| {
+            directive
+                .words()
                 .any(|word| word == "any" || (word.len() == 3 && word.parse::<u16>().is_ok_and(|status| status >= 500)))
         };
-        let error_seconds = times.iter().find(is_for_errors).and_then(|one| one.head.parse(one.last(), &TIME));
+        let error_seconds =
+            times.iter().find(is_for_errors).and_then(|directive| directive.head.parse(directive.last(), &TIME));
         let stale = scope.find(&name("_use_stale"));
         let allows = |condition: &str| stale.filter(|stale| stale.words().any(|word| word == condition));
         let on_error = FAILURES.into_iter().find_map(allows);
@@ -71,7 +74,7 @@ impl<'a> Context<'a, '_> {
             inactive_seconds: path.parameter("inactive", &TIME).unwrap_or(default(600.0)),
             stale_on_error: on_error.map(Directive::setting),
             stale_on_update: allows("updating")
-                .map(|one| Sourced::new(scope.is_on(&name("_background_update")), one.setting())),
+                .map(|directive| Sourced::new(scope.is_on(&name("_background_update")), directive.setting())),
             lock_seconds: lock,
             origins: vec![cache.setting(), path.setting()],
         })

@@ -58,7 +58,7 @@ impl<'a> Context<'a, '_> {
             }
         }
         if let Some(recursive) =
-            scope.find("recursive_error_pages").filter(|one| one.first() == "on" && recovery.is_some())
+            scope.find("recursive_error_pages").filter(|directive| directive.first() == "on" && recovery.is_some())
         {
             recursive.omit("only the first error page applies");
         }

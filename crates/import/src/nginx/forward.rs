@@ -157,7 +157,8 @@ impl<'a, 'p> Context<'a, 'p> {
                     Some("keep-alive") => true,
                     Some("close") => false,
                     header => {
-                        version.map_or(is_default, |one| one.first() != "1.0") && (header.is_some() || is_default)
+                        version.map_or(is_default, |directive| directive.first() != "1.0")
+                            && (header.is_some() || is_default)
                     }
                 }
             }

@@ -72,7 +72,7 @@ pub(super) struct Loader<'a> {
 impl<'a> Loader<'a> {
     pub(super) fn new(disk: &'a dyn FileSystem, mounted: &'a [Source], program: Option<&'a Program>) -> Loader<'a> {
         let (open, included, variables, errors) = Default::default();
-        let environment = Environment::of(program);
+        let environment = Environment::new(program);
         Loader { disk, mounted, environment, open, bytes_left: BYTES_MAX, included, variables, errors }
     }
 
@@ -83,7 +83,8 @@ impl<'a> Loader<'a> {
 
     fn file(&mut self, source: &Source, depth: usize) -> Option<Vec<Directive>> {
         let parsed = syntax::parse(&self.substitute(source), &source.start);
-        let directives = parsed.map_err(|wrong| self.errors.push(ImportError::of(source.start.file(), wrong))).ok()?;
+        let directives =
+            parsed.map_err(|error| self.errors.push(ImportError::from_parse_error(source.start.file(), error))).ok()?;
         self.open.push(source.clone());
         let directives = self.expand(directives, depth);
         self.open.pop();
@@ -145,9 +146,10 @@ impl<'a> Loader<'a> {
         let prefixes = |path: &str| [folder(path).to_owned(), join(folder(path), "..")];
         for prefix in prefixes(&main.path).iter().map(String::as_str).chain(["/etc/nginx"]) {
             let Some(glob) = glob(&join(prefix, pattern)).filter(|_| !self.mounted.is_empty()) else { break };
-            let mut found: Vec<Source> = self.mounted.iter().filter(|one| glob.is_match(&one.path)).cloned().collect();
+            let mut found: Vec<Source> =
+                self.mounted.iter().filter(|source| glob.is_match(&source.path)).cloned().collect();
             if !found.is_empty() {
-                found.sort_by(|one, other| one.path.cmp(&other.path));
+                found.sort_by(|left, right| left.path.cmp(&right.path));
                 return found;
             }
         }

@@ -40,7 +40,9 @@ enum Content {
 
 fn content(source: &Source) -> Content {
     let Ok(directives) = syntax::parse(&source.text, &source.start) else { return Content::Other };
-    let has = |names: &[&str]| directives.iter().any(|one| one.block.is_some() && names.contains(&one.name()));
+    let has = |names: &[&str]| {
+        directives.iter().any(|directive| directive.block.is_some() && names.contains(&directive.name()))
+    };
     if has(&["http", "events", "stream"]) {
         Content::Main
     } else if has(&["server", "upstream"]) {
@@ -54,9 +56,11 @@ fn content(source: &Source) -> Content {
 pub(super) fn find(inputs: &[&File], reading: &mut Reading<'_>) -> Vec<Instance> {
     let (mut instances, mut used) = (Vec::new(), BTreeSet::new());
     let workloads = reading.system.workloads.iter().enumerate();
-    let hosts = workloads.flat_map(|(at, one)| (0..one.process.containers.len()).map(move |container| (at, container)));
-    let is_stock =
-        |host: &(usize, usize)| program(&reading.system, Some(*host)).is_some_and(|one| is_nginx_image(&one.image));
+    let hosts = workloads
+        .flat_map(|(at, workload)| (0..workload.process.containers.len()).map(move |container| (at, container)));
+    let is_stock = |host: &(usize, usize)| {
+        program(&reading.system, Some(*host)).is_some_and(|container| is_nginx_image(&container.image))
+    };
     let (stock, others): (Vec<_>, Vec<_>) = hosts.partition(is_stock);
     let (mut taken, mut stock_files) = (BTreeSet::new(), BTreeSet::new());
     for (hosts, is_stock) in [(stock, true), (others, false)] {
@@ -69,7 +73,7 @@ pub(super) fn find(inputs: &[&File], reading: &mut Reading<'_>) -> Vec<Instance>
             if taken.contains(&host.0) || (!is_stock && program(&reading.system, Some(host)).is_some_and(is_foreign)) {
                 continue;
             }
-            if let Some(instance) = of_container(host, reading, &mut used) {
+            if let Some(instance) = from_container(host, reading, &mut used) {
                 taken.insert(host.0);
                 instances.push(instance);
             }
@@ -85,13 +89,13 @@ pub(super) fn find(inputs: &[&File], reading: &mut Reading<'_>) -> Vec<Instance>
     instances
 }
 
-fn of_container(
+fn from_container(
     host: (usize, usize),
     reading: &mut Reading<'_>,
     used: &mut BTreeSet<(String, u32)>,
 ) -> Option<Instance> {
     let program = program(&reading.system, Some(host))
-        .filter(|program| !program.is_init && !image::Environment::of(Some(program)).is_store())?;
+        .filter(|program| !program.is_init && !image::Environment::new(Some(program)).is_store())?;
     let is_named = |text: &str| text.contains("nginx") || text.contains("openresty");
     if !is_named(&program.image) && !program.files.iter().any(|file| is_named(&file.path)) {
         return None;
@@ -112,7 +116,8 @@ fn of_container(
     let chosen = arguments.windows(2).find(|pair| pair[0] == "-c" && pair[1].ends_with(".conf")).map(|pair| pair[1]);
     let contents: Vec<(&Source, Content)> = mounted.iter().map(|source| (source, content(source))).collect();
     let mains = contents.iter().filter(|(_, content)| *content == Content::Main).map(|(source, _)| *source);
-    let main = mains.min_by_key(|one| (Some(one.path.as_str()) != chosen, file_name(&one.path) != "nginx.conf"));
+    let main =
+        mains.min_by_key(|source| (Some(source.path.as_str()) != chosen, file_name(&source.path) != "nginx.conf"));
     // Without a main file, the image's nginx.conf includes conf.d. A script may copy any file with `server` blocks
     // there.
     let is_loaded = |(source, content): &&(&Source, Content)| match main {
@@ -123,9 +128,11 @@ fn of_container(
     let fragments = contents.iter().filter(is_loaded).map(|(source, _)| *source);
     let mut roots: Vec<Source> = main.into_iter().chain(fragments).cloned().collect();
     // A file that is copied both as it is and as a template is replaced by the rendered template.
-    let templates: BTreeSet<_> = roots.iter().filter(|one| one.is_template).map(Source::identity).collect();
+    let templates: BTreeSet<_> = roots.iter().filter(|source| source.is_template).map(Source::identity).collect();
     let mut seen = BTreeSet::new();
-    roots.retain(|one| (one.is_template || !templates.contains(&one.identity())) && seen.insert(one.identity()));
+    roots.retain(|source| {
+        (source.is_template || !templates.contains(&source.identity())) && seen.insert(source.identity())
+    });
     let origins: Vec<_> =
         program.files.iter().filter_map(|file| Some((self::mounted(file)?.identity(), file.origin.clone()))).collect();
     let name = reading.system.workloads[host.0].name.clone();
@@ -167,7 +174,7 @@ fn groups(sources: Vec<Source>, reading: &Reading<'_>, used: &BTreeSet<(String, 
         |source: &Source| content(source) == Content::Main || file_name(&source.path).starts_with("nginx.conf");
     let mut seen = used.clone();
     let (roots, fragments): (Vec<_>, Vec<_>) =
-        sources.into_iter().filter(|one| seen.insert(one.identity())).partition(is_root);
+        sources.into_iter().filter(|source| seen.insert(source.identity())).partition(is_root);
     let mut included = BTreeSet::new();
     for root in &roots {
         let mut loader = Loader::new(reading.files, &[], None);
@@ -192,7 +199,8 @@ fn groups(sources: Vec<Source>, reading: &Reading<'_>, used: &BTreeSet<(String, 
 
 /// The workload that most likely runs some input files, and is not `taken` by another configuration.
 fn host_of(group: &[Source], system: &System, taken: &BTreeSet<usize>) -> Option<(usize, usize)> {
-    let container = |workload: &Workload| workload.process.containers.iter().position(|one| is_nginx_image(&one.image));
+    let container =
+        |workload: &Workload| workload.process.containers.iter().position(|container| is_nginx_image(&container.image));
     let runs_nginx = |workload: &Workload| is_nginx_image(&workload.image) || container(workload).is_some();
     let is_called = |name: &str| {
         let is_address =
@@ -207,13 +215,14 @@ fn host_of(group: &[Source], system: &System, taken: &BTreeSet<usize>) -> Option
     let path = &group[0].path;
     let stem = file_name(path).split('.').next().unwrap_or_default();
     let names: Vec<&str> = std::iter::once(stem).chain(folder(path).rsplit('/').take(3)).collect();
-    let named = |name: &str| free().find(|(_, one)| one.name == name && !is_called(name));
-    let images: Vec<_> = free().filter(|(_, one)| runs_nginx(one) && !is_called(&one.name)).collect();
-    let exposed: Vec<_> = images.iter().filter(|(_, one)| !one.exposed.is_empty()).copied().collect();
+    let named = |name: &str| free().find(|(_, workload)| workload.name == name && !is_called(name));
+    let images: Vec<_> = free().filter(|(_, workload)| runs_nginx(workload) && !is_called(&workload.name)).collect();
+    let exposed: Vec<_> = images.iter().filter(|(_, workload)| !workload.exposed.is_empty()).copied().collect();
     let only = [&images, &exposed].into_iter().find(|list| list.len() == 1).map(|list| list[0]);
     let by_folder = names.iter().filter(|name| **name != "nginx").find_map(|name| named(name));
-    let is_certain =
-        |(_, one): &(usize, &Workload)| runs_nginx(one) || folder(path).ends_with(&format!("{}/", one.name));
+    let is_certain = |(_, workload): &(usize, &Workload)| {
+        runs_nginx(workload) || folder(path).ends_with(&format!("{}/", workload.name))
+    };
     let (at, workload) = by_folder.filter(is_certain).or(only).or_else(|| named("nginx"))?;
     Some((at, container(workload).unwrap_or(0)))
 }
@@ -251,16 +260,18 @@ fn load(
 
 /// Adds the directives of a file to the context that they belong in.
 fn add(root: &mut Directive, directives: Vec<Directive>) {
-    let is_block = |one: &Directive, names: &[&str]| one.block.is_some() && names.contains(&one.name());
+    let is_block =
+        |directive: &Directive, names: &[&str]| directive.block.is_some() && names.contains(&directive.name());
     let inner = root.block.get_or_insert_default();
-    if directives.iter().any(|one| is_block(one, &["http", "events", "stream"])) {
+    if directives.iter().any(|directive| is_block(directive, &["http", "events", "stream"])) {
         return inner.extend(directives);
     }
-    let is_stream = directives.iter().any(|one| one.name() == "server" && one.all("proxy_pass").next().is_some());
-    let has_locations = directives.iter().any(|one| is_block(one, &["location"]));
+    let is_stream =
+        directives.iter().any(|directive| directive.name() == "server" && directive.all("proxy_pass").next().is_some());
+    let has_locations = directives.iter().any(|directive| is_block(directive, &["location"]));
     let directives = if has_locations { vec![Directive::implied("server", directives)] } else { directives };
     let context = if is_stream { "stream" } else { "http" };
-    match inner.iter_mut().find(|one| is_block(one, &[context])) {
+    match inner.iter_mut().find(|directive| is_block(directive, &[context])) {
         Some(block) => block.block.get_or_insert_default().extend(directives),
         None => inner.push(Directive::implied(context, directives)),
     }

@@ -49,8 +49,8 @@ impl<'a> Context<'a, '_> {
         let is_rate = directive.name() == "limit_req";
         let parameter = directive.peek("zone").inspect(|(word, _)| word.mark(Usage::Accepted));
         let name = if is_rate { parameter.map_or("", |(_, name)| name) } else { directive.first() };
-        let is_it = |zone: &&Directive| zone.peek("zone").and_then(|(_, zone)| zone.split(':').next()) == Some(name);
-        let Some(zone) = self.block.all(&format!("{}_zone", directive.name())).find(is_it) else {
+        let has_name = |zone: &&Directive| zone.peek("zone").and_then(|(_, zone)| zone.split(':').next()) == Some(name);
+        let Some(zone) = self.block.all(&format!("{}_zone", directive.name())).find(has_name) else {
             directive.omit("its zone is not defined in the files");
             return None;
         };
@@ -86,7 +86,7 @@ impl<'a> Context<'a, '_> {
         let is_shared = |name: &&String| GLOBAL.contains(&name.as_str()) || PER_SERVER.contains(&name.as_str());
         let own: Vec<&String> = names.iter().filter(|name| !is_shared(name)).collect();
         let mut origins: Vec<Origin> =
-            values.iter().flat_map(|value| &value.origins).filter(|one| !one.is_guess()).cloned().collect();
+            values.iter().flat_map(|value| &value.origins).filter(|origin| !origin.is_guess()).cloned().collect();
         if values.len() > 1 {
             origins.push(Origin::guess("the key of the zone comes from a map; no request is assumed to be exempt"));
         } else if own.iter().any(|name| !PER_CLIENT.contains(&name.as_str())) {

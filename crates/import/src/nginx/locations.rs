@@ -103,9 +103,10 @@ impl<'a> Site<'a> {
 
 /// The directive by which a location sends requests to another, and the new URI.
 fn redirect(block: &Directive) -> Option<(&Directive, &str)> {
-    let is_internal = |one: &&Directive| one.arguments.len() == 2 || one.last() == "last";
-    let rewrite = block.all("rewrite").find(is_internal).and_then(|one| Some((one, one.words().nth(1)?)));
-    let found = rewrite.or_else(|| block.find("try_files").map(|one| (one, one.last())));
+    let is_internal = |directive: &&Directive| directive.arguments.len() == 2 || directive.last() == "last";
+    let rewrite =
+        block.all("rewrite").find(is_internal).and_then(|directive| Some((directive, directive.words().nth(1)?)));
+    let found = rewrite.or_else(|| block.find("try_files").map(|directive| (directive, directive.last())));
     found.filter(|(_, uri)| uri.starts_with(['/', '@']))
 }
 
@@ -160,8 +161,9 @@ impl<'a> Context<'a, '_> {
             }
         }
         // Limits are checked once per request, after rewrites and before `try_files`.
-        let checked =
-            chain.iter().filter(|scope| redirect(scope.block()).is_none_or(|(one, _)| one.name() != "rewrite"));
+        let checked = chain
+            .iter()
+            .filter(|scope| redirect(scope.block()).is_none_or(|(directive, _)| directive.name() != "rewrite"));
         let checked = checked.chain([last]);
         endpoint.limits = checked.map(|scope| self.limits(scope)).find(|all| !all.is_empty()).unwrap_or_default();
         self.authorise(site, last, &mut endpoint);
@@ -172,7 +174,9 @@ impl<'a> Context<'a, '_> {
 
     /// Adds the subrequest of `auth_request`, which precedes the call.
     fn authorise(&mut self, site: &Site<'a>, location: &Scope<'a>, endpoint: &mut ProxyEndpoint) {
-        let Some(directive) = location.find("auth_request").filter(|one| one.first() != "off") else { return };
+        let Some(directive) = location.find("auth_request").filter(|directive| directive.first() != "off") else {
+            return;
+        };
         let target = site.find(directive.first()).and_then(|target| site.forwarding(target));
         endpoint.subrequests = target.map_or_else(Vec::new, |target| self.forwards(target));
         if endpoint.subrequests.is_empty() {
@@ -184,9 +188,9 @@ impl<'a> Context<'a, '_> {
 
 /// Reports the conditions that can pass a request on or fail it. Others only redirect it, or change its headers.
 fn mark_conditions(block: &Directive) {
-    for condition in block.inner().iter().filter(|one| matches!(one.name(), "if" | "limit_except")) {
+    for condition in block.inner().iter().filter(|directive| matches!(directive.name(), "if" | "limit_except")) {
         let fails = returned(condition).is_some_and(|(_, status)| is_failure(status));
-        if fails || condition.inner().iter().any(|one| is_pass(one.name())) {
+        if fails || condition.inner().iter().any(|directive| is_pass(directive.name())) {
             condition.omit("requests have no properties, so the condition is taken to be false");
         } else {
             condition.accept();
@@ -194,7 +198,10 @@ fn mark_conditions(block: &Directive) {
     }
     // With `break`, a rewrite changes only the URI that the server receives.
     block.all("rewrite").filter(|rewrite| rewrite.last() == "break").for_each(Directive::accept);
-    block.all("return").filter(|one| !one.first().parse().is_ok_and(is_failure)).for_each(Directive::accept);
+    block
+        .all("return")
+        .filter(|directive| !directive.first().parse().is_ok_and(is_failure))
+        .for_each(Directive::accept);
 }
 
 fn endpoint_name(path: &str) -> String {

@@ -57,11 +57,12 @@ pub(crate) fn read(inputs: &[&File], reading: &mut Reading<'_>) {
         return;
     }
     let describe = |instance: &Instance| {
-        let version = Version::of(Environment::of(instances::program(&reading.system, instance.host)).image());
+        let version = Version::from_image(Environment::new(instances::program(&reading.system, instance.host)).image());
         describe(&instance.root, version, &mut reading.system)
     };
     let described: Vec<(Proxy, BTreeSet<u32>)> = instances.iter().map(describe).collect();
-    let names = instances.iter().map(|one| one.host.map(|(at, _)| reading.system.workloads[at].name.as_str()));
+    let names =
+        instances.iter().map(|instance| instance.host.map(|(at, _)| reading.system.workloads[at].name.as_str()));
     let mut resolver = Resolver::new(reading, names.zip(described.iter().map(|(proxy, _)| proxy)));
     for (instance, described) in instances.iter().zip(described) {
         add(instance, described, &mut resolver, &mut reading.system);
@@ -75,7 +76,7 @@ fn is_nginx_image(image: &str) -> bool {
 }
 
 impl Version {
-    fn of(image: &str) -> Version {
+    fn from_image(image: &str) -> Version {
         let (name, tag) = name_and_tag(image);
         let numbers = tag.split('-').next().unwrap_or_default().split('.').map_while(|part| part.parse::<u32>().ok());
         // A shorter tag, such as `1.29` or `latest`, is the newest version that it covers.
@@ -127,7 +128,7 @@ fn describe(root: &Directive, version: Version, system: &mut System) -> (Proxy, 
         let layer = if context.is_stream() { "tcp" } else { "http" };
         system.upstreams.extend(context.pools[first..].iter().map(|pool| upstream::describe(pool, layer)));
         for timeout in
-            block.all("keepalive_timeout").chain(block.all("server").flat_map(|one| one.all("keepalive_timeout")))
+            block.all("keepalive_timeout").chain(block.all("server").flat_map(|server| server.all("keepalive_timeout")))
         {
             timeout.omit(CLIENT_TIMEOUT);
         }
@@ -155,7 +156,9 @@ fn workers(root: &Directive) -> (Sourced<u32>, Sourced<u32>) {
         None => default(1),
     };
     let connections = match events {
-        Some(events) => events.find("worker_connections").and_then(|one| one.value(&COUNT)).unwrap_or(default(512)),
+        Some(events) => {
+            events.find("worker_connections").and_then(|directive| directive.value(&COUNT)).unwrap_or(default(512))
+        }
         None => Sourced::guess(1_024, "nginx.conf is not in the files; this is the limit of the official image"),
     };
     (processes.map(|count| count.max(1)), connections.map(|count| count.max(1)))

@@ -26,10 +26,10 @@ fn split(pass: &Directive) -> Option<Vec<Share>> {
 fn location(scope: &Scope<'_>) -> Option<Route> {
     let (pass, family) = pass(scope.block())?;
     let setting = |name: &str| scope.find(&format!("{family}_{name}"));
-    let time = |name: &str| setting(name).map_or(Some(60.0), |one| TIME.0(one.first()));
+    let time = |name: &str| setting(name).map_or(Some(60.0), |directive| TIME.0(directive.first()));
     let words = |directive: &Directive| directive.words().map(str::to_owned).collect::<Vec<_>>();
     let on = setting("next_upstream").map_or_else(|| vec!["error".to_owned(), "timeout".to_owned()], words);
-    let attempts = setting("next_upstream_tries").and_then(|one| one.first().parse().ok()).unwrap_or(0);
+    let attempts = setting("next_upstream_tries").and_then(|directive| directive.first().parse().ok()).unwrap_or(0);
     Some(Route {
         by: "nginx",
         hosts: scope.server().all("server_name").flat_map(words).collect(),

@@ -7,7 +7,7 @@ use std::str::Chars;
 
 use crate::origin::Location;
 use crate::proxy::directive::{Directive, Word};
-use crate::yaml::Wrong;
+use crate::yaml::ParseError;
 
 /// The deepest nesting of blocks and includes. Real configurations stay below ten levels.
 pub(super) const DEPTH_MAX: usize = 64;
@@ -27,18 +27,18 @@ struct Parser<'a> {
 }
 
 /// Parses `text`, whose first line is at `start`.
-pub(super) fn parse(text: &str, start: &Location) -> Result<Vec<Directive>, Wrong> {
+pub(super) fn parse(text: &str, start: &Location) -> Result<Vec<Directive>, ParseError> {
     let chars = text.trim_start_matches('\u{feff}').chars().peekable();
     Parser { chars, start, line: start.line().max(1), column: start.column() }.block(None, 0)
 }
 
-fn wrong(at: &Location, message: &str) -> Wrong {
-    Wrong { line: at.line().into(), message: message.to_owned() }
+fn syntax_error(at: &Location, message: &str) -> ParseError {
+    ParseError { line: at.line().into(), message: message.to_owned() }
 }
 
 impl Parser<'_> {
     /// Parses up to the end of the block that starts at `opened`, or to the end of the file if that is `None`.
-    fn block(&mut self, opened: Option<&Location>, depth: usize) -> Result<Vec<Directive>, Wrong> {
+    fn block(&mut self, opened: Option<&Location>, depth: usize) -> Result<Vec<Directive>, ParseError> {
         let mut directives = Vec::new();
         let mut current: Option<Directive> = None;
         while let Some((at, token)) = self.token()? {
@@ -50,24 +50,24 @@ impl Parser<'_> {
                 }
                 (Token::Semicolon, directive) => directives.extend(directive),
                 (Token::Open, Some(directive)) if directive.name().ends_with("_by_lua_block") => {
-                    self.skip_lua().ok_or_else(|| wrong(&at, "unclosed block"))?;
+                    self.skip_lua().ok_or_else(|| syntax_error(&at, "unclosed block"))?;
                     directives.push(directive);
                 }
                 (Token::Open, Some(_)) if depth >= DEPTH_MAX => {
-                    return Err(wrong(&at, &format!("blocks are nested more than {DEPTH_MAX} levels deep")));
+                    return Err(syntax_error(&at, &format!("blocks are nested more than {DEPTH_MAX} levels deep")));
                 }
                 (Token::Open, Some(mut directive)) => {
                     directive.block = Some(self.block(Some(&at), depth + 1)?);
                     directives.push(directive);
                 }
-                (Token::Open, None) => return Err(wrong(&at, "unexpected \"{\"")),
+                (Token::Open, None) => return Err(syntax_error(&at, "unexpected \"{\"")),
                 (Token::Close, Some(directive)) => return Err(missing_semicolon(&directive)),
                 (Token::Close, None) if opened.is_some() => return Ok(directives),
-                (Token::Close, None) => return Err(wrong(&at, "unexpected \"}\"")),
+                (Token::Close, None) => return Err(syntax_error(&at, "unexpected \"}\"")),
             }
         }
         match (opened, current) {
-            (Some(at), _) => Err(wrong(at, "unclosed block")),
+            (Some(at), _) => Err(syntax_error(at, "unclosed block")),
             (None, Some(directive)) => Err(missing_semicolon(&directive)),
             (None, None) => Ok(directives),
         }
@@ -91,7 +91,7 @@ impl Parser<'_> {
         while self.next_if(|c| c != '\n').is_some() {}
     }
 
-    fn token(&mut self) -> Result<Option<(Location, Token)>, Wrong> {
+    fn token(&mut self) -> Result<Option<(Location, Token)>, ParseError> {
         while let Some(first) = self.next() {
             let (line, column) = (self.line, self.column);
             let token = match first {
@@ -104,7 +104,7 @@ impl Parser<'_> {
                 '{' => Token::Open,
                 '}' => Token::Close,
                 '"' | '\'' => Token::Word(
-                    self.quoted(first).ok_or_else(|| wrong(&self.start.at(line, column), "unclosed quote"))?,
+                    self.quoted(first).ok_or_else(|| syntax_error(&self.start.at(line, column), "unclosed quote"))?,
                 ),
                 _ => Token::Word(self.bare(first)),
             };
@@ -185,6 +185,6 @@ impl Parser<'_> {
     }
 }
 
-fn missing_semicolon(directive: &Directive) -> Wrong {
-    wrong(&directive.head.location, "missing semicolon at the end of the directive")
+fn missing_semicolon(directive: &Directive) -> ParseError {
+    syntax_error(&directive.head.location, "missing semicolon at the end of the directive")
 }

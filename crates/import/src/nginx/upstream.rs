@@ -107,13 +107,13 @@ fn method(block: &Directive) -> Sourced<Method> {
 }
 
 fn keepalive(block: &Directive, caches_by_default: bool) -> Option<Keepalive> {
-    let given = block.find("keepalive").and_then(|one| one.head.parse(one.first(), &COUNT));
+    let given = block.find("keepalive").and_then(|directive| directive.head.parse(directive.first(), &COUNT));
     let (timeout, requests) = (block.find("keepalive_timeout"), block.find("keepalive_requests"));
     timeout.iter().chain(&requests).for_each(|directive| directive.accept());
     Some(Keepalive {
         idle: given.or(caches_by_default.then(|| default(KEEPALIVE_DEFAULT)))?,
-        timeout_seconds: timeout.and_then(|one| one.value(&TIME)).unwrap_or(default(60.0)),
-        requests: requests.and_then(|one| one.value(&COUNT)).unwrap_or(default(1_000)),
+        timeout_seconds: timeout.and_then(|directive| directive.value(&TIME)).unwrap_or(default(60.0)),
+        requests: requests.and_then(|directive| directive.value(&COUNT)).unwrap_or(default(1_000)),
     })
 }
 

@@ -28,7 +28,8 @@ pub(super) struct Variables<'a>(BTreeMap<String, &'a Directive>);
 
 impl<'a> Variables<'a> {
     pub(super) fn new(context: &'a Directive) -> Variables<'a> {
-        let blocks = context.inner().iter().filter(|one| matches!(one.name(), "map" | "geo" | "split_clients"));
+        let blocks =
+            context.inner().iter().filter(|directive| matches!(directive.name(), "map" | "geo" | "split_clients"));
         Variables(blocks.map(|block| (block.last().trim_start_matches('$').to_ascii_lowercase(), block)).collect())
     }
 
@@ -61,11 +62,14 @@ impl<'a> Variables<'a> {
     }
 
     fn values(&self, name: &str, scope: &Scope<'a>) -> Option<Vec<Value>> {
-        let sets =
-            |one: &&Directive| one.name() == "set" && one.first().trim_start_matches('$').eq_ignore_ascii_case(name);
+        let sets = |directive: &&Directive| {
+            directive.name() == "set" && directive.first().trim_start_matches('$').eq_ignore_ascii_case(name)
+        };
         let blocks = [scope.block(), scope.server()];
-        for condition in
-            blocks.iter().flat_map(|block| block.all("if")).filter(|one| one.inner().iter().any(|one| sets(&one)))
+        for condition in blocks
+            .iter()
+            .flat_map(|block| block.all("if"))
+            .filter(|directive| directive.inner().iter().any(|directive| sets(&directive)))
         {
             condition.omit("requests have no properties, so the address or key that it sets is never used");
         }

@@ -99,7 +99,10 @@ impl Directive {
     pub(crate) fn all<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Directive> {
         let index = self.index.get_or_init(|| {
             let mut index: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-            self.inner().iter().zip(0..).for_each(|(one, at)| index.entry(one.name().to_owned()).or_default().push(at));
+            self.inner()
+                .iter()
+                .zip(0..)
+                .for_each(|(directive, at)| index.entry(directive.name().to_owned()).or_default().push(at));
             index
         });
         index.get(name).into_iter().flatten().map(|at| &self.inner()[*at])
@@ -165,7 +168,7 @@ impl Directive {
     /// Calls `visit` for this directive and all inside it.
     pub(crate) fn walk<'a>(&'a self, visit: &mut dyn FnMut(&'a Directive)) {
         visit(self);
-        self.inner().iter().for_each(|one| one.walk(visit));
+        self.inner().iter().for_each(|directive| directive.walk(visit));
     }
 }
 

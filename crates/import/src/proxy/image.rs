@@ -25,7 +25,7 @@ pub(crate) struct Environment<'a> {
 }
 
 impl<'a> Environment<'a> {
-    pub(crate) fn of(program: Option<&'a Program>) -> Environment<'a> {
+    pub(crate) fn new(program: Option<&'a Program>) -> Environment<'a> {
         let mut environment = Environment { program, ..Environment::default() };
         let text = program.and_then(|program| program.dockerfile.as_ref()).map_or("", |file| &file.text);
         for line in text.replace('\r', "").replace("\\\n", " ").lines() {

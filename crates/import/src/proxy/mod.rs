@@ -11,7 +11,8 @@ use crate::system::{Proxy, System, Workload};
 /// Adds a workload for a proxy configuration that no imported workload runs, and returns its name.
 pub(crate) fn add_workload(file: &str, proxy: &Proxy, system: &mut System) -> String {
     let product = proxy.product.name();
-    let name = free_name(&product.to_ascii_lowercase(), system, |name| proxy.pools.iter().any(|one| one.name == name));
+    let name =
+        free_name(&product.to_ascii_lowercase(), system, |name| proxy.pools.iter().any(|pool| pool.name == name));
     if system.workloads.iter().any(|workload| workload.kind != "Proxy" && workload.kind != "Server") {
         system
             .note(&name, format!("no workload in the files mounts {file}, so it is imported as a service of its own"));

@@ -97,7 +97,8 @@ impl Resolver {
     ) -> Resolver {
         let (hosts, mut addresses) = (Hosts::new(&reading.known, &reading.system), BTreeMap::new());
         for (workload, proxy) in proxies {
-            let namespace = workload.and_then(|name| reading.system.workload(name)).map_or("", |one| &one.namespace);
+            let namespace =
+                workload.and_then(|name| reading.system.workload(name)).map_or("", |workload| &workload.namespace);
             for address in proxy.pools.iter().flat_map(|pool| &pool.servers).map(|server| &server.address.value) {
                 let is_missing = workload.is_some() && hosts.resolve(host(address), namespace) == Host::Missing;
                 let found = match look_up(&hosts, host(address), namespace) {
@@ -118,7 +119,7 @@ impl Resolver {
             // A status counts as a failure only if it makes the proxy try another server.
             let counted = forward.retry_on.value.iter().filter(|_| forward.tries.value != 1);
             let counted =
-                counted.filter_map(|one| if let Failure::Status(status) = one { Some(*status) } else { None });
+                counted.filter_map(|failure| if let Failure::Status(status) = failure { Some(*status) } else { None });
             statuses.entry(forward.pool).or_default().extend(counted);
         }
         let mut loops = BTreeSet::new();
@@ -146,7 +147,7 @@ impl Resolver {
     }
 
     fn report_missing(&self, name: &str, proxy: &Proxy, system: &mut System) {
-        let namespace = system.workload(name).map_or_else(String::new, |one| one.namespace.clone());
+        let namespace = system.workload(name).map_or_else(String::new, |workload| workload.namespace.clone());
         for forward in proxy.forwards() {
             for server in proxy.pools[forward.pool].servers.iter().filter(|server| server.down.is_none()) {
                 let address = self.addresses.get(&(namespace.clone(), server.address.value.clone()));
@@ -160,7 +161,7 @@ impl Resolver {
     }
 
     fn targets(&mut self, proxy: &str, pool: &mut ServerPool, system: &mut System) -> Vec<PoolTarget> {
-        let namespace = system.workload(proxy).map_or_else(String::new, |one| one.namespace.clone());
+        let namespace = system.workload(proxy).map_or_else(String::new, |workload| workload.namespace.clone());
         let mut targets = Vec::new();
         for is_backup in [false, true] {
             let (mut unknown, mut replicas) = (Vec::new(), BTreeMap::<String, Vec<usize>>::new());
@@ -174,7 +175,7 @@ impl Resolver {
                     .unwrap_or(Address::Unknown)
                 {
                     Address::Service(service) if !workloads(system, &service).is_empty() => {
-                        targets.extend(of_service(system, &service, index, server));
+                        targets.extend(service_targets(system, &service, index, server));
                     }
                     Address::Replica(service) if !workloads(system, &service).is_empty() => {
                         replicas.entry(workloads(system, &service)[0].clone()).or_default().push(index);
@@ -212,7 +213,7 @@ impl Resolver {
         let servers: Vec<PoolServer> = servers.iter().map(|index| pool.servers[*index].clone()).collect();
         let first = servers.first().map_or("", |server| &server.address.value);
         let named = workloads(system, &pool.name).first().filter(|name| is_whole && *name != proxy);
-        let dependencies = system.workload(proxy).map_or(&[][..], |one| &one.depends_on);
+        let dependencies = system.workload(proxy).map_or(&[][..], |workload| &workload.depends_on);
         let beside = match dependencies {
             [only] if is_whole && is_local(first) && system.workload(&only.service).is_some() => Some(&only.service),
             _ => None,
@@ -254,8 +255,9 @@ fn workloads<'a>(system: &'a System, service: &str) -> &'a [String] {
 }
 
 /// The targets of the server at `index`, which names a Service.
-fn of_service(system: &System, name: &str, index: usize, server: &PoolServer) -> Vec<PoolTarget> {
-    let is_cluster_ip = system.service(name).is_some_and(|one| one.kind != "Container" && !one.access.is_headless);
+fn service_targets(system: &System, name: &str, index: usize, server: &PoolServer) -> Vec<PoolTarget> {
+    let is_cluster_ip =
+        system.service(name).is_some_and(|service| service.kind != "Container" && !service.access.is_headless);
     let replicas = |name: &String| system.workload(name).map_or(1, |workload| system.replicas(workload).max(1));
     let all: u32 = workloads(system, name).iter().map(replicas).sum();
     let target = |workload: &String| PoolTarget {
@@ -266,7 +268,7 @@ fn of_service(system: &System, name: &str, index: usize, server: &PoolServer) ->
             / if is_cluster_ip { f64::from(all) } else { 1.0 },
         is_backup: server.backup.is_some(),
         is_cluster_ip,
-        is_stale: !server.resolves_again && system.service(name).is_some_and(|one| one.access.is_headless),
+        is_stale: !server.resolves_again && system.service(name).is_some_and(|service| service.access.is_headless),
     };
     workloads(system, name).iter().map(target).collect()
 }
@@ -314,8 +316,10 @@ fn remove_loops(proxy: &mut Proxy, loops: &BTreeSet<usize>, system: &mut System)
         !is_empty
     };
     endpoints.retain_mut(|endpoint| {
-        let down =
-            endpoint.forwards.iter().find(|one| pools[one.pool].targets.is_empty() && !loops.contains(&one.pool));
+        let down = endpoint
+            .forwards
+            .iter()
+            .find(|forward| pools[forward.pool].targets.is_empty() && !loops.contains(&forward.pool));
         let down = down.and_then(|forward| pools[forward.pool].servers.first()?.down.clone());
         endpoint.subrequests.retain(&mut is_usable);
         endpoint.forwards.retain(&mut is_usable);

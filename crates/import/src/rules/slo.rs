@@ -8,7 +8,7 @@ use super::{embed, quoted};
 use crate::File;
 use crate::system::System;
 use crate::units::seconds;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 const WINDOW: &str = "{{.window}}";
 const THIRTY_DAYS: f64 = 30.0 * 86_400.0;
@@ -38,7 +38,7 @@ pub(super) fn is_specification(document: &Node) -> bool {
 }
 
 /// Reads a specification. An SLO whose generated rules are among the inputs, `parsed`, is not generated again.
-pub(super) fn read(document: &Node, parsed: &[(&File, Vec<Node>)], system: &mut System) -> Result<(), Wrong> {
+pub(super) fn read(document: &Node, parsed: &[(&File, Vec<Node>)], system: &mut System) -> Result<(), ParseError> {
     ["version", "apiVersion", "kind", "metadata"].into_iter().for_each(|key| document.key(key).accept());
     let specification = if document.key("spec").is_null() { document } else { document.key("spec") };
     let is_sloth = !specification.key("slos").is_null();
@@ -63,13 +63,13 @@ fn either<'a>(node: &'a Node, snake: &str, camel: &str) -> &'a Node {
 }
 
 /// Reads an SLO target as a fraction. `scale` is 100 for a percentage and 1 for a fraction.
-fn target(node: &Node, scale: f64) -> Result<f64, Wrong> {
+fn target(node: &Node, scale: f64) -> Result<f64, ParseError> {
     let expected = format!("a target between 0 and {scale}");
     let fraction = |text: &str| text.parse().ok().map(|value: f64| value / scale).filter(|f| *f > 0.0 && *f <= 1.0);
-    node.read(&expected, fraction)?.ok_or_else(|| node.wrong(&expected))
+    node.read(&expected, fraction)?.ok_or_else(|| node.error(&expected))
 }
 
-fn sloth(specification: &Node, slo: &Node) -> Result<Option<Objective>, Wrong> {
+fn sloth(specification: &Node, slo: &Node) -> Result<Option<Objective>, ParseError> {
     let query = |snake, camel| either(slo.key("sli"), snake, camel).text().map(str::trim);
     let events = query("events.error_query", "events.errorQuery").zip(query("events.total_query", "events.totalQuery"));
     let raw = || query("raw.error_ratio_query", "raw.errorRatioQuery").map(str::to_owned);
@@ -102,7 +102,7 @@ fn sloth(specification: &Node, slo: &Node) -> Result<Option<Objective>, Wrong> {
     }))
 }
 
-fn open_slo(specification: &Node, objective: &Node, name: &str, index: usize) -> Result<Option<Objective>, Wrong> {
+fn open_slo(specification: &Node, objective: &Node, name: &str, index: usize) -> Result<Option<Objective>, ParseError> {
     let indicator = specification.key("indicator");
     let ratio = if indicator.is_null() { objective.key("ratioMetrics") } else { indicator.at("spec.ratioMetric") };
     let method = specification.key("budgetingMethod").text().unwrap_or("Occurrences");

@@ -8,14 +8,14 @@ const VARIABLES: [&str; 4] = ["OTEL_SERVICE_NAME", RESOURCE_ATTRIBUTES, "DD_SERV
 const RESOURCE_ATTRIBUTES: &str = "OTEL_RESOURCE_ATTRIBUTES";
 
 /// The `aliases` field of a workload. `services` are the Services that select only this workload.
-pub(super) fn of_workload(workload: &Workload, services: &[&str]) -> Entry {
+pub(super) fn for_workload(workload: &Workload, services: &[&str]) -> Entry {
     let traced = workload.process.main().map(traced_names).unwrap_or_default();
     let hosts = workload.process.aliases.iter().map(String::as_str).chain(services.iter().copied());
     aliases(&workload.name, traced.iter().map(String::as_str).chain(hosts).collect())
 }
 
 /// The `metadata` field of the service `name`, which stands for a host outside the files.
-pub(super) fn of_host(name: &str, host: Option<&str>) -> Entry {
+pub(super) fn for_host(name: &str, host: Option<&str>) -> Entry {
     field("metadata", fields("", vec![aliases(name, Vec::from_iter(host))])).optional()
 }
 

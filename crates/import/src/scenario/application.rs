@@ -97,7 +97,8 @@ fn queue(capacity: &Capacity, workers: u32) -> Entry {
 /// The requests that a replica can have in progress, given its workers and its connection pool.
 pub(super) fn concurrency(workload: &Workload) -> Option<u32> {
     let Application { capacity, pool, clients, .. } = &workload.application;
-    let named = clients.0.iter().filter(|one| one.option == ClientOption::PoolSize).map(|one| one.value as u32);
+    let named =
+        clients.0.iter().filter(|client| client.option == ClientOption::PoolSize).map(|client| client.value as u32);
     let pools = pool.max.iter().chain(pool.max_by_variable.values()).map(|max| max.value).chain(named);
     pools.map(|max| max.saturating_mul(capacity.process_count())).chain(workers(capacity)).min()
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::routing::accounts;
+use super::routing::citations_only;
 use super::span;
 use crate::origin::{Origin, Sourced};
 use crate::ron::{Entry, Ron, cite, entry, field, fields, left_out, list, map, plain, setting, text};
@@ -19,7 +19,8 @@ const EJECTION_SECONDS_MAX: f64 = 300.0;
 impl System {
     /// The workloads that are written with same-zone routing. It needs a caller that has a zone, and a choice of pods.
     pub(super) fn zonal(&self) -> BTreeSet<String> {
-        let called: BTreeSet<&str> = self.workloads.iter().flat_map(|one| self.graph.callees(&one.name)).collect();
+        let called: BTreeSet<&str> =
+            self.workloads.iter().flat_map(|workload| self.graph.callees(&workload.name)).collect();
         let is_zonal = |name: &&str| {
             self.workload(name).is_some_and(|workload| self.has_several(workload))
                 && self.proxy_balancing(name).is_none()
@@ -74,7 +75,7 @@ impl System {
             comments.push("Same-zone routing is not imported, because no service in the files calls this one.".into());
         }
         if let Some(balancing) = self.proxy_balancing(name) {
-            return if has_several { balancing } else { accounts(balancing) };
+            return if has_several { balancing } else { citations_only(balancing) };
         }
         self.balancing_fields(name, has_several, is_zonal)
     }
@@ -85,7 +86,7 @@ impl System {
         match self.locality(name, clusters.first()) {
             Some(locality) if is_zonal => routing.push(locality),
             // With one pod there is nothing to prefer.
-            Some(locality) if !has_several => routing.extend(accounts(vec![locality])),
+            Some(locality) if !has_several => routing.extend(citations_only(vec![locality])),
             _ => {}
         }
         let mut first = None;
@@ -97,7 +98,7 @@ impl System {
                     (all, first) = (own, Some(line));
                     routing.extend(slow_start);
                 }
-                Some(first) if *first == line => all.extend(accounts([own, slow_start].concat())),
+                Some(first) if *first == line => all.extend(citations_only([own, slow_start].concat())),
                 Some(_) => {}
             }
         }

@@ -45,7 +45,7 @@ pub(super) fn retry(clients: &Clients, target: ClientTarget<'_>) -> Vec<Entry> {
     let longest = clients.find(&[ClientOption::BackoffMax], target);
     let settings = std::iter::once(written).chain(backoff(first, longest, attempts)).collect();
     let retry = element(fields("Retry", settings)).origin(&count.origins[0]);
-    if attempts < 2.0 { super::routing::accounts(vec![retry]) } else { vec![retry] }
+    if attempts < 2.0 { super::routing::citations_only(vec![retry]) } else { vec![retry] }
 }
 
 fn backoff(first: Option<&ClientSetting>, longest: Option<&ClientSetting>, attempts: f64) -> Vec<Entry> {

@@ -48,9 +48,9 @@ fn pool(pool: &Pool) -> Entry {
     all.push(field("zones", list(pool.zones.iter().map(|zone| element(plain(zone))).collect())).optional());
     all.push(field("labels", labels(&pool.labels)).optional());
     all.push(field("taints", list(pool.taints.iter().map(taint).collect())).optional());
-    if let Some(most) = &pool.count_max {
+    if let Some(max_count) = &pool.count_max {
         let min = field("min", plain(pool.count.value)).origin(&pool.count.origin);
-        all.push(field("scale", fields("", vec![min, setting("max", most, plain)])));
+        all.push(field("scale", fields("", vec![min, setting("max", max_count, plain)])));
         all.push(field("provision", text("1min")).guessed("the time until a new node is ready"));
     }
     entry(&pool.name, fields("", all)).origins(&pool.origins)
@@ -74,9 +74,10 @@ pub(super) fn placement(workload: &Workload) -> Vec<Entry> {
         let label = selector.remove(key).unwrap_or_else(|| entry(key, text(values.concat())));
         selector.insert(key, label.origin(origin));
     }
-    let required = placement.required.iter().map(|one| element(term(&one.value)).origin(&one.origin));
-    let preferred = placement.preferred.iter().map(|Sourced { value: (weight, one), origin }| {
-        element(fields("", vec![element(plain(weight)), element(term(one))])).origin(origin)
+    let required =
+        placement.required.iter().map(|constraint| element(term(&constraint.value)).origin(&constraint.origin));
+    let preferred = placement.preferred.iter().map(|Sourced { value: (weight, requirements), origin }| {
+        element(fields("", vec![element(plain(weight)), element(term(requirements))])).origin(origin)
     });
     let nodes = vec![
         field("selector", map(selector.into_values().collect())).optional(),
@@ -84,7 +85,7 @@ pub(super) fn placement(workload: &Workload) -> Vec<Entry> {
         field("preferred", list(preferred.collect())).optional(),
     ];
     let mut spread: Vec<Entry> =
-        placement.spread.iter().map(|one| self::spread(&one.value).origin(&one.origin)).collect();
+        placement.spread.iter().map(|constraint| self::spread(&constraint.value).origin(&constraint.origin)).collect();
     let rules = |is_apart: bool| -> Vec<Entry> {
         let rules = placement.neighbours.iter().filter(|rule| rule.value.is_apart == is_apart);
         rules.map(|rule| neighbours(&rule.value).origin(&rule.origin)).collect()
@@ -93,7 +94,8 @@ pub(super) fn placement(workload: &Workload) -> Vec<Entry> {
     if workload.kind == "DaemonSet" {
         one_per_node(workload, &mut spread, &mut apart);
     }
-    let tolerations = placement.tolerations.iter().map(|one| toleration(&one.value).origin(&one.origin));
+    let tolerations =
+        placement.tolerations.iter().map(|constraint| toleration(&constraint.value).origin(&constraint.origin));
     let all = [
         field("labels", labels(&placement.labels)),
         field("nodes", fields("", nodes)),

@@ -19,14 +19,18 @@ type Callees<'a> = &'a dyn Fn(&str) -> Vec<String>;
 /// The fields `name` and `containers` of a pod.
 pub(super) fn containers(workload: &Workload, callees: Callees<'_>) -> Vec<Entry> {
     let Some(main) = workload.main_member().map(|main| main.container.name.as_str()) else { return Vec::new() };
-    let others: Vec<Entry> =
-        workload.members.iter().filter(|one| one.role != Role::Main).map(|one| container(one, callees)).collect();
+    let others: Vec<Entry> = workload
+        .members
+        .iter()
+        .filter(|member| member.role != Role::Main)
+        .map(|member| container(member, callees))
+        .collect();
     let is_default =
         main == workload.name && main.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-');
     let mut all = Vec::from_iter((!is_default && !main.is_empty()).then(|| field("name", name(main))));
-    let has_choice = workload.members.iter().any(|one| one.role == Role::Sidecar);
+    let has_choice = workload.members.iter().any(|member| member.role == Role::Sidecar);
     let choice = has_choice.then(|| format!("The service's own settings are those of the container {main}."));
-    let is_idle = |one: &Member| matches!(one.role, Role::Sidecar | Role::NativeSidecar) && !one.is_proxy();
+    let is_idle = |member: &Member| matches!(member.role, Role::Sidecar | Role::NativeSidecar) && !member.is_proxy();
     let idle = "Sidecars are idle unless they have `usage`, or `work` to put them on the request path.";
     let comments = choice.into_iter().chain(workload.members.iter().any(is_idle).then(|| idle.to_owned()));
     all.extend((!others.is_empty()).then(|| field("containers", list(others)).comments(comments)));
@@ -55,7 +59,7 @@ fn container(member: &Member, callees: Callees<'_>) -> Entry {
     }
     let work = || field("work", text(PROXY_WORK)).guessed("the proxy's CPU time per request is not in the files");
     all.extend(member.is_proxy().then(work));
-    all.push(probes::of_member(member, false));
+    all.push(probes::for_member(member, false));
     all.extend(member.is_egress_proxy().then(|| egress(member, callees)));
     let hook = |seconds| field("pre_stop", span(seconds)).origins(member.origins.of("pre_stop"));
     if member.is_istio() && member.role == Role::Sidecar {

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::baseline::{Baseline, WORK_SECONDS};
-use super::customers::Stream;
 use super::span;
 use super::stores::Stores;
+use super::traffic::Stream;
 use crate::ron::{Entry, element, entry, field, fields, list, map, plain, text};
 use crate::system::{Edge, Outgoing, System, Workload};
 
@@ -69,13 +69,13 @@ impl System {
         outgoing: &Outgoing,
         upstreams: &mut BTreeMap<String, Entry>,
     ) -> Vec<Entry> {
-        let way =
+        let arm =
             |weight: u32, steps| element(fields("", vec![field("weight", plain(weight)), field("steps", list(steps))]));
-        let branch = |ways| element(fields("Branch", vec![element(list(ways))]));
+        let branch = |arms| element(fields("Branch", vec![element(list(arms))]));
         let calls = outgoing.edges.iter().map(|edge| self.edge_steps(caller, edge, upstreams));
         let steps = if outgoing.is_router && outgoing.edges.len() > 1 {
             vec![
-                branch(calls.map(|steps| way(1, steps)).collect())
+                branch(calls.map(|steps| arm(1, steps)).collect())
                     .guessed("each backend is assumed to get the same traffic"),
             ]
         } else {
@@ -89,7 +89,7 @@ impl System {
             caller.name, outgoing.period
         );
         vec![
-            branch(vec![way(1, steps), way(outgoing.period - 1, Vec::new())])
+            branch(vec![arm(1, steps), arm(outgoing.period - 1, Vec::new())])
                 .comments([reason.clone()])
                 .guessed(reason),
         ]
@@ -114,7 +114,7 @@ impl System {
             let time = element(fields("Sleep", vec![element(span(plan.baseline.external_seconds))]));
             let endpoints = vec![entry("request", list(vec![time.guessed("its response time is not in the files")]))];
             let all = vec![
-                super::aliases::of_host(name, self.graph.external_hosts.get(name).map(String::as_str)),
+                super::aliases::for_host(name, self.graph.external_hosts.get(name).map(String::as_str)),
                 field("workers", plain("None")).guessed("its capacity is not in the files"),
                 field("endpoints", map(endpoints)),
             ];

@@ -16,10 +16,11 @@ impl System {
     /// The fields `duration` and `faults`.
     pub(super) fn timeline(&self) -> (Entry, Entry) {
         let (mut start, mut faults) = (PAUSE_SECONDS, Vec::new());
-        for experiment in self.experiments.iter().filter(|one| !one.injections.is_empty()) {
+        for experiment in self.experiments.iter().filter(|experiment| !experiment.injections.is_empty()) {
             let numbered = experiment.injections.iter().enumerate();
             faults.extend(numbered.map(|(index, injection)| self.fault(experiment, index, injection, start)));
-            let end = |one: &Injection| one.start_seconds + one.lasts_seconds.unwrap_or(LENGTH_SECONDS);
+            let end =
+                |injection: &Injection| injection.start_seconds + injection.lasts_seconds.unwrap_or(LENGTH_SECONDS);
             start += experiment.injections.iter().map(end).fold(0.0, f64::max) + PAUSE_SECONDS;
         }
         let duration = span(start.clamp(DURATION_SECONDS.0, DURATION_SECONDS.1));
@@ -35,10 +36,10 @@ impl System {
             let mut parts = vec![field("service", text(&target.workload))];
             parts.extend(target.count.map(|count| field("count", plain(count))));
             parts.extend(target.percent.map(|share| field("percent", percent(f64::from(share) / 100.0))));
-            let is_sidecar = |name: &&String| workload.is_some_and(|one| is_sidecar(one, name));
+            let is_sidecar = |name: &&String| workload.is_some_and(|workload| is_sidecar(workload, name));
             let container = injection.container.as_ref().filter(is_sidecar);
-            let takes_one = !matches!(what, Disruption::Delete | Disruption::Pause);
-            parts.extend(container.filter(|_| takes_one).map(|name| field("container", text(name))));
+            let accepts_container = !matches!(what, Disruption::Delete | Disruption::Pause);
+            parts.extend(container.filter(|_| accepts_container).map(|name| field("container", text(name))));
             all.push(field("target", fields("", parts)));
         }
         all.extend(injection.from.iter().map(|from| field("from", fields("", vec![field("service", text(from))]))));
@@ -60,7 +61,7 @@ impl System {
 
 fn is_sidecar(workload: &Workload, name: &str) -> bool {
     workload.main().is_some_and(|main| main.name != name)
-        && workload.members.iter().any(|one| one.container.name == name)
+        && workload.members.iter().any(|member| member.container.name == name)
 }
 
 fn variant(name: &'static str, value: Ron) -> Ron {

@@ -12,7 +12,6 @@ mod baseline;
 mod clients;
 mod cluster;
 mod containers;
-mod customers;
 mod endpoints;
 mod faults;
 mod header;
@@ -28,6 +27,7 @@ mod service;
 mod startup;
 mod stateful;
 mod stores;
+mod traffic;
 mod values;
 
 use std::collections::BTreeMap;
@@ -70,13 +70,13 @@ impl System {
         }
         services.extend(self.other_services(&plan));
         services.extend(self.external_services());
-        let (customers, objectives) = self.customers(&plan);
+        let (streams, objectives) = self.traffic_entries(&plan);
         let (duration, faults) = self.timeline();
         let mut entries = vec![field("name", text(name)), duration];
         entries.extend(self.cluster_entries(!zonal.is_empty()));
         let components = [plan.stores.component_entries(), self.proxy_components()].concat();
         entries.push(field("components", map(components)).optional());
-        entries.extend([field("services", map(services)), field("workloads", map(customers)), faults]);
+        entries.extend([field("services", map(services)), field("workloads", map(streams)), faults]);
         entries.extend(self.monitoring());
         entries.push(field("expect", list(objectives)));
         entries

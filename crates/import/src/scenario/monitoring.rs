@@ -34,8 +34,9 @@ impl<'a> Metadata<'a> {
                 }
             }
         }
-        let budgets = system.budgets.iter().flat_map(|one| one.workloads.iter().map(|name| (&**name, &*one.name)));
-        let autoscalers = system.autoscalers.iter().map(|one| (&*one.target, &*one.name));
+        let budgets =
+            system.budgets.iter().flat_map(|budget| budget.workloads.iter().map(|name| (&**name, &*budget.name)));
+        let autoscalers = system.autoscalers.iter().map(|autoscaler| (&*autoscaler.target, &*autoscaler.name));
         Metadata { system, services, exclusive, autoscalers: autoscalers.collect(), budgets: budgets.collect() }
     }
 
@@ -80,7 +81,7 @@ impl<'a> Metadata<'a> {
             entries.push(field("labels", map(labels)));
         }
         let services = self.exclusive.get(&*workload.name).into_iter().flatten().map(|name| self.own_name(name));
-        entries.push(super::aliases::of_workload(workload, &services.collect::<Vec<_>>()));
+        entries.push(super::aliases::for_workload(workload, &services.collect::<Vec<_>>()));
         entries.retain(Entry::is_written);
         field("metadata", fields("", entries)).optional()
     }

@@ -22,7 +22,7 @@ impl System {
         all.extend(cluster::placement(workload));
         let is_called = |name: &String| self.called_by(&workload.name).any(|called| called == name);
         let callees = |host: &str| -> Vec<String> {
-            self.ways(host).into_iter().map(|(_, name)| name).filter(is_called).collect()
+            self.backend_percentages(host).into_iter().map(|(_, name)| name).filter(is_called).collect()
         };
         all.extend(containers::containers(workload, &callees));
         field("pod", fields("", all)).optional()

@@ -28,15 +28,15 @@ impl System {
 }
 
 /// The `probes` field of a service.
-pub(super) fn of_service(workload: &Workload, has_endpoint: bool) -> Option<Entry> {
+pub(super) fn for_service(workload: &Workload, has_endpoint: bool) -> Option<Entry> {
     match workload.main_member() {
-        Some(main) => Some(of_member(main, has_endpoint)),
+        Some(main) => Some(for_member(main, has_endpoint)),
         None => Some(probes(workload.main()?.probes.iter(), |_, probe| timing(probe, "", &Origins::default()))),
     }
 }
 
 /// The `probes` field of one container. With `has_endpoint`, request probes call the service's health endpoint.
-pub(super) fn of_member(member: &Member, has_endpoint: bool) -> Entry {
+pub(super) fn for_member(member: &Member, has_endpoint: bool) -> Entry {
     probes(member.container.probes.iter(), |kind, probe| {
         let details = member.probes.get(kind);
         let mut all = Vec::from_iter(details.map(|details| handler(details, has_endpoint)));

@@ -42,17 +42,17 @@ pub(super) fn rollout(workload: &Workload) -> Entry {
 }
 
 fn bounds([max_surge, max_unavailable]: [&str; 2], origins: &Origins) -> Vec<Entry> {
-    let one = |name, pods: &str| field(name, amount(pods)).origins(origins.of(name)).implied(pods == "25%");
-    vec![one("max_surge", max_surge), one("max_unavailable", max_unavailable)]
+    let bound = |name, pods: &str| field(name, amount(pods)).origins(origins.of(name)).implied(pods == "25%");
+    vec![bound("max_surge", max_surge), bound("max_unavailable", max_unavailable)]
 }
 
 fn canary(strategy: &Strategy, release: &Release, origins: &Origins) -> Vec<Entry> {
     let Strategy::Canary { steps, max_surge, max_unavailable, traffic_routing } = strategy else { return Vec::new() };
     let is_routed = traffic_routing != BY_REPLICA_COUNT;
-    let step = |(index, one): (usize, &Step)| {
+    let step = |(index, canary_step): (usize, &Step)| {
         let key = format!("steps[{index}]");
         let origin = origins.of(&key).next().unwrap_or(&Origin::Default("Argo Rollouts"));
-        step(one, release.steps.get(&index), is_routed, origin)
+        step(canary_step, release.steps.get(&index), is_routed, origin)
     };
     let mut all = vec![field("steps", list(steps.iter().enumerate().map(step).collect()))];
     all.push(field("router", plain(is_routed)).origins(origins.of("router")).implied(is_routed));
@@ -110,8 +110,9 @@ fn blue_green(strategy: &Strategy, release: &Release, origins: &Origins) -> Vec<
 }
 
 fn analysis(name: &'static str, Analysis { checks, schedule }: &Analysis) -> Ron {
-    let checks =
-        checks.iter().map(|one| check(one.value).origin(&one.origin).guessed("what the query seems to measure"));
+    let checks = checks
+        .iter()
+        .map(|criterion| check(criterion.value).origin(&criterion.origin).guessed("what the query seems to measure"));
     let mut all = vec![field("checks", list(checks.collect()))];
     all.extend(given("interval", &schedule.interval_seconds, 60.0, span));
     let count = setting("count", &schedule.count, |count| count.map_or_else(|| plain("None"), plain));
@@ -168,7 +169,7 @@ fn flagger(strategy: &Strategy, release: &Release, origins: &Origins) -> Vec<Ent
     let mut checks = Vec::new();
     for (index, metric) in metrics.iter().enumerate() {
         let key = format!("metrics[{index}]");
-        checks.extend(built_in(metric).map(|one| check(one).origins(origins.of(&key))));
+        checks.extend(built_in(metric).map(|criterion| check(criterion).origins(origins.of(&key))));
     }
     if checks.is_empty() {
         checks.push(check(Check::ErrorRate(1.0)).guessed("none of the metrics is modelled, so every version passes"));

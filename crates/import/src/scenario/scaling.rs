@@ -72,11 +72,11 @@ impl System {
         let pods = details.map(|details| details.pods).filter(|_| budget.workloads.len() > 1);
         let (name, pods) = match (&budget.max_unavailable, &budget.min_available) {
             _ if budgets.len() > 1 => ("MaxUnavailable", "0".to_owned()),
-            (Some(most), _) => ("MaxUnavailable", most.clone()),
+            (Some(max_unavailable), _) => ("MaxUnavailable", max_unavailable.clone()),
             // Convert a `minAvailable` count that several workloads share into the number of pods that each may lose.
-            (None, Some(least)) => match pods.zip(least.parse::<u32>().ok()) {
-                Some((pods, least)) => ("MaxUnavailable", pods.saturating_sub(least).to_string()),
-                None => ("MinAvailable", least.clone()),
+            (None, Some(min_available)) => match pods.zip(min_available.parse::<u32>().ok()) {
+                Some((pods, min_available)) => ("MaxUnavailable", pods.saturating_sub(min_available).to_string()),
+                None => ("MinAvailable", min_available.clone()),
             },
             (None, None) => ("MaxUnavailable", "0".to_owned()),
         };

@@ -18,7 +18,7 @@ impl System {
         all.extend(self.proxy_capacity(name).unwrap_or_else(|| application::capacity(workload)));
         all.extend(memory(workload));
         all.push(self.pod(workload, &mut comments));
-        all.extend(probes::of_service(workload, self.has_health_endpoint(workload)));
+        all.extend(probes::for_service(workload, self.has_health_endpoint(workload)));
         all.extend(stateful::stateful(workload));
         all.extend(self.scaling(workload, &plan.stores));
         all.extend(self.budget(workload));
@@ -60,7 +60,7 @@ fn memory(workload: &Workload) -> Option<Entry> {
 
 /// The `proxy` field, which stands for Knative's activator and queue proxy.
 fn activator(Knative { timeout, concurrency }: &Knative) -> Entry {
-    let limit = setting("maxconn", concurrency, |most| if most == 0 { plain("None") } else { plain(most) });
+    let limit = setting("maxconn", concurrency, |limit| if limit == 0 { plain("None") } else { plain(limit) });
     let settings = vec![
         limit.implied(concurrency.value == 0),
         setting("queue_timeout", timeout, span),

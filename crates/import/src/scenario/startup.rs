@@ -58,7 +58,8 @@ pub(crate) fn check_startups(system: &mut System) {
             "its {kind} probe can kill it after {left} s, but {typical} s is a typical start-up of {runtime}; the \
              scenario assumes that it starts in time, which can hide a crash loop"
         );
-        let own = workload.main_member().and_then(|main| main.probes.get(kind)).map(|one| &one.is_request.origin);
+        let own =
+            workload.main_member().and_then(|main| main.probes.get(kind)).map(|details| &details.is_request.origin);
         match own.into_iter().chain(workload.origins.of("")).find_map(Origin::location) {
             Some(location) if left < TIGHT_SECONDS => {
                 let omission = Omission::new(location.clone(), &workload.kind, &workload.name, &format!("{kind}Probe"));

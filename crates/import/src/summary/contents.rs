@@ -100,7 +100,7 @@ fn targets<'a>(entry: &'a Entry, is_guess: bool, is_target: bool, found: &mut BT
     children(entry).for_each(|child| targets(child, is_guess, is_target, found));
 }
 
-pub(super) fn of(system: &System, draft: &Draft) -> Contents {
+pub(super) fn collect(system: &System, draft: &Draft) -> Contents {
     let section = |key| child(&draft.root, key).into_iter().flat_map(children);
     let services: BTreeMap<&str, &Entry> = section("services").map(|entry| (name(entry), entry)).collect();
     let targets_of = |entry| {

@@ -169,13 +169,14 @@ impl Summary {
             LeftOut { position, kind, name, field, value, reason, affects_traffic }
         });
         let errors = system.errors.iter().map(|error| (&error.file, error.line, SkipKind::Unreadable, &error.message));
-        let skipped = inputs.skipped.iter().map(|one| (&one.file, one.line.unwrap_or(0), one.kind, &one.reason));
+        let skipped =
+            inputs.skipped.iter().map(|entry| (&entry.file, entry.line.unwrap_or(0), entry.kind, &entry.reason));
         let skipped = errors.chain(skipped).map(|(file, line, kind, reason)| SkippedFile {
             position: position(file, line),
             kind,
             reason: reason.clone(),
         });
-        let contents = contents::of(system, draft);
+        let contents = contents::collect(system, draft);
         let mut notes = system.notes.clone();
         if !system.not_started.is_empty() {
             let text = format!("disabled by their Compose profiles (see --profile): {}", system.not_started.join(", "));
@@ -200,12 +201,12 @@ impl Summary {
 
     /// What makes the scenario incomplete, as a clause such as `2 settings that affect traffic are not modelled`.
     pub fn gaps(&self) -> Option<String> {
-        let settings = match self.left_out.iter().filter(|one| one.affects_traffic).count() {
+        let settings = match self.left_out.iter().filter(|omission| omission.affects_traffic).count() {
             0 => None,
             1 => Some("1 setting that affects traffic is not modelled".to_owned()),
             count => Some(format!("{count} settings that affect traffic are not modelled")),
         };
-        let files = match self.skipped.iter().filter(|one| one.kind.is_error()).count() {
+        let files = match self.skipped.iter().filter(|entry| entry.kind.is_error()).count() {
             0 => None,
             1 => Some("1 input could not be read".to_owned()),
             count => Some(format!("{count} inputs could not be read")),

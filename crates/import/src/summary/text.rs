@@ -96,8 +96,9 @@ impl Summary {
         });
         page.section("NOTES", notes.collect());
         self.skipped_files(&mut page);
-        let others =
-            self.alternatives.iter().map(|one| (label(one.format, one.environment.as_deref()), one.command.clone()));
+        let others = self.alternatives.iter().map(|alternative| {
+            (label(alternative.format, alternative.environment.as_deref()), alternative.command.clone())
+        });
         page.section("OTHER DEPLOYMENTS", others.collect());
         if page.is_cut {
             page.text += "\nTo see every item, add --verbose or --format json.\n";
@@ -121,17 +122,20 @@ impl Summary {
     }
 
     fn contents(&self, page: &mut Page) {
-        let services = self.services.iter().map(|one| {
-            let unit = if one.replicas == 1 { "replica" } else { "replicas" };
-            (one.name.clone(), format!("{}, {} {unit}", one.role, one.replicas))
+        let services = self.services.iter().map(|service| {
+            let unit = if service.replicas == 1 { "replica" } else { "replicas" };
+            (service.name.clone(), format!("{}, {} {unit}", service.role, service.replicas))
         });
         page.section(&format!("SERVICES ({})", self.services.len()), services.collect());
-        let stores = self.data_stores.iter().map(|one| {
-            (one.name.clone(), format!("{}{}", one.engine, if one.is_external { ", not in the files" } else { "" }))
+        let stores = self.data_stores.iter().map(|store| {
+            (
+                store.name.clone(),
+                format!("{}{}", store.engine, if store.is_external { ", not in the files" } else { "" }),
+            )
         });
         page.section(&format!("DATA STORES ({})", self.data_stores.len()), stores.collect());
         let mut rows = Vec::new();
-        for calls in self.calls.chunk_by(|one, other| one.from == other.from) {
+        for calls in self.calls.chunk_by(|call, next| call.from == next.from) {
             let names: Vec<String> = calls
                 .iter()
                 .map(|call| format!("{}{}", call.to, if call.is_guess { " (guess)" } else { "" }))
@@ -175,24 +179,24 @@ impl Summary {
     }
 
     fn omissions(&self, page: &mut Page) {
-        let kind = |one: &&LeftOut| {
-            let field: String = one.field.split(['[', ']']).step_by(2).collect();
+        let kind = |omission: &&LeftOut| {
+            let field: String = omission.field.split(['[', ']']).step_by(2).collect();
             let field = field.split_once("environment.").map_or(field.as_str(), |(start, _)| start);
-            format!("{} {field} {}", one.kind, one.reason.as_deref().unwrap_or_default())
+            format!("{} {field} {}", omission.kind, omission.reason.as_deref().unwrap_or_default())
         };
         let shows_all = page.shows_all;
-        let row = |one: &&LeftOut| {
-            let value = one.value.as_ref().map(|value| if shows_all { value.clone() } else { short(value) });
-            let mut text = format!("{} {}", one.kind, one.name).trim().to_owned();
+        let row = |omission: &&LeftOut| {
+            let value = omission.value.as_ref().map(|value| if shows_all { value.clone() } else { short(value) });
+            let mut text = format!("{} {}", omission.kind, omission.name).trim().to_owned();
             for (before, part, after) in
-                [(": ", Some(&one.field), ""), (" = ", value.as_ref(), ""), (" (", one.reason.as_ref(), ")")]
+                [(": ", Some(&omission.field), ""), (" = ", value.as_ref(), ""), (" (", omission.reason.as_ref(), ")")]
             {
                 text.extend(part.filter(|part| !part.is_empty()).map(|part| format!("{before}{part}{after}")));
             }
-            (one.position.to_string(), text)
+            (omission.position.to_string(), text)
         };
         let (traffic, minor): (Vec<&LeftOut>, Vec<&LeftOut>) =
-            self.left_out.iter().partition(|one| one.affects_traffic);
+            self.left_out.iter().partition(|omission| omission.affects_traffic);
         for (title, items) in [("LEFT OUT, CAN AFFECT TRAFFIC", traffic), ("LEFT OUT, MINOR", minor)] {
             let rows = page.grouped(&items, &kind, &row);
             page.section(&format!("{title} ({})", items.len()), rows);
@@ -200,11 +204,11 @@ impl Summary {
     }
 
     fn skipped_files(&self, page: &mut Page) {
-        let row = |one: &&SkippedFile| (one.position.to_string(), one.reason.clone());
+        let row = |file: &&SkippedFile| (file.position.to_string(), file.reason.clone());
         let (errors, others): (Vec<&SkippedFile>, Vec<&SkippedFile>) =
-            self.skipped.iter().partition(|one| one.kind.is_error());
+            self.skipped.iter().partition(|file| file.kind.is_error());
         page.section(&format!("NOT READ ({})", errors.len()), errors.iter().map(row).collect());
-        let kind = |one: &&SkippedFile| format!("{} {}", one.kind == SkipKind::Ignored, one.reason);
+        let kind = |file: &&SkippedFile| format!("{} {}", file.kind == SkipKind::Ignored, file.reason);
         let rows = page.grouped(&others, &kind, &row);
         page.section(&format!("SKIPPED ({})", others.len()), rows);
     }

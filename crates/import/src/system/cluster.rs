@@ -53,7 +53,7 @@ impl Requirement {
 
     /// Whether the label may have this value; `None` stands for a missing label.
     pub(crate) fn accepts(&self, value: Option<&str>) -> bool {
-        let is_listed = value.is_some_and(|value| self.values.iter().any(|one| one == value));
+        let is_listed = value.is_some_and(|value| self.values.iter().any(|listed| listed == value));
         let numbers = || Some((value?.parse::<i64>().ok()?, self.values.first()?.parse::<i64>().ok()?));
         match self.operator {
             Operator::In => is_listed,
@@ -167,7 +167,7 @@ pub(crate) struct Neighbours {
 impl Placement {
     /// The required node affinity terms, each combined with the node selector. A node must match at least one.
     pub(crate) fn terms(&self) -> Vec<Vec<Requirement>> {
-        let selector = || self.selector.iter().map(|one| one.value.clone());
+        let selector = || self.selector.iter().map(|requirement| requirement.value.clone());
         match self.required.is_empty() {
             true => vec![selector().collect()],
             false => self.required.iter().map(|term| selector().chain(term.value.iter().cloned()).collect()).collect(),
@@ -178,7 +178,7 @@ impl Placement {
     pub(crate) fn requirements(&mut self) -> impl Iterator<Item = &mut Requirement> {
         let required = self.required.iter_mut().flat_map(|term| &mut term.value);
         let preferred = self.preferred.iter_mut().flat_map(|term| &mut term.value.1);
-        self.selector.iter_mut().map(|one| &mut one.value).chain(required).chain(preferred)
+        self.selector.iter_mut().map(|requirement| &mut requirement.value).chain(required).chain(preferred)
     }
 
     /// Whether its pods can be scheduled on a node with these taints.
@@ -188,7 +188,7 @@ impl Placement {
                 && value.as_ref().is_none_or(|value| *value == taint.value)
                 && effect.is_none_or(|effect| effect == taint.effect)
         };
-        let is_tolerated = |taint| self.tolerations.iter().any(|one| matches(&one.value, taint));
+        let is_tolerated = |taint| self.tolerations.iter().any(|toleration| matches(&toleration.value, taint));
         taints.iter().all(|taint| taint.effect == "PreferNoSchedule" || is_tolerated(taint))
     }
 }

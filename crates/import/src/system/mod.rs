@@ -130,9 +130,9 @@ struct Index {
 /// The position of `name` in `list`. It is searched for only if the index does not cover the list.
 fn position<T>(list: &[T], index: &BTreeMap<String, usize>, name: &str, name_of: fn(&T) -> &str) -> Option<usize> {
     match index.get(name) {
-        Some(at) if list.get(*at).is_some_and(|one| name_of(one) == name) => Some(*at),
+        Some(at) if list.get(*at).is_some_and(|item| name_of(item) == name) => Some(*at),
         None if index.len() == list.len() => None,
-        _ => list.iter().position(|one| name_of(one) == name),
+        _ => list.iter().position(|item| name_of(item) == name),
     }
 }
 
@@ -158,16 +158,17 @@ impl System {
     /// Rebuilds the index after workloads or services were removed, renamed or reordered.
     pub(crate) fn reindex(&mut self) {
         self.index.workloads =
-            self.workloads.iter().enumerate().rev().map(|(at, one)| (one.name.clone(), at)).collect();
-        self.index.services = self.services.iter().enumerate().rev().map(|(at, one)| (one.name.clone(), at)).collect();
+            self.workloads.iter().enumerate().rev().map(|(at, workload)| (workload.name.clone(), at)).collect();
+        self.index.services =
+            self.services.iter().enumerate().rev().map(|(at, service)| (service.name.clone(), at)).collect();
     }
 
     pub(crate) fn workload_position(&self, name: &str) -> Option<usize> {
-        position(&self.workloads, &self.index.workloads, name, |one| &one.name)
+        position(&self.workloads, &self.index.workloads, name, |workload| &workload.name)
     }
 
     pub(crate) fn service_position(&self, name: &str) -> Option<usize> {
-        position(&self.services, &self.index.services, name, |one| &one.name)
+        position(&self.services, &self.index.services, name, |service| &service.name)
     }
 
     pub(crate) fn workload(&self, name: &str) -> Option<&Workload> {

@@ -63,9 +63,14 @@ impl Schedule {
         fn value<T: Copy>(setting: Option<&Sourced<T>>) -> Option<T> {
             setting.map(|setting| setting.value)
         }
-        let values = |one: &Schedule| {
-            let limits = [&one.inconclusive_limit, &one.success_limit].map(|limit| value(limit.as_ref()));
-            (value(one.interval_seconds.as_ref()), one.count.value, value(one.failure_limit.as_ref()), limits)
+        let values = |schedule: &Schedule| {
+            let limits = [&schedule.inconclusive_limit, &schedule.success_limit].map(|limit| value(limit.as_ref()));
+            (
+                value(schedule.interval_seconds.as_ref()),
+                schedule.count.value,
+                value(schedule.failure_limit.as_ref()),
+                limits,
+            )
         };
         values(self) == values(other)
     }

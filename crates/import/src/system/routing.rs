@@ -1,6 +1,6 @@
 //! Services, and the routes that lead to them.
 
-mod entrances;
+mod entry_points;
 mod match_index;
 mod network;
 mod policy;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use self::entrances::Entrances;
+use self::entry_points::Entrances;
 pub(crate) use self::network::*;
 pub(crate) use self::policy::*;
 pub(crate) use self::resolve::*;

@@ -188,7 +188,7 @@ pub(crate) enum Measure {
 
 impl Measure {
     /// What a custom metric seems to measure, by its name.
-    pub(crate) fn of_name(name: &str) -> Option<Measure> {
+    pub(crate) fn from_name(name: &str) -> Option<Measure> {
         let name = name.to_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
         let has = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
         let has_word = |words: &[&str]| name.split('_').any(|word| words.contains(&word));
@@ -217,7 +217,7 @@ impl Metric {
             (true, "cpu") => Some(Measure::Cpu),
             (true, "memory") => Some(Measure::Memory),
             (true, _) => None,
-            (false, name) => Measure::of_name(name),
+            (false, name) => Measure::from_name(name),
         }
     }
 }
@@ -255,7 +255,7 @@ impl System {
     /// the length of `System::autoscalers`.
     pub(crate) fn first_autoscaler(&self, workload: &str) -> Option<(&Autoscaler, Option<&ScalerDetails>)> {
         if self.scaling.autoscalers.len() != self.autoscalers.len() {
-            return self.autoscalers.iter().find(|one| one.target == workload).map(|one| (one, None));
+            return self.autoscalers.iter().find(|scaler| scaler.target == workload).map(|scaler| (scaler, None));
         }
         let position = *self.scaling.autoscalers_of.get(workload)?.first()?;
         Some((&self.autoscalers[position], Some(&self.scaling.autoscalers[position])))
@@ -264,8 +264,8 @@ impl System {
     /// The budgets that select a workload, with details as for [`System::first_autoscaler`].
     pub(crate) fn budgets_of(&self, workload: &str) -> Vec<(&Budget, Option<&BudgetDetails>)> {
         if self.scaling.budgets.len() != self.budgets.len() {
-            let own = self.budgets.iter().filter(|one| one.workloads.iter().any(|name| name == workload));
-            return own.map(|one| (one, None)).collect();
+            let own = self.budgets.iter().filter(|budget| budget.workloads.iter().any(|name| name == workload));
+            return own.map(|budget| (budget, None)).collect();
         }
         let positions = self.scaling.budgets_of.get(workload).into_iter().flatten();
         positions.map(|position| (&self.budgets[*position], Some(&self.scaling.budgets[*position]))).collect()
@@ -320,13 +320,15 @@ impl Workload {
             Some(Ok(member)) => (Some(&member.container), member.role == crate::kubernetes::Role::Main),
             Some(Err(name)) => return Some(format!("measures the container {name:?}, which the pods do not run")),
         };
-        let request =
-            measured.and_then(|one| if what == "cpu" { one.requests.cpu_millis } else { one.requests.memory_bytes });
+        let request = measured.and_then(|container| {
+            if what == "cpu" { container.requests.cpu_millis } else { container.requests.memory_bytes }
+        });
         if is_utilization && request.is_none_or(|request| request == 0.0) {
             return Some(format!("targets {what} utilisation, which has no effect without a {what} request"));
         }
-        let is_unknown =
-            what == "memory" && is_main && measured.is_none_or(|one| one.effective_limits().memory_bytes.is_none());
+        let is_unknown = what == "memory"
+            && is_main
+            && measured.is_none_or(|container| container.effective_limits().memory_bytes.is_none());
         is_unknown.then(|| "scales on memory, which is modelled only with a memory limit; not imported".to_owned())
     }
 }

@@ -36,7 +36,7 @@ fn a_later_compose_file_replaces_commands_and_joins_variables() {
 }
 
 #[test]
-fn rules_are_followed_where_they_are() {
+fn rule_files_are_referenced_and_other_rules_are_embedded() {
     let groups = "groups: [{ name: a, rules: [{ alert: Down, expr: up == 0, for: 5m }] }]";
     let manifest = format!(
         "apiVersion: monitoring.coreos.com/v1\nkind: PrometheusRule\nmetadata: {{ name: a }}\nspec: {{ {groups} }}"
@@ -51,7 +51,7 @@ fn rules_are_followed_where_they_are() {
 }
 
 #[test]
-fn mistakes_have_file_and_line() {
+fn import_errors_have_file_and_line() {
     let mistake = |name: &str, text: &str| {
         let file = File { name: name.to_owned(), text: text.to_owned() };
         read(&[file]).map(|_| ()).map_err(|mistake| mistake.to_string()).expect_err("it is wrong")

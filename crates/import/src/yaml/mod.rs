@@ -24,7 +24,7 @@ use crate::units::SECONDS_MAX;
 
 /// An error in a file, with its line.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Wrong {
+pub(crate) struct ParseError {
     pub(crate) line: u64,
     pub(crate) message: String,
 }
@@ -121,20 +121,20 @@ impl Node {
     }
 
     /// The elements of a list; none for null.
-    pub(crate) fn items(&self) -> Result<&[Node], Wrong> {
+    pub(crate) fn items(&self) -> Result<&[Node], ParseError> {
         match &self.value {
             Value::List(items) => Ok(items),
             Value::Null => Ok(&[]),
-            _ => Err(self.wrong("a list")),
+            _ => Err(self.error("a list")),
         }
     }
 
     /// The entries of a map; none for null.
-    pub(crate) fn entries(&self) -> Result<&[(String, Node)], Wrong> {
+    pub(crate) fn entries(&self) -> Result<&[(String, Node)], ParseError> {
         match &self.value {
             Value::Map(entries) => Ok(entries),
             Value::Null => Ok(&[]),
-            _ => Err(self.wrong("a map")),
+            _ => Err(self.error("a map")),
         }
     }
 
@@ -165,14 +165,14 @@ impl Node {
     }
 
     /// Parses the text; `None` for null, and an error that says what was `expected` if `parse` fails.
-    pub(crate) fn read<T>(&self, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Option<T>, Wrong> {
+    pub(crate) fn read<T>(&self, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Option<T>, ParseError> {
         if self.is_null() {
             return Ok(None);
         }
-        self.text().and_then(parse).map(Some).ok_or_else(|| self.wrong(expected))
+        self.text().and_then(parse).map(Some).ok_or_else(|| self.error(expected))
     }
 
-    pub(crate) fn count(&self) -> Result<Option<u32>, Wrong> {
+    pub(crate) fn count(&self) -> Result<Option<u32>, ParseError> {
         self.read("a whole number", whole)
     }
 
@@ -205,24 +205,24 @@ impl Node {
         &self,
         expected: &str,
         parse: impl Fn(&str) -> Option<T>,
-    ) -> Result<Option<Sourced<T>>, Wrong> {
+    ) -> Result<Option<Sourced<T>>, ParseError> {
         Ok(self.read(expected, parse)?.map(|value| self.sourced(value)))
     }
 
-    pub(crate) fn text_setting(&self) -> Result<Option<Sourced<String>>, Wrong> {
+    pub(crate) fn text_setting(&self) -> Result<Option<Sourced<String>>, ParseError> {
         self.setting("a string", |text| Some(text.to_owned()))
     }
 
-    pub(crate) fn count_setting(&self) -> Result<Option<Sourced<u32>>, Wrong> {
+    pub(crate) fn count_setting(&self) -> Result<Option<Sourced<u32>>, ParseError> {
         self.setting("a whole number", whole)
     }
 
-    pub(crate) fn flag_setting(&self) -> Result<Option<Sourced<bool>>, Wrong> {
+    pub(crate) fn flag_setting(&self) -> Result<Option<Sourced<bool>>, ParseError> {
         self.setting("true or false", boolean)
     }
 
     /// A duration in seconds.
-    pub(crate) fn seconds_setting(&self) -> Result<Option<Sourced<f64>>, Wrong> {
+    pub(crate) fn seconds_setting(&self) -> Result<Option<Sourced<f64>>, ParseError> {
         let setting = self.setting("a duration, such as 30 or 1m30s", crate::units::seconds)?;
         if setting.as_ref().is_some_and(|setting| setting.value > SECONDS_MAX) {
             self.omit("it is imported as 10 years");
@@ -259,7 +259,7 @@ impl Node {
     }
 
     /// An error that says what was `expected`. It never quotes the text, which could be secret.
-    pub(crate) fn wrong(&self, expected: &str) -> Wrong {
+    pub(crate) fn error(&self, expected: &str) -> ParseError {
         let found = match &self.value {
             Value::Null => "nothing",
             Value::Plain(text) if text.is_empty() => "an empty string",
@@ -268,7 +268,7 @@ impl Node {
             Value::List(_) => "a list",
             Value::Map(_) => "a map",
         };
-        Wrong { line: self.line(), message: format!("expected {expected}, found {found}") }
+        ParseError { line: self.line(), message: format!("expected {expected}, found {found}") }
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dyn_deserialize::yaml::{self, Event, Events, Marker, ScalarStyle, ScanError, Span};
 
-use super::{Node, Tag, Value, Wrong};
+use super::{Node, ParseError, Tag, Value};
 use crate::origin::Location;
 
 /// The deepest nesting, with aliases expanded. Trees are walked recursively.
@@ -17,27 +17,27 @@ const VALUES_MAX: usize = 8_000_000;
 const DISCARDED: [&str; 3] = ["managedFields", "openAPIV3Schema", "kubectl.kubernetes.io/last-applied-configuration"];
 
 /// Parses the documents of `file`, without empty ones.
-pub(crate) fn documents(file: &str, text: &str) -> Result<Vec<Node>, Wrong> {
+pub(crate) fn documents(file: &str, text: &str) -> Result<Vec<Node>, ParseError> {
     let text = text.trim_start_matches('\u{feff}');
     let (parser, start) = (Events::new(text), Location::new(file, 0, 0));
     let mut builder = Builder { parser, start, anchors: BTreeMap::new(), expanded: 0, values: 0 };
-    builder.documents().map_err(|wrong| explained(wrong, text))
+    builder.documents().map_err(|error| explained(error, text))
 }
 
 /// Replaces the message of a syntax error if the nearby lines show a common cause.
-fn explained(wrong: Wrong, text: &str) -> Wrong {
+fn explained(error: ParseError, text: &str) -> ParseError {
     let line = |number: u64| text.lines().nth(number.saturating_sub(1) as usize).unwrap_or_default();
     // The parser reports a no-break space after a key only on the next line.
-    let spaced = [wrong.line, wrong.line.saturating_sub(1)].into_iter().find(|number| line(*number).contains('\u{a0}'));
+    let spaced = [error.line, error.line.saturating_sub(1)].into_iter().find(|number| line(*number).contains('\u{a0}'));
     let (line, message) = match spaced {
-        _ if line(wrong.line).contains("{{") => {
-            (wrong.line, "this is a template, not a manifest; import the output of `helm template` instead")
+        _ if line(error.line).contains("{{") => {
+            (error.line, "this is a template, not a manifest; import the output of `helm template` instead")
         }
-        _ if line(wrong.line).starts_with("```") => (wrong.line, "this is a Markdown code fence; remove it"),
+        _ if line(error.line).starts_with("```") => (error.line, "this is a Markdown code fence; remove it"),
         Some(number) => (number, "the line has a no-break space (U+00A0); replace it with a space"),
-        None => return wrong,
+        None => return error,
     };
-    Wrong { line, message: message.to_owned() }
+    ParseError { line, message: message.to_owned() }
 }
 
 struct Builder<'a> {
@@ -50,7 +50,7 @@ struct Builder<'a> {
 }
 
 impl<'a> Builder<'a> {
-    fn documents(&mut self) -> Result<Vec<Node>, Wrong> {
+    fn documents(&mut self) -> Result<Vec<Node>, ParseError> {
         let mut documents = Vec::new();
         loop {
             match self.next()? {
@@ -65,9 +65,9 @@ impl<'a> Builder<'a> {
         }
     }
 
-    fn next(&mut self) -> Result<(Event<'a>, Span), Wrong> {
+    fn next(&mut self) -> Result<(Event<'a>, Span), ParseError> {
         loop {
-            let ended = || Wrong { line: 0, message: "unexpected end of file".to_owned() };
+            let ended = || ParseError { line: 0, message: "unexpected end of file".to_owned() };
             let next = self.parser.next().ok_or_else(ended)?.map_err(|error| syntax(&error))?;
             if !matches!(next.0, Event::Anchor { .. }) {
                 return Ok(next);
@@ -76,13 +76,13 @@ impl<'a> Builder<'a> {
     }
 
     /// The node that starts with `event`.
-    fn node(&mut self, event: Event<'a>, span: Span, depth: usize) -> Result<Node, Wrong> {
+    fn node(&mut self, event: Event<'a>, span: Span, depth: usize) -> Result<Node, ParseError> {
         if depth > DEPTH_MAX {
             return Err(too_deep(span.start));
         }
         self.values += 1;
         if self.values > VALUES_MAX {
-            return Err(wrong(span.start, &format!("the file has more than {VALUES_MAX} values; split it")));
+            return Err(error_at(span.start, &format!("the file has more than {VALUES_MAX} values; split it")));
         }
         let (anchor, tag) = (event.anchor_id(), event.tag().map_or(Tag::None, tag));
         let is_bare = matches!(event, Event::Scalar { style: ScalarStyle::Plain { .. }, .. }) && event.tag().is_none();
@@ -94,7 +94,7 @@ impl<'a> Builder<'a> {
             },
             Event::SequenceStart { .. } => Value::List(self.list(depth)?),
             Event::MappingStart { .. } => Value::Map(self.map(depth)?),
-            _ => return Err(wrong(span.start, "expected a value")),
+            _ => return Err(error_at(span.start, "expected a value")),
         };
         let mut node = Node::new(self.location(span.start), value);
         (node.tag, node.is_bare) = (tag, is_bare);
@@ -106,8 +106,9 @@ impl<'a> Builder<'a> {
         Ok(node)
     }
 
-    fn alias(&mut self, anchor: usize, at: Marker, depth: usize) -> Result<Node, Wrong> {
-        let &(_, (size, height)) = self.anchors.get(&anchor).ok_or_else(|| wrong(at, "the alias refers to itself"))?;
+    fn alias(&mut self, anchor: usize, at: Marker, depth: usize) -> Result<Node, ParseError> {
+        let &(_, (size, height)) =
+            self.anchors.get(&anchor).ok_or_else(|| error_at(at, "the alias refers to itself"))?;
         if depth + height > DEPTH_MAX {
             return Err(too_deep(at));
         }
@@ -115,15 +116,15 @@ impl<'a> Builder<'a> {
         Ok(self.anchors[&anchor].0.clone())
     }
 
-    fn expand(&mut self, size: usize, at: Marker) -> Result<(), Wrong> {
+    fn expand(&mut self, size: usize, at: Marker) -> Result<(), ParseError> {
         self.expanded += size;
         if self.expanded > EXPANDED_MAX {
-            return Err(wrong(at, &format!("the aliases expand to more than {} MiB", EXPANDED_MAX >> 20)));
+            return Err(error_at(at, &format!("the aliases expand to more than {} MiB", EXPANDED_MAX >> 20)));
         }
         Ok(())
     }
 
-    fn list(&mut self, depth: usize) -> Result<Vec<Node>, Wrong> {
+    fn list(&mut self, depth: usize) -> Result<Vec<Node>, ParseError> {
         let mut items = Vec::new();
         loop {
             match self.next()? {
@@ -135,7 +136,7 @@ impl<'a> Builder<'a> {
         Ok(items)
     }
 
-    fn map(&mut self, depth: usize) -> Result<Vec<(String, Node)>, Wrong> {
+    fn map(&mut self, depth: usize) -> Result<Vec<(String, Node)>, ParseError> {
         let (mut entries, mut merged) = (Vec::new(), Vec::new());
         loop {
             let (event, span) = self.next()?;
@@ -147,7 +148,7 @@ impl<'a> Builder<'a> {
             let key = match self.node(event, span, depth + 1)?.value {
                 Value::Plain(key) => key,
                 Value::Null => "null".to_owned(),
-                _ => return Err(wrong(span.start, "a key must be a string")),
+                _ => return Err(error_at(span.start, "a key must be a string")),
             };
             self.values = values_before;
             let (event, value_span) = self.next()?;
@@ -164,7 +165,7 @@ impl<'a> Builder<'a> {
         let mut keys = BTreeSet::new();
         if let Some((key, node)) = entries.iter().find(|(key, _)| !keys.insert(key.as_str())) {
             let key = crate::ledger::shown_key(key);
-            return Err(Wrong { line: node.line(), message: format!("duplicate mapping key: {key}") });
+            return Err(ParseError { line: node.line(), message: format!("duplicate mapping key: {key}") });
         }
         // The map's own keys come first, then those of earlier sources.
         let is_new: Vec<bool> = merged.iter().map(|(key, _)| keys.insert(key.as_str())).collect();
@@ -179,12 +180,12 @@ impl<'a> Builder<'a> {
 }
 
 /// Adds the entries that the value of a merge key provides.
-fn merge_sources(node: Node, merged: &mut Vec<(String, Node)>) -> Result<(), Wrong> {
+fn merge_sources(node: Node, merged: &mut Vec<(String, Node)>) -> Result<(), ParseError> {
     match node.value {
         Value::Map(entries) => merged.extend(entries),
         Value::List(items) => items.into_iter().try_for_each(|item| merge_sources(item, merged))?,
         Value::Null => {}
-        Value::Plain(_) => return Err(node.wrong("a map to merge")),
+        Value::Plain(_) => return Err(node.error("a map to merge")),
     }
     Ok(())
 }
@@ -211,7 +212,7 @@ fn tag(tag: &yaml::Tag) -> Tag {
     }
 }
 
-fn syntax(error: &ScanError) -> Wrong {
+fn syntax(error: &ScanError) -> ParseError {
     let at = *error.marker();
     // The parser quotes an unexpected character in backticks, and that can be the start of a secret.
     let info = error.info();
@@ -220,13 +221,13 @@ fn syntax(error: &ScanError) -> Wrong {
         return too_deep(at);
     }
     let info = info.split(": `").next().unwrap_or_default();
-    wrong(at, &format!("{info} (column {})", at.col() + 1))
+    error_at(at, &format!("{info} (column {})", at.col() + 1))
 }
 
-fn too_deep(at: Marker) -> Wrong {
-    wrong(at, &format!("values are nested more than {DEPTH_MAX} levels deep"))
+fn too_deep(at: Marker) -> ParseError {
+    error_at(at, &format!("values are nested more than {DEPTH_MAX} levels deep"))
 }
 
-fn wrong(at: Marker, message: &str) -> Wrong {
-    Wrong { line: at.line() as u64, message: message.to_owned() }
+fn error_at(at: Marker, message: &str) -> ParseError {
+    ParseError { line: at.line() as u64, message: message.to_owned() }
 }

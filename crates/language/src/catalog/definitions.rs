@@ -120,11 +120,11 @@ impl TypePart {
 
 /// All definitions, by topic. Within a topic, a type follows the first type that uses it.
 pub fn all() -> Vec<Definition> {
-    of(&all_types())
+    from_schema(&all_types())
 }
 
 /// The definitions of the result of [`all_types`].
-pub(super) fn of(schema: &Value) -> Vec<Definition> {
+pub(super) fn from_schema(schema: &Value) -> Vec<Definition> {
     let mut references = Vec::new();
     collect_references(schema, &mut references);
     let reader = Reader { schema, types: Types::compact(schema), references };
@@ -175,7 +175,8 @@ impl<'a> Reader<'a> {
         let name = display_name(key);
         let description = Description::new(&about(schema));
         let fields = self.fields(schema);
-        let mut variants: Vec<Variant> = self.types.variants(schema).iter().map(|one| self.variant(one)).collect();
+        let mut variants: Vec<Variant> =
+            self.types.variants(schema).iter().map(|variant| self.variant(variant)).collect();
         for variant in variants.iter_mut().filter(|variant| variant.description == description) {
             // The variants have no doc comments of their own.
             variant.description = Description::default();
@@ -222,7 +223,8 @@ impl<'a> Reader<'a> {
         };
         let Some(content) = content else { return variant };
         let named = self.named(content);
-        let is_shared = |key: &str| is_root(key) || self.references.iter().filter(|one| **one == key).count() > 1;
+        let is_shared =
+            |key: &str| is_root(key) || self.references.iter().filter(|reference| **reference == key).count() > 1;
         let is_inlined = self.types.fields(content).is_some_and(|all| all.is_empty() || !named.is_some_and(is_shared));
         if is_inlined {
             variant.fields = self.fields(content);
@@ -283,9 +285,9 @@ mod tests {
     #[test]
     fn every_type_has_one_topic_and_a_unique_title() {
         let all = all();
-        for one in &all {
-            assert!(!one.fields.is_empty() || !one.variants.is_empty(), "{} is empty", one.key);
-            assert_eq!(all.iter().filter(|other| other.title == one.title).count(), 1, "{}", one.title);
+        for definition in &all {
+            assert!(!definition.fields.is_empty() || !definition.variants.is_empty(), "{} is empty", definition.key);
+            assert_eq!(all.iter().filter(|other| other.title == definition.title).count(), 1, "{}", definition.title);
         }
         for (title, topic) in [
             ("Step (Service.endpoints)", "services"),
@@ -295,7 +297,11 @@ mod tests {
             ("Operator action", "faults"),
             ("Design", "study"),
         ] {
-            assert_eq!(all.iter().find(|one| one.title == title).map(|one| one.topic), Some(topic), "{title}");
+            assert_eq!(
+                all.iter().find(|definition| definition.title == title).map(|definition| definition.topic),
+                Some(topic),
+                "{title}"
+            );
         }
     }
 
@@ -313,7 +319,7 @@ mod tests {
             ("Database", "replication", "Replication", Some("Leader")),
             ("Search", "between", "(duration, duration)", Some("None")),
         ] {
-            let fields = &all.iter().find(|one| one.key == owner).expect(owner).fields;
+            let fields = &all.iter().find(|definition| definition.key == owner).expect(owner).fields;
             let field = fields.iter().find(|field| field.name == name).expect(name);
             let written: String = field.value.iter().map(|part| part.text.as_str()).collect();
             assert_eq!((written.as_str(), field.default.as_deref()), (value, default), "{owner}.{name}");

@@ -48,9 +48,10 @@ pub fn search(name: &str) -> Result<Vec<Group>, Vec<String>> {
     let variant = VARIANT_ALIASES.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(name));
     let name = variant.map_or(name, |(_, variant)| *variant);
     let schema = all_types();
-    let definitions = definitions::of(&schema);
+    let definitions = definitions::from_schema(&schema);
     let family = |all: &[Choice]| Group { title: all[0].family.clone(), about: String::new(), choices: all.to_vec() };
-    let families: Vec<Group> = choices().chunk_by(|one, next| one.family == next.family).map(family).collect();
+    let families: Vec<Group> =
+        choices().chunk_by(|candidate, next| candidate.family == next.family).map(family).collect();
     let types = types(&schema, &definitions);
 
     let exact = by_name(&families, &types, &|candidate| candidate == name);
@@ -64,7 +65,8 @@ pub fn search(name: &str) -> Result<Vec<Group>, Vec<String>> {
         None => by_name(&families, &types, &is_match),
     };
     for group in by_member(&definitions, &is_match) {
-        let is_listed = |choice: &Choice| found.iter().flat_map(|one| &one.choices).any(|one| one.name == choice.name);
+        let is_listed =
+            |choice: &Choice| found.iter().flat_map(|listed| &listed.choices).any(|listed| listed.name == choice.name);
         if !group.choices.iter().all(is_listed) {
             found.push(group);
         }
@@ -90,7 +92,11 @@ fn types(schema: &Value, definitions: &[Definition]) -> Vec<Group> {
     let mut groups = Vec::new();
     for (key, schema) in schema["$defs"].as_object().into_iter().flatten() {
         let name = base_name(key);
-        let title = definitions.iter().find(|one| one.key == *key).map_or(name, |one| &one.title).to_owned();
+        let title = definitions
+            .iter()
+            .find(|definition| definition.key == *key)
+            .map_or(name, |definition| &definition.title)
+            .to_owned();
         groups.push(match reader.part(schema, name) {
             Some(part) => Group { title, about: String::new(), choices: vec![part] },
             None => Group { title, about: about(schema), choices: reader.choices(schema, name, "@") },
@@ -115,7 +121,7 @@ fn by_name(families: &[Group], types: &[Group], is_match: &dyn Fn(&str) -> bool)
         // An unrelated struct can have the same name, such as the `Release` of `releases` and the operator action.
         let names = |choice: &Choice| choice.settings.iter().map(|field| field.name.clone()).collect::<Vec<_>>();
         let listed: Vec<Vec<String>> = found.iter().flat_map(|group| &group.choices).map(names).collect();
-        let is_other_struct = |one: &Choice| one.example.is_empty() && !listed.contains(&names(one));
+        let is_other_struct = |candidate: &Choice| candidate.example.is_empty() && !listed.contains(&names(candidate));
         found.extend(select(types, &|choice| is_match(&choice.name) && is_other_struct(choice)));
         return found;
     }
@@ -134,7 +140,8 @@ fn by_member(definitions: &[Definition], is_match: &dyn Fn(&str) -> bool) -> Vec
         let mut choices = Vec::new();
         let mut add = |name: &str, description: &Description, is_whole: bool, fields: &[Field]| {
             let matches = |field: &&Field| is_match(&field.name) || has_upstream_name(&field.description, is_match);
-            let settings: Vec<Setting> = fields.iter().filter(|one| is_whole || matches(one)).map(setting).collect();
+            let settings: Vec<Setting> =
+                fields.iter().filter(|field| is_whole || matches(field)).map(setting).collect();
             if is_whole || !settings.is_empty() {
                 let (family, name) = (base_name(&definition.key).to_owned(), name.to_owned());
                 choices.push(Choice { family, name, about: sentence(description), settings, example: String::new() });
@@ -145,7 +152,9 @@ fn by_member(definitions: &[Definition], is_match: &dyn Fn(&str) -> bool) -> Vec
             add(&definition.name, &definition.description, is_whole, &definition.fields);
         }
         for variant in &definition.variants {
-            let is_named = [&variant.description, &variant.details].iter().any(|one| has_upstream_name(one, is_match));
+            let is_named = [&variant.description, &variant.details]
+                .iter()
+                .any(|description| has_upstream_name(description, is_match));
             add(&variant.name, &variant.description, is_whole || is_named, &variant.fields);
         }
         if !choices.is_empty() {
@@ -176,7 +185,7 @@ mod tests {
     use super::*;
 
     fn has(name: &str, choice: &str) -> bool {
-        super::super::find(name).is_ok_and(|found| found.iter().any(|one| one.name == choice))
+        super::super::find(name).is_ok_and(|found| found.iter().any(|candidate| candidate.name == choice))
     }
 
     #[test]

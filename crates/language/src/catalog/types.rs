@@ -164,7 +164,7 @@ impl<'a> Types<'a> {
         // An optional value is `anyOf` the type and null.
         let schema = schema["anyOf"].get(0).unwrap_or(schema);
         match schema["$ref"].as_str().and_then(|place| self.root.pointer(place.strip_prefix('#')?)) {
-            Some(meant) => self.resolve(meant),
+            Some(resolved) => self.resolve(resolved),
             None => schema,
         }
     }
@@ -185,10 +185,10 @@ impl<'a> Types<'a> {
             let own = own.into_iter().flatten().map(|(name, content)| (name.as_str(), Some(content)));
             plain.filter_map(Value::as_str).map(|name| (name, None)).chain(own).collect()
         };
-        let one = |variant| {
+        let expand = |variant| {
             named(variant).into_iter().map(|(name, content)| Variant { name, about: about(variant), content })
         };
-        variants.iter().flat_map(one).collect()
+        variants.iter().flat_map(expand).collect()
     }
 
     fn settings(&self, content: &'a Value) -> Vec<Setting> {
@@ -201,7 +201,8 @@ impl<'a> Types<'a> {
     /// The name and schema of each field of a struct, and whether it is required.
     pub(super) fn fields(&self, schema: &'a Value) -> Option<Vec<(&'a str, &'a Value, bool)>> {
         let schema = self.resolve(schema);
-        let is_needed = |name: &str| schema["required"].as_array().is_some_and(|all| all.iter().any(|one| one == name));
+        let is_needed =
+            |name: &str| schema["required"].as_array().is_some_and(|all| all.iter().any(|required| required == name));
         let is_struct = schema["type"] == "object" && schema["additionalProperties"] == false;
         let fields = schema["properties"].as_object().into_iter().flat_map(Map::iter);
         is_struct.then(|| fields.map(move |(name, field)| (name.as_str(), field, is_needed(name))).collect())
@@ -235,7 +236,7 @@ impl<'a> Types<'a> {
     /// A sentence that names the type of a value.
     fn takes(&self, field: &'a Value, is_shown: bool) -> Option<String> {
         let field = reference(field).unwrap_or(field);
-        let meant = self.resolve(field);
+        let resolved = self.resolve(field);
         if self.fields(field).is_some() || !self.variants(field).is_empty() {
             let name = match field["$ref"].as_str()? {
                 "#" => self.root["title"].as_str()?,
@@ -243,7 +244,7 @@ impl<'a> Types<'a> {
             };
             return Some(format!("See {}.", if name == OPERATOR_ACTION { "OperatorAction" } else { base_name(name) }));
         }
-        let expected = match (self.quantity(field), json_type(meant)) {
+        let expected = match (self.quantity(field), json_type(resolved)) {
             (Some(quantity), _) => quantity.takes,
             (_, Some("integer")) => "a whole number",
             (_, Some("number")) => "a number",
@@ -270,29 +271,31 @@ impl<'a> Types<'a> {
         let list = |of: &[Value], item: &dyn Fn(usize) -> &'a Value| {
             of.iter().enumerate().map(|(index, value)| self.value(item(index), value)).collect::<Vec<_>>().join(", ")
         };
-        let meant = self.resolve(schema);
-        let is_it = |one: &Variant<'_>| value == one.name || one.content.is_some() && value.get(one.name).is_some();
-        let chosen = self.variants(schema).into_iter().find(is_it);
+        let resolved = self.resolve(schema);
+        let is_match = |variant: &Variant<'_>| {
+            value == variant.name || variant.content.is_some() && value.get(variant.name).is_some()
+        };
+        let chosen = self.variants(schema).into_iter().find(is_match);
         match (chosen, value) {
             (_, Value::Null) => "None".to_owned(),
             (Some(Variant { name, content, .. }), value) => self.chosen(name, content, value.get(name)),
-            (None, Value::Array(values)) => match meant["prefixItems"].as_array() {
+            (None, Value::Array(values)) => match resolved["prefixItems"].as_array() {
                 Some(items) => format!("({})", list(values, &|index| &items[index])),
-                None => format!("[{}]", list(values, &|_| &meant["items"])),
+                None => format!("[{}]", list(values, &|_| &resolved["items"])),
             },
             (None, Value::Object(fields)) => match self.fields(schema) {
                 Some(_) => {
                     let field = |(name, value): (&String, &Value)| {
-                        format!("{name}: {}", self.value(&meant["properties"][name], value))
+                        format!("{name}: {}", self.value(&resolved["properties"][name], value))
                     };
                     let is_shown = |(name, value): &(&String, &Value)| {
-                        !self.is_compact || meant["properties"][*name]["default"] != **value
+                        !self.is_compact || resolved["properties"][*name]["default"] != **value
                     };
                     format!("({})", fields.iter().filter(is_shown).map(field).collect::<Vec<_>>().join(", "))
                 }
                 None => {
                     let entry = |(name, value): (&String, &Value)| {
-                        format!("{name:?}: {}", self.value(&meant["additionalProperties"], value))
+                        format!("{name:?}: {}", self.value(&resolved["additionalProperties"], value))
                     };
                     format!("{{{}}}", fields.iter().map(entry).collect::<Vec<_>>().join(", "))
                 }
@@ -311,12 +314,12 @@ impl<'a> Types<'a> {
             return self.value(schema, default);
         }
         if let Some(fields) = self.fields(schema) {
-            let is_said = |field: &Value| {
+            let has_example = |field: &Value| {
                 field.get("default").is_some_and(|set| !set.is_null()) || field.get("examples").is_some()
             };
-            let said = fields.into_iter().filter(|(_, field, needed)| *needed || is_said(field));
-            let said = said.map(|(name, field, _)| format!("{name}: {}", self.example(field)));
-            return format!("({})", said.collect::<Vec<_>>().join(", "));
+            let shown = fields.into_iter().filter(|(_, field, needed)| *needed || has_example(field));
+            let shown = shown.map(|(name, field, _)| format!("{name}: {}", self.example(field)));
+            return format!("({})", shown.collect::<Vec<_>>().join(", "));
         }
         if let Some(Variant { name, content, .. }) = self.variants(schema).first() {
             return self.chosen(name, *content, None);
@@ -324,17 +327,17 @@ impl<'a> Types<'a> {
         if let Some(quantity) = self.quantity(schema) {
             return quantity.example.to_owned();
         }
-        let meant = self.resolve(schema);
-        let quoted = [schema, meant].map(|schema| schema["description"].as_str()?.split('"').nth(1));
-        match meant["type"].as_str() {
+        let resolved = self.resolve(schema);
+        let quoted = [schema, resolved].map(|schema| schema["description"].as_str()?.split('"').nth(1));
+        match resolved["type"].as_str() {
             Some("string") => format!("{:?}", quoted[0].or(quoted[1]).unwrap_or("…")),
-            Some("array") => match meant["prefixItems"].as_array() {
+            Some("array") => match resolved["prefixItems"].as_array() {
                 Some(items) => {
                     format!("({})", items.iter().map(|item| self.example(item)).collect::<Vec<_>>().join(", "))
                 }
-                None => format!("[{}]", self.example(&meant["items"])),
+                None => format!("[{}]", self.example(&resolved["items"])),
             },
-            Some("object") => format!("{{\"…\": {}}}", self.example(&meant["additionalProperties"])),
+            Some("object") => format!("{{\"…\": {}}}", self.example(&resolved["additionalProperties"])),
             Some("boolean") => "true".to_owned(),
             Some("number") => "1.0".to_owned(),
             _ => "1".to_owned(),

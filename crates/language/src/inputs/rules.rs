@@ -45,7 +45,8 @@ fn parse(entry: &str, folder: DataFiles<'_>, settings: Settings) -> Result<Rules
 /// The `problems` of an entry, one on each line.
 pub(super) fn describe(entry: &str, problems: &[Problem]) -> String {
     let name = if is_inline(entry) { "inline rules" } else { entry };
-    let lines = problems.iter().take(PROBLEMS_MAX).map(|one| format!("{name}:{}: {}", one.line, one.message));
+    let lines =
+        problems.iter().take(PROBLEMS_MAX).map(|problem| format!("{name}:{}: {}", problem.line, problem.message));
     let more = problems.len().checked_sub(PROBLEMS_MAX).filter(|more| *more > 0);
     lines.chain(more.map(|more| format!("{name}: {more} more problems"))).collect::<Vec<_>>().join("\n")
 }

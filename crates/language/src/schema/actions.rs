@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use models::chaos::people::OperatorAction;
+use models::chaos::operator::OperatorAction;
 use models::chaos::{Named, Schedule, Trigger};
 use models::gitops::ChangeRoute;
 use schema_derive::JsonSchema;
@@ -48,7 +48,7 @@ fn at_once() -> Distribution {
 
 impl Action {
     /// Candidate changes. The action itself is kept; only the operator's response time changes.
-    pub(super) fn levers(&self) -> Vec<CandidateChange> {
+    pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
         let is_quick = matches!(self.takes, Distribution::Constant(takes) if takes <= SimDuration::from_secs(60));
         (!is_quick)
             .then(|| CandidateChange::new("takes", "1min", "cut the operator response time to 1min"))
@@ -59,7 +59,7 @@ impl Action {
     /// The action's `name`, or else a generated title such as "Scale shop to 1000".
     pub(super) fn title(&self) -> String {
         let title = || {
-            let what = self.deed.words().or_else(|| self.target.words()).unwrap_or_default();
+            let what = self.deed.words().or_else(|| self.target.describe()).unwrap_or_default();
             format!("{} {what}", self.deed.name()).trim_end().to_owned()
         };
         self.name.clone().unwrap_or_else(title)
@@ -95,7 +95,7 @@ impl Scenario {
 
     /// The scenario that results from each list of overrides that an action or fault sets, keyed by that list.
     pub(crate) fn changed(&self) -> BTreeMap<Vec<String>, Result<Scenario, String>> {
-        let sets = self.strikes().filter_map(|strike| match strike.what.names() {
+        let sets = self.injections().filter_map(|injection| match injection.what.names() {
             Named::Values(set) => Some(set),
             _ => None,
         });

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use models::chaos::people::Act;
+use models::chaos::operator::Act;
 use models::chaos::{Disruption, Schedule, Settings, Trigger};
 use models::schedule::Labels;
 use schema_derive::JsonSchema;
@@ -52,7 +52,7 @@ impl Fault {
             Disruption::Reclaim(notice) => format!("Reclaim after {}", notice.0),
             what => what.name().to_owned(),
         };
-        match (self.from.words(), self.target.words()) {
+        match (self.from.describe(), self.target.describe()) {
             (None, None) => what,
             (None, Some(to)) => format!("{what} {to}"),
             (Some(from), None) => format!("{what} from {from}"),
@@ -93,7 +93,7 @@ static ANYWHERE: LazyLock<Target> = LazyLock::new(Target::default);
 
 impl Scenario {
     /// All faults, followed by all operator actions.
-    pub fn strikes(&self) -> impl Iterator<Item = InjectionSpec<'_>> {
+    pub fn injections(&self) -> impl Iterator<Item = InjectionSpec<'_>> {
         let faults = self.faults.iter().enumerate().map(|(index, fault)| InjectionSpec {
             path: format!("faults[{index}]"),
             field: "what",
@@ -121,6 +121,11 @@ impl Scenario {
             until: action.until.as_ref(),
         });
         faults.chain(actions)
+    }
+
+    #[doc(hidden)]
+    pub fn strikes(&self) -> impl Iterator<Item = InjectionSpec<'_>> {
+        self.injections()
     }
 
     /// Returns the region of a remote component: that of its `location`, or else the first in which one of its users
@@ -195,7 +200,7 @@ pub struct Target {
 
 impl Target {
     /// A short description, such as "2 of shop europe". `None` for an empty target.
-    pub(super) fn words(&self) -> Option<String> {
+    pub(super) fn describe(&self) -> Option<String> {
         let Target {
             service,
             labels,

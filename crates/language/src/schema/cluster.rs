@@ -3,7 +3,7 @@
 use models::api::ApiSettings;
 use models::cluster::{MetricsSettings, ProviderSettings};
 use models::cluster_autoscaler::ClusterAutoscalerSettings;
-use models::council::RaftGroup;
+use models::consensus::RaftGroup;
 use models::cpu::ProcessWarmUp;
 use models::node::lifecycle::LifecycleSettings;
 use models::pod::backoff::CrashLoopSettings;
@@ -71,9 +71,10 @@ impl Default for Cluster {
 
 impl Cluster {
     /// Candidate changes to the cluster settings, for scenarios that have node pools.
-    pub(super) fn levers(&self) -> Vec<CandidateChange> {
-        let soon = CandidateChange::new("node_lifecycle.toleration", "30s", "replace the pods of lost nodes after 30s");
-        vec![soon]
+    pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
+        let change =
+            CandidateChange::new("node_lifecycle.toleration", "30s", "replace the pods of lost nodes after 30s");
+        vec![change]
     }
 }
 
@@ -214,13 +215,13 @@ pub struct Neighbour {
 
 impl Pod {
     /// Candidate changes to the pod's termination settings.
-    pub(super) fn levers(&self) -> Vec<CandidateChange> {
+    pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
         let hook = || CandidateChange::new("termination.pre_stop", "6s", "add a 6s preStop hook");
-        let mut levers = Vec::from_iter((self.termination.pre_stop == SimDuration::ZERO).then(hook));
+        let mut changes = Vec::from_iter((self.termination.pre_stop == SimDuration::ZERO).then(hook));
         if self.termination.on_term != OnTerm::Drain {
-            levers.push(CandidateChange::new("termination.on_term", "Drain", "drain in-flight requests on SIGTERM"));
+            changes.push(CandidateChange::new("termination.on_term", "Drain", "drain in-flight requests on SIGTERM"));
         }
-        levers
+        changes
     }
 }
 
@@ -244,18 +245,18 @@ pub struct Probes {
 
 impl Probes {
     /// Candidate changes to the probes.
-    pub(super) fn levers(&self) -> Vec<CandidateChange> {
-        let mut levers = Vec::new();
+    pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
+        let mut changes = Vec::new();
         if let Some(liveness) = &self.liveness {
-            levers.push(CandidateChange::new("liveness", "None", "remove the liveness probe"));
+            changes.push(CandidateChange::new("liveness", "None", "remove the liveness probe"));
             let failures = liveness.failure_threshold.saturating_mul(10);
-            let patient = format!("raise the liveness failure threshold to {failures}");
-            levers.push(CandidateChange::new("liveness.failure_threshold", failures, patient));
+            let about = format!("raise the liveness failure threshold to {failures}");
+            changes.push(CandidateChange::new("liveness.failure_threshold", failures, about));
         }
         if self.readiness.is_none() {
-            levers.push(CandidateChange::new("readiness", "(period: \"5s\")", "add a readiness probe"));
+            changes.push(CandidateChange::new("readiness", "(period: \"5s\")", "add a readiness probe"));
         }
-        levers
+        changes
     }
 }
 
@@ -332,9 +333,9 @@ pub struct PoolScale {
 
 impl PoolScale {
     /// A candidate change that doubles the maximum, to at least 10 nodes so that a maximum of 0 also grows.
-    pub(super) fn levers(&self) -> Vec<CandidateChange> {
-        let most = self.max.saturating_mul(2).max(10);
-        vec![CandidateChange::new("max", most, format!("allow up to {most} nodes"))]
+    pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
+        let max = self.max.saturating_mul(2).max(10);
+        vec![CandidateChange::new("max", max, format!("allow up to {max} nodes"))]
     }
 }
 

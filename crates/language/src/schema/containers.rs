@@ -162,12 +162,14 @@ impl PodContainer {
 impl Pod {
     /// The CPU that the whole pod requests of its node, if any container requests some.
     pub fn effective_cpu(&self) -> Option<Cores> {
-        self.effective(self.cpu.map(Cores::as_milli), |one| one.cpu_request().map(Cores::as_milli)).map(Cores::milli)
+        self.effective(self.cpu.map(Cores::as_milli), |container| container.cpu_request().map(Cores::as_milli))
+            .map(Cores::milli)
     }
 
     /// The memory that the whole pod requests of its node, if any container requests some.
     pub fn effective_memory(&self) -> Option<Bytes> {
-        self.effective(self.memory.map(Bytes::count), |one| one.memory_request().map(Bytes::count)).map(Bytes::new)
+        self.effective(self.memory.map(Bytes::count), |container| container.memory_request().map(Bytes::count))
+            .map(Bytes::new)
     }
 
     /// What the whole pod requests of its node, if it requests anything.
@@ -177,9 +179,12 @@ impl Pod {
             .then(|| Resources { cpu: cpu.unwrap_or_default(), memory: memory.unwrap_or_default() })
     }
 
-    fn effective(&self, main: Option<u64>, of: fn(&PodContainer) -> Option<u64>) -> Option<u64> {
-        main.or_else(|| self.containers.iter().find_map(of))?;
-        Some(effective_request(main.unwrap_or(0), self.containers.iter().map(|one| (one.kind, of(one).unwrap_or(0)))))
+    fn effective(&self, main: Option<u64>, request: fn(&PodContainer) -> Option<u64>) -> Option<u64> {
+        main.or_else(|| self.containers.iter().find_map(request))?;
+        Some(effective_request(
+            main.unwrap_or(0),
+            self.containers.iter().map(|container| (container.kind, request(container).unwrap_or(0))),
+        ))
     }
 
     /// Its ordinary and native sidecars, each with its index in `containers`.
@@ -204,7 +209,7 @@ impl Service {
     pub fn hpas(&self) -> impl Iterator<Item = (String, &Hpa)> {
         let of_groups = self.groups.iter().enumerate();
         let of_groups =
-            of_groups.filter_map(|(at, one)| Some((format!("groups[{at}].autoscaler"), one.autoscaler.as_ref()?)));
+            of_groups.filter_map(|(at, group)| Some((format!("groups[{at}].autoscaler"), group.autoscaler.as_ref()?)));
         std::iter::once(("autoscaler".to_owned(), &self.autoscaler)).chain(of_groups).filter_map(
             |(path, autoscaler)| {
                 if let Autoscaler::Hpa(hpa) = autoscaler { Some((path, hpa)) } else { None }
@@ -239,7 +244,7 @@ impl Service {
     pub(super) fn container_changes(&self, name: &str) -> Vec<Vec<CandidateChange>> {
         let mut all: Vec<Vec<CandidateChange>> = Vec::new();
         let below =
-            |changes: Vec<CandidateChange>, path: &str| changes.into_iter().map(|one| one.below(path)).collect();
+            |changes: Vec<CandidateChange>, path: &str| changes.into_iter().map(|change| change.below(path)).collect();
         for (path, hpa) in self.hpas().filter(|_| self.pod.sidecars().next().is_some()) {
             for metric in hpa.resource_metrics().iter().filter(|metric| metric.container.is_none()) {
                 all.push(self.missing_requests(name, metric));
@@ -256,8 +261,10 @@ impl Service {
 
     /// Gives each sidecar the request that a metric needs: what it uses when idle, or else a small amount.
     fn missing_requests(&self, name: &str, metric: &ResourceMetric<'_>) -> Vec<CandidateChange> {
-        let lacking =
-            self.pod.sidecars().filter(|(_, one)| metric.utilization.is_some() && !one.requests(metric.resource));
+        let lacking = self
+            .pod
+            .sidecars()
+            .filter(|(_, container)| metric.utilization.is_some() && !container.requests(metric.resource));
         let change = |(index, sidecar): (usize, &PodContainer)| {
             let (field, noun, value) = match metric.resource {
                 Resource::Cpu => ("cpu", "CPU", sidecar.usage.cpu.max(Cores::milli(100)).to_string()),

@@ -46,7 +46,9 @@ impl Scenario {
                 && of == component
             {
                 let uses = self.components.get(of).map_or(&[][..], |component| component.uses());
-                found.push(to.as_ref().and_then(|to| uses.iter().position(|one| one.name == to)).unwrap_or(0));
+                found.push(
+                    to.as_ref().and_then(|to| uses.iter().position(|operation| operation.name == to)).unwrap_or(0),
+                );
             }
         });
         found.into_iter()
@@ -56,16 +58,16 @@ impl Scenario {
     /// `None`. GPUs that several models share are counted once.
     pub fn gpus_of(&self, name: &str, version: Option<&Version>) -> u32 {
         let endpoints = &self.services[name].endpoints;
-        let asked = endpoints.keys().filter(|endpoint| self.version_with(name, endpoint).is_none());
-        let answer = |asked| version.and_then(|version| version.endpoints.get(asked)).unwrap_or(asked);
-        let steps: Vec<_> = asked.filter_map(|asked| endpoints.get(answer(asked))).collect();
+        let called = endpoints.keys().filter(|endpoint| self.version_with(name, endpoint).is_none());
+        let handler = |called| version.and_then(|version| version.endpoints.get(called)).unwrap_or(called);
+        let steps: Vec<_> = called.filter_map(|called| endpoints.get(handler(called))).collect();
         let is_used = |name: &&String| steps.iter().any(|steps| self.uses(steps, name).next().is_some());
         let mut needed: IndexMap<&str, u32> = IndexMap::new();
         for name in self.components.keys().filter(is_used) {
             let gpus = self.components[name].footprint().map_or(0, |footprint| footprint.gpus);
             let place = self.host(name).map_or(name.as_str(), |(host, _)| host);
-            let most = needed.entry(place).or_default();
-            *most = gpus.max(*most);
+            let max = needed.entry(place).or_default();
+            *max = gpus.max(*max);
         }
         needed.values().sum()
     }
@@ -73,9 +75,12 @@ impl Scenario {
     /// The mean prompt length and output length in tokens, weighted by the workloads' request `rates`.
     pub fn tokens(&self, rates: impl Iterator<Item = f64> + Clone) -> (f64, f64) {
         let all: f64 = rates.clone().sum();
-        let mean = |of: &dyn Fn(&Workload) -> Tokens| {
-            let tokens =
-                self.workloads.values().zip(rates.clone()).map(|(workload, rate)| f64::from(of(workload).mean) * rate);
+        let mean = |length: &dyn Fn(&Workload) -> Tokens| {
+            let tokens = self
+                .workloads
+                .values()
+                .zip(rates.clone())
+                .map(|(workload, rate)| f64::from(length(workload).mean) * rate);
             tokens.sum::<f64>() / all
         };
         let prompt = mean(&|workload| workload.prompt.unwrap_or(Tokens::PROMPT));
@@ -103,9 +108,14 @@ impl Scenario {
     }
 
     /// The metrics of a component: its own, followed by those that its host reports for it.
-    pub fn readings(&self, component: &str) -> impl Iterator<Item = &'static Reading> + use<> {
+    pub fn metric_specs(&self, component: &str) -> impl Iterator<Item = &'static Reading> + use<> {
         let of_host = self.host(component).map_or(&[][..], |(host, _)| self.components[host].readings_of_guests());
         self.components[component].readings().iter().chain(of_host)
+    }
+
+    #[doc(hidden)]
+    pub fn readings(&self, component: &str) -> impl Iterator<Item = &'static Reading> + use<> {
+        self.metric_specs(component)
     }
 
     /// Whether the replicas of `service` store the data of `component`. They do if one of their steps performs an
@@ -124,8 +134,10 @@ impl Scenario {
                     && let Some((index, _, data)) = self.components.get_full(of)
                     && data.divides(1).is_some()
                 {
-                    let named = data.uses().iter().find(|one| Some(one.name) == to.as_deref());
-                    kept.extend(named.or(data.uses().first()).filter(|one| !one.around_steps).map(|_| index));
+                    let named = data.uses().iter().find(|operation| Some(operation.name) == to.as_deref());
+                    kept.extend(
+                        named.or(data.uses().first()).filter(|operation| !operation.around_steps).map(|_| index),
+                    );
                 }
             });
         }
@@ -174,8 +186,8 @@ impl Scenario {
 
     /// The maximum total number of nodes.
     pub(crate) fn nodes_max(&self) -> u32 {
-        let most = |pool: &NodePool| pool.scale.map_or(pool.count, |scale| scale.max.max(pool.count));
-        self.nodes.values().map(most).fold(0, u32::saturating_add)
+        let max = |pool: &NodePool| pool.scale.map_or(pool.count, |scale| scale.max.max(pool.count));
+        self.nodes.values().map(max).fold(0, u32::saturating_add)
     }
 
     /// The cluster settings, or the defaults if the scenario has none.

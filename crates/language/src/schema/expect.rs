@@ -151,30 +151,30 @@ impl Bound {
             "h" => "hours",
             other => other,
         };
-        let wrong =
+        let invalid =
             |example: &str| format!("{text:?} is not a valid threshold for a metric in {unit_name}: write {example}");
         let seconds = || text.parse::<SimDuration>().map(SimDuration::as_secs_f64);
         match unit {
-            "ms" => seconds().map(|seconds| seconds * 1e3).map_err(|_| wrong("a duration such as \"250ms\"")),
-            "s" => seconds().map_err(|_| wrong("a duration such as \"30s\"")),
+            "ms" => seconds().map(|seconds| seconds * 1e3).map_err(|_| invalid("a duration such as \"250ms\"")),
+            "s" => seconds().map_err(|_| invalid("a duration such as \"30s\"")),
             "h" => seconds()
                 .map(|seconds| seconds / 3_600.0)
                 .or_else(|_| number(text, unit))
-                .map_err(|()| wrong("a number, or a duration such as \"2h\"")),
+                .map_err(|()| invalid("a number, or a duration such as \"2h\"")),
             "%" => text
                 .parse::<Ratio>()
                 .map(|share| share.fraction() * 100.0)
-                .map_err(|_| wrong("a percentage such as \"99.9%\"")),
+                .map_err(|_| invalid("a percentage such as \"99.9%\"")),
             "1/s" => text
                 .parse::<sim_core::Rate>()
                 .map(|rate| rate.as_per_second())
-                .map_err(|_| wrong("a rate such as \"100/s\"")),
+                .map_err(|_| invalid("a rate such as \"100/s\"")),
             "GiB" => text
                 .parse::<sim_core::Bytes>()
                 .map(|size| size.count() as f64 / f64::from(1 << 30))
-                .map_err(|_| wrong("a size such as \"500GiB\"")),
-            "$" => number(text.trim_start_matches('$'), unit).map_err(|()| wrong("an amount such as \"$12.50\"")),
-            _ => number(text, unit).map_err(|()| wrong("a number such as 100")),
+                .map_err(|_| invalid("a size such as \"500GiB\"")),
+            "$" => number(text.trim_start_matches('$'), unit).map_err(|()| invalid("an amount such as \"$12.50\"")),
+            _ => number(text, unit).map_err(|()| invalid("a number such as 100")),
         }
     }
 }
@@ -194,14 +194,17 @@ mod tests {
     }
 
     #[test]
-    fn limits_mean_what_their_figures_unit_says() {
+    fn thresholds_are_converted_to_the_unit_of_their_metric() {
         assert_eq!(read("0.25s", "ms"), Ok(250.0));
         assert_eq!(read("2min", "s"), Ok(120.0));
         assert_eq!((read("90min", "h"), read("1.5", "h"), read("1.5h", "h")), (Ok(1.5), Ok(1.5), Ok(1.5)));
         assert_eq!((read("40%", "%"), read("120/s", "1/s"), read("$7.5", "$")), (Ok(40.0), Ok(120.0), Ok(7.5)));
         assert_eq!((read("12", "replicas"), read("12 replicas", "replicas")), (Ok(12.0), Ok(12.0)));
         for (text, unit) in [("250", "ms"), ("99.9", "%"), ("5ms", "%"), ("5ms", "replicas"), ("inf", "nodes")] {
-            assert!(read(text, unit).is_err_and(|said| said.contains(text) && said.contains(unit)), "{text} {unit}");
+            assert!(
+                read(text, unit).is_err_and(|message| message.contains(text) && message.contains(unit)),
+                "{text} {unit}"
+            );
         }
     }
 }

@@ -5,13 +5,13 @@
 
 mod actions;
 mod calibration;
+mod candidate_changes;
 mod chaos;
 mod cluster;
 mod connections;
 mod containers;
 mod derived;
 mod expect;
-mod levers;
 mod metadata;
 mod monitoring;
 mod pipeline;
@@ -27,7 +27,7 @@ use indexmap::IndexMap;
 use models::balance::{Balancer, Outliers, PassiveHealth, Proxy};
 use models::component::Component;
 use models::connection::{ClientConnections, ServerConnections};
-pub use models::council::RaftGroup;
+pub use models::consensus::RaftGroup;
 use models::gitops::GitOps;
 use models::network::{NetworkSettings, Region};
 use models::outcome::ErrorStatuses;
@@ -357,52 +357,52 @@ impl Default for Service {
 
 impl Service {
     /// Candidate changes to the plain fields of the service called `name`. Strategies propose their own.
-    fn levers(&self, name: &str) -> Vec<CandidateChange> {
-        let mut levers = Vec::new();
+    fn candidate_changes(&self, name: &str) -> Vec<CandidateChange> {
+        let mut changes = Vec::new();
         if self.workers.is_none() {
             let about = format!("limit {name} to 100 concurrent requests per replica");
-            levers.push(CandidateChange::new("workers", 100, about));
+            changes.push(CandidateChange::new("workers", 100, about));
         } else {
             // In a queue that takes longer than the callers' timeout, every request completes too late.
             let shorter = [20, 100].into_iter().filter(|queue| *queue < self.queue);
             let limit = |queue| CandidateChange::new("queue", queue, format!("limit the queue of {name} to {queue}"));
-            levers.extend(shorter.map(limit));
+            changes.extend(shorter.map(limit));
             if self.discipline == Discipline::Fifo {
                 let about = format!("make the queue of {name} LIFO (newest request first)");
-                levers.push(CandidateChange::new("discipline", "Lifo", about));
+                changes.push(CandidateChange::new("discipline", "Lifo", about));
             }
             if self.shedding.is_none() {
-                levers.push(CandidateChange::new("shedding", "CoDel()", format!("add CoDel load shedding to {name}")));
+                changes.push(CandidateChange::new("shedding", "CoDel()", format!("add CoDel load shedding to {name}")));
             }
         }
         if let Some(maxconn) = self.proxy.and_then(|proxy| proxy.maxconn) {
             let more = maxconn.saturating_mul(2);
             let about = format!("raise the proxy limit of {name} to {more} concurrent requests per replica");
-            levers.push(CandidateChange::new("proxy.maxconn", more, about));
+            changes.push(CandidateChange::new("proxy.maxconn", more, about));
         }
         let (health, about) = match &self.health {
             None => ("(max_fails: 3)", format!("eject failing replicas of {name} for 10s")),
             Some(_) => ("None", format!("stop ejecting failing replicas of {name}")),
         };
-        levers.push(CandidateChange::new("health", health, about).of_choice());
-        levers.extend(self.routing_levers(name));
+        changes.push(CandidateChange::new("health", health, about).of_choice());
+        changes.extend(self.routing_changes(name));
         if self.autoscaler.limits().is_none() {
             let scale = |path: &str, subject: &str, replicas: u32| {
                 let more = replicas.saturating_add(replicas.div_ceil(2));
                 CandidateChange::new(path, more, format!("scale {subject} to {more} replicas"))
             };
-            levers.extend(self.replicas.map(|replicas| scale("replicas", name, replicas)));
-            levers.extend(self.groups.iter().enumerate().map(|(at, group)| {
+            changes.extend(self.replicas.map(|replicas| scale("replicas", name, replicas)));
+            changes.extend(self.groups.iter().enumerate().map(|(at, group)| {
                 scale(&format!("groups[{at}].replicas"), &format!("group {at} of {name}"), group.replicas)
             }));
             // The HPA target is relative to the CPU request.
-            levers.extend(self.replicas.filter(|_| self.pod.cpu.is_some()).map(|replicas| {
-                let most = replicas.saturating_mul(2);
-                let scaled = format!("Hpa(min: {replicas}, max: {most}, cpu: \"70%\")");
-                CandidateChange::new("autoscaler", scaled, format!("autoscale {name} up to {most} replicas"))
+            changes.extend(self.replicas.filter(|_| self.pod.cpu.is_some()).map(|replicas| {
+                let max = replicas.saturating_mul(2);
+                let scaled = format!("Hpa(min: {replicas}, max: {max}, cpu: \"70%\")");
+                CandidateChange::new("autoscaler", scaled, format!("autoscale {name} up to {max} replicas"))
             }));
         }
-        levers
+        changes
     }
 }
 

@@ -80,7 +80,7 @@ impl Monitoring {
     }
 
     /// Candidate changes. They do not affect requests, so they matter only for a goal on a monitoring metric.
-    pub(super) fn levers(&self) -> Vec<CandidateChange> {
+    pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
         let tails = self.tracing.iter().filter_map(|tracing| tracing.tail.as_ref());
         let room = |traces| CandidateChange::new("tracing.tail.num_traces", traces, format!("buffer {traces} traces"));
         tails.map(|tail| room(tail.num_traces.saturating_mul(2))).collect()
@@ -199,8 +199,8 @@ impl Slo {
             }
             Some(within) => {
                 let histogram = format!("{prefix}_request_duration_seconds");
-                let soon = format!("{histogram}_bucket{{{job}{served},le=\"{:?}\"}}", within.as_secs_f64());
-                (Indicator::Good(soon), format!("{histogram}_count{{{job}{served}}}"))
+                let fast_responses = format!("{histogram}_bucket{{{job}{served},le=\"{:?}\"}}", within.as_secs_f64());
+                (Indicator::Good(fast_responses), format!("{histogram}_count{{{job}{served}}}"))
             }
         };
         let objective =

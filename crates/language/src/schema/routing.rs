@@ -66,24 +66,24 @@ impl Service {
     }
 
     /// Candidate changes to the routing of the service called `name`, with paths relative to the service.
-    pub(super) fn routing_levers(&self, name: &str) -> Vec<CandidateChange> {
-        let mut levers = Vec::new();
+    pub(super) fn routing_changes(&self, name: &str) -> Vec<CandidateChange> {
+        let mut changes = Vec::new();
         if self.routing.locality.is_some() {
             let about = format!("turn off same-zone routing for {name}");
-            levers.push(CandidateChange::new("routing.locality", "None", about).of_choice());
+            changes.push(CandidateChange::new("routing.locality", "None", about).of_choice());
         }
         if self.starts_cold() && self.balancer.with_slow_start().is_ok() {
             let current = self.routing.slow_start.map_or(0.0, |slow_start| slow_start.window.as_secs_f64());
             for seconds in [60, 180].into_iter().filter(|seconds| f64::from(*seconds) > current) {
                 let about = format!("give new replicas of {name} a slow start of {seconds}s");
-                levers.push(CandidateChange::new("routing.slow_start", format!("(window: \"{seconds}s\")"), about));
+                changes.push(CandidateChange::new("routing.slow_start", format!("(window: \"{seconds}s\")"), about));
             }
         }
         if self.proxy.is_none() && self.scales_to_zero() {
             let about = format!("hold requests in a proxy while {name} scales from zero");
-            levers.push(CandidateChange::new("proxy", "(hold: true, queue_timeout: \"5min\")", about));
+            changes.push(CandidateChange::new("proxy", "(hold: true, queue_timeout: \"5min\")", about));
         }
-        levers
+        changes
     }
 
     /// Whether new replicas are known to be slower than warm ones.

@@ -21,7 +21,7 @@ pub(crate) struct Sections {
 }
 
 impl Sections {
-    pub(crate) fn of(overrides: &[String]) -> Sections {
+    pub(crate) fn from_overrides(overrides: &[String]) -> Sections {
         let mut sections = Sections::default();
         for argument in overrides {
             let mut path = overridden_path(argument).into_iter();
@@ -80,7 +80,7 @@ impl Scenario {
     ///
     /// The message for the first invalid path, or for the first value of the wrong type.
     pub(super) fn with(&self, values: &[String]) -> Result<Scenario, String> {
-        let (sections, mut excerpt) = (Sections::of(values), self.clone());
+        let (sections, mut excerpt) = (Sections::from_overrides(values), self.clone());
         // Unlike the original file, the serialised text includes all defaults, so an override can address any field.
         excerpt.services.retain(|name, _| sections.contains("services", name));
         let source = Source::new("settings", excerpt.written()).set_all(values);

@@ -31,49 +31,49 @@ impl Service {
 
 impl Scenario {
     /// Candidate changes to the StatefulSet called `name`, with paths relative to the service.
-    pub(super) fn stateful_levers(&self, name: &str, service: &Service) -> Vec<CandidateChange> {
+    pub(super) fn stateful_changes(&self, name: &str, service: &Service) -> Vec<CandidateChange> {
         let Some(stateful) = service.stateful.filter(|_| self.has_cluster()) else { return Vec::new() };
-        let mut levers = Vec::new();
+        let mut changes = Vec::new();
         if stateful.pod_management == PodManagement::OrderedReady {
             let about = format!("use Parallel pod management for {name}");
-            levers.push(CandidateChange::new("stateful.pod_management", "Parallel", about));
+            changes.push(CandidateChange::new("stateful.pod_management", "Parallel", about));
         }
         let has_zones = self.regions.values().any(|region| region.zones > 1);
         match stateful.volume.map(|volume| volume.scope) {
             Some(VolumeScope::Node) => {
                 let about = format!("move {name} from local disks to zonal volumes");
-                levers.push(CandidateChange::new("stateful.volume.scope", "Zone", about));
+                changes.push(CandidateChange::new("stateful.volume.scope", "Zone", about));
             }
             Some(VolumeScope::Zone) if has_zones => {
                 let about = format!("replicate the volumes of {name} across zones");
-                levers.push(CandidateChange::new("stateful.volume.scope", "Region", about));
+                changes.push(CandidateChange::new("stateful.volume.scope", "Region", about));
             }
             _ => {}
         }
         if has_zones && !self.nodes.is_empty() && service.pod.spread.is_empty() && service.replica_count() > 1 {
             let about = format!("spread the pods of {name} over zones");
-            levers.push(CandidateChange::new("pod.spread", "[(over: Zone)]", about));
+            changes.push(CandidateChange::new("pod.spread", "[(over: Zone)]", about));
         }
-        levers
+        changes
     }
 
     /// Candidate changes that make room in each zone for pods with zonal volumes, with paths relative to the pool.
-    pub(super) fn spare_node_levers(&self, pool: &NodePool) -> Vec<CandidateChange> {
+    pub(super) fn spare_node_changes(&self, pool: &NodePool) -> Vec<CandidateChange> {
         let mut volumes = self.services.values().filter_map(|service| service.stateful?.volume);
         let regions = self.regions.iter().filter(|(name, _)| pool.regions.is_empty() || pool.regions.contains(name));
         let zones: u32 = regions.map(|(_, region)| u32::from(region.zones)).sum();
         let is_useful = zones > 1 && pool.scale.is_none() && volumes.any(|volume| volume.scope == VolumeScope::Zone);
-        let lever = CandidateChange::new("count", pool.count.saturating_add(zones), "add a spare node to each zone");
-        Vec::from_iter(is_useful.then_some(lever))
+        let change = CandidateChange::new("count", pool.count.saturating_add(zones), "add a spare node to each zone");
+        Vec::from_iter(is_useful.then_some(change))
     }
 
     /// Candidate changes that free the pods of StatefulSets on lost nodes, with paths relative to `cluster`.
-    pub(super) fn remediation_levers(&self) -> Vec<CandidateChange> {
+    pub(super) fn remediation_changes(&self) -> Vec<CandidateChange> {
         let has_stateful_sets = self.services.values().any(|service| service.stateful.is_some());
         let is_slow = self.cluster().node_lifecycle.out_of_service_after.is_none_or(|after| after > REMEDIATION_DELAY);
         let about = format!("taint nodes out-of-service {REMEDIATION_DELAY} after they become unreachable");
-        let lever = CandidateChange::new("node_lifecycle.out_of_service_after", REMEDIATION_DELAY, about);
-        Vec::from_iter((has_stateful_sets && is_slow && !self.faults.is_empty()).then_some(lever))
+        let change = CandidateChange::new("node_lifecycle.out_of_service_after", REMEDIATION_DELAY, about);
+        Vec::from_iter((has_stateful_sets && is_slow && !self.faults.is_empty()).then_some(change))
     }
 }
 

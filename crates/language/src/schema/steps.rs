@@ -202,39 +202,38 @@ impl Key {
 }
 
 /// Candidate changes to the policies of a call or workload whose latency threshold is `within`.
-pub(super) fn around(policies: &[CallPolicy], within: SimDuration) -> Vec<CandidateChange> {
-    let again = || {
+pub(super) fn policy_changes(policies: &[CallPolicy], within: SimDuration) -> Vec<CandidateChange> {
+    let initial_policies = || {
         let elsewhere =
             CandidateChange::new("policies", "[Retry(attempts: 2, elsewhere: true)]", "retry once on another replica");
-        let patient =
+        let timeout =
             CandidateChange::new("policies", format!("[Timeout(\"{within}\")]"), format!("add a timeout of {within}"));
-        [elsewhere.of_choice(), CandidateChange::new("policies", "[Retry(attempts: 2)]", "retry once"), patient]
+        [elsewhere.of_choice(), CandidateChange::new("policies", "[Retry(attempts: 2)]", "retry once"), timeout]
     };
-    let own = policies
-        .iter()
-        .enumerate()
-        .flat_map(|(at, policy)| policy.levers().into_iter().map(move |lever| lever.below(&format!("policies[{at}]"))));
-    policies.is_empty().then(again).into_iter().flatten().chain(own).collect()
+    let own = policies.iter().enumerate().flat_map(|(at, policy)| {
+        policy.levers().into_iter().map(move |change| change.below(&format!("policies[{at}]")))
+    });
+    policies.is_empty().then(initial_policies).into_iter().flatten().chain(own).collect()
 }
 
 /// Candidate changes that wrap a call's `policies` in a policy that it lacks. `workers` is the caller's worker count.
-pub(super) fn more_around(policies: &[CallPolicy], workers: Option<u32>) -> Vec<CandidateChange> {
+pub(super) fn added_policy_changes(policies: &[CallPolicy], workers: Option<u32>) -> Vec<CandidateChange> {
     let inner: String = policies.iter().map(|policy| format!(", {}", text::inline(policy))).collect();
     let with = |layer: &str, about: &str| CandidateChange::new("policies", format!("[{layer}{inner}]"), about);
     let lacks = |kind: fn(&CallPolicy) -> bool| !policies.iter().any(kind);
-    let mut levers = Vec::new();
+    let mut changes = Vec::new();
     if lacks(|policy| matches!(policy, CallPolicy::CircuitBreaker(_))) {
-        levers.push(with("CircuitBreaker(wait: \"10s\")", "add a circuit breaker"));
+        changes.push(with("CircuitBreaker(wait: \"10s\")", "add a circuit breaker"));
     }
     let is_unlimited = lacks(|policy| matches!(policy, CallPolicy::Bulkhead(_) | CallPolicy::AdaptiveConcurrency(_)));
     // Leave three quarters of the workers for other work.
-    if let Some(most) = workers.map(|workers| workers / 4).filter(|most| is_unlimited && *most > 0) {
-        levers.push(with(&format!("Bulkhead(at_once: {most})"), &format!("limit concurrency to {most}")));
+    if let Some(limit) = workers.map(|workers| workers / 4).filter(|limit| is_unlimited && *limit > 0) {
+        changes.push(with(&format!("Bulkhead(at_once: {limit})"), &format!("limit concurrency to {limit}")));
     }
     if lacks(|policy| matches!(policy, CallPolicy::Hedge(_) | CallPolicy::Retry(_))) {
-        levers.push(with("Hedge()", "hedge slow requests").of_choice());
+        changes.push(with("Hedge()", "hedge slow requests").of_choice());
     }
-    levers
+    changes
 }
 
 /// An operation on a component.
@@ -308,9 +307,11 @@ impl Step {
     /// The nested step lists, one per branch, each with its path. `path` is the step's own path.
     pub fn inside(&self, path: &str) -> Vec<(String, &[Step])> {
         match self {
-            Step::Branch(ways) => numbered(path, ways.iter().map(|way| &way.steps)),
-            Step::ByDifficulty { ways, .. } => numbered(&format!("{path}.ways"), ways.iter().map(|way| &way.steps)),
-            Step::ByLength(ways) => numbered(path, ways.iter().map(|way| &way.steps)),
+            Step::Branch(ways) => numbered(path, ways.iter().map(|branch| &branch.steps)),
+            Step::ByDifficulty { ways, .. } => {
+                numbered(&format!("{path}.ways"), ways.iter().map(|branch| &branch.steps))
+            }
+            Step::ByLength(ways) => numbered(path, ways.iter().map(|branch| &branch.steps)),
             Step::Use(Usage { steps, .. }) => vec![(format!("{path}.steps"), steps)],
             _ => Vec::new(),
         }

@@ -26,7 +26,7 @@ pub struct Task {
 /// The fields that a fix may change, including everything nested in them, by the path of their parent. `*` matches any
 /// name or index. A fix may also change any `policies` field.
 #[rustfmt::skip]
-const OPEN: &[(&[&str], &[&str])] = &[
+const CHANGEABLE: &[(&[&str], &[&str])] = &[
     (&[], &["name", "description", "seed", "replications", "expect", "scorecard", "min_resilience_score", "search", "monitoring", "bundles"]),
     (&["services", "*"], &["replicas", "autoscaler", "workers", "queue", "discipline", "shedding", "retry_after"]),
     (&["services", "*"], &["balancer", "proxy", "health", "outliers", "rollout", "budget"]),
@@ -53,31 +53,31 @@ impl Scenario {
             return Some(format!("a change of {}", path.trim_start_matches('.')));
         }
         let cores = |service: &Service| service.cores().unwrap_or(f64::INFINITY);
-        let larger = outage.services.iter().find(|(name, was)| cores(&self.services[*name]) > cores(was));
+        let larger = outage.services.iter().find(|(name, old)| cores(&self.services[*name]) > cores(old));
         larger.map(|(name, _)| format!("giving each replica of {name} more cores"))
     }
 }
 
 /// The path from `path` to the first difference that a fix may not make. A struct or map that is missing on one side is
 /// compared as if it were empty.
-fn difference(path: &[&str], was: &Value, is: &Value) -> Option<String> {
-    if was == is || is_open(path) {
+fn difference(path: &[&str], old: &Value, new: &Value) -> Option<String> {
+    if old == new || is_changeable(path) {
         return None;
     }
-    let below = |part: &str, was, is| difference(&[path, &[part]].concat(), was, is);
-    match (was, is) {
-        (Value::Array(was), Value::Array(is)) if was.len() == is.len() => {
-            (0..was.len()).find_map(|at| Some(format!("[{at}]{}", below("*", &was[at], &is[at])?)))
+    let below = |part: &str, old, new| difference(&[path, &[part]].concat(), old, new);
+    match (old, new) {
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
+            (0..old.len()).find_map(|at| Some(format!("[{at}]{}", below("*", &old[at], &new[at])?)))
         }
         (Value::Object(_) | Value::Null, Value::Object(_) | Value::Null) => {
-            let mut fields = [was, is].into_iter().filter_map(Value::as_object).flat_map(|object| object.keys());
+            let mut fields = [old, new].into_iter().filter_map(Value::as_object).flat_map(|object| object.keys());
             fields.find_map(|field| {
                 // A different variant counts as a change even if it has no settings. Paths omit variant names.
                 let is_variant = field.starts_with(char::is_uppercase);
-                if is_variant && was[field].is_null() != is[field].is_null() {
+                if is_variant && old[field].is_null() != new[field].is_null() {
                     return Some(String::new());
                 }
-                let rest = below(field, &was[field], &is[field])?;
+                let rest = below(field, &old[field], &new[field])?;
                 Some(if is_variant { rest } else { format!(".{}{rest}", key(field)) })
             })
         }
@@ -85,13 +85,13 @@ fn difference(path: &[&str], was: &Value, is: &Value) -> Option<String> {
     }
 }
 
-fn is_open(path: &[&str]) -> bool {
+fn is_changeable(path: &[&str]) -> bool {
     let Some((field, place)) = path.split_last() else { return false };
     let is_at = |open: &[&str]| {
         open.len() == place.len() && open.iter().zip(place).all(|(open, part)| *open == "*" || open == part)
     };
     match path {
         [_, _, .., "policies"] => true,
-        _ => OPEN.iter().any(|(open, fields)| is_at(open) && fields.contains(field)),
+        _ => CHANGEABLE.iter().any(|(open, fields)| is_at(open) && fields.contains(field)),
     }
 }

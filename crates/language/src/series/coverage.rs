@@ -15,7 +15,7 @@ use super::{Exports, Metric, Part, demand};
 use crate::schema::Scenario;
 
 /// How many pod and node names beyond the initial count are tested against a regular expression.
-const LATER: u32 = 20;
+const EXTRA_NAMES: u32 = 20;
 /// How many prefixes of a value such as `cart-api-.*` are looked up as service names.
 const PREFIXES_TRIED: usize = 8;
 /// The taints that Kubernetes and the Cluster Autoscaler add.
@@ -34,7 +34,7 @@ pub(super) struct ClusterNames {
 }
 
 impl ClusterNames {
-    pub(super) fn of(scenario: &Scenario) -> ClusterNames {
+    pub(super) fn new(scenario: &Scenario) -> ClusterNames {
         let mut values = Vec::new();
         for taint in scenario.nodes.values().flat_map(|pool| &pool.taints) {
             values.extend([("key", taint.key.clone()), ("value", taint.value.clone())]);
@@ -109,7 +109,7 @@ impl Exports {
         if let Some(mut services) = fewest {
             // Another service cannot match, but it shows whether the scenario has the metric at all.
             let mut other =
-                self.services.iter().find(has).filter(|_| !services.clone().any(|one| has(&one))).into_iter();
+                self.services.iter().find(has).filter(|_| !services.clone().any(|service| has(&service))).into_iter();
             return matches(&mut services.by_ref().chain(&mut other));
         }
         let prefixes = selector.labels().flat_map(|matcher| {
@@ -139,7 +139,7 @@ impl Exports {
         subjects: &mut dyn Iterator<Item = Option<&ServiceNames>>,
     ) -> Result<(), Miss> {
         let need = metric.group.need(metric.family);
-        let mut closest = (0, NoSeries::Scenario(need.lack().to_owned()));
+        let mut closest = (0, NoSeries::Scenario(need.unmet_message().to_owned()));
         for service in subjects {
             let labels = self.labels(metric, service);
             let (mut rank, mut reason) = (1, None);
@@ -194,7 +194,7 @@ impl Exports {
     fn values(&self, field: &str, service: Option<&ServiceNames>, number: Option<u32>) -> Vec<String> {
         let list = |values: &str| values.split('|').map(str::to_owned).collect::<Vec<_>>();
         let codes = |others: &str| list(others).into_iter().chain((500..600).map(|code| code.to_string())).collect();
-        let numbers = |count: u32| (0..count.min(1_000) + LATER).chain(number);
+        let numbers = |count: u32| (0..count.min(1_000) + EXTRA_NAMES).chain(number);
         let of_all = |name: fn(&ServiceNames) -> &String, other: &str| {
             self.services.iter().map(|service| name(service).clone()).chain(list(other)).collect()
         };

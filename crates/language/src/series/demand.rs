@@ -55,8 +55,8 @@ impl Demand {
             }
             for &(part, suffix) in metric.family.parts() {
                 let name = format!("{}{suffix}", metric.name);
-                let asked = selectors.iter().filter(|selector| selector.accepts_metric(&name));
-                let mut selectors: Vec<Selector> = asked.map(|selector| (*selector).clone()).collect();
+                let matching = selectors.iter().filter(|selector| selector.accepts_metric(&name));
+                let mut selectors: Vec<Selector> = matching.map(|selector| (*selector).clone()).collect();
                 let (bounds, conflicts) =
                     if part == Part::Buckets { bounds(metric, &selectors) } else { Default::default() };
                 if with_basics && metric.family.is_basic && metric.name == metric.family.name {
@@ -206,6 +206,6 @@ fn bounds(metric: &Metric, selectors: &[Selector]) -> (Vec<(f64, String)>, Vec<S
     let mut defaults = metric.default_bounds();
     defaults.retain(|(bound, _)| bounds.iter().all(|(named, _)| named.total_cmp(bound).is_ne()));
     bounds.extend(defaults);
-    bounds.order_by(|one, other| one.0.total_cmp(&other.0));
+    bounds.order_by(|a, b| a.0.total_cmp(&b.0));
     (bounds.into_iter().map(|(bound, label)| (bound / metric.per_second(), label)).collect(), conflicts)
 }

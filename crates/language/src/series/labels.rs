@@ -99,5 +99,9 @@ pub(super) fn describe(list: &str) -> String {
         Label { name, value: Value::OneOf(_, values), .. } => format!("{name} ({})", values.replace('|', " / ")),
         Label { name, .. } => name,
     };
-    list.split_whitespace().map(|one| if one == "*" { "app" } else { one }).map(entry).collect::<Vec<_>>().join(", ")
+    list.split_whitespace()
+        .map(|label| if label == "*" { "app" } else { label })
+        .map(entry)
+        .collect::<Vec<_>>()
+        .join(", ")
 }

@@ -69,7 +69,8 @@ impl Exports {
     pub fn of(scenario: &Scenario) -> Exports {
         let mappings = scenario.monitoring.as_ref().map(|monitoring| monitoring.mappings.clone()).unwrap_or_default();
         let services = ServiceNames::all(&Layout::of(scenario));
-        let (services_by_name, cluster) = (coverage::services_by_name(&services), coverage::ClusterNames::of(scenario));
+        let (services_by_name, cluster) =
+            (coverage::services_by_name(&services), coverage::ClusterNames::new(scenario));
         Exports { services, services_by_name, cluster, metrics: metrics(&mappings), mappings }
     }
 
@@ -127,13 +128,13 @@ fn metrics(mappings: &[SeriesMapping]) -> Vec<Metric> {
         }
     }
     for (index, mapping) in mappings.iter().enumerate() {
-        let is_meant =
+        let is_selected =
             |metric: &Metric| metric.is_mappable() && mapping.metric.as_ref().is_none_or(|name| *name == metric.name);
         let Some(name) = &mapping.name else {
-            metrics.iter_mut().filter(|metric| is_meant(metric)).for_each(|metric| metric.mappings.push(index));
+            metrics.iter_mut().filter(|metric| is_selected(metric)).for_each(|metric| metric.mappings.push(index));
             continue;
         };
-        let mut copies: Vec<Metric> = metrics.iter().filter(|metric| is_meant(metric)).cloned().collect();
+        let mut copies: Vec<Metric> = metrics.iter().filter(|metric| is_selected(metric)).cloned().collect();
         for copy in &mut copies {
             copy.name.clone_from(name);
             copy.mappings.push(index);

@@ -42,7 +42,8 @@ pub struct ServiceNames {
 impl ServiceNames {
     pub(super) fn all(layout: &Layout<'_>) -> Vec<ServiceNames> {
         let services = &layout.scenario.services;
-        let mut all: Vec<ServiceNames> = services.iter().map(|(name, one)| ServiceNames::new(name, one)).collect();
+        let mut all: Vec<ServiceNames> =
+            services.iter().map(|(name, service)| ServiceNames::new(name, service)).collect();
         for (id, pods) in layout.pods.iter().enumerate() {
             let index = usize::from(pods.service.0);
             all[index].add_set(&services[index], id, &pods.name, pods.version);
@@ -162,8 +163,11 @@ fn features(service: &Service, kind: ControllerKind) -> Vec<Need> {
         (Need::ReplicaSets, matches!(kind, ControllerKind::Deployment | ControllerKind::Rollout)),
         (Need::StatefulSet, kind == ControllerKind::StatefulSet),
         (Need::DaemonSet, kind == ControllerKind::DaemonSet),
-        (Need::Autoscaler, autoscalers().any(|one| one.limits().is_some() && !matches!(one, Autoscaler::Kpa(_)))),
-        (Need::Hpa, autoscalers().any(|one| matches!(one, Autoscaler::Hpa(_)))),
+        (
+            Need::Autoscaler,
+            autoscalers().any(|autoscaler| autoscaler.limits().is_some() && !matches!(autoscaler, Autoscaler::Kpa(_))),
+        ),
+        (Need::Hpa, autoscalers().any(|autoscaler| matches!(autoscaler, Autoscaler::Hpa(_)))),
         (Need::Budget, service.budget.is_some()),
         (Need::CpuLimit, has_cpu_limit),
         (Need::Limits, has_cpu_limit || has_memory_limit),

@@ -51,7 +51,7 @@ struct Excerpt {
 
 /// The bytes `span` of the text of `file`.
 #[derive(Clone, Debug)]
-pub(crate) struct Place<'a> {
+pub(crate) struct Location<'a> {
     pub(crate) file: &'a str,
     pub(crate) text: &'a str,
     pub(crate) span: Range<usize>,
@@ -79,8 +79,8 @@ impl Diagnostic {
     }
 
     /// Creates a diagnostic at `place`. Only the first line of the span is shown.
-    pub(crate) fn at(code: Code, place: Place<'_>, message: impl Into<String>) -> Diagnostic {
-        let Place { file, text, span } = place;
+    pub(crate) fn at(code: Code, place: Location<'_>, message: impl Into<String>) -> Diagnostic {
+        let Location { file, text, span } = place;
         let (start, end) = (text.floor_char_boundary(span.start), text.ceil_char_boundary(span.end));
         let line_start = text[..start].rfind('\n').map_or(0, |newline| newline + 1);
         let line = text[line_start..].lines().next().unwrap_or_default();

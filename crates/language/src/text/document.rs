@@ -34,7 +34,7 @@ impl Document {
     /// Applies the override `path=value`. See [`Source::set`].
     pub(crate) fn set(&mut self, argument: &str) -> Result<(), Diagnostic> {
         let outline = Outline { root: self.take_root()?, text: self.source.text() };
-        let edit = Edit::of(&outline, argument, self.source.argument_count())?;
+        let edit = Edit::new(&outline, argument, self.source.argument_count())?;
         let mut root = outline.root;
         self.source.add_argument(argument);
         self.source.replace(edit.replaced.clone(), &edit.parts);
@@ -168,7 +168,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..Default::default() })]
         #[test]
-        fn an_updated_outline_equals_a_new_one(
+        fn incremental_outline_update_matches_a_full_scan(
             edits in prop::collection::vec((0..5_usize, prop::collection::vec(0..9_usize, 0..3), 0..9_usize), 1..20),
         ) {
             let mut document = Document::scanned(Source::new("test", TEXT));

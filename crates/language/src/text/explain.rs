@@ -11,35 +11,36 @@ use super::outline::{Body, Hit, Kind, Outline, is_identifier, is_number};
 use super::parse::{Failure, Variants};
 use super::path::{Path, Segment, quoted};
 use super::quantity::is_quantity;
-use super::repair::{CONSTANT, Repair, Repairs, is_no_name};
-use super::suggest::{closest, is_there_such};
+use super::repair::{CONSTANT, Repair, Repairs, expects_identifier};
+use super::suggest::{closest, unknown_name_help};
 
 /// Explains a deserializer failure. `known` lists the variants that would have been valid at that position.
 pub(crate) fn explain(repairs: &Repairs<'_>, failure: &Failure, known: Option<Variants>) -> Problem {
     let outline = &repairs.outline;
-    let scene = Scene { outline, failure, path: Path(failure.path.clone()), hit: outline.follow(&failure.path).0 };
-    if let Some(mistake) = scene.names() {
+    let scene =
+        FailureSite { outline, failure, path: Path(failure.path.clone()), hit: outline.follow(&failure.path).0 };
+    if let Some(mistake) = scene.name_problem() {
         return mistake;
     }
     if let Some((known, of)) = known {
         return scene.not_a_variant(known, of.as_deref());
     }
-    if repairs.of(scene.hit.node) == Some(Repair::Defaults) {
+    if repairs.for_node(scene.hit.node) == Some(Repair::Defaults) {
         let name = scene.raw();
         return scene.mistake(Code::WrongType, format!("`{name}` needs a value")).help(format!("write {name}(…)"));
     }
-    scene.values()
+    scene.value_problem()
 }
 
 /// A deserializer failure and the value at its path.
-struct Scene<'a> {
+struct FailureSite<'a> {
     outline: &'a Outline<'a>,
     failure: &'a Failure,
     path: Path,
     hit: Hit<'a>,
 }
 
-impl Scene<'_> {
+impl FailureSite<'_> {
     fn mistake(&self, code: Code, message: impl Into<String>) -> Problem {
         Problem { span: Some(self.outline.head(&self.hit)), ..Problem::new(code, self.path.to_string(), message) }
     }
@@ -49,7 +50,7 @@ impl Scene<'_> {
     }
 
     /// Explains failures that concern field or variant names.
-    fn names(&self) -> Option<Problem> {
+    fn name_problem(&self) -> Option<Problem> {
         Some(match &self.failure.error {
             // The user did not write `Constant`: shorthand expansion added it, and this type does not accept it.
             Error::NoSuchEnumVariant { expected, found, outer }
@@ -68,7 +69,7 @@ impl Scene<'_> {
                 if let Kind::Group(group) = &self.variant().node.kind {
                     mistake.span = Some(group.name.clone());
                 }
-                mistake.help(is_there_such(found, expected.iter().copied()))
+                mistake.help(unknown_name_help(found, expected.iter().copied()))
             }
             Error::NoSuchStructField { expected, found, outer } => {
                 let (struct_hit, _) = self.outline.follow(&self.parent().0);
@@ -81,7 +82,7 @@ impl Scene<'_> {
                     Some(name) if expected.is_empty() => {
                         mistake.help(format!("`{name}` has no settings: write {name}()"))
                     }
-                    _ => mistake.help(is_there_such(found, expected.iter().copied())),
+                    _ => mistake.help(unknown_name_help(found, expected.iter().copied())),
                 }
             }
             Error::MissingStructField { field, outer } => self
@@ -142,7 +143,7 @@ impl Scene<'_> {
     }
 
     /// Explains failures that concern values.
-    fn values(&self) -> Problem {
+    fn value_problem(&self) -> Problem {
         match &self.failure.error {
             Error::Message(message) => match sim_core::units::split_unfit(message) {
                 Some((found, expected)) => {
@@ -163,7 +164,7 @@ impl Scene<'_> {
             Error::IntegerOutOfBounds => {
                 self.mistake(Code::InvalidValue, format!("{} is out of range", self.outline.describe(self.hit.node)))
             }
-            error if is_no_name(error) => self.not_a_name(),
+            error if expects_identifier(error) => self.not_a_name(),
             error => match expectation(error) {
                 Some(expected) => self.at_reader().unexpected(&expected),
                 None => self.at_reader().leftover(),
@@ -172,14 +173,14 @@ impl Scene<'_> {
     }
 
     /// Moves the failure to the value at the deserializer's position, if that is more precise than the path.
-    fn at_reader(&self) -> Scene<'_> {
+    fn at_reader(&self) -> FailureSite<'_> {
         let (path, hit) = self.outline.at(self.failure.at);
         let inside = self.hit.node.span.contains(&self.failure.at);
         let deeper = inside && self.failure.at > self.hit.node.span.start && !matches!(self.hit.node.kind, Kind::Text);
         if deeper || self.path.0.is_empty() {
-            Scene { path, hit, ..*self }
+            FailureSite { path, hit, ..*self }
         } else {
-            Scene { path: self.path.clone(), hit: self.hit.clone(), ..*self }
+            FailureSite { path: self.path.clone(), hit: self.hit.clone(), ..*self }
         }
     }
 
@@ -203,7 +204,7 @@ impl Scene<'_> {
             Kind::Word if is_number(raw) && quantity => Some(unit_help(raw, expected)),
             Kind::Word if quantity || expected == TEXT => Some(format!("write {}", quoted(raw))),
             Kind::Text if is_number(raw.trim_matches('"')) => Some(format!("write {}", raw.trim_matches('"'))),
-            Kind::Text if expected == NUMBER => share_help(raw.trim_matches('"')),
+            Kind::Text if expected == NUMBER => percentage_help(raw.trim_matches('"')),
             Kind::Group(group) => brackets_help(expected, &group.body),
             _ => None,
         };
@@ -227,7 +228,7 @@ impl Scene<'_> {
             (mistake.span, mistake.path) = (Some(key), path.to_string());
             return if is_identifier(raw) { mistake.help(format!("write `{raw}: …`")) } else { mistake };
         }
-        let within = Scene { path, hit, ..*self };
+        let within = FailureSite { path, hit, ..*self };
         let found = self.outline.describe(within.hit.node);
         within
             .mistake(Code::WrongType, format!("expected a name here, found {found}"))
@@ -258,7 +259,7 @@ const TEXT: &str = "a quoted string";
 const NUMBER: &str = "a number";
 
 /// What to write for "1%" where a plain number is expected.
-fn share_help(text: &str) -> Option<String> {
+fn percentage_help(text: &str) -> Option<String> {
     let percent: f64 = text.strip_suffix('%')?.trim_end().parse().ok()?;
     Some(format!("write {}", (percent * 1e10).round() / 1e12))
 }

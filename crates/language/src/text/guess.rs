@@ -100,10 +100,10 @@ Scenario(
 )"#;
 
     #[test]
-    fn marks_count_behind_values_only() {
+    fn guess_marks_count_only_after_a_value() {
         let source = Source::new("shop.ron", TEXT);
-        let told: Vec<_> = source.guesses().into_iter().map(|guess| (guess.line, guess.text)).collect();
-        assert_eq!(told, [(7, "rate: \"10/s\",".to_owned()), (10, "Work(\"2ms\"),".to_owned())]);
+        let guesses: Vec<_> = source.guesses().into_iter().map(|guess| (guess.line, guess.text)).collect();
+        assert_eq!(guesses, [(7, "rate: \"10/s\",".to_owned()), (10, "Work(\"2ms\"),".to_owned())]);
         let given = source.set("rate=250/s").unwrap();
         assert_eq!(given.guesses().len(), 1);
         assert!(given.guessed().unwrap().message.contains("1 input is a placeholder"));

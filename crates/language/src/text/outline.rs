@@ -113,7 +113,7 @@ impl<'a> Outline<'a> {
         let text = |node: &Node| &self.text[node.span.clone()];
         match &group.body {
             Body::List(items) => Some(items.iter().map(|item| (None, text(item))).collect()),
-            Body::Map(all) => Some(all.iter().map(|one| (Some(one.name.clone()), text(&one.value))).collect()),
+            Body::Map(all) => Some(all.iter().map(|entry| (Some(entry.name.clone()), text(&entry.value))).collect()),
             _ => None,
         }
     }
@@ -121,8 +121,11 @@ impl<'a> Outline<'a> {
     /// The offset of the root value's opening bracket, and its fields, entries or elements. `None` without brackets.
     pub fn members(&self) -> Option<(usize, Vec<Member>)> {
         let Kind::Group(group) = &self.root.kind else { return None };
-        let named =
-            |one: &Entry| Member { name: one.name.clone(), key: one.key.clone(), value: one.value.span.clone() };
+        let named = |entry: &Entry| Member {
+            name: entry.name.clone(),
+            key: entry.key.clone(),
+            value: entry.value.span.clone(),
+        };
         let unnamed =
             |Node { span, .. }: &Node| Member { name: String::new(), key: span.start..span.start, value: span.clone() };
         let members = match &group.body {
@@ -303,7 +306,7 @@ mod tests {
         )"##;
 
     #[test]
-    fn every_path_has_its_bytes() {
+    fn paths_resolve_to_byte_ranges() {
         // A quoted field name is an error, but the deserializer reports it, not the outline.
         let outline = Outline::parse(TEXT).unwrap();
         for (path, value) in [
@@ -324,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_byte_knows_its_path() {
+    fn byte_offsets_resolve_to_paths() {
         let outline = Outline::parse(TEXT).unwrap();
         for (needle, path) in [
             ("20ms", "services.shop.steps[0].mean"),

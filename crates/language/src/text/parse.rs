@@ -13,7 +13,7 @@ use super::explain::explain;
 use super::marker;
 use super::outline::{Body, Group, Kind, Outline};
 use super::path::Segment;
-use super::repair::{CONSTANT, Repairs, is_no_name};
+use super::repair::{CONSTANT, Repairs, expects_identifier};
 use super::scan::NESTING_MAX;
 use super::source::Source;
 use super::suggest::closest;
@@ -55,8 +55,8 @@ fn parse_with<T>(source: &Source, read: fn(&mut Deserializer<'_>) -> Result<T, R
 }
 
 fn repair_and_read(source: &Source, typed: Reader<'_>) -> Result<(), Diagnostic> {
-    let outline = Outline::parse(source.text()).map_err(|wrong| Diagnostic::locate(&wrong, source, None))?;
-    let marker = marker::find(&outline).map_err(|wrong| Diagnostic::locate(&wrong, source, Some(&outline)))?;
+    let outline = Outline::parse(source.text()).map_err(|problem| Diagnostic::locate(&problem, source, None))?;
+    let marker = marker::find(&outline).map_err(|problem| Diagnostic::locate(&problem, source, Some(&outline)))?;
     if let Some(marker) = marker {
         return repair_and_read(&source.blanked(marker), typed);
     }
@@ -70,10 +70,12 @@ fn repair_and_read(source: &Source, typed: Reader<'_>) -> Result<(), Diagnostic>
         if !repairs.extend(&failure) {
             let problem = explain(&repairs, &failure, variants_at(typed, &repairs, &failure));
             let diagnostic = Diagnostic::locate(&problem, source, None);
-            return Err(match fitting(typed, &repairs, &failure).or_else(|| range(typed, &repairs, &failure)) {
-                Some(help) => diagnostic.help(help),
-                None => diagnostic,
-            });
+            return Err(
+                match variant_help(typed, &repairs, &failure).or_else(|| range_help(typed, &repairs, &failure)) {
+                    Some(help) => diagnostic.help(help),
+                    None => diagnostic,
+                },
+            );
         }
     }
 }
@@ -133,7 +135,7 @@ pub(crate) type Variants = (&'static [&'static str], Option<String>);
 fn variants_at(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<Variants> {
     let (hit, _) = repairs.outline.follow(&failure.path);
     let bracketed = matches!(hit.node.kind, Kind::Group(_));
-    if !is_no_name(&failure.error) || failure.at != hit.node.span.start || !bracketed {
+    if !expects_identifier(&failure.error) || failure.at != hit.node.span.start || !bracketed {
         return None;
     }
     let mut text = repairs.text();
@@ -149,7 +151,7 @@ fn variants_at(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> O
 /// Suggests a replacement for an unknown variant if exactly one known variant accepts the same arguments, such as
 /// `Delay("100ms")` for `Constant("100ms")`. Empty parentheses and named fields get no suggestion, because many
 /// unrelated variants accept them.
-fn fitting(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
+fn variant_help(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
     let Error::NoSuchEnumVariant { expected, found, .. } = &failure.error else { return None };
     let path = match failure.path.split_last() {
         Some((Segment::Variant(_), before)) => before,
@@ -188,7 +190,7 @@ fn fitting(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Optio
 
 /// Describes the valid range for an out-of-range integer. The error does not include the range, so the text is parsed
 /// again with the limits of each integer type.
-fn range(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
+fn range_help(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<String> {
     const LOWEST: [i64; 5] = [i64::MIN, i32::MIN as i64, i16::MIN as i64, i8::MIN as i64, 0];
     const HIGHEST: [u64; 8] = [
         u64::MAX,
@@ -201,7 +203,7 @@ fn range(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> Option<
         i8::MAX as u64,
     ];
     let node = repairs.outline.follow(&failure.path).0.node;
-    if !matches!(failure.error, Error::IntegerOutOfBounds) || repairs.of(node).is_some() {
+    if !matches!(failure.error, Error::IntegerOutOfBounds) || repairs.for_node(node).is_some() {
         return None;
     }
     let at = node.span.start + repairs.added_before(node.span.start);

@@ -51,16 +51,16 @@ impl fmt::Display for Path {
 }
 
 /// The byte offset and the message of a syntax error in a path.
-type Unreadable = (usize, &'static str);
+type ParseError = (usize, &'static str);
 
 impl Path {
     /// Reads a path as a user writes it.
-    pub(crate) fn parse(text: &str) -> Result<Path, Unreadable> {
+    pub(crate) fn parse(text: &str) -> Result<Path, ParseError> {
         Ok(Path(Path::parse_spanned(text)?.into_iter().map(|(_, segment)| segment).collect()))
     }
 
     /// Reads a path and keeps the byte offset at which each segment begins.
-    pub(crate) fn parse_spanned(text: &str) -> Result<Vec<(usize, Segment)>, Unreadable> {
+    pub(crate) fn parse_spanned(text: &str) -> Result<Vec<(usize, Segment)>, ParseError> {
         let mut segments = Vec::new();
         let mut at = 0;
         while at < text.len() {
@@ -90,7 +90,7 @@ impl Path {
 }
 
 /// The key at the start of `text`, and how many bytes it takes; `offset` is for messages.
-fn leading_key(text: &str, offset: usize) -> Result<(String, usize), Unreadable> {
+fn leading_key(text: &str, offset: usize) -> Result<(String, usize), ParseError> {
     if let Some(rest) = text.strip_prefix('"') {
         let mut name = String::new();
         let mut escaped = false;
@@ -119,7 +119,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn odd_keys_are_quoted_and_bad_paths_refused() {
+    fn quoted_keys_are_parsed_and_malformed_paths_are_rejected() {
         let path = Path::parse(r#"services."a.b".steps[2][0]"#).unwrap();
         assert_eq!(path.0.len(), 5);
         assert_eq!(path.0[1], Segment::Key("a.b".into()));
@@ -130,7 +130,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_path_reads_what_it_writes(keys in proptest::collection::vec(("[a-z.\\[\"\\\\ é=-]{0,6}", 0_usize..9), 1..5)) {
+        fn paths_round_trip_through_text(keys in proptest::collection::vec(("[a-z.\\[\"\\\\ é=-]{0,6}", 0_usize..9), 1..5)) {
             let steps = keys.into_iter().flat_map(|(name, index)| [Segment::Key(name), Segment::Index(index)]);
             let path = Path(steps.collect());
             prop_assert_eq!(Path::parse(&path.to_string()).unwrap(), path);

@@ -73,12 +73,12 @@ impl<'a> Repairs<'a> {
         let at_value = failure.at == hit.node.span.start;
         let repair = match &failure.error {
             Error::ExpectedStructLike if failure.at >= hit.node.span.end => Repair::Defaults,
-            error if at_value && is_no_name(error) => Repair::Constant,
+            error if at_value && expects_identifier(error) => Repair::Constant,
             Error::ExpectedString if at_value => Repair::Quotes,
             Error::InvalidValueForType { expected, .. } if is_quantity(expected) => Repair::Quotes,
             _ => return false,
         };
-        if !rest.is_empty() || !repair.fits(hit.node, self.source) || self.of(hit.node).is_some() {
+        if !rest.is_empty() || !repair.fits(hit.node, self.source) || self.for_node(hit.node).is_some() {
             return false;
         }
         let mut alike = vec![hit.node];
@@ -90,7 +90,7 @@ impl<'a> Repairs<'a> {
     }
 
     /// The repair made to `node`.
-    pub(crate) fn of(&self, node: &Node) -> Option<Repair> {
+    pub(crate) fn for_node(&self, node: &Node) -> Option<Repair> {
         let (end, repair) = *self.made.get(&node.span.start)?;
         (end == node.span.end).then_some(repair)
     }
@@ -138,7 +138,7 @@ impl<'a> Repairs<'a> {
 }
 
 /// Whether the deserializer expected an identifier and found something else.
-pub(crate) fn is_no_name(error: &Error) -> bool {
+pub(crate) fn expects_identifier(error: &Error) -> bool {
     // For digits, `ron` suggests a raw identifier.
     matches!(error, Error::ExpectedIdentifier | Error::SuggestRawIdentifier(_) | Error::InvalidIdentifier(_))
 }

@@ -15,7 +15,7 @@ use super::path::quoted;
 /// The maximum bracket depth. Deeper nesting is rejected before the deserializer recurses into it.
 pub(crate) const NESTING_MAX: usize = 64;
 
-fn wrong(span: Range<usize>, message: impl Into<String>) -> Problem {
+fn syntax_error(span: Range<usize>, message: impl Into<String>) -> Problem {
     Problem { span: Some(span), ..Problem::new(Code::Syntax, "", message) }
 }
 
@@ -81,7 +81,7 @@ impl<'a> Scanner<'a> {
 
     fn error_here(&self, message: impl Into<String>) -> Problem {
         let len = self.peek().map_or(0, char::len_utf8);
-        wrong(self.at..self.at + len, message)
+        syntax_error(self.at..self.at + len, message)
     }
 
     /// Skips blanks and comments.
@@ -116,7 +116,7 @@ impl<'a> Scanner<'a> {
             } else {
                 match rest.chars().next() {
                     Some(c) => self.at += c.len_utf8(),
-                    None => return Err(wrong(start..start + 2, "unclosed block comment")),
+                    None => return Err(syntax_error(start..start + 2, "unclosed block comment")),
                 }
             }
         }
@@ -152,7 +152,7 @@ impl<'a> Scanner<'a> {
                 _ => escaped = false,
             }
         }
-        Err(wrong(start..start + open, "unclosed string").help("add a closing `\"`"))
+        Err(syntax_error(start..start + open, "unclosed string").help("add a closing `\"`"))
     }
 
     fn raw_string_at(&self, skip: usize) -> bool {
@@ -168,7 +168,7 @@ impl<'a> Scanner<'a> {
         match body[hashes + 1..].find(&end) {
             Some(len) => self.at += skip + hashes + 1 + len + end.len(),
             None => {
-                let error = wrong(start..start + skip + hashes + 1, "unclosed raw string");
+                let error = syntax_error(start..start + skip + hashes + 1, "unclosed raw string");
                 return Err(error.help(format!("close it with `{end}`")));
             }
         }
@@ -229,7 +229,8 @@ impl<'a> Scanner<'a> {
     fn end_of_text(&self) -> Problem {
         let Some(&open) = self.open.last() else { return self.error_here("expected a value here") };
         let bracket = &self.text[open..open + 1];
-        wrong(open..open + 1, format!("unclosed `{bracket}`")).help(format!("add a closing `{}`", closing(bracket)))
+        syntax_error(open..open + 1, format!("unclosed `{bracket}`"))
+            .help(format!("add a closing `{}`", closing(bracket)))
     }
 
     fn group(&mut self, name: Range<usize>) -> Result<Kind, Problem> {
@@ -263,7 +264,7 @@ impl<'a> Scanner<'a> {
                 self.at += 1;
                 return Ok((keys, values));
             }
-            if let Some(error) = self.wrong_close(close) {
+            if let Some(error) = self.mismatched_close(close) {
                 return Err(error);
             }
             let first = self.value()?;
@@ -288,7 +289,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Returns an error if the next character is a mismatched closing bracket.
-    fn wrong_close(&self, close: &str) -> Option<Problem> {
+    fn mismatched_close(&self, close: &str) -> Option<Problem> {
         let found = self.peek().filter(|c| matches!(c, ')' | ']' | '}'))?;
         let open = *self.open.last()?;
         let line = 1 + self.text[..open].matches('\n').count();
@@ -307,9 +308,11 @@ impl<'a> Scanner<'a> {
             ("{", false) if self.peek() == Some('=') => {
                 Err(self.error_here("expected `:`, found `=`").help(format!("write `{text}: …`")))
             }
-            ("{", false) => Err(wrong(first.span.clone(), "this key has no value").help(format!("write `{text}: …`"))),
+            ("{", false) => {
+                Err(syntax_error(first.span.clone(), "this key has no value").help(format!("write `{text}: …`")))
+            }
             ("(", _) if values > 0 && keyed != (keys == values) => {
-                Err(wrong(first.span.clone(), "named and unnamed values cannot be mixed in parentheses")
+                Err(syntax_error(first.span.clone(), "named and unnamed values cannot be mixed in parentheses")
                     .help("name every value: (field: value, …)"))
             }
             _ => Ok(()),
@@ -317,7 +320,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn missing_comma(&self, close: &str, values: &[Node]) -> Problem {
-        if let Some(error) = self.wrong_close(close) {
+        if let Some(error) = self.mismatched_close(close) {
             return error;
         }
         let Some(found) = self.peek() else { return self.end_of_text() };
@@ -333,7 +336,7 @@ impl<'a> Scanner<'a> {
         if matches!(before.kind, Kind::Text) && word.contains('\n') {
             let line = 1 + self.text[..before.span.start].matches('\n').count();
             let help = format!("the string that starts on line {line} may be missing its closing quote");
-            return wrong(here, format!("expected a comma or `{close}` here")).help(help);
+            return syntax_error(here, format!("expected a comma or `{close}` here")).help(help);
         }
         let line_end = self.text[before.span.start..].find('\n').map_or(self.text.len(), |len| before.span.start + len);
         let phrase = self.text[before.span.start..line_end].split([',', ')', ']', '}']).next().unwrap_or(word);
@@ -341,13 +344,13 @@ impl<'a> Scanner<'a> {
         let is_phrase = matches!(before.kind, Kind::Word) && self.at < line_end && found.is_alphabetic();
         if is_phrase && !phrase.contains([':', '"', '(', '[', '{']) {
             let help = format!("put the string in quotes: {}", quoted(phrase.trim_end()));
-            return wrong(here, format!("expected a comma or `{close}` here")).help(help);
+            return syntax_error(here, format!("expected a comma or `{close}` here")).help(help);
         }
         let after = match before.kind {
             Kind::Group(_) => &word[word.len() - 1..],
             _ => word,
         };
-        wrong(here, format!("missing comma after `{}`", shortened(after)))
+        syntax_error(here, format!("missing comma after `{}`", shortened(after)))
     }
 
     /// Pairs keys with values. Rejects duplicate keys, which RON would accept.
@@ -364,7 +367,8 @@ impl<'a> Scanner<'a> {
             };
             if let Some(earlier) = first.insert(name.clone(), key.span.start) {
                 let line = 1 + self.text[..earlier].matches('\n').count();
-                let error = Problem { code: Code::Duplicate, ..wrong(key.span, format!("duplicate key `{name}`")) };
+                let error =
+                    Problem { code: Code::Duplicate, ..syntax_error(key.span, format!("duplicate key `{name}`")) };
                 return Err(error.help(format!("first defined on line {line}")));
             }
             entries.push(Entry { key: key.span, name, value });

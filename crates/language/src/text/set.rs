@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use super::codes::Code;
-use super::diagnostic::{Diagnostic, Place};
+use super::diagnostic::{Diagnostic, Location};
 use super::document::Document;
 use super::outline::{Body, Group, Kind, Node, Outline, is_identifier, is_number};
 use super::path::{Path, Segment, quoted};
@@ -55,7 +55,7 @@ pub(super) struct Edit {
 
 impl Edit {
     /// The edit for `argument`, which is the override number `index` of its source.
-    pub(super) fn of(outline: &Outline<'_>, argument: &str, index: usize) -> Result<Edit, Diagnostic> {
+    pub(super) fn new(outline: &Outline<'_>, argument: &str, index: usize) -> Result<Edit, Diagnostic> {
         let argument = Argument::read(argument)?;
         let names = argument.names();
         let (hit, rest) = outline.follow(&names);
@@ -65,9 +65,9 @@ impl Edit {
         };
         let slot = Slot::find(hit.node, missing, outline.text).filter(|slot| inner.is_empty() || slot.is_field);
         let first = names.len() - rest.len();
-        let value = argument.within(&argument.path[first + 1..], value, index);
+        let value = argument.nest(&argument.path[first + 1..], value, index);
         let (Some(slot), Some(value)) = (slot, value) else {
-            return Err(argument.leads_nowhere(outline, &names, hit.node, rest));
+            return Err(argument.path_not_found(outline, &names, hit.node, rest));
         };
         let (target, replaced) = (slot.parent.clone(), slot.at..slot.at);
         Ok(Edit { target, replaced, parts: slot.around(value, index, argument.path[first].0) })
@@ -92,7 +92,7 @@ impl<'a> Argument<'a> {
     fn read(text: &'a str) -> Result<Argument<'a>, Diagnostic> {
         let fail = |at: usize, message: &str| {
             let end = text[at..].chars().next().map_or(at, |c| at + c.len_utf8());
-            Diagnostic::at(Code::Override, Place { file: "--set", text, span: at..end }, message)
+            Diagnostic::at(Code::Override, Location { file: "--set", text, span: at..end }, message)
                 .help("write an override as path=value, such as services.shop.replicas=20")
         };
         let mut quoted = false;
@@ -120,7 +120,7 @@ impl<'a> Argument<'a> {
         }
         let value = scan::document(argument.value).map_err(|error| {
             let Range { start, end } = error.span.unwrap_or_default();
-            let place = Place { file: "--set", text, span: start + value_at..end + value_at };
+            let place = Location { file: "--set", text, span: start + value_at..end + value_at };
             Diagnostic::at(Code::Override, place, error.message)
         })?;
         // Strip comments: a trailing one would comment out the rest of the line in the file.
@@ -165,7 +165,7 @@ impl<'a> Argument<'a> {
     /// Wraps the value in one nested struct for each of `names`. `None` if a name is not a valid identifier.
     ///
     /// The deserializer checks later whether these fields exist.
-    fn within(
+    fn nest(
         &self,
         names: &[(usize, Segment)],
         value: Vec<(String, Origin)>,
@@ -182,7 +182,7 @@ impl<'a> Argument<'a> {
     }
 
     /// The error for a path that `outline` follows only up to `node`, leaving `rest`.
-    fn leads_nowhere(&self, outline: &Outline<'_>, names: &[Segment], node: &Node, rest: &[Segment]) -> Diagnostic {
+    fn path_not_found(&self, outline: &Outline<'_>, names: &[Segment], node: &Node, rest: &[Segment]) -> Diagnostic {
         let done = names.len() - rest.len();
         let at = self.path[done].0;
         let end = self.path.get(done + 1).map_or(self.text.find('=').unwrap_or(self.text.len()), |(next, _)| *next);
@@ -191,7 +191,7 @@ impl<'a> Argument<'a> {
             0 => "at top level".to_owned(),
             _ => format!("in `{}`", Path(names[..done].to_vec())),
         };
-        let place = Place { file: "--set", text: self.text, span: at..end };
+        let place = Location { file: "--set", text: self.text, span: at..end };
         let diagnostic = |message| Diagnostic::at(Code::Override, place.clone(), message);
         match (&rest[0], node.entries(), &node.kind) {
             (Segment::Key(name), Some(entries), _) => diagnostic(format!("no `{name}` {parent}"))

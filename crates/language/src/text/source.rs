@@ -10,7 +10,7 @@ use std::path::Path as FilePath;
 use std::sync::Arc;
 
 use super::codes::Code;
-use super::diagnostic::{Diagnostic, Place, count};
+use super::diagnostic::{Diagnostic, Location, count};
 use super::scan;
 use super::suggest::closest;
 use crate::outages;
@@ -149,13 +149,13 @@ impl Source {
     }
 
     /// Maps `span` to its location in the original file or `--set` argument.
-    pub(crate) fn place(&self, span: Range<usize>) -> Place<'_> {
+    pub(crate) fn place(&self, span: Range<usize>) -> Location<'_> {
         let (origin, start) = self.origin(span.start);
         let last = (!span.is_empty()).then(|| self.origin(span.end - 1)).filter(|last| last.0 == origin);
         let span = start..last.map_or(start, |last| start.max(last.1 + 1));
         match origin {
-            None => Place { file: &self.name, text: &self.file, span },
-            Some(index) => Place { file: "--set", text: &self.arguments[index], span },
+            None => Location { file: &self.name, text: &self.file, span },
+            Some(index) => Location { file: "--set", text: &self.arguments[index], span },
         }
     }
 

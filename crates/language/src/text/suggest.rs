@@ -44,7 +44,7 @@ pub fn closest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
 }
 
 /// A help line for an unknown variant or field, with a hint if that feature is configured elsewhere.
-pub(crate) fn is_there_such<'a>(name: &str, known: impl IntoIterator<Item = &'a str> + Clone) -> String {
+pub(crate) fn unknown_name_help<'a>(name: &str, known: impl IntoIterator<Item = &'a str> + Clone) -> String {
     let plain: String = name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
     let elsewhere = ELSEWHERE.iter().find(|(parts, _)| parts.iter().any(|part| plain.contains(part)));
     match elsewhere.filter(|_| closest(name, known.clone()).is_none()) {
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slips_are_caught_and_strangers_are_not() {
+    fn typos_get_a_suggestion_and_unrelated_names_do_not() {
         let known = ["name", "workers", "timeout"];
         assert_eq!(closest("tiemout", known), Some("timeout"));
         assert_eq!(closest("Timeout", known), Some("timeout"));
@@ -83,14 +83,14 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_elsewhere_is_said_to() {
+    fn help_points_to_features_that_are_configured_elsewhere() {
         let known = ["Timeout", "Retry"];
         for (name, help) in [
             ("load_shedding", "set `shedding: CoDel()` on the service; known: Timeout, Retry"),
             ("Rerty", "did you mean `Retry`? (known: Timeout, Retry)"),
             ("Patience", "known: Timeout, Retry"),
         ] {
-            assert_eq!(is_there_such(name, known), help);
+            assert_eq!(unknown_name_help(name, known), help);
         }
     }
 }

@@ -26,7 +26,7 @@ pub(crate) fn inline<T: Serialize + DeserializeOwned + PartialEq>(strategy: &T) 
     let outline = Outline::parse(&whole).expect("what is written can be read");
     let entries = outline.root.entries().unwrap_or_default().iter();
     let mut fields: Vec<String> =
-        entries.map(|one| format!("{}: {}", one.name, &whole[one.value.span.clone()])).collect();
+        entries.map(|entry| format!("{}: {}", entry.name, &whole[entry.value.span.clone()])).collect();
     let mut shortest = whole.clone();
     for index in (0..fields.len()).rev() {
         let field = fields.remove(index);

@@ -45,7 +45,7 @@ pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Re
     let period = period(&mut rows, values, matches!(clock, Clock::Dates(_)))?;
     let counts = counts(&mut rows, values, period, interval)?;
     if interval * counts.len() as u64 == SimDuration::MAX {
-        return Err(rows.wrong_at(None, "the trace is longer than 584 years"));
+        return Err(rows.error_at(None, "the trace is longer than 584 years"));
     }
     Ok(CountTrace { interval, counts })
 }
@@ -61,7 +61,7 @@ fn interval(rows: &mut Rows, start: &mut dyn FnMut(&Rows) -> Result<Time, String
             let length = begin.since(last);
             let expected = *interval.get_or_insert(length);
             if length != expected || length == SimDuration::ZERO {
-                return Err(rows.wrong(format!(
+                return Err(rows.row_error(format!(
                     "intervals must be equal and non-zero: the previous one is {length}, the first is {expected}"
                 )));
             }
@@ -69,7 +69,7 @@ fn interval(rows: &mut Rows, start: &mut dyn FnMut(&Rows) -> Result<Time, String
     }
     let found = if last.is_none() { "only a header" } else { "a single interval" };
     let short = format!("the file contains {found}; at least two intervals are required to determine their length");
-    interval.ok_or_else(|| rows.wrong_at(None, short))
+    interval.ok_or_else(|| rows.error_at(None, short))
 }
 
 /// The interval between dates. Whether the day or the month comes first follows from which gives equal intervals.
@@ -79,17 +79,19 @@ fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, String> {
         interval(rows, &mut |rows| {
             let text = rows.quote(rows.cell(index));
             let nanos = cells::timestamp(rows.cell(index), is_day_first).ok_or_else(|| {
-                rows.wrong(format!(
+                rows.row_error(format!(
                     "{text:?} is not a date such as 2026-01-05 10:00:00, or a Unix time; for elapsed time, name the \
                      column t_s, t_ms, t_us or t_ns"
                 ))
             })?;
             let elapsed = u64::try_from(nanos - *first.get_or_insert(nanos));
-            elapsed.map(Time::from_nanos).map_err(|_| rows.wrong(format!("not sorted: {text} is before the first row")))
+            elapsed
+                .map(Time::from_nanos)
+                .map_err(|_| rows.row_error(format!("not sorted: {text} is before the first row")))
         })
     };
     match (read(false), read(true)) {
-        (Ok(one), Ok(other)) if one != other => Err(rows.wrong_header(
+        (Ok(month_first), Ok(day_first)) if month_first != day_first => Err(rows.header_error(
             "the dates are ambiguous: they can start with the day or the month; write them as 2026-01-05".to_owned(),
         )),
         (Err(_), Ok(interval)) => Ok(interval),
@@ -113,7 +115,7 @@ fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>,
     let is_count = name.ends_with("count") || name.contains("increase(");
     match period {
         None if is_count => Ok(None),
-        None if is_whole => Err(rows.wrong_header(format!(
+        None if is_whole => Err(rows.header_error(format!(
             "column {:?} is ambiguous: it can hold requests per second or per interval; name it requests_per_s or \
              requests_count",
             rows.quote(&rows.header[index])
@@ -145,7 +147,7 @@ fn counts(rows: &mut Rows, index: usize, period: Option<f64>, interval: SimDurat
         };
         total = total.saturating_add(requests);
         if total > REQUESTS_MAX {
-            return Err(rows.wrong(format!("too many requests: {total} so far, the limit is 2^53")));
+            return Err(rows.row_error(format!("too many requests: {total} so far, the limit is 2^53")));
         }
         counts.push(requests);
     }

@@ -44,10 +44,10 @@ pub(crate) fn read_spans(folder: DataFiles<'_>, file: &str, column: Option<&str>
 pub(crate) fn read_tokens(
     folder: DataFiles<'_>,
     file: &str,
-    (prompt, answer): &(String, String),
+    (prompt, output): &(String, String),
 ) -> Result<Vec<(u32, u32)>, String> {
     let mut rows = Rows::open(folder, file, &|name| is_same(name, prompt))?;
-    let columns = (rows.column(prompt)?, rows.column(answer)?);
+    let columns = (rows.column(prompt)?, rows.column(output)?);
     let mut tokens = Vec::new();
     while rows.advance()? {
         let count = |index| Ok::<u32, String>(rows.count(index)?.clamp(1, 1 << 30) as u32);
@@ -62,7 +62,7 @@ fn read_column(folder: DataFiles<'_>, file: &str, column: Option<&str>, sorted: 
     let index = column.map_or(Ok(0), |column| rows.column(column))?;
     let name = rows.quote(&rows.header[index]);
     let no_unit = format!("column {name:?} has no unit: its name must end in _s, _ms, _us or _ns");
-    let nanos = unit(&rows.header[index]).ok_or_else(|| rows.wrong_header(no_unit))?;
+    let nanos = unit(&rows.header[index]).ok_or_else(|| rows.header_error(no_unit))?;
     let mut times = Vec::new();
     while rows.advance()? {
         let time = time(&rows, index, nanos)?;
@@ -72,7 +72,7 @@ fn read_column(folder: DataFiles<'_>, file: &str, column: Option<&str>, sorted: 
         times.push(time);
     }
     if times.is_empty() {
-        return Err(rows.wrong_at(None, "the file contains only a header"));
+        return Err(rows.error_at(None, "the file contains only a header"));
     }
     Ok(times)
 }
@@ -83,7 +83,7 @@ fn unit(column: &str) -> Option<u64> {
 }
 
 /// An error about a line of `file`, counted from 1 with the header, or about the file as a whole.
-fn wrong(file: &str, line: Option<u64>, message: &str) -> String {
+fn file_error(file: &str, line: Option<u64>, message: &str) -> String {
     line.map_or_else(|| format!("{file}: {message}"), |line| format!("{file}:{line}: {message}"))
 }
 
@@ -95,11 +95,11 @@ pub(crate) fn read_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bo
 fn decode_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), String> {
     let (opened, may_quote) = (open(folder, file)?, folder.may_quote(file));
     let file = folder.path(file).display().to_string();
-    let unreadable = |cause| wrong(&file, None, &format!("cannot be read: {cause}"));
+    let unreadable = |cause| file_error(&file, None, &format!("cannot be read: {cause}"));
     let mut bytes = Vec::new();
     opened.take(TEXT_MAX).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() as u64 == TEXT_MAX {
-        return Err(wrong(&file, None, &format!("the file exceeds the limit of {} MiB", TEXT_MAX >> 20)));
+        return Err(file_error(&file, None, &format!("the file exceeds the limit of {} MiB", TEXT_MAX >> 20)));
     }
     Ok((sim_core::text::decode(bytes).map_err(unreadable)?, may_quote))
 }
@@ -114,11 +114,11 @@ fn time(rows: &Rows, index: usize, nanos: u64) -> Result<Time, String> {
             (nanos < u64::MAX as f64).then(|| Time::ZERO + SimDuration::from_nanos_f64(nanos))
         }
     };
-    time.ok_or_else(|| rows.wrong(format!("{} is too large: over 584 years", rows.quote(text))))
+    time.ok_or_else(|| rows.row_error(format!("{} is too large: over 584 years", rows.quote(text))))
 }
 
 fn check_order(rows: &Rows, last: Time, time: Time) -> Result<(), String> {
-    if time >= last { Ok(()) } else { Err(rows.wrong(format!("not sorted: {time} comes after {last}"))) }
+    if time >= last { Ok(()) } else { Err(rows.row_error(format!("not sorted: {time} comes after {last}"))) }
 }
 
 fn open(folder: DataFiles<'_>, file: &str) -> Result<Box<dyn Read>, String> {
@@ -163,13 +163,13 @@ mod tests {
     }
 
     /// The message after the file's name.
-    fn complaint<T: std::fmt::Debug>(result: Result<T, String>) -> String {
+    fn error_message<T: std::fmt::Debug>(result: Result<T, String>) -> String {
         let error = result.unwrap_err();
         error[error.find(':').unwrap()..].to_owned()
     }
 
     #[test]
-    fn every_mistake_in_counts_names_its_line() {
+    fn count_file_errors_give_the_line_number() {
         for (name, content, expected) in [
             ("empty", &b""[..], ": the file is empty"),
             ("header", b"t_s,requests\n", ": the file contains only a header; at least"),
@@ -198,41 +198,41 @@ mod tests {
             ("short", b"t_s,requests\n0,1\n60\n", ":3: found 1 columns, but the header has 2"),
             ("binary", b"t_s,requests\n0,1\n60,\xff\n", ":3: \"ÿ\" in column \"requests\" is not a number"),
         ] {
-            let got = complaint(read(name, content, |folder, file| read_counts(folder, file, "requests")));
+            let got = error_message(read(name, content, |folder, file| read_counts(folder, file, "requests")));
             assert!(got.starts_with(expected), "{name}: {got}");
         }
-        let missing = complaint(read_counts(DataFiles::in_folder(Path::new("/nowhere")), "log.csv", "requests"));
+        let missing = error_message(read_counts(DataFiles::in_folder(Path::new("/nowhere")), "log.csv", "requests"));
         assert!(missing.starts_with(": cannot be read: "), "{missing}");
     }
 
     #[test]
-    fn nothing_outside_of_the_folder_is_quoted() {
+    fn errors_never_quote_files_outside_the_scenario_folder() {
         for (name, content, secret) in [
             ("word", &b"password\n"[..], "password"),
             ("text", b"t_s\nsecret\n", "secret"),
             ("pin", b"t_s\n-12\n", "12"),
         ] {
-            let said = read(name, content, |folder, file| {
+            let message = read(name, content, |folder, file| {
                 let scenario = folder.path(&format!("{file}-scenario"));
                 fs::create_dir_all(&scenario).unwrap();
                 let result = read_spans(DataFiles::in_folder(&scenario), &format!("../{file}"), None);
                 fs::remove_dir_all(scenario).unwrap();
-                complaint(result)
+                error_message(result)
             });
-            assert!(said.contains('…') && !said.contains(secret), "{said}");
+            assert!(message.contains('…') && !message.contains(secret), "{message}");
         }
     }
 
     #[test]
     fn only_regular_files_are_read() {
         assert_eq!(
-            complaint(read_counts(DataFiles::in_folder(Path::new("/")), "dev/zero", "requests")),
+            error_message(read_counts(DataFiles::in_folder(Path::new("/")), "dev/zero", "requests")),
             ": not a regular file"
         );
     }
 
     #[test]
-    fn every_mistake_in_times_names_its_line() {
+    fn time_file_errors_give_the_line_number() {
         for (name, content, column, expected) in [
             ("none", &b"t_s\n"[..], "t_s", ": the file contains only a header"),
             ("unitless", b"time\n1\n", "time", ":1: column \"time\" has no unit"),
@@ -240,7 +240,7 @@ mod tests {
             ("minus", b"t_s\n-1\n", "t_s", ":2: the time -1 is negative"),
             ("far", b"t_s\n1e12\n", "t_s", ":2: 1e12 is too large"),
         ] {
-            let got = complaint(read(name, content, |folder, file| read_times(folder, file, column)));
+            let got = error_message(read(name, content, |folder, file| read_times(folder, file, column)));
             assert!(got.starts_with(expected), "{name}: {got}");
         }
     }

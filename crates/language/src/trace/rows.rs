@@ -9,7 +9,7 @@ use std::sync::Arc;
 use csv::{Reader, StringRecord};
 
 use super::cells::{self, Decimal, NotNumber};
-use super::{REQUESTS_MAX, open, wrong};
+use super::{REQUESTS_MAX, file_error, open};
 use crate::files::DataFiles;
 
 /// The largest recording that is read, in bytes: 256 MiB. In memory it may take four times as much.
@@ -22,7 +22,7 @@ const TITLE_ROWS_MAX: usize = 30;
 pub(super) struct Rows {
     file: String,
     /// Whether error messages may quote the file's content.
-    is_open: bool,
+    may_quote: bool,
     text: Arc<[u8]>,
     delimiter: u8,
     decimal: Decimal,
@@ -35,13 +35,13 @@ pub(super) struct Rows {
 impl Rows {
     /// Opens a file whose header is the first row with a name for which `is_wanted` holds, or else its first row.
     pub(super) fn open(folder: DataFiles<'_>, file: &str, is_wanted: &dyn Fn(&str) -> bool) -> Result<Rows, String> {
-        let (opened, is_open) = (open(folder, file)?, folder.may_quote(file));
+        let (opened, may_quote) = (open(folder, file)?, folder.may_quote(file));
         let file = folder.path(file).display().to_string();
-        let unreadable = |cause| wrong(&file, None, &format!("cannot be read: {cause}"));
+        let unreadable = |cause| file_error(&file, None, &format!("cannot be read: {cause}"));
         let mut bytes = Vec::new();
         opened.take(SIZE_MAX).read_to_end(&mut bytes).map_err(unreadable)?;
         if bytes.len() as u64 == SIZE_MAX {
-            return Err(wrong(
+            return Err(file_error(
                 &file,
                 None,
                 &format!("the file exceeds the limit of {} MiB for a recording", SIZE_MAX >> 20),
@@ -50,15 +50,24 @@ impl Rows {
         let text: Arc<[u8]> = sim_core::text::decode(bytes).map_err(unreadable)?.into_bytes().into();
         let (header, row) = (StringRecord::new(), StringRecord::new());
         let reader = reader(&text, b',');
-        let mut rows =
-            Rows { file, is_open, text, delimiter: b',', decimal: Decimal::Point, reader, header, header_line: 0, row };
+        let mut rows = Rows {
+            file,
+            may_quote,
+            text,
+            delimiter: b',',
+            decimal: Decimal::Point,
+            reader,
+            header,
+            header_line: 0,
+            row,
+        };
         // Use the delimiter that gives the most columns, or a comma if the file has a single column.
         let headers = |is_wanted: &dyn Fn(&str) -> bool| {
-            DELIMITERS.iter().rev().filter_map(|one| rows.find_header(*one, is_wanted)).collect::<Vec<_>>()
+            DELIMITERS.iter().rev().filter_map(|delimiter| rows.find_header(*delimiter, is_wanted)).collect::<Vec<_>>()
         };
         let found = Some(headers(is_wanted)).filter(|found| !found.is_empty()).unwrap_or_else(|| headers(&|_| true));
         let best = found.into_iter().max_by_key(|(_, header)| header.len());
-        (rows.delimiter, rows.header) = best.ok_or_else(|| rows.wrong_at(None, "the file is empty"))?;
+        (rows.delimiter, rows.header) = best.ok_or_else(|| rows.error_at(None, "the file is empty"))?;
         rows.header_line = rows.line_of(&rows.header);
         if rows.delimiter != b',' {
             rows.decimal = rows.find_decimal();
@@ -93,7 +102,7 @@ impl Rows {
     pub(super) fn advance(&mut self) -> Result<bool, String> {
         loop {
             let more =
-                self.reader.read_record(&mut self.row).map_err(|cause| self.wrong_at(None, cause.to_string()))?;
+                self.reader.read_record(&mut self.row).map_err(|cause| self.error_at(None, cause.to_string()))?;
             if !more {
                 return Ok(false);
             }
@@ -103,7 +112,7 @@ impl Rows {
             let filled = |row: &StringRecord| row.len() - row.iter().rev().take_while(|cell| cell.is_empty()).count();
             let (found, expected) = (self.row.len(), filled(&self.header));
             if found < expected || filled(&self.row) > self.header.len() {
-                return Err(self.wrong(format!("found {found} columns, but the header has {expected}")));
+                return Err(self.row_error(format!("found {found} columns, but the header has {expected}")));
             }
             return Ok(true);
         }
@@ -111,7 +120,7 @@ impl Rows {
 
     /// Returns `text` for an error message, or an ellipsis if the file must not be quoted.
     pub(super) fn quote<'a>(&self, text: &'a str) -> &'a str {
-        if self.is_open { text } else { "…" }
+        if self.may_quote { text } else { "…" }
     }
 
     /// The text in column `index` of the current row.
@@ -128,7 +137,7 @@ impl Rows {
     /// An error about a column that the header lacks.
     pub(super) fn missing(&self, what: &str) -> String {
         let names: Vec<&str> = self.header.iter().map(|name| self.quote(name)).collect();
-        self.wrong_header(format!("{what}; the header has {}", names.join(", ")))
+        self.header_error(format!("{what}; the header has {}", names.join(", ")))
     }
 
     /// The count in column `index` of the current row.
@@ -141,8 +150,8 @@ impl Rows {
     pub(super) fn whole(&self, index: usize, value: f64) -> Result<u64, String> {
         let text = self.quote(self.cell(index));
         match value {
-            _ if value.fract() != 0.0 => Err(self.wrong(format!("the count {text} is not a whole number"))),
-            _ if value > REQUESTS_MAX as f64 => Err(self.wrong(format!("the count {text} is too large"))),
+            _ if value.fract() != 0.0 => Err(self.row_error(format!("the count {text} is not a whole number"))),
+            _ if value > REQUESTS_MAX as f64 => Err(self.row_error(format!("the count {text} is too large"))),
             _ => Ok(value as u64),
         }
     }
@@ -160,10 +169,10 @@ impl Rows {
         let (cell, text) = (self.cell(index), self.quote(self.cell(index)));
         let plain = cell.parse().ok().filter(|number: &f64| number.is_finite() && self.decimal == Decimal::Point);
         match plain.map_or_else(|| cells::number(cell, self.decimal), |number| Ok((number, ""))) {
-            Ok((number, _)) if number < 0.0 => Err(self.wrong(format!("the {what} {text} is negative"))),
+            Ok((number, _)) if number < 0.0 => Err(self.row_error(format!("the {what} {text} is negative"))),
             Ok(quantity) => Ok(quantity),
             Err(NotNumber::Text) => Err(self.not_a_number(index)),
-            Err(NotNumber::Ambiguous) => Err(self.wrong(format!(
+            Err(NotNumber::Ambiguous) => Err(self.row_error(format!(
                 "{text} is ambiguous: its separator can mark decimals or thousands; save the file with commas between \
                  columns and decimal points"
             ))),
@@ -172,20 +181,20 @@ impl Rows {
 
     pub(super) fn not_a_number(&self, index: usize) -> String {
         let (text, column) = (self.quote(self.cell(index)), self.quote(&self.header[index]));
-        self.wrong(format!("{text:?} in column {column:?} is not a number"))
+        self.row_error(format!("{text:?} in column {column:?} is not a number"))
     }
 
     /// An error about the current row.
-    pub(super) fn wrong(&self, message: String) -> String {
-        self.wrong_at(Some(self.line_of(&self.row)), message)
+    pub(super) fn row_error(&self, message: String) -> String {
+        self.error_at(Some(self.line_of(&self.row)), message)
     }
 
-    pub(super) fn wrong_header(&self, message: String) -> String {
-        self.wrong_at(Some(self.header_line), message)
+    pub(super) fn header_error(&self, message: String) -> String {
+        self.error_at(Some(self.header_line), message)
     }
 
-    pub(super) fn wrong_at(&self, line: Option<u64>, message: impl AsRef<str>) -> String {
-        wrong(&self.file, line, message.as_ref())
+    pub(super) fn error_at(&self, line: Option<u64>, message: impl AsRef<str>) -> String {
+        file_error(&self.file, line, message.as_ref())
     }
 
     /// The line number of `row`. The CSV reader's position is that of any empty lines before it, so these are skipped.
@@ -197,9 +206,9 @@ impl Rows {
 }
 
 /// Whether two names of columns differ only in case, or in a space or hyphen for an underscore.
-pub(super) fn is_same(one: &str, other: &str) -> bool {
+pub(super) fn is_same(a: &str, b: &str) -> bool {
     let plain = |name: &str| name.to_lowercase().replace([' ', '-'], "_");
-    plain(one) == plain(other)
+    plain(a) == plain(b)
 }
 
 fn reader(text: &Arc<[u8]>, delimiter: u8) -> Reader<Cursor<Arc<[u8]>>> {

@@ -1,7 +1,7 @@
 //! Validates the references in faults and operator actions, and the settings that a `Set` action changes at run time.
 
 use models::chaos::Named;
-use models::chaos::people::Set;
+use models::chaos::operator::Set;
 use models::policy::CallPolicy;
 
 use super::{Check, validate};
@@ -10,26 +10,26 @@ use crate::schema::{InjectionSpec, Scenario};
 use crate::text::{Code, Path, Segment};
 
 /// The service settings that can be changed at run time.
-const OF_SERVICES: [&str; 5] = ["workers", "queue", "shedding", "balancer", "autoscaler"];
+const LIVE_SERVICE_SETTINGS: [&str; 5] = ["workers", "queue", "shedding", "balancer", "autoscaler"];
 
 impl Check<'_> {
     /// Checks that everything a fault or action refers to exists.
-    pub(super) fn names(&mut self, path: &str, strike: &InjectionSpec<'_>) {
-        match strike.what.names() {
+    pub(super) fn references(&mut self, path: &str, injection: &InjectionSpec<'_>) {
+        match injection.what.names() {
             Named::Nothing => {}
-            Named::Release(name) => self.deploy(path, &strike.path, strike.when, name),
-            Named::Fault(name) => self.ended(path, name),
+            Named::Release(name) => self.deploy(path, &injection.path, injection.when, name),
+            Named::Fault(name) => self.ended_fault(path, name),
             Named::Emptied(name) => self.flushed(path, name),
             Named::Divided(name) => self.resharded(path, name),
             Named::Restored(name) => self.restored(path, name),
             Named::Workload(name) => self.named_workload(&format!("{path}.workload"), name),
-            Named::Arrivals(name) => self.turned(&format!("{path}.workload"), name),
-            Named::Scaled(name, to) => self.scaled_by_hand(path, name, to),
+            Named::Arrivals(name) => self.load_change(&format!("{path}.workload"), name),
+            Named::Scaled(name, to) => self.manual_scale(path, name, to),
             Named::Values(set) => self.set(path, set),
         }
     }
 
-    fn turned(&mut self, path: &str, name: &str) {
+    fn load_change(&mut self, path: &str, name: &str) {
         self.named_workload(path, name);
         if self.scenario.workloads.get(name).is_some_and(|workload| !workload.takes_load()) {
             let message = format!("the load of workload {name:?} cannot be changed at run time");
@@ -38,7 +38,7 @@ impl Check<'_> {
         }
     }
 
-    fn scaled_by_hand(&mut self, path: &str, name: &str, to: u32) {
+    fn manual_scale(&mut self, path: &str, name: &str, to: u32) {
         self.named_service(&format!("{path}.service"), name);
         let Some(service) = self.scenario.services.get(name) else { return };
         if service.groups.len() > 1 {
@@ -56,7 +56,7 @@ impl Check<'_> {
     }
 
     /// Checks that the fault which an action ends exists and is not instantaneous.
-    fn ended(&mut self, path: &str, name: &str) {
+    fn ended_fault(&mut self, path: &str, name: &str) {
         let faults = &self.layout.faults[..self.scenario.faults.len()];
         let Some(index) = faults.iter().position(|title| title == name) else {
             let titles = faults.to_vec();
@@ -69,7 +69,7 @@ impl Check<'_> {
 
     /// Checks that the settings can be changed at run time, and that the resulting scenario is valid.
     fn set(&mut self, path: &str, set: &Set) {
-        let is_sound = self.problems.is_empty();
+        let was_valid = self.problems.is_empty();
         for (index, value) in set.values.iter().enumerate() {
             let name = value.split('=').next().unwrap_or_default().trim();
             let Ok(Path(segments)) = Path::parse(name) else { continue };
@@ -77,33 +77,33 @@ impl Check<'_> {
                 let help = format!(
                     "`Set` can change a service's {}, and the settings of call policies; use `Scale` to change the \
                      replica count and `Throttle` to limit incoming traffic",
-                    OF_SERVICES.join(", ")
+                    LIVE_SERVICE_SETTINGS.join(", ")
                 );
                 let message = format!("{name} cannot be changed at run time");
                 self.advise(Code::InvalidValue, format!("{path}.values[{index}]"), message, help);
             }
-            if !set.stages.is_empty() && is_single(&segments) {
+            if !set.stages.is_empty() && is_shared(&segments) {
                 let message = format!("{name} is shared by all replicas, so it cannot be changed in stages");
                 self.invalid(&format!("{path}.stages"), message);
             }
         }
         // Stop if there are errors already, so that they are not attributed to this action.
-        if !(is_sound && self.problems.is_empty()) || set.values.is_empty() {
+        if !(was_valid && self.problems.is_empty()) || set.values.is_empty() {
             return;
         }
         let at = format!("{path}.values");
-        let then = match self.inputs.changed(&set.values) {
+        let changed = match self.inputs.changed(&set.values) {
             // Other actions are validated separately. Deployments are kept, because each release must be started.
-            Ok(then) => {
-                let actions = then.actions.iter().filter(|action| matches!(action.deed.names(), Named::Release(_)));
-                Scenario { actions: actions.cloned().collect(), ..then.clone() }
+            Ok(changed) => {
+                let actions = changed.actions.iter().filter(|action| matches!(action.deed.names(), Named::Release(_)));
+                Scenario { actions: actions.cloned().collect(), ..changed.clone() }
             }
             Err(message) => return self.invalid(&at, message),
         };
-        if let Some(problem) = validate(&then, self.inputs).into_iter().next() {
+        if let Some(problem) = validate(&changed, self.inputs).into_iter().next() {
             return self.invalid(&at, format!("{}: {}", problem.path, problem.message));
         }
-        if kinds(self.scenario) != kinds(&then) {
+        if kinds(self.scenario) != kinds(&changed) {
             let help = "declare the policies on the call, and change only their settings here";
             let message = "call policies cannot be added, removed or reordered at run time";
             self.advise(Code::InvalidValue, at, message, help);
@@ -114,12 +114,12 @@ impl Check<'_> {
 /// Whether the setting at `path` can be changed at run time.
 fn is_live(path: &[Segment]) -> bool {
     let name = |at: usize| if let Some(Segment::Key(name)) = path.get(at) { name.as_str() } else { "" };
-    let of_service = name(0) == "services" && OF_SERVICES.contains(&name(2));
+    let of_service = name(0) == "services" && LIVE_SERVICE_SETTINGS.contains(&name(2));
     of_service || path.iter().skip(2).any(|segment| *segment == Segment::Key("policies".to_owned()))
 }
 
 /// Whether the setting at `path` is shared by all replicas of the service.
-fn is_single(path: &[Segment]) -> bool {
+fn is_shared(path: &[Segment]) -> bool {
     matches!(path.get(2), Some(Segment::Key(name)) if name == "balancer" || name == "autoscaler" || name == "shedding")
 }
 

@@ -51,7 +51,7 @@ fn starves(demand: &Demand, rate: f64) -> bool {
 }
 
 /// The interval length at which almost every interval has enough requests.
-fn interval_enough(demand: &Demand, rate: f64) -> SimDuration {
+fn sufficient_interval(demand: &Demand, rate: f64) -> SimDuration {
     // Solve for the Poisson mean that is three standard deviations above the required count.
     let root = (3.0 + (9.0 + 4.0 * demand.requests as f64).sqrt()) / 2.0;
     SimDuration::from_secs((demand.interval.as_secs_f64() * root * root / expected(demand, rate)).ceil() as u64)
@@ -68,7 +68,7 @@ fn problem(demand: &Demand, path: &str, rate: f64) -> Problem {
     );
     let help = match expected > 0.0 {
         true => {
-            let enough = interval_enough(demand, rate);
+            let enough = sufficient_interval(demand, rate);
             format!("increase `{setting}` to at least {enough}, or send more traffic to the new version")
         }
         false => "send traffic to the new version before this analysis".to_owned(),
@@ -111,13 +111,13 @@ struct Visits<'a> {
 
 impl Visits<'_> {
     fn of_workload(&mut self, workload: &Workload) -> f64 {
-        let tries = tries(&self.scenario.opened(&workload.policies));
+        let tries = tries(&self.scenario.expand_bundles(&workload.policies));
         let all: f64 = workload.mix.values().sum();
-        let mixed: f64 = workload.mix.iter().map(|(to, weight)| weight / all * self.of(to)).sum();
-        tries * (mixed + workload.to.as_ref().map_or(0.0, |to| self.of(to)))
+        let mixed: f64 = workload.mix.iter().map(|(to, weight)| weight / all * self.of_endpoint(to)).sum();
+        tries * (mixed + workload.to.as_ref().map_or(0.0, |to| self.of_endpoint(to)))
     }
 
-    fn of(&mut self, to: &str) -> f64 {
+    fn of_endpoint(&mut self, to: &str) -> f64 {
         let at = self.scenario.resolve(to).expect("names are known");
         if let Some((_, visits)) = self.known.iter().find(|(known, _)| *known == at) {
             return *visits;
@@ -135,7 +135,9 @@ impl Visits<'_> {
             let calls = step.calls().iter();
             let called: f64 = calls
                 .map(|call| {
-                    f64::from(scenario.times(call)) * tries(&scenario.opened(&call.policies)) * self.of(&call.to)
+                    f64::from(scenario.times(call))
+                        * tries(&scenario.expand_bundles(&call.policies))
+                        * self.of_endpoint(&call.to)
                 })
                 .sum();
             called
@@ -149,7 +151,7 @@ impl Visits<'_> {
                     // Assume that the nested steps always run, although a cache hit would skip them.
                     Step::Use(usage) => {
                         let made = self.scenario.components[&usage.of].calls();
-                        self.of_steps(&usage.steps) + made.into_iter().map(|(_, to)| self.of(to)).sum::<f64>()
+                        self.of_steps(&usage.steps) + made.into_iter().map(|(_, to)| self.of_endpoint(to)).sum::<f64>()
                     }
                     _ => 0.0,
                 }

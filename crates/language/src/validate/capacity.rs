@@ -25,7 +25,7 @@ use crate::schema::{Call, Scenario, Service, Step, Way, Workload};
 use crate::text::{Code, Problem, key};
 
 /// The number of intervals into which the run is divided. Queues are assumed to absorb shorter peaks.
-const PIECES: u64 = 100;
+const INTERVALS: u64 = 100;
 /// The utilisation above which a service counts as saturated.
 const UTILISATION_MAX: f64 = 0.98;
 /// The target utilisation for the suggested replica count.
@@ -34,13 +34,13 @@ const UTILISATION_GOOD: f64 = 0.8;
 /// Returns a warning for each service whose load exceeds its capacity. The scenario must be valid.
 pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let order = callees_first(scenario);
-    let piece = scenario.duration / PIECES;
+    let interval = scenario.duration / INTERVALS;
     let mut worst = vec![(SimDuration::ZERO, Load::default()); scenario.services.len()];
     let mut polling = vec![0.0_f64; worst.len()];
     let mut peaks = polling.clone();
     let mut before = Vec::new();
-    for begin in (0..PIECES).map(|index| piece * index) {
-        let rates: Vec<f64> = scenario.workloads.values().map(|workload| workload.rate_from(begin, piece)).collect();
+    for begin in (0..INTERVALS).map(|index| interval * index) {
+        let rates: Vec<f64> = scenario.workloads.values().map(|workload| workload.rate_from(begin, interval)).collect();
         if rates == before {
             continue;
         }
@@ -53,7 +53,7 @@ pub fn overloads(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
         for (((worst, polling), peak), load) in
             worst.iter_mut().zip(&mut polling).zip(&mut peaks).zip(traffic(share).loads())
         {
-            *peak = peak.max(load.asked);
+            *peak = peak.max(load.offered);
             *polling = polling.max(load.polling);
             if load.utilisation > worst.1.utilisation {
                 *worst = (begin, load);
@@ -75,7 +75,7 @@ fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Pro
     let grain = if begin < SimDuration::from_secs(60) { 1 } else { 1_000_000_000 };
     let shown = SimDuration::from_nanos(begin.as_nanos() / grain * grain);
     let when = if begin == SimDuration::ZERO { String::new() } else { format!(" at {shown}") };
-    let (rate, capacity) = (rounded(load.asked), rounded(load.asked / load.utilisation));
+    let (rate, capacity) = (rounded(load.offered), rounded(load.offered / load.utilisation));
     let message = format!("{name} is saturated{when}: load {rate} req/s, capacity {capacity} req/s");
     let replicas = f64::from(replicas_max(service));
     // Allow for floating-point error, which can put the result just above a whole number.
@@ -120,7 +120,7 @@ fn callees_first(scenario: &Scenario) -> IndexSet<Endpoint> {
 #[derive(Clone, Copy, Debug, Default)]
 struct Load {
     /// The offered load, in req/s.
-    asked: f64,
+    offered: f64,
     /// The offered load as a fraction of the service's capacity.
     utilisation: f64,
     /// Whether the worker limit is the bottleneck, so that the service's models have spare capacity.
@@ -139,7 +139,7 @@ struct Visit<'a> {
     /// Model inference time in seconds, by set of GPUs, because separate sets compute in parallel.
     models: BTreeMap<&'a str, f64>,
     /// The fraction of requests that succeed.
-    answered: f64,
+    succeeded: f64,
     /// The mean number of calls to each other endpoint.
     calls: Vec<(Endpoint, f64)>,
 }
@@ -165,18 +165,18 @@ impl<'a> Traffic<'a> {
         for &at in self.order {
             visits.insert(at, self.visit(at, &visits));
         }
-        let mut asked: BTreeMap<Endpoint, f64> = BTreeMap::new();
+        let mut offered: BTreeMap<Endpoint, f64> = BTreeMap::new();
         for (workload, rate) in self.scenario.workloads.values().zip(self.rates) {
             let targets = workload.targets();
             let all: f64 = targets.iter().map(|(weight, _)| weight).sum();
             for (weight, to) in targets {
-                *asked.entry(self.resolve(to)).or_default() += rate * weight / all;
+                *offered.entry(self.resolve(to)).or_default() += rate * weight / all;
             }
         }
         let mut needed = vec![(0.0, Visit::default()); self.share.len()];
         let (mut polling, consumers) = (vec![0.0; self.share.len()], poll_loops::consumers(self.scenario));
         for at in self.order.iter().rev() {
-            let Some(&rate) = asked.get(at) else { continue };
+            let Some(&rate) = offered.get(at) else { continue };
             let (visit, (requests, all)) = (&visits[at], &mut needed[at.0]);
             *requests += rate;
             if consumers.contains(at) {
@@ -188,17 +188,17 @@ impl<'a> Traffic<'a> {
                 *all.models.entry(gpus).or_default() += rate * time;
             }
             for (callee, times) in &visit.calls {
-                *asked.entry(*callee).or_default() += rate * self.share[at.0] * times;
+                *offered.entry(*callee).or_default() += rate * self.share[at.0] * times;
             }
         }
-        let load = |((service, (asked, all)), polling): ((&Service, (f64, Visit<'_>)), f64)| {
+        let load = |((service, (offered, all)), polling): ((&Service, (f64, Visit<'_>)), f64)| {
             let replicas = f64::from(replicas_max(service));
             let workers = service.workers.map_or(0.0, |workers| all.time / (replicas * f64::from(workers)));
             let cores = service.usable_cores().map_or(0.0, |cores| all.work / (replicas * cores));
             let models = all.models.into_values().fold(0.0, f64::max) / replicas;
             let utilisation = workers.max(cores).max(models);
             Load {
-                asked,
+                offered,
                 utilisation,
                 polling,
                 waits_for_models: models > 0.0 && models < utilisation && workers == utilisation,
@@ -215,7 +215,7 @@ impl<'a> Traffic<'a> {
         let service = &self.scenario.services[at.0];
         let mut visit = Visit::default();
         let done = self.steps(service, &service.endpoints[at.1], 1.0, &mut visit, known);
-        visit.answered = self.share[at.0] * (visit.answered + done) * (1.0 - service.error_rate.fraction());
+        visit.succeeded = self.share[at.0] * (visit.succeeded + done) * (1.0 - service.error_rate.fraction());
         visit
     }
 
@@ -236,9 +236,9 @@ impl<'a> Traffic<'a> {
             }
             Step::RecordedWork | Step::Predict { .. } => reach,
             Step::Call(_) | Step::All(_) => {
-                let (answered, slowest) = self.calls(step.calls(), reach, visit, known);
+                let (succeeded, slowest) = self.calls(step.calls(), reach, visit, known);
                 visit.time += reach * slowest;
-                reach * answered
+                reach * succeeded
             }
             Step::Mirror(_) => {
                 self.calls(step.calls(), reach, visit, known);
@@ -250,14 +250,14 @@ impl<'a> Traffic<'a> {
             }
             // Only the first is called for certain.
             Step::Fallback { of, or_default } => {
-                let (answered, _) = self.calls(&of[..1], reach, visit, known);
-                if *or_default { reach } else { reach * answered }
+                let (succeeded, _) = self.calls(&of[..1], reach, visit, known);
+                if *or_default { reach } else { reach * succeeded }
             }
             Step::Cascade { of, .. } | Step::FallbackOn { of, .. } => {
                 reach * self.calls(&of[..1], reach, visit, known).0
             }
             Step::Answer(outcome) => {
-                visit.answered += if outcome.is_ok() { reach } else { 0.0 };
+                visit.succeeded += if outcome.is_ok() { reach } else { 0.0 };
                 0.0
             }
             Step::Fail(_) => 0.0,
@@ -281,8 +281,8 @@ impl<'a> Traffic<'a> {
                 }
                 // Only a pool always runs its nested steps. For other components, ignore their cost but count their
                 // failures.
-                let mut perhaps = Visit::default();
-                let inside = if component.connects_to().is_some() { &mut *visit } else { &mut perhaps };
+                let mut ignored = Visit::default();
+                let inside = if component.connects_to().is_some() { &mut *visit } else { &mut ignored };
                 self.steps(service, &usage.steps, reach, inside, known)
             }
         })
@@ -295,11 +295,11 @@ impl<'a> Traffic<'a> {
         for call in calls {
             let (callee, times) = (self.resolve(&call.to), f64::from(self.scenario.times(call)));
             visit.calls.push((callee, reach * times));
-            let Visit { time, answered, .. } = &known[&callee];
-            failed += times * (1.0 - answered);
+            let Visit { time, succeeded, .. } = &known[&callee];
+            failed += times * (1.0 - succeeded);
             // A policy such as a timeout may end the call before the response arrives.
             if call.policies.is_empty() {
-                slowest = slowest.max(time * answered);
+                slowest = slowest.max(time * succeeded);
             }
         }
         ((1.0 - failed).max(0.0), slowest)

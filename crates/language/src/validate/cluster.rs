@@ -61,7 +61,7 @@ impl Check<'_> {
         if metrics.every == SimDuration::ZERO {
             self.invalid("cluster.metrics.every", "`every` must be greater than 0s");
         } else if metrics.every >= self.scenario.duration
-            && self.scenario.services.values().any(|one| self.scenario.is_scaled(one))
+            && self.scenario.services.values().any(|service| self.scenario.is_scaled(service))
         {
             let message = format!(
                 "`every` must be shorter than the run ({}), or autoscalers receive no metrics",
@@ -69,8 +69,8 @@ impl Check<'_> {
             );
             self.invalid("cluster.metrics.every", message);
         } else {
-            let is_rare = self.period("cluster.metrics.every", metrics.every);
-            if is_rare && metrics.delay.as_nanos() / metrics.every.as_nanos() > READINGS_MAX {
+            let is_within_limit = self.period("cluster.metrics.every", metrics.every);
+            if is_within_limit && metrics.delay.as_nanos() / metrics.every.as_nanos() > READINGS_MAX {
                 let message = format!(
                     "`delay` must be at most {READINGS_MAX} times `every` ({}), found {}",
                     metrics.every, metrics.delay
@@ -176,14 +176,14 @@ impl Check<'_> {
     /// Checks that `period` repeats at most [`ROUNDS_MAX`] times in the run, and returns whether it passes.
     pub(super) fn rounds(&mut self, path: &str, period: SimDuration) -> bool {
         let rounds = self.scenario.duration.as_nanos() / period.as_nanos().max(1);
-        let is_rare = rounds <= ROUNDS_MAX;
-        if !is_rare {
+        let is_within_limit = rounds <= ROUNDS_MAX;
+        if !is_within_limit {
             self.invalid(
                 path,
                 format!("a period of {period} repeats {rounds} times in this run; the limit is {ROUNDS_MAX}"),
             );
         }
-        is_rare
+        is_within_limit
     }
 
     /// Validates a service's pod settings, placement, probes and disruption budget.

@@ -7,18 +7,18 @@ use crate::schema::{Scenario, Service, Step, Usage, split_reference, walk};
 use crate::text::{Code, key};
 
 const COMPONENTS_MAX: usize = 10_000;
-const COPIES_MAX: u32 = 100;
-const GUESTS_MAX: usize = 100;
+const SHARD_REPLICAS_MAX: u32 = 100;
+const HOSTED_MODELS_MAX: usize = 100;
 
 impl Check<'_> {
     pub(super) fn components(&mut self) {
         let scenario = self.scenario;
         self.at_most("components", "components", scenario.components.len(), COMPONENTS_MAX);
-        let mut keepers = vec![Vec::new(); scenario.components.len()];
+        let mut hosts = vec![Vec::new(); scenario.components.len()];
         for (name, service) in &scenario.services {
-            scenario.kept_by(service).into_iter().for_each(|data| keepers[data].push((name, service)));
+            scenario.kept_by(service).into_iter().for_each(|data| hosts[data].push((name, service)));
         }
-        for ((name, component), keepers) in scenario.components.iter().zip(keepers) {
+        for ((name, component), hosts) in scenario.components.iter().zip(hosts) {
             let path = format!("components.{}", key(name));
             self.model(&path, component.validate());
             if let Some(group) = component.group() {
@@ -38,7 +38,7 @@ impl Check<'_> {
                 }
             }
             if component.divides(1).is_some() {
-                self.data(&path, name, component, &keepers);
+                self.database(&path, name, component, &hosts);
             }
             if let Some(to) = component.connects_to() {
                 self.connected(&path, to, component);
@@ -73,21 +73,21 @@ impl Check<'_> {
                 let help = "declare `components: { \"gpus\": Gpus() }` and write `on: \"gpus\"`";
                 self.advise(Code::InvalidValue, path, message, help);
             }
-            Some(_) if self.scenario.guests(name).len() > GUESTS_MAX => {
-                self.invalid(path, format!("too many models on {name:?}: the limit is {GUESTS_MAX}"));
+            Some(_) if self.scenario.guests(name).len() > HOSTED_MODELS_MAX => {
+                self.invalid(path, format!("too many models on {name:?}: the limit is {HOSTED_MODELS_MAX}"));
             }
             Some(_) => {}
         }
     }
 
     /// Checks that exactly one service hosts a database, and that it has a suitable number of replicas.
-    fn data(&mut self, path: &str, name: &str, component: &Component, keepers: &[(&String, &Service)]) {
+    fn database(&mut self, path: &str, name: &str, component: &Component, hosts: &[(&String, &Service)]) {
         let scenario = self.scenario;
-        let [(keeper, service)] = keepers[..] else {
-            let message = match keepers {
+        let [(host, service)] = hosts[..] else {
+            let message = match hosts {
                 [] => format!("no service hosts {name:?}, because no endpoint reads or writes it"),
-                [(one, _), (other, _), ..] => {
-                    format!("only one service can host {name:?}, but both {one:?} and {other:?} read or write it")
+                [(first, _), (second, _), ..] => {
+                    format!("only one service can host {name:?}, but both {first:?} and {second:?} read or write it")
                 }
                 _ => unreachable!("one is as it should be"),
             };
@@ -97,15 +97,15 @@ impl Check<'_> {
             return self.advise(Code::InvalidValue, path, message, help);
         };
         if scenario.kept_by(service).len() > 1 {
-            self.invalid(path, format!("a service can host only one database, and {keeper:?} also hosts another"));
+            self.invalid(path, format!("a service can host only one database, and {host:?} also hosts another"));
         }
         let Some(division) = component.divides(scenario.regions_with(service).len().max(1) as u16) else { return };
         if let Some(store) = division.elected_by {
-            self.kept_by_members(path, store);
+            self.has_consensus_group(path, store);
         }
         if service.balancer.has_tiers() {
             let message = format!(
-                "{keeper:?} cannot use a tiered balancer, because its {} may select replicas directly",
+                "{host:?} cannot use a tiered balancer, because its {} may select replicas directly",
                 component.name()
             );
             self.advise(Code::InvalidValue, path, message, "use a single-tier balancer");
@@ -114,8 +114,8 @@ impl Check<'_> {
         let least = service.autoscaler.limits().map_or(service.replica_count(), |limits| limits.min);
         let most = service.autoscaler.limits().map_or(0, |limits| limits.max).max(service.replica_count());
         let copies = most / shards.max(1);
-        if copies > COPIES_MAX {
-            let message = format!("too many replicas per shard: the limit is {COPIES_MAX}, found {copies}");
+        if copies > SHARD_REPLICAS_MAX {
+            let message = format!("too many replicas per shard: the limit is {SHARD_REPLICAS_MAX}, found {copies}");
             self.advise(
                 Code::InvalidValue,
                 path,
@@ -130,7 +130,7 @@ impl Check<'_> {
             self.advise(Code::InvalidValue, path, message, format!("use {needed} shards, or another `failover`"));
         }
         let needed = division.copies_min.saturating_mul(shards);
-        if division.each_region && division.copies_min > 1 && servers_of_each_region(scenario, service, least) < needed
+        if division.each_region && division.copies_min > 1 && min_replicas_per_region(scenario, service, least) < needed
         {
             let message = format!("a region-local quorum requires at least {needed} replicas in every region");
             self.advise(
@@ -140,8 +140,7 @@ impl Check<'_> {
                 "add replicas to each region, or use a quorum across regions",
             );
         } else if least < needed {
-            let message =
-                format!("{keeper:?} must have at least {needed} replicas for {shards} shard(s), found {least}");
+            let message = format!("{host:?} must have at least {needed} replicas for {shards} shard(s), found {least}");
             let help = "increase `replicas`, or the autoscaler's `min` if the service has one";
             self.advise(Code::InvalidValue, path, message, help);
         }
@@ -187,10 +186,10 @@ impl Check<'_> {
                 format!("a {} component cannot be used directly; use one of its models: {guests}", component.name());
             return self.invalid(&format!("{path}.of"), message);
         }
-        let wanted = to.as_ref().map_or(Some(&uses[0]), |to| uses.iter().find(|one| one.name == to));
+        let wanted = to.as_ref().map_or(Some(&uses[0]), |to| uses.iter().find(|operation| operation.name == to));
         let Some(Use { name, around_steps, .. }) = wanted else {
             let what = format!("{} operation", component.name());
-            let known = uses.iter().map(|one| one.name);
+            let known = uses.iter().map(|operation| operation.name);
             return self.unknown(&format!("{path}.to"), &what, to.as_deref().unwrap_or_default(), known);
         };
         match (around_steps, steps.is_empty()) {
@@ -258,7 +257,7 @@ impl Check<'_> {
     }
 
     /// Checks that a component exists and has a consensus group.
-    pub(super) fn kept_by_members(&mut self, path: &str, name: &str) {
+    pub(super) fn has_consensus_group(&mut self, path: &str, name: &str) {
         match self.scenario.components.get(name) {
             None => self.named_component(path, name),
             Some(component) if component.group().is_none() => {
@@ -280,7 +279,7 @@ impl Check<'_> {
 }
 
 /// The smallest number of replicas that the service has in any of its regions, given `all` replicas in total.
-fn servers_of_each_region(scenario: &Scenario, service: &Service, all: u32) -> u32 {
+fn min_replicas_per_region(scenario: &Scenario, service: &Service, all: u32) -> u32 {
     let regions = scenario.regions_with(service);
     let groups = service.all_groups();
     if groups.iter().any(|group| group.region.is_none()) {

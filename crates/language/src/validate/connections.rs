@@ -22,9 +22,11 @@ impl Check<'_> {
         // Whether any caller multiplexes, for each service to which connections are kept.
         let mut connected: BTreeMap<&str, bool> = BTreeMap::new();
         let pooled = scenario.components.values().filter_map(|component| component.connects_to());
-        let persistent = scenario.workloads.values().filter(|one| one.clients.is_some()).flat_map(Workload::callees);
+        let persistent =
+            scenario.workloads.values().filter(|workload| workload.clients.is_some()).flat_map(Workload::callees);
         pooled.chain(persistent).for_each(|name| _ = connected.insert(name, false));
-        uses.iter().for_each(|one| *connected.entry(one.to).or_default() |= one.client.is_multiplexed());
+        uses.iter()
+            .for_each(|connection| *connected.entry(connection.to).or_default() |= connection.client.is_multiplexed());
         for (name, service) in &scenario.services {
             self.server(name, service, connected.get(name.as_str()).copied());
             let mut callees = Callees::default();
@@ -40,7 +42,9 @@ impl Check<'_> {
                 self.workload_connection(&format!("workloads.{}.connection", key(name)), workload, client);
             }
         }
-        uses.iter().filter(|one| !one.client.is_balanced_per_request()).for_each(|one| self.sticky(one));
+        uses.iter()
+            .filter(|connection| !connection.client.is_balanced_per_request())
+            .for_each(|connection| self.sticky(connection));
     }
 
     /// `is_multiplexed` is `None` if no caller keeps connections to the service.
@@ -91,9 +95,9 @@ impl Check<'_> {
     }
 
     /// Rejects a caller that bypasses the balancer of a service that must see each request.
-    fn sticky(&mut self, one: &ConnectionUse<'_>) {
+    fn sticky(&mut self, connection: &ConnectionUse<'_>) {
         let scenario = self.scenario;
-        let Some(service) = scenario.services.get(one.to) else { return };
+        let Some(service) = scenario.services.get(connection.to) else { return };
         let reason = if scenario.keeps_data(service) {
             "keeps data, so each request is routed by its key"
         } else if service.filled_proxy().is_some_and(|proxy| proxy.maxconn.is_some() || proxy.hold == Some(true)) {
@@ -102,7 +106,7 @@ impl Check<'_> {
             return;
         };
         let help = "use `balancing: L7` with the default `resolve`";
-        self.advise(Code::InvalidValue, &one.path, format!("{} {reason}", one.to), help);
+        self.advise(Code::InvalidValue, &connection.path, format!("{} {reason}", connection.to), help);
     }
 }
 
@@ -133,11 +137,19 @@ impl<'a> Callees<'a> {
 /// without network latency, and balancer settings that a caller bypasses. The scenario must be valid.
 pub fn connection_hazards(scenario: &Scenario) -> Vec<Problem> {
     let mut problems = Vec::new();
-    for one in scenario.connection_uses() {
-        if !one.client.is_multiplexed() && one.client.keepalive != Some(0) && one.client.max_requests != Some(1) {
-            problems.extend(race(scenario, (one.caller, one.is_workload), one.to, one.client.idle_timeout));
+    for connection in scenario.connection_uses() {
+        if !connection.client.is_multiplexed()
+            && connection.client.keepalive != Some(0)
+            && connection.client.max_requests != Some(1)
+        {
+            problems.extend(race(
+                scenario,
+                (connection.caller, connection.is_workload),
+                connection.to,
+                connection.client.idle_timeout,
+            ));
         }
-        problems.extend(bypassed(scenario, &one));
+        problems.extend(bypassed(scenario, &connection));
     }
     for (name, component) in &scenario.components {
         let (to, lifetime, idle_timeout) = match component {
@@ -189,9 +201,9 @@ fn has_latency(scenario: &Scenario, is_workload: bool) -> bool {
 }
 
 /// A warning if a caller that resolves addresses by itself ignores settings of the service's balancer.
-fn bypassed(scenario: &Scenario, one: &ConnectionUse<'_>) -> Option<Problem> {
-    let service = &scenario.services[one.to];
-    let splits_traffic = scenario.releases.iter().filter(|release| release.service == one.to).any(|release| {
+fn bypassed(scenario: &Scenario, connection: &ConnectionUse<'_>) -> Option<Problem> {
+    let service = &scenario.services[connection.to];
+    let splits_traffic = scenario.releases.iter().filter(|release| release.service == connection.to).any(|release| {
         let rollout = release.rollout.as_ref().or(service.rollout.as_ref());
         matches!(rollout, Some(Rollout::Canary(_) | Rollout::Progressive(_) | Rollout::AbTest(_)))
     });
@@ -203,9 +215,12 @@ fn bypassed(scenario: &Scenario, one: &ConnectionUse<'_>) -> Option<Problem> {
         ("routing.slow_start", service.routing.slow_start.is_some()),
         ("rollout", splits_traffic),
     ];
-    let (field, _) = settings.into_iter().find(|(_, is_set)| *is_set && one.client.resolve != NameResolution::Watch)?;
-    let message =
-        format!("`{field}` of {} does not route calls from {}, which selects replicas itself", one.to, one.caller);
-    let problem = Problem::new(Code::Unmeasured, format!("{}.resolve", one.path), message);
+    let (field, _) =
+        settings.into_iter().find(|(_, is_set)| *is_set && connection.client.resolve != NameResolution::Watch)?;
+    let message = format!(
+        "`{field}` of {} does not route calls from {}, which selects replicas itself",
+        connection.to, connection.caller
+    );
+    let problem = Problem::new(Code::Unmeasured, format!("{}.resolve", connection.path), message);
     Some(problem.help("remove `resolve` to use the service's load balancer"))
 }

@@ -43,7 +43,7 @@ impl Check<'_> {
     /// Checks the containers that faults and actions name.
     pub(super) fn targeted_containers(&mut self) {
         let scenario = self.scenario;
-        for (index, injection) in scenario.strikes().enumerate() {
+        for (index, injection) in scenario.injections().enumerate() {
             let what = scenario.faults.get(index).map(|fault| &fault.what);
             self.targeted_container(&format!("{}.target.container", injection.path), injection.target, what);
             if injection.from.container.is_some() {
@@ -58,7 +58,7 @@ impl Check<'_> {
         self.at_most(&format!("{path}.containers"), "containers", containers.len(), CONTAINERS_MAX);
         let mut seen = Vec::from_iter(service.pod.name.is_none().then_some(name));
         let others = containers.iter().take(CONTAINERS_MAX).enumerate();
-        let others = others.map(|(index, one)| (format!("{path}.containers[{index}].name"), &one.name));
+        let others = others.map(|(index, container)| (format!("{path}.containers[{index}].name"), &container.name));
         for (at, name) in service.pod.name.iter().map(|name| (format!("{path}.name"), name)).chain(others) {
             let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
             if name.is_empty() || name.len() > NAME_MAX || !name.chars().all(is_allowed) {
@@ -75,8 +75,8 @@ impl Check<'_> {
     fn container_resources(&mut self, path: &str, container: &PodContainer) {
         let PodContainer { cpu, cpu_limit, memory, memory_limit, usage, work, threads, .. } = container;
         self.machine(path, container.cpu_request().unwrap_or_default(), container.memory_request().unwrap_or_default());
-        let mut refuse = |is_wrong: bool, field: &str, message: &str| {
-            if is_wrong {
+        let mut refuse = |is_invalid: bool, field: &str, message: &str| {
+            if is_invalid {
                 self.invalid(&format!("{path}.{field}"), message);
             }
         };
@@ -190,7 +190,7 @@ impl Check<'_> {
                 (None, Resource::Cpu) if metric.utilization.is_some() => self.requests_cpu(&at, service),
                 (None, Resource::Memory) => self.has_memory(&at, service),
                 (Some((_, sidecar)), resource) if metric.utilization.is_some() && !sidecar.requests(resource) => {
-                    let (field, noun) = words(resource);
+                    let (field, noun) = resource_names(resource);
                     let message = format!("scaling on {noun} utilisation requires a request, but {wanted} has none");
                     self.advise(
                         Code::InvalidValue,
@@ -248,7 +248,7 @@ pub fn undeclared_egress(scenario: &Scenario) -> Vec<Problem> {
 }
 
 /// The field name of a resource, and its name in messages.
-fn words(resource: Resource) -> (&'static str, &'static str) {
+fn resource_names(resource: Resource) -> (&'static str, &'static str) {
     if resource == Resource::Cpu { ("cpu", "CPU") } else { ("memory", "memory") }
 }
 
@@ -273,7 +273,7 @@ pub(super) fn warnings(scenario: &Scenario, inputs: &Inputs, peaks: &[f64]) -> V
             let count = (hpa.metrics.len() + hpa.cpu.iter().chain(&hpa.memory).count()).max(1);
             let effect = if failing.clone().count() == count { "cannot scale" } else { "cannot scale down" };
             for (metric, (index, sidecar)) in failing {
-                let ((field, noun), main) = (words(metric.resource), service.main_container(name));
+                let ((field, noun), main) = (resource_names(metric.resource), service.main_container(name));
                 let message = format!(
                     "the HPA of {name} {effect}: container {} has no {noun} request, so the {noun} utilisation of the \
                      pods is undefined",

@@ -29,7 +29,7 @@ pub(super) fn find(scenario: &Scenario) -> Option<Problem> {
 /// The scenario must be valid.
 pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
     let services = &scenario.services;
-    let circle = |first: usize| {
+    let cycle_from = |first: usize| {
         // Breadth-first search that records each service's predecessor. A cycle is reported once, at its first service.
         let (mut reached, mut seen) = (vec![(first, 0)], BTreeSet::new());
         let mut next = 0;
@@ -59,7 +59,7 @@ pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
         Problem::new(Code::StartOrder, format!("services.{}.pod.{field}", key(names[0])), message)
             .help("if all of them are down at once, none can restart; remove one of these `needs`")
     };
-    (0..services.len()).filter_map(circle).map(problem).chain(super::nesting::warnings(scenario)).collect()
+    (0..services.len()).filter_map(cycle_from).map(problem).chain(super::nesting::warnings(scenario)).collect()
 }
 
 /// Whether any endpoint of service `from` calls service `to`. False if either name is unknown.

@@ -17,7 +17,7 @@ const ACTIONS_MAX: usize = 200;
 const CHECKS_MAX: usize = 1_000;
 
 /// The maximum number of injections of one fault in a run. It also guards against typos.
-const STRIKES_MAX: u64 = 1_000_000;
+const INJECTIONS_MAX: u64 = 1_000_000;
 
 impl Check<'_> {
     pub(super) fn faults(&mut self) {
@@ -25,14 +25,14 @@ impl Check<'_> {
         self.at_most("faults", "faults", scenario.faults.len(), FAULTS_MAX);
         self.at_most("actions", "actions", scenario.actions.len(), ACTIONS_MAX);
         self.locations();
-        for strike in scenario.strikes() {
-            self.strike(&strike);
+        for injection in scenario.injections() {
+            self.injection(&injection);
         }
         for (index, fault) in scenario.faults.iter().enumerate() {
-            self.surroundings(&format!("faults[{index}].what"), fault);
+            self.fault_context(&format!("faults[{index}].what"), fault);
             self.status(&format!("faults[{index}].status"), fault);
         }
-        self.waits();
+        self.trigger_cycles();
         self.at_most("steady_state", "checks", scenario.steady_state.len(), CHECKS_MAX);
         for (name, check) in &scenario.steady_state {
             self.steady_state(&format!("steady_state.{}", super::key(name)), check);
@@ -62,7 +62,7 @@ impl Check<'_> {
     }
 
     /// Checks the requirements that depend on the rest of the scenario or on the fault's target.
-    fn surroundings(&mut self, path: &str, fault: &Fault) {
+    fn fault_context(&mut self, path: &str, fault: &Fault) {
         if matches!(fault.what, Disruption::GreedyAgents(_)) && self.scenario.api().is_none() {
             let message = "GreedyAgents has no effect, because the API server has unlimited capacity";
             let help = "model the API server's capacity: `cluster: (api: ())`";
@@ -81,45 +81,45 @@ impl Check<'_> {
     }
 
     /// Validates the settings, schedule, targets and duration of a fault or action.
-    fn strike(&mut self, strike: &InjectionSpec<'_>) {
-        let path = &strike.path;
-        if let Some(distribution) = strike.what.distribution() {
-            self.recorded(&format!("{path}.{}.delay", strike.field), distribution);
+    fn injection(&mut self, injection: &InjectionSpec<'_>) {
+        let path = &injection.path;
+        if let Some(distribution) = injection.what.distribution() {
+            self.recorded(&format!("{path}.{}.delay", injection.field), distribution);
         }
-        if let Some((_, takes)) = strike.people {
+        if let Some((_, takes)) = injection.people {
             self.distribution(&format!("{path}.takes"), takes);
         }
-        self.names(&format!("{path}.{}", strike.field), strike);
+        self.references(&format!("{path}.{}", injection.field), injection);
         let before = self.problems.len();
-        if let Some(name) = strike.name {
+        if let Some(name) = injection.name {
             self.fault_name(&format!("{path}.name"), name);
         }
-        self.model(&format!("{path}.{}", strike.field), strike.what.validate());
-        self.model(&format!("{path}.when"), strike.when.validate(self.scenario.duration));
-        self.often(&format!("{path}.when"), strike.when);
-        if let Some(trigger) = strike.when.trigger() {
+        self.model(&format!("{path}.{}", injection.field), injection.what.validate());
+        self.model(&format!("{path}.when"), injection.when.validate(self.scenario.duration));
+        self.schedule_frequency(&format!("{path}.when"), injection.when);
+        if let Some(trigger) = injection.when.trigger() {
             self.trigger(&format!("{path}.when.fact"), trigger);
         }
-        self.target(&format!("{path}.target"), strike.target);
-        self.target(&format!("{path}.from"), strike.from);
-        if let Some(trigger) = strike.until {
+        self.target(&format!("{path}.target"), injection.target);
+        self.target(&format!("{path}.from"), injection.from);
+        if let Some(trigger) = injection.until {
             self.trigger(&format!("{path}.until"), trigger);
         }
         if self.problems.len() > before {
             return;
         }
         let lasts = format!("{path}.lasts");
-        match (strike.what.at_once(), strike.lasts) {
+        match (injection.what.at_once(), injection.lasts) {
             (Some(why), Some(_)) => self.invalid(&lasts, why),
             (None, Some(SimDuration::ZERO)) => {
                 self.invalid(&lasts, "`lasts` must be greater than 0s; omit it to last until the end of the run");
             }
             _ => {}
         }
-        if let (Some(why), Some(_)) = (strike.what.at_once(), strike.until) {
+        if let (Some(why), Some(_)) = (injection.what.at_once(), injection.until) {
             self.invalid(&format!("{path}.until"), why);
         }
-        self.kind(strike, strike.what.hits());
+        self.kind(injection, injection.what.hits());
     }
 
     /// Checks that a fault's name is unique and not empty, because results and triggers identify faults by name.
@@ -135,72 +135,74 @@ impl Check<'_> {
     }
 
     /// Checks that this kind of fault can act on its `target` and `from` selectors.
-    fn kind(&mut self, strike: &InjectionSpec<'_>, hits: Hits) {
-        let (path, name) = (&strike.path, strike.kind);
+    fn kind(&mut self, injection: &InjectionSpec<'_>, hits: Hits) {
+        let (path, name) = (&injection.path, injection.kind);
         let (target, from) = (format!("{path}.target"), format!("{path}.from"));
         let messages = matches!(hits, Hits::Messages | Hits::Calls);
         if matches!(hits, Hits::Zones | Hits::Regions) && self.scenario.regions.is_empty() {
             let message = format!("{name} requires `regions`, but the scenario declares none");
             let help = "declare them, for example `regions: { \"here\": (city: \"frankfurt\", zones: 3) }`";
-            self.advise(Code::InvalidValue, format!("{path}.{}", strike.field), message, help);
+            self.advise(Code::InvalidValue, format!("{path}.{}", injection.field), message, help);
         }
-        if messages && let (Some(one), Some(other)) = (&strike.from.service, &strike.target.service) {
-            self.calls_itself(&target, one, other);
+        if messages && let (Some(caller), Some(callee)) = (&injection.from.service, &injection.target.service) {
+            self.calls_itself(&target, caller, callee);
         }
-        if !messages && *strike.from != Target::default() {
+        if !messages && *injection.from != Target::default() {
             self.invalid(&from, format!("`from` applies only to network faults, and {name} is not one; use `target`"));
         }
-        if strike.from.count.is_some() || strike.from.percent.is_some() {
+        if injection.from.count.is_some() || injection.from.percent.is_some() {
             self.invalid(&from, "`count` and `percent` are allowed only in `target`, not in `from`");
         }
-        if strike.target.workload.is_some() && hits != Hits::Messages {
+        if injection.target.workload.is_some() && hits != Hits::Messages {
             self.invalid(&format!("{target}.workload"), format!("{name} cannot target a workload"));
         }
-        if strike.target.workload.is_some() && (strike.target.count.is_some() || strike.target.percent.is_some()) {
+        if injection.target.workload.is_some()
+            && (injection.target.count.is_some() || injection.target.percent.is_some())
+        {
             self.invalid(&format!("{target}.workload"), "`workload` cannot be combined with `count` or `percent`");
         }
-        if matches!(strike.when, Schedule::Monkey(_))
-            && (strike.target.count.is_some() || strike.target.percent.is_some())
+        if matches!(injection.when, Schedule::Monkey(_))
+            && (injection.target.count.is_some() || injection.target.percent.is_some())
         {
             self.invalid(&target, "Monkey selects each target independently at random; remove `count` and `percent`");
         }
-        if matches!(strike.when, Schedule::Monkey(_)) && messages {
+        if matches!(injection.when, Schedule::Monkey(_)) && messages {
             self.invalid(&format!("{path}.when"), format!("Monkey cannot schedule network faults such as {name}"));
         }
-        if self.is_remote(strike.from) {
-            self.remote(strike, &from, strike.from);
+        if self.is_remote(injection.from) {
+            self.remote(injection, &from, injection.from);
         }
         match hits {
-            _ if self.is_remote(strike.target) => self.remote(strike, &target, strike.target),
-            _ if hits.are_members() || strike.target.component.is_some() => self.members(strike),
-            Hits::Named if *strike.target != Target::default() => {
+            _ if self.is_remote(injection.target) => self.remote(injection, &target, injection.target),
+            _ if hits.are_members() || injection.target.component.is_some() => self.members(injection),
+            Hits::Named if *injection.target != Target::default() => {
                 self.invalid(
                     &target,
                     format!("{name} does not take a `target`; its own arguments select what it affects"),
                 );
             }
             Hits::Calls => {
-                let only = Target { service: strike.target.service.clone(), ..Target::default() };
-                if strike.target.service.is_none() || *strike.target != only {
+                let only = Target { service: injection.target.service.clone(), ..Target::default() };
+                if injection.target.service.is_none() || *injection.target != only {
                     self.invalid(&target, format!("{name} requires `target: (service: …)` with no other selector"));
                 }
             }
             Hits::Zones | Hits::Regions => {
                 let places = Target {
-                    region: strike.target.region.clone(),
-                    zone: strike.target.zone,
-                    count: strike.target.count,
-                    percent: strike.target.percent,
+                    region: injection.target.region.clone(),
+                    zone: injection.target.zone,
+                    count: injection.target.count,
+                    percent: injection.target.percent,
                     ..Target::default()
                 };
-                if *strike.target != places {
+                if *injection.target != places {
                     self.invalid(
                         &target,
                         format!("the target of {name} accepts only `region`, `zone`, `count` and `percent`"),
                     );
                 }
             }
-            Hits::Pods if strike.what.needs_memory() => self.memory_known(&target, strike.target),
+            Hits::Pods if injection.what.needs_memory() => self.memory_known(&target, injection.target),
             _ => {}
         }
     }
@@ -211,9 +213,9 @@ impl Check<'_> {
     }
 
     /// Checks a fault whose `target` or `from`, at `path`, selects a remote component.
-    fn remote(&mut self, strike: &InjectionSpec<'_>, path: &str, selector: &Target) {
-        let (kind, name) = (strike.kind, selector.component.as_deref().unwrap_or_default());
-        if !strike.what.affects_remote_components() {
+    fn remote(&mut self, injection: &InjectionSpec<'_>, path: &str, selector: &Target) {
+        let (kind, name) = (injection.kind, selector.component.as_deref().unwrap_or_default());
+        if !injection.what.affects_remote_components() {
             let message = format!("{kind} cannot target {name:?}, which has no pods or consensus group members");
             let help = "use LoseNodes or Pause for an outage, Latency for a slowdown, Errors, Partition or Flush";
             return self.advise(Code::InvalidValue, format!("{path}.component"), message, help);
@@ -221,31 +223,31 @@ impl Check<'_> {
         if *selector != (Target { component: selector.component.clone(), ..Target::default() }) {
             self.invalid(path, format!("{name:?} fails as a whole, so `component` accepts no other selector"));
         }
-        if matches!(strike.when, Schedule::Monkey(_)) {
+        if matches!(injection.when, Schedule::Monkey(_)) {
             let message = format!("Monkey selects pods or nodes at random, and {name:?} has none; use Random");
-            self.invalid(&format!("{}.when", strike.path), message);
+            self.invalid(&format!("{}.when", injection.path), message);
         }
     }
 
     /// Checks a fault that targets the members of a consensus group: that of the target component, or else the control
     /// plane.
-    fn members(&mut self, strike: &InjectionSpec<'_>) {
-        let (path, name) = (&strike.path, strike.kind);
+    fn members(&mut self, injection: &InjectionSpec<'_>) {
+        let (path, name) = (&injection.path, injection.kind);
         let target = format!("{path}.target");
-        let (whose, group) = match &strike.target.component {
+        let (owner, group) = match &injection.target.component {
             Some(of) => (format!("{of:?}"), self.scenario.components.get(of).and_then(|component| component.group())),
             None => ("the control plane".to_owned(), self.scenario.raft_group()),
         };
         let Some(group) = group else {
             let message = format!("{name} requires a consensus group, but the control plane has none");
             let help = "set `cluster: (control_plane: Raft(members: 3))`, or select a Store: `target: (component: …)`";
-            return self.advise(Code::InvalidValue, format!("{path}.{}", strike.field), message, help);
+            return self.advise(Code::InvalidValue, format!("{path}.{}", injection.field), message, help);
         };
-        let Target { component, region, zone, count, .. } = strike.target.clone();
-        if !strike.what.befalls_members() {
+        let Target { component, region, zone, count, .. } = injection.target.clone();
+        if !injection.what.befalls_members() {
             self.invalid(&format!("{target}.component"), format!("{name} cannot target consensus group members"));
         }
-        if *strike.target != (Target { component, region, zone, count, ..Target::default() }) {
+        if *injection.target != (Target { component, region, zone, count, ..Target::default() }) {
             self.invalid(
                 &target,
                 format!(
@@ -256,29 +258,32 @@ impl Check<'_> {
         if count.is_some_and(|count| count > group.members) {
             self.invalid(
                 &format!("{target}.count"),
-                format!("`count` must be at most {}, the number of members of {whose}", group.members),
+                format!("`count` must be at most {}, the number of members of {owner}", group.members),
             );
         }
-        if matches!(strike.when, Schedule::Monkey(_)) {
+        if matches!(injection.when, Schedule::Monkey(_)) {
             self.invalid(
                 &format!("{path}.when"),
                 format!("Monkey selects targets at random, but {name} selects members by role"),
             );
         }
-        if strike.what.hits() == Hits::Seats && group.members == 1 {
+        if injection.what.hits() == Hits::Seats && group.members == 1 {
             self.invalid(
-                &format!("{path}.{}", strike.field),
-                format!("{name} requires at least 2 members in {whose}, because a new member syncs from the others"),
+                &format!("{path}.{}", injection.field),
+                format!("{name} requires at least 2 members in {owner}, because a new member syncs from the others"),
             );
         }
     }
 
     /// Checks that a time-based schedule does not fire too many times in the run.
-    pub(super) fn often(&mut self, path: &str, schedule: &Schedule) {
+    pub(super) fn schedule_frequency(&mut self, path: &str, schedule: &Schedule) {
         let Some(interval) = schedule.interval() else { return };
-        let strikes = self.scenario.duration.as_nanos() / interval.as_nanos().max(1);
-        if interval > SimDuration::ZERO && strikes > STRIKES_MAX {
-            self.invalid(path, format!("this schedule fires {strikes} times in this run; the limit is {STRIKES_MAX}"));
+        let injections = self.scenario.duration.as_nanos() / interval.as_nanos().max(1);
+        if interval > SimDuration::ZERO && injections > INJECTIONS_MAX {
+            self.invalid(
+                path,
+                format!("this schedule fires {injections} times in this run; the limit is {INJECTIONS_MAX}"),
+            );
         }
     }
 

@@ -25,18 +25,18 @@ pub fn ineffective_faults(scenario: &Scenario) -> Vec<Problem> {
     });
     let mut problems = Vec::new();
     for (index, fault) in scenario.faults.iter().enumerate() {
-        let judge = Judge { scenario, layout: &layout, calls: &calls, fault };
+        let check = EffectCheck { scenario, layout: &layout, calls: &calls, fault };
         let (path, kind) = (format!("faults[{index}].what"), fault.what.name());
-        if let Some((reason, help)) = judge.no_effect() {
+        if let Some((reason, help)) = check.no_effect() {
             problems.push(Problem::new(Code::Unmeasured, path, format!("{kind} has no effect: {reason}")).help(help));
-        } else if let Some((name, help)) = judge.unaffected_replication() {
+        } else if let Some((name, help)) = check.unaffected_replication() {
             let message = format!("the effect of {kind} on the replication of {name} is not modelled");
             problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
-        } else if judge.spares_calibrated_waits() {
+        } else if check.spares_calibrated_waits() {
             let message = "Slow stretches only CPU time, but the target also waits, in its `Sleep` steps";
             let help = "to slow down the whole service, add a DiskStress fault with the same factor, target and times";
             problems.push(Problem::new(Code::Unmeasured, path, message).help(help));
-        } else if let Some(name) = judge.unaffected_pool() {
+        } else if let Some(name) = check.unaffected_pool() {
             let message = format!("{kind} does not affect calls on the open connections of {name:?}");
             let help = match fault.what {
                 Disruption::DnsFailure(_) => "pools resolve no names in the model; use Partition to cut them off",
@@ -61,14 +61,14 @@ struct Calls {
     have_deadlines: bool,
 }
 
-struct Judge<'a> {
+struct EffectCheck<'a> {
     scenario: &'a Scenario,
     layout: &'a Layout<'a>,
     calls: &'a Calls,
     fault: &'a Fault,
 }
 
-impl Judge<'_> {
+impl EffectCheck<'_> {
     /// The reason why the fault can have no effect, and advice.
     fn no_effect(&self) -> Option<(&'static str, &'static str)> {
         let Fault { what, target, from, .. } = self.fault;
@@ -76,8 +76,9 @@ impl Judge<'_> {
             return self.no_effect_on_component(name);
         }
         // Validation has checked that a fault can affect the sidecar that it names.
-        let is_named =
-            |service: &Service| service.pod.sidecars().any(|(_, one)| target.container.as_ref() == Some(&one.name));
+        let is_named = |service: &Service| {
+            service.pod.sidecars().any(|(_, sidecar)| target.container.as_ref() == Some(&sidecar.name))
+        };
         if self.any_service(|_, service| is_named(service)) {
             return None;
         }
@@ -162,7 +163,7 @@ impl Judge<'_> {
         }
         self.scenario.components.iter().find_map(|(name, component)| {
             let help = if let Some(group) = component.group() {
-                let seats = self.layout.seats(group);
+                let seats = self.layout.member_locations(group);
                 let selects = |side: &Target| {
                     let others = Target { component: None, region: None, zone: None, ..side.clone() };
                     let region = side.region.as_deref().map(|region| self.layout.region(region));
@@ -226,14 +227,15 @@ impl Judge<'_> {
 
     /// Whether a component other than a stream sends requests to the service.
     fn has_queue(&self, service: &str) -> bool {
-        let mut senders = self.scenario.components.values().filter(|one| !matches!(one, Component::Stream(_)));
+        let mut senders =
+            self.scenario.components.values().filter(|component| !matches!(component, Component::Stream(_)));
         senders.any(|sender| sender.calls().iter().any(|(_, to)| split_reference(to).0 == service))
     }
 
     fn has_connections(&self, service: &str) -> bool {
         let mut clients = self.scenario.workloads.values().filter(|workload| workload.clients.is_some());
         self.scenario.components.values().any(|component| component.connects_to() == Some(service))
-            || self.scenario.connection_uses().iter().any(|one| one.to == service)
+            || self.scenario.connection_uses().iter().any(|connection| connection.to == service)
             || clients.any(|workload| workload.targets().iter().any(|(_, to)| split_reference(to).0 == service))
     }
 }

@@ -14,7 +14,11 @@ pub(super) fn warnings(scenario: &Scenario) -> Vec<Problem> {
     let mut all = Vec::new();
     for (name, service) in &scenario.services {
         let pod = &service.pod;
-        let others = pod.containers.iter().enumerate().map(|(index, one)| (Some(index), one.cpu, one.cpu_limit));
+        let others = pod
+            .containers
+            .iter()
+            .enumerate()
+            .map(|(index, container)| (Some(index), container.cpu, container.cpu_limit));
         for (index, request, limit) in [(None, pod.cpu, pod.cpu_limit)].into_iter().chain(others) {
             for (field, what, cores) in [("cpu", "request", request), ("cpu_limit", "limit", limit)] {
                 let Some(cores) = cores.filter(is_suspicious) else { continue };

@@ -41,7 +41,7 @@ mod stateful;
 mod statuses;
 mod steps;
 mod targets;
-mod waits;
+mod triggers;
 mod workloads;
 
 #[cfg(test)]

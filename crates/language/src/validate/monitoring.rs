@@ -45,7 +45,7 @@ impl Check<'_> {
         }
         for (name, anomaly) in anomalies {
             let path = format!("monitoring.anomalies.{}", key(name));
-            let query = Query::parse(&anomaly.query).map_err(|refusal| refusal.to_string());
+            let query = Query::parse(&anomaly.query).map_err(|error| error.to_string());
             if let Err(error) = query.and_then(|_| self.inputs.detector_failure(name)) {
                 self.invalid(&format!("{path}.query"), error);
             }
@@ -87,8 +87,8 @@ impl Check<'_> {
                     &path("matchers"),
                     "`matchers` must select alerts by label, such as \"alertname=InstanceDown\"",
                 );
-            } else if let Err(wrong) = silence.matchers.parse::<Matchers>() {
-                self.invalid(&path("matchers"), wrong);
+            } else if let Err(error) = silence.matchers.parse::<Matchers>() {
+                self.invalid(&path("matchers"), error);
             }
             if silence.lasts == SimDuration::ZERO {
                 self.invalid(&path("lasts"), "`lasts` must be greater than 0s");

@@ -49,7 +49,7 @@ impl Check<'_> {
             self.region(&format!("{path}.regions[{index}]"), region);
         }
         self.pool_zones(path, pool);
-        self.own_label(&format!("{path}.labels"), &pool.labels, "pool", "the pool name");
+        self.reserved_label(&format!("{path}.labels"), &pool.labels, "pool", "the pool name");
         for (index, _) in pool.taints.iter().enumerate().filter(|(_, taint)| taint.key.is_empty()) {
             self.invalid(&format!("{path}.taints[{index}].key"), "a taint's `key` must not be empty");
         }
@@ -137,18 +137,18 @@ impl Check<'_> {
     pub(super) fn placement(&mut self, path: &str, service: &Service) {
         let Pod { labels, nodes, spread, near, apart, tolerations, .. } = &service.pod;
         let path = format!("{path}.pod");
-        let wishes = !(spread.is_empty() && near.is_empty() && apart.is_empty() && tolerations.is_empty())
+        let has_constraints = !(spread.is_empty() && near.is_empty() && apart.is_empty() && tolerations.is_empty())
             || *nodes != Default::default();
-        if wishes && self.scenario.nodes.is_empty() {
+        if has_constraints && self.scenario.nodes.is_empty() {
             self.invalid(
                 &path,
                 "placement constraints require `nodes`; without node pools, each pod has its own machine",
             );
         }
-        self.own_label(&format!("{path}.labels"), labels, "app", "the service name");
-        self.own_label(&format!("{path}.labels"), labels, "group", "the group index");
+        self.reserved_label(&format!("{path}.labels"), labels, "app", "the service name");
+        self.reserved_label(&format!("{path}.labels"), labels, "group", "the group index");
         for (index, (weight, _)) in nodes.preferred.iter().enumerate() {
-            self.wish(&format!("{path}.nodes.preferred[{index}][0]"), *weight);
+            self.preference_weight(&format!("{path}.nodes.preferred[{index}][0]"), *weight);
         }
         for (index, Spread { max_skew, .. }) in spread.iter().enumerate() {
             if *max_skew == 0 {
@@ -166,20 +166,20 @@ impl Check<'_> {
                     );
                 }
                 if let Some(weight) = weight {
-                    self.wish(&format!("{at}.weight"), *weight);
+                    self.preference_weight(&format!("{at}.weight"), *weight);
                 }
             }
         }
     }
 
-    fn wish(&mut self, path: &str, weight: i64) {
+    fn preference_weight(&mut self, path: &str, weight: i64) {
         if !(1..=WEIGHT_MAX).contains(&weight) {
             self.invalid(path, format!("the weight must be between 1 and {WEIGHT_MAX}, found {weight}"));
         }
     }
 
     /// Rejects a label that the simulator sets automatically.
-    fn own_label(&mut self, path: &str, labels: &Labels, name: &str, what: &str) {
+    fn reserved_label(&mut self, path: &str, labels: &Labels, name: &str, what: &str) {
         if labels.contains_key(name) {
             self.invalid(
                 &format!("{path}.{}", key(name)),

@@ -43,7 +43,7 @@ impl Check<'_> {
     fn team(&mut self, path: &str, team: &Team) {
         let when = format!("{path}.pushes");
         self.model(&when, team.pushes.validate(self.scenario.duration));
-        self.often(&when, &team.pushes);
+        self.schedule_frequency(&when, &team.pushes);
         if let Schedule::On(_) | Schedule::Monkey(_) = team.pushes {
             self.invalid(&when, "`pushes` must be a time-based schedule: At, Times, Every, Random or BusinessHours");
         }
@@ -101,8 +101,8 @@ impl Check<'_> {
             changes.filter_map(|change| Some(self.layout.release(change)?.service.as_str())).collect();
         services.sort_unstable();
         services.dedup();
-        if let [one, other, ..] = services[..] {
-            let message = format!("a pipeline must deploy one service, but its changes include {one} and {other}");
+        if let [first, second, ..] = services[..] {
+            let message = format!("a pipeline must deploy one service, but its changes include {first} and {second}");
             self.advise(Code::InvalidValue, path, message, "use a separate pipeline for each service");
             return None;
         }

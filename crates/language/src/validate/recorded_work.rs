@@ -34,7 +34,7 @@ impl Check<'_> {
                 self.missing_recorded_work(path, &format!("the probes of {name:?}"));
             }
         }
-        for (name, component) in scenario.components.iter().filter(|(_, one)| one.connects_to().is_some()) {
+        for (name, component) in scenario.components.iter().filter(|(_, component)| component.connects_to().is_some()) {
             if let Some(path) = component.calls().into_iter().find_map(|(_, to)| search.from(to)) {
                 self.missing_recorded_work(path, &format!("new connections of {name:?}"));
             }

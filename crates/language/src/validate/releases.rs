@@ -24,7 +24,7 @@ impl Check<'_> {
             let name = self.layout.releases[index].clone();
             let is_for_gitops = |service: &Service| service.gitops.is_some() && service.is_at(release);
             if !scenario.services.get(&release.service).is_some_and(is_for_gitops) {
-                self.begun(&path, &name, release);
+                self.release_start(&path, &name, release);
             }
         }
         self.gitops();
@@ -55,7 +55,7 @@ impl Check<'_> {
                 let help = "use `Rolling` or `Recreate`";
                 self.advise(Code::InvalidValue, format!("{path}.service"), message, help);
             }
-            self.again(&format!("{path}.version"), &scenario.releases[..index], service, release);
+            self.repeated_version(&format!("{path}.version"), &scenario.releases[..index], service, release);
         }
         self.version(&format!("{path}.version"), release);
         if let Some(rollout) = &release.rollout {
@@ -64,7 +64,7 @@ impl Check<'_> {
     }
 
     /// Checks that a release which reuses a version name does not redefine that version.
-    fn again(&mut self, path: &str, before: &[Release], service: &Service, release: &Release) {
+    fn repeated_version(&mut self, path: &str, before: &[Release], service: &Service, release: &Release) {
         let Release { service: name, version, .. } = release;
         let mut others = before.iter().filter(|other| other.service == *name);
         let path = format!("{path}.name");
@@ -87,12 +87,12 @@ impl Check<'_> {
         }
         let Version { latency, error_rate, leak, crash_after, startup, under_load, bad_keys, endpoints, .. } =
             &release.version;
-        self.slowness(&format!("{path}.latency"), *latency);
+        self.latency_factor(&format!("{path}.latency"), *latency);
         self.share(&format!("{path}.error_rate"), *error_rate);
         self.share(&format!("{path}.bad_keys"), *bad_keys);
         if let Some(UnderLoad { error_rate, latency, .. }) = under_load {
             self.share(&format!("{path}.under_load.error_rate"), *error_rate);
-            self.slowness(&format!("{path}.under_load.latency"), *latency);
+            self.latency_factor(&format!("{path}.under_load.latency"), *latency);
             if *error_rate == Ratio::ZERO && *latency == 1.0 {
                 let help = "set `error_rate`, `latency` or both, for example `error_rate: \"10%\"` or `latency: 3.0`";
                 let message = "`under_load` has no effect";
@@ -105,11 +105,11 @@ impl Check<'_> {
             }
         }
         let service = self.scenario.services.get(&release.service);
-        for (asked, other) in endpoints {
-            let path = format!("{path}.endpoints.{}", key(asked));
+        for (original, replacement) in endpoints {
+            let path = format!("{path}.endpoints.{}", key(original));
             let Some(service) = service else { break };
-            self.endpoint(&path, &format!("{}/{asked}", release.service));
-            self.named(&path, &format!("{:?} endpoint", release.service), other, &service.endpoints);
+            self.endpoint(&path, &format!("{}/{original}", release.service));
+            self.named(&path, &format!("{:?} endpoint", release.service), replacement, &service.endpoints);
         }
         if let Some(migration) = &release.version.migration {
             self.migrated(&format!("{path}.migration.of"), &migration.of);
@@ -121,7 +121,7 @@ impl Check<'_> {
         }
     }
 
-    fn slowness(&mut self, path: &str, times: f64) {
+    fn latency_factor(&mut self, path: &str, times: f64) {
         if !(times.is_finite() && times > 0.0) {
             self.invalid(path, format!("the latency factor must be finite and greater than 0, found {times}"));
         }

@@ -53,7 +53,8 @@ impl Check<'_> {
     fn is_called_by_service(&self, service: &Service) -> bool {
         let called = self.called_by_services.get_or_init(|| {
             let Scenario { services, components, .. } = self.scenario;
-            let mut called: BTreeSet<&str> = components.values().filter_map(|one| one.connects_to()).collect();
+            let mut called: BTreeSet<&str> =
+                components.values().filter_map(|component| component.connects_to()).collect();
             for steps in services.values().flat_map(|caller| caller.endpoints.values()) {
                 walk("", steps, &mut |_, step| {
                     called.extend(step.calls().iter().map(|call| split_reference(&call.to).0))

@@ -43,7 +43,7 @@ impl Check<'_> {
                 format!("`replications` must be at most {REPLICATIONS_MAX}, found {replications}"),
             );
         }
-        self.steps_kept();
+        self.sample_counts();
         if scenario.services.is_empty() {
             self.invalid("services", "a scenario must have at least one service");
         }
@@ -70,11 +70,12 @@ impl Check<'_> {
     }
 
     /// Checks that the time series fit in memory. Each workload, region and service has one sample per interval.
-    fn steps_kept(&mut self) {
+    fn sample_counts(&mut self) {
         let scenario = self.scenario;
-        let (step, of) = (scenario.step(), scenario.workloads.len() + scenario.regions.len() + scenario.services.len());
+        let (step, series) =
+            (scenario.step(), scenario.workloads.len() + scenario.regions.len() + scenario.services.len());
         let steps = scenario.duration.as_nanos() / step.as_nanos().max(1);
-        let most = STEPS_MAX.min(POINTS_MAX / of.max(1) as u64);
+        let most = STEPS_MAX.min(POINTS_MAX / series.max(1) as u64);
         if step == SimDuration::ZERO || steps > most {
             let path = if scenario.sample_every.is_some() { "sample_every" } else { "duration" };
             self.invalid(
@@ -83,7 +84,7 @@ impl Check<'_> {
                     "sampling every {step} gives {steps} samples per series; the limit for this scenario is {most}"
                 ),
             );
-        } else if steps * of.max(1) as u64 * u64::from(scenario.replications) > POINTS_TOTAL_MAX {
+        } else if steps * series.max(1) as u64 * u64::from(scenario.replications) > POINTS_TOTAL_MAX {
             let replications = scenario.replications;
             let message = format!("{replications} replications with {steps} samples per series need too much memory");
             let help = "reduce `replications`, or increase `sample_every`";
@@ -94,11 +95,11 @@ impl Check<'_> {
     pub(super) fn regions(&mut self) {
         let regions: Vec<_> = self.scenario.regions.clone().into_iter().collect();
         let network = self.scenario.network.clone().unwrap_or_default();
-        let nowhere = regions.iter().find_map(|(name, region)| {
+        let unknown_city = regions.iter().find_map(|(name, region)| {
             let city = region.city.as_ref().filter(|city| City::named(city).is_none())?;
             Some((format!("regions.{}.city", key(name)), city))
         });
-        match nowhere {
+        match unknown_city {
             Some((path, city)) => self.unknown(&path, "city", city, City::all().map(City::name)),
             None => self.model("", network.validate(&regions)),
         }

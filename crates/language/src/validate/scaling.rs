@@ -57,9 +57,9 @@ impl Check<'_> {
     /// Checks that `name` is a service, or a component with a backlog such as a queue.
     fn backlog(&mut self, path: &str, name: &str) {
         let scenario = self.scenario;
-        let keepers = scenario.components.iter().filter(|(_, component)| component.has_backlog());
+        let queues = scenario.components.iter().filter(|(_, component)| component.has_backlog());
         let known: Vec<&str> =
-            scenario.services.keys().chain(keepers.map(|(name, _)| name)).map(String::as_str).collect();
+            scenario.services.keys().chain(queues.map(|(name, _)| name)).map(String::as_str).collect();
         if !known.contains(&name) {
             self.unknown(path, "service", name, known.into_iter());
         }

@@ -75,7 +75,7 @@ impl Check<'_> {
 
     fn replicas(&mut self, path: &str, service: &Service) {
         if service.replicas == Some(0) {
-            self.none(&format!("{path}.replicas"), &service.autoscaler);
+            self.zero_replicas(&format!("{path}.replicas"), &service.autoscaler);
         }
         if service.replicas.is_some() && !service.groups.is_empty() {
             self.invalid(
@@ -99,7 +99,7 @@ impl Check<'_> {
     }
 
     /// Checks that a service or group with zero replicas has an autoscaler that can scale from zero.
-    fn none(&mut self, path: &str, autoscaler: &Autoscaler) {
+    fn zero_replicas(&mut self, path: &str, autoscaler: &Autoscaler) {
         if !autoscaler.wakes() {
             self.invalid(path, "`replicas` must be at least 1, unless an autoscaler can scale from zero");
         }
@@ -110,7 +110,7 @@ impl Check<'_> {
             self.autoscaler(&format!("{path}.autoscaler"), service, autoscaler);
         }
         if group.replicas == 0 {
-            self.none(&format!("{path}.replicas"), group.autoscaler.as_ref().unwrap_or(&service.autoscaler));
+            self.zero_replicas(&format!("{path}.replicas"), group.autoscaler.as_ref().unwrap_or(&service.autoscaler));
         }
         if !(group.speed.is_finite() && group.speed > 0.0) {
             let message = format!("`speed` must be finite and greater than 0, found {}", group.speed);

@@ -42,7 +42,8 @@ pub fn ignored_min_ready(scenario: &Scenario) -> Vec<Problem> {
     let problem = |(name, service): (&String, &Service)| {
         let releases = scenario.releases.iter().filter(|release| release.service == *name);
         let mut rollouts = releases.filter_map(|release| release.rollout.as_ref().or(service.rollout.as_ref()));
-        let waits = rollouts.any(|one| matches!(one, Rollout::Rolling(rolling) if rolling.min_ready.as_nanos() > 0));
+        let waits =
+            rollouts.any(|rollout| matches!(rollout, Rollout::Rolling(rolling) if rolling.min_ready.as_nanos() > 0));
         service.stateful.filter(|stateful| waits && stateful.pod_management == PodManagement::Parallel)?;
         let message =
             format!("with Parallel, an update of {name} does not wait for `min_ready`, as in Kubernetes 1.31");

@@ -25,17 +25,17 @@ impl Check<'_> {
         match step {
             Step::Work(distribution) | Step::Sleep(distribution) => self.distribution(path, distribution),
             Step::RecordedWork | Step::Call(_) | Step::Mirror(_) => {}
-            Step::All(calls) | Step::Any(calls) => _ = self.made(path, calls),
+            Step::All(calls) | Step::Any(calls) => _ = self.call_count(path, calls),
             Step::Quorum { need, of } => {
-                let made = self.made(&format!("{path}.of"), of);
+                let made = self.call_count(&format!("{path}.of"), of);
                 if !(1..=made).contains(&u32::from(*need)) {
                     let message = format!("`need` must be between 1 and the number of calls ({made}), found {need}");
                     self.invalid(&format!("{path}.need"), message);
                 }
             }
-            Step::Fallback { of, .. } => _ = self.made(&format!("{path}.of"), of),
+            Step::Fallback { of, .. } => _ = self.call_count(&format!("{path}.of"), of),
             Step::FallbackOn { of, on, .. } => {
-                self.made(&format!("{path}.of"), of);
+                self.call_count(&format!("{path}.of"), of);
                 if on.is_empty() {
                     self.invalid(&format!("{path}.on"), "`on` must list a class of errors; `Fallback` applies to all");
                 }
@@ -51,8 +51,8 @@ impl Check<'_> {
             Step::Fail(status) => self.model(path, models::outcome::validate_status(*status)),
             Step::Vote { of, enough, weights, .. } => self.vote(path, of, *enough, weights),
             Step::Cascade { of, caught, false_alarms } => {
-                self.made(&format!("{path}.of"), of);
-                self.answers(path, of);
+                self.call_count(&format!("{path}.of"), of);
+                self.predictions(path, of);
                 self.share(&format!("{path}.caught"), *caught);
                 self.share(&format!("{path}.false_alarms"), *false_alarms);
             }
@@ -77,7 +77,7 @@ impl Check<'_> {
     fn balanced_calls(&mut self, path: &str, balanced: &BalancedCalls) {
         let BalancedCalls { of, weights, backups, max_conns, balancer, health, attempts, .. } = balanced;
         let at = |field: &str| format!("{path}.{field}");
-        self.made(&at("of"), of);
+        self.call_count(&at("of"), of);
         if let Some(index) = of.iter().position(|call| call.times > 1 || call.key == Key::EachShard) {
             self.invalid(&format!("{path}.of[{index}]"), "a server gets one call, so remove `times` and `EachShard`");
         }
@@ -137,14 +137,14 @@ impl Check<'_> {
     }
 
     /// Checks that each called endpoint makes a prediction, or calls another endpoint that may.
-    fn answers(&mut self, path: &str, of: &[Call]) {
+    fn predictions(&mut self, path: &str, of: &[Call]) {
         for (index, call) in of.iter().enumerate() {
             let Some((service, endpoint)) = self.scenario.resolve(&call.to) else { continue };
-            let mut answers = false;
+            let mut predicts = false;
             walk("", &self.scenario.services[service].endpoints[endpoint], &mut |_, step| {
-                answers |= matches!(step, Step::Predict { .. }) || !step.calls().is_empty();
+                predicts |= matches!(step, Step::Predict { .. }) || !step.calls().is_empty();
             });
-            if !answers {
+            if !predicts {
                 let message = format!("{} makes no prediction, so its response is never wrong", call.to);
                 let help = "add a step such as `Predict(accuracy: \"80%\")` to that endpoint";
                 self.advise(Code::InvalidValue, format!("{path}.of[{index}]"), message, help);
@@ -153,8 +153,8 @@ impl Check<'_> {
     }
 
     fn vote(&mut self, path: &str, of: &[Call], enough: Option<u16>, weights: &[f64]) {
-        self.answers(path, of);
-        let made = self.made(&format!("{path}.of"), of);
+        self.predictions(path, of);
+        let made = self.call_count(&format!("{path}.of"), of);
         if made > VOTERS_MAX {
             self.invalid(&format!("{path}.of"), format!("too many votes: the limit is {VOTERS_MAX}, found {made}"));
         }
@@ -176,7 +176,7 @@ impl Check<'_> {
     }
 
     /// Checks and returns the number of calls, including fan-out.
-    fn made(&mut self, path: &str, calls: &[Call]) -> u32 {
+    fn call_count(&mut self, path: &str, calls: &[Call]) -> u32 {
         let made: u32 = calls.iter().map(|call| self.scenario.times(call)).sum();
         if made == 0 {
             self.invalid(path, "this step must make at least one call");
@@ -215,7 +215,7 @@ impl Check<'_> {
                 self.advise(Code::InvalidValue, path, message, help);
             }
         }
-        let count = self.scenario.opened(policies).len();
+        let count = self.scenario.expand_bundles(policies).len();
         if count > POLICIES_MAX {
             let message = format!("too many policies: the limit per call is {POLICIES_MAX}, found {count}");
             self.invalid(path, message);

@@ -52,7 +52,7 @@ impl Check<'_> {
         if let Some(pool) = &target.pool {
             self.named(&format!("{path}.pool"), "node pool", pool, &scenario.nodes);
         }
-        self.number(path, target);
+        self.target_count(path, target);
         self.serials(path, target);
     }
 
@@ -69,7 +69,7 @@ impl Check<'_> {
                 };
                 self.advise(Code::InvalidValue, path, message, help);
             }
-            _ => self.kept_by_members(path, name),
+            _ => self.has_consensus_group(path, name),
         }
     }
 
@@ -88,7 +88,7 @@ impl Check<'_> {
     }
 
     /// Checks `count` and `percent`, which set how many targets are selected.
-    fn number(&mut self, path: &str, target: &Target) {
+    fn target_count(&mut self, path: &str, target: &Target) {
         if target.count.is_some() && target.percent.is_some() {
             self.invalid(&format!("{path}.percent"), "`count` and `percent` cannot both be set");
         }
@@ -140,15 +140,16 @@ impl Check<'_> {
     pub(super) fn memory_known(&mut self, path: &str, target: &Target) {
         let services = &self.scenario.services;
         let known = match target.service.as_ref().and_then(|name| services.get(name)) {
-            Some(service) => match service.pod.sidecars().find(|(_, one)| Some(&one.name) == target.container.as_ref())
-            {
-                Some((_, sidecar)) if sidecar.memory_limit.is_none() && self.scenario.nodes.is_empty() => {
-                    let message =
-                        "this fault has no effect, because neither the container nor a node limits its memory";
-                    return self.advise(Code::InvalidValue, path, message, "set the container's `memory_limit`");
+            Some(service) => {
+                match service.pod.sidecars().find(|(_, sidecar)| Some(&sidecar.name) == target.container.as_ref()) {
+                    Some((_, sidecar)) if sidecar.memory_limit.is_none() && self.scenario.nodes.is_empty() => {
+                        let message =
+                            "this fault has no effect, because neither the container nor a node limits its memory";
+                        return self.advise(Code::InvalidValue, path, message, "set the container's `memory_limit`");
+                    }
+                    sidecar => sidecar.is_some() || service.memory.is_some(),
                 }
-                sidecar => sidecar.is_some() || service.memory.is_some(),
-            },
+            }
             None => services.values().any(|service| service.memory.is_some()),
         };
         if !known {
@@ -168,7 +169,7 @@ impl Check<'_> {
             && pod >= pods
             && !self.pods_are_replaced()
         {
-            self.beyond(&format!("{path}.pod"), "pods", pods);
+            self.out_of_range(&format!("{path}.pod"), "pods", pods);
         }
         let nodes = scenario.nodes_max();
         if let Some(node) = target.node
@@ -176,11 +177,11 @@ impl Check<'_> {
             && node >= nodes
             && !self.nodes_are_replaced()
         {
-            self.beyond(&format!("{path}.node"), "nodes", nodes);
+            self.out_of_range(&format!("{path}.node"), "nodes", nodes);
         }
     }
 
-    fn beyond(&mut self, path: &str, what: &str, count: u32) {
+    fn out_of_range(&mut self, path: &str, what: &str, count: u32) {
         let message = match count {
             0 => format!("the target has no {what}"),
             count => format!("out of range: {what} are numbered from 0 to {}", count - 1),
@@ -200,7 +201,7 @@ impl Check<'_> {
 
     /// The broadest kind of replacement that any fault or action causes: none, pods or nodes.
     fn replaced(&self) -> Replaced {
-        let all = self.scenario.strikes().map(|strike| strike.what.replaced());
+        let all = self.scenario.injections().map(|injection| injection.what.replaced());
         all.max().unwrap_or(Replaced::Nobody)
     }
 }

@@ -56,14 +56,14 @@ impl Check<'_> {
         self.policies(&format!("{path}.policies"), &workload.policies);
     }
 
-    fn either(&mut self, path: &str, one: (&str, bool, bool), many: (&str, &IndexMap<String, f64>)) {
-        let (one, given, needed) = one;
+    fn either(&mut self, path: &str, single: (&str, bool, bool), many: (&str, &IndexMap<String, f64>)) {
+        let (field, given, needed) = single;
         let (name, weights) = many;
         if given && !weights.is_empty() {
-            self.invalid(&format!("{path}.{one}"), format!("`{one}` and `{name}` cannot both be set"));
+            self.invalid(&format!("{path}.{field}"), format!("`{field}` and `{name}` cannot both be set"));
         }
         if needed && !given && weights.is_empty() {
-            self.push(Code::MissingField, path, format!("a workload requires `{one}`, or `{name}` with weights"));
+            self.push(Code::MissingField, path, format!("a workload requires `{field}`, or `{name}` with weights"));
         }
         for (of, weight) in weights {
             self.weight(&format!("{path}.{name}.{}", key(of)), *weight);
@@ -96,14 +96,14 @@ impl Check<'_> {
         let own = format!("{path}.clients");
         self.model(&own, clients.validate());
         self.recorded(&format!("{own}.wait"), &clients.wait);
-        let said = [
+        let conflicts = [
             ("rate", workload.rate.is_some()),
             ("users", workload.users.is_some()),
             ("visit", workload.visit.is_some()),
             ("keys", workload.keys.is_some()),
             ("arrivals", workload.arrivals != Arrivals::default()),
         ];
-        for (field, _) in said.into_iter().filter(|(_, given)| *given) {
+        for (field, _) in conflicts.into_iter().filter(|(_, given)| *given) {
             let message =
                 format!("`{field}` cannot be combined with `clients`, which only connect, each with its own key");
             self.invalid(&format!("{path}.{field}"), message);
@@ -118,7 +118,8 @@ impl Check<'_> {
                 "`mix` cannot be combined with `clients`, which hold one connection each; use `to`",
             );
         }
-        if self.scenario.opened(&workload.policies).iter().any(|policy| matches!(policy, CallPolicy::Hedge(_))) {
+        if self.scenario.expand_bundles(&workload.policies).iter().any(|policy| matches!(policy, CallPolicy::Hedge(_)))
+        {
             self.invalid(
                 &format!("{path}.policies"),
                 "`Hedge` cannot be combined with `clients`, which hold one connection each",
@@ -130,14 +131,14 @@ impl Check<'_> {
         if let Err((setting, error)) = self.inputs.traffic(&workload.arrivals) {
             return self.push(Code::TraceFile, &format!("{path}.arrivals.{setting}"), error);
         }
-        let said = workload.arrivals.validate(&self.inputs.surroundings(workload, self.scenario.duration));
-        let about_rate = said.as_ref().is_err_and(|error| error.path().split('.').next() == Some("rate"));
+        let result = workload.arrivals.validate(&self.inputs.traffic_context(workload, self.scenario.duration));
+        let about_rate = result.as_ref().is_err_and(|error| error.path().split('.').next() == Some("rate"));
         if about_rate && workload.rate.is_none() {
             self.push(Code::MissingField, path, "a workload requires a `rate`, `users`, or recorded `arrivals`");
         } else if about_rate {
-            self.model(path, said);
-        } else if said.is_err() {
-            self.model(&format!("{path}.arrivals"), said);
+            self.model(path, result);
+        } else if result.is_err() {
+            self.model(&format!("{path}.arrivals"), result);
         } else if let Some(rate) = &workload.rate {
             self.rate(path, rate, &workload.arrivals);
         }

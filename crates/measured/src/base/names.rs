@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn cluster_addresses_match_and_other_dots_do_not() {
+    fn cluster_dns_names_match_but_other_dotted_names_do_not() {
         let names = names(&["shop", "cart-db"]);
         for name in ["shop", "Shop", "shop:8080", "shop.prod", "shop.other.svc.cluster.local:80", "shop.internal"] {
             assert_eq!(names.find(name), Some(0), "{name}");

@@ -14,8 +14,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let groups =
         subject.groups(&|_, request| is_message(request).then_some((request.start, request.end)).into_iter().collect());
     let queues: Vec<usize> =
-        (0..model.queues.len()).filter(|one| subject.endpoints.contains(&model.queues[*one].consumer)).collect();
-    let (overlap, name) = (Overlap::of(&groups), model.services[subject.service].name.clone());
+        (0..model.queues.len()).filter(|queue| subject.endpoints.contains(&model.queues[*queue].consumer)).collect();
+    let (overlap, name) = (Overlap::new(&groups), model.services[subject.service].name.clone());
     let Some(first) = queues.first() else { return };
     let is_known = |path: String| !base.is_unknown(&path);
     let workers = base

@@ -24,7 +24,7 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let shares_cores = !service.is_event_loop && !subject.is_dependency;
     let is_computing =
         matches!(service.cpu, Cpu::Measured { cores, .. } if cores > 0.5 * busy) || service.cpu == Cpu::Saturating;
-    let overlap = Overlap::of(&groups);
+    let overlap = Overlap::new(&groups);
     let mut lock = (subject.is_complete && (!is_computing || shares_cores))
         .then(|| Serialisation::find(&groups, overlap.peak()))
         .flatten()

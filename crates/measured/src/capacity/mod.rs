@@ -42,7 +42,7 @@ struct Subject<'a> {
 
 impl Subject<'_> {
     /// The periods that `times_of` returns for each request, grouped by process.
-    fn groups(&self, of: &dyn Fn(usize, &Request) -> Vec<Times>) -> Vec<Group> {
+    fn groups(&self, times_of: &dyn Fn(usize, &Request) -> Vec<Times>) -> Vec<Group> {
         let periods = self.requests.iter().flat_map(|index| {
             let request = &self.traced.requests[*index];
             let process = if self.is_dependency { "" } else { processes::instance(self.traced, request) };
@@ -54,7 +54,7 @@ impl Subject<'_> {
                 class,
                 request: *index as u32,
             };
-            of(*index, request).into_iter().map(move |times| (process, period(times)))
+            times_of(*index, request).into_iter().map(move |times| (process, period(times)))
         });
         overlap::groups(periods)
     }
@@ -129,7 +129,9 @@ fn add_cpu(cpu: &[CpuUsage], by_service: &[Vec<usize>], base: &Base<'_>, model: 
     let mut unused = Vec::new();
     for usage in cpu {
         let only = (model.services.len() == 1 && cpu.len() == 1).then_some(0);
-        let Some(service) = model.services.iter().position(|one| one.name == name(usage)).or(only) else { continue };
+        let Some(service) = model.services.iter().position(|service| service.name == name(usage)).or(only) else {
+            continue;
+        };
         model.services[service].cpu = Cpu::Measured { cores: usage.cores, source: usage.source.clone() };
         let endpoints = &by_service[service];
         let is_timed = endpoints.iter().any(|index| model.endpoints[*index].time.is_some());

@@ -73,7 +73,7 @@ pub(super) struct Ceiling {
 }
 
 impl Overlap {
-    pub(super) fn of(groups: &[Group]) -> Overlap {
+    pub(super) fn new(groups: &[Group]) -> Overlap {
         let mut overlap = Overlap { levels: vec![Level::default()] };
         groups.iter().filter(|group| !group.is_empty()).for_each(|group| overlap.add(group));
         overlap
@@ -156,36 +156,36 @@ mod tests {
     }
 
     fn lock(groups: &[Group]) -> Option<(usize, f64)> {
-        Serialisation::find(groups, Overlap::of(groups).peak()).map(|lock| (lock.holders, lock.share))
+        Serialisation::find(groups, Overlap::new(groups).peak()).map(|lock| (lock.holders, lock.share))
     }
 
     #[test]
-    fn a_ceiling_is_found_at_a_third_of_the_capacity() {
+    fn concurrency_limit_is_detected_at_one_third_utilisation() {
         for servers in [1, 2, 4] {
-            let ceiling = Overlap::of(&queue(3.3 * servers as f64, servers, false)).ceiling();
+            let ceiling = Overlap::new(&queue(3.3 * servers as f64, servers, false)).ceiling();
             assert_eq!(ceiling.map(|ceiling| ceiling.limit), Some(servers));
         }
     }
 
     #[test]
-    fn a_wait_inside_the_spans_is_found() {
+    fn waiting_inside_spans_is_detected_as_a_lock() {
         for servers in [1, 2, 4] {
             assert_eq!(lock(&queue(4.0 * servers as f64, servers, true)), Some((servers, 1.0)));
         }
     }
 
     #[test]
-    fn work_without_a_limit_shows_none() {
+    fn unlimited_concurrency_shows_no_ceiling_or_lock() {
         for rate in [1.0, 10.0, 100.0] {
             let groups = queue(rate, 100, true);
-            assert_eq!((Overlap::of(&groups).ceiling(), lock(&groups)), (None, None), "{rate}");
+            assert_eq!((Overlap::new(&groups).ceiling(), lock(&groups)), (None, None), "{rate}");
             assert!(overlap_freely(&groups, 1));
         }
         assert!(!overlap_freely(&queue(4.0, 1, true), 1));
     }
 
     #[test]
-    fn a_load_generator_is_not_a_limit() {
+    fn evenly_spaced_arrivals_are_not_mistaken_for_a_limit() {
         let spaced = |length: u64| {
             let period = |index: u64| Period {
                 start: index * 100_000_007,
@@ -194,7 +194,7 @@ mod tests {
                 class: 0,
                 request: 0,
             };
-            Overlap::of(&groups((0..1_000).map(|index| ((), period(index))))).ceiling()
+            Overlap::new(&groups((0..1_000).map(|index| ((), period(index))))).ceiling()
         };
         assert_eq!([spaced(50_000_000), spaced(99_000_000)], [None, None]);
     }

@@ -36,7 +36,7 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         let name = configured
             .map_or_else(|| format!("{caller}-{}-pool", model.services[callee].name), |pool| pool.0.to_owned());
         let holds = |index: usize| subject.timelines[index].holds.iter().filter(move |hold| hold.0 == callee);
-        let overlap = Overlap::of(&subject.groups(&|index, _| holds(index).map(|hold| (hold.1, hold.2)).collect()));
+        let overlap = Overlap::new(&subject.groups(&|index, _| holds(index).map(|hold| (hold.1, hold.2)).collect()));
         let peak = subject.per_replica(overlap.peak());
         // A pool that is as large as the number of workers never limits them.
         let workers = base.service(subject.service).and_then(|settings| settings.workers);

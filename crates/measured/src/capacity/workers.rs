@@ -14,7 +14,7 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     if groups.is_empty() || subject.is_dependency {
         return;
     }
-    let (overlap, service) = (Overlap::of(&groups), &mut model.services[subject.service]);
+    let (overlap, service) = (Overlap::new(&groups), &mut model.services[subject.service]);
     let (name, files) = (service.name.clone(), subject.traced.files);
     let settings = base.service(subject.service);
     let has_runtime = service.settings.iter().any(|(field, ..)| *field == "workers");

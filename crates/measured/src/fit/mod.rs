@@ -57,7 +57,7 @@ pub(crate) fn fit(
 /// Moves the model towards the measurements, and returns the largest relative change.
 fn adjust(model: &mut Model, simulation: &Simulation, steps: &mut [times::Step], is_loaded: bool) -> f64 {
     let runs: Vec<Option<&Simulated>> =
-        (0..model.endpoints.len()).map(|one| simulation.endpoints.get(&model.reference(one))).collect();
+        (0..model.endpoints.len()).map(|endpoint| simulation.endpoints.get(&model.reference(endpoint))).collect();
     let rates: Vec<f64> = runs.iter().map(|run| run.map_or(0.0, |run| run.attempts / simulation.seconds)).collect();
     let mut change = times::adjust(model, &runs, steps, is_loaded);
     change = change.max(adjust_failures(model, &runs));

@@ -93,7 +93,7 @@ impl Simulated {
 
 /// A call in flight. Times are in nanoseconds.
 #[derive(Clone, Debug, Default)]
-struct Open {
+struct OpenCall {
     number: u64,
     /// The parent, with its number, since its ID can be reused.
     parent: Option<(CallId, u64)>,
@@ -108,17 +108,17 @@ struct Open {
     callees: Vec<usize>,
 }
 
-struct Watch<'a> {
+struct CallObserver<'a> {
     layout: Layout<'a>,
     proxies: BTreeSet<ServiceId>,
-    open: BTreeMap<CallId, Open>,
+    open: BTreeMap<CallId, OpenCall>,
     /// The index of each endpoint in `endpoints`.
     indices: BTreeMap<(ServiceId, EndpointId), usize>,
     endpoints: Vec<(String, Simulated, BTreeMap<usize, f64>)>,
     workloads: BTreeMap<WorkloadId, Simulated>,
 }
 
-impl Observer<World> for Watch<'_> {
+impl Observer<World> for CallObserver<'_> {
     fn fact(&mut self, now: Time, fact: &Fact) {
         let now = now.as_nanos();
         match *fact {
@@ -129,7 +129,7 @@ impl Observer<World> for Watch<'_> {
                     parent.children += 1;
                     Some((id, parent.number))
                 });
-                self.open.insert(call, Open { number, parent, sent: now, ..Open::default() });
+                self.open.insert(call, OpenCall { number, parent, sent: now, ..OpenCall::default() });
             }
             Fact::Sent { call, .. } => {
                 if let Some(open) = self.open.get_mut(&call) {
@@ -164,8 +164,8 @@ impl Observer<World> for Watch<'_> {
     }
 }
 
-impl Watch<'_> {
-    fn end(&mut self, open: &Open, index: usize, is_served: bool, now: u64) {
+impl CallObserver<'_> {
+    fn end(&mut self, open: &OpenCall, index: usize, is_served: bool, now: u64) {
         let (_, endpoint, calls) = &mut self.endpoints[index];
         endpoint.add(open.attempts.max(1), is_served, now - open.sent, open.queued);
         if is_served && open.attempts <= 1 {
@@ -195,7 +195,7 @@ pub(crate) fn simulate(loaded: &Loaded, model: &Model) -> Option<Simulation> {
         .filter(|name| scenario.services.contains_key(*name));
     let proxies = proxies.map(|name| layout.service(name)).collect();
     let (open, indices, endpoints, by_workload) = Default::default();
-    let watch = Watch { layout, proxies, open, indices, endpoints, workloads: by_workload };
+    let watch = CallObserver { layout, proxies, open, indices, endpoints, workloads: by_workload };
     let mut watch = observe(&scenario, &loaded.inputs, watch, &AtomicBool::new(false))?;
     let mut simulation = Simulation { seconds: scenario.duration.as_secs_f64(), ..Simulation::default() };
     for (name, endpoint, calls) in &watch.endpoints {
@@ -205,7 +205,7 @@ pub(crate) fn simulate(loaded: &Loaded, model: &Model) -> Option<Simulation> {
     for name in scenario.workloads.keys() {
         simulation
             .workloads
-            .extend(watch.workloads.remove(&watch.layout.workload(name)).map(|one| (name.clone(), one)));
+            .extend(watch.workloads.remove(&watch.layout.workload(name)).map(|results| (name.clone(), results)));
     }
     Some(simulation)
 }
@@ -221,7 +221,8 @@ fn prepared(scenario: &Scenario, model: &Model) -> Scenario {
         .reduce(f64::max)
         .unwrap_or(scenario.duration.as_secs_f64());
     for (measured, profile) in profiles {
-        let Some(workload) = scenario.workloads.get_mut(&measured.name).filter(|one| one.rate.is_some()) else {
+        let Some(workload) = scenario.workloads.get_mut(&measured.name).filter(|workload| workload.rate.is_some())
+        else {
             continue;
         };
         let step = |(start, rate): &(f64, f64)| (SimDuration::from_secs_f64(*start), Rate::per_second(*rate));

@@ -52,7 +52,8 @@ pub(super) fn adjust(model: &mut Model, runs: &[Option<&Simulated>], steps: &mut
         }
     }
     // Evenly spaced requests never queue for a core, so only random arrivals can refute the assumed CPU time.
-    let signed = |one: &Workload| if one.is_random { one.observed.count } else { -one.observed.count };
+    let signed =
+        |workload: &Workload| if workload.is_random { workload.observed.count } else { -workload.observed.count };
     let is_random = before.workloads.iter().map(signed).sum::<f64>() > 0.0;
     let refuted =
         (0..runs.len()).filter(|index| is_random && runs[*index].is_some_and(|run| refutes_cpu(&before, *index, run)));

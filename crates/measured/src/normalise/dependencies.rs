@@ -43,7 +43,8 @@ pub(super) fn add(
             *example = example.or(call.callee);
         }
     }
-    let unanswered: Vec<Client> = clients.iter().filter(|(_, example)| example.is_none()).map(|one| *one.0).collect();
+    let unanswered: Vec<Client> =
+        clients.iter().filter(|(_, example)| example.is_none()).map(|entry| *entry.0).collect();
     let services = services(&unanswered, operations, (base, names), notes);
     for index in 0..requests.len() {
         let mut calls = std::mem::take(&mut requests[index].calls);
@@ -160,8 +161,8 @@ fn services(
 
 /// The only store with this endpoint that the configuration has for `caller`.
 fn configured_store(base: &Base<'_>, caller: u32, endpoint: &str) -> Option<usize> {
-    let sites = base.endpoints_of(caller as usize).iter().flat_map(|one| &one.sites);
-    let is_store = |service: &usize| base.endpoints_of(*service).iter().any(|one| one.name == endpoint);
+    let sites = base.endpoints_of(caller as usize).iter().flat_map(|candidate| &candidate.sites);
+    let is_store = |service: &usize| base.endpoints_of(*service).iter().any(|candidate| candidate.name == endpoint);
     let stores: BTreeSet<usize> = sites.map(|site| site.service).filter(is_store).collect();
     stores.first().copied().filter(|_| stores.len() == 1)
 }

@@ -10,24 +10,24 @@ use super::{Call, resolution};
 pub(super) fn merge_duplicates(calls: &mut Vec<Call>, operations: &[Operation]) -> usize {
     let before = calls.len();
     calls.dedup_by(|inner, outer| {
-        let [one, other] = [&*inner, &*outer].map(|call| &operations[call.operation as usize]);
+        let [first, second] = [&*inner, &*outer].map(|call| &operations[call.operation as usize]);
         let is_checkout = |operation: &Operation| {
             matches!(operation.protocol, Protocol::Database { action: DatabaseAction::Checkout, .. })
         };
-        let is_same_kind = std::mem::discriminant(&one.protocol) == std::mem::discriminant(&other.protocol)
-            && is_checkout(one) == is_checkout(other);
-        let is_same_peer = !names_peer(one) || !names_peer(other) || one.peer_host == other.peer_host;
+        let is_same_kind = std::mem::discriminant(&first.protocol) == std::mem::discriminant(&second.protocol)
+            && is_checkout(first) == is_checkout(second);
+        let is_same_peer = !names_peer(first) || !names_peer(second) || first.peer_host == second.peer_host;
         let is_inside = inner.end <= outer.end + resolution(inner.start);
         // Parallel calls of one instrumentation differ in their lengths, or have the same name.
-        let is_second_view = match one.scope == other.scope {
-            true => one.name != other.name && one.scope.is_empty() && inner.seconds() > 0.9 * outer.seconds(),
+        let is_second_view = match first.scope == second.scope {
+            true => first.name != second.name && first.scope.is_empty() && inner.seconds() > 0.9 * outer.seconds(),
             false => true,
         };
         let has_two_callees = inner.callee.is_some() && outer.callee.is_some();
         let is_duplicate = is_same_kind && is_same_peer && is_inside && is_second_view && !has_two_callees;
         if is_duplicate && inner.has_span && outer.has_span {
             outer.callee = outer.callee.or(inner.callee);
-            outer.peer = if names_peer(other) { outer.peer } else { inner.peer };
+            outer.peer = if names_peer(second) { outer.peer } else { inner.peer };
             return true;
         }
         false

@@ -39,7 +39,7 @@ pub(super) fn logical_calls<'a>(request: &'a Request, traced: &Traced<'_>, targe
     let (mut calls, mut failed): (Vec<LogicalCall<'a>>, Vec<usize>) = (Vec::new(), Vec::new());
     for call in &request.calls {
         let Some(callee) = call.callee else { continue };
-        let target = targets.of(request.service, traced.requests[callee as usize].endpoint);
+        let target = targets.resolve(request.service, traced.requests[callee as usize].endpoint);
         let is_retried = |index: &usize| {
             calls[*index].target == target && calls[*index].last().end <= call.start + resolution(call.start)
         };

@@ -20,7 +20,7 @@ const LOOKUPS_MIN: f64 = 0.01;
 
 pub(super) fn infer(traced: &Traced<'_>, base: &Base<'_>, model: &mut Model) {
     let is_lookup = |endpoint: usize| {
-        let protocol = traced.of(endpoint).next().map(|request| &traced.operation(request.operation).protocol);
+        let protocol = traced.requests_of(endpoint).next().map(|request| &traced.operation(request.operation).protocol);
         matches!(protocol, Some(Protocol::Database { store: StoreKind::Cache, action: DatabaseAction::Read, .. }))
     };
     let mut unmodelled: BTreeMap<usize, Vec<String>> = BTreeMap::new();
@@ -113,13 +113,15 @@ pub(super) fn count_keys(base: &Base<'_>, model: &mut Model) {
         own.and_then(uniform_keys).unwrap_or_else(|| guessed_keys(base))
     };
     let by_service = model.by_service();
-    let describe = |one: &Workload| (one.observed.count, keys(&one.name), reached(one, &by_service, base, model));
+    let describe = |workload: &Workload| {
+        (workload.observed.count, keys(&workload.name), reached(workload, &by_service, base, model))
+    };
     let workloads: Vec<(f64, u64, BTreeSet<usize>)> = model.workloads.iter().map(describe).collect();
     for index in 0..model.caches.len() {
         let cache = &mut model.caches[index];
-        let users: Vec<_> = workloads.iter().filter(|one| one.2.contains(&cache.endpoint)).collect();
-        cache.keys = users.iter().max_by(|a, b| a.0.total_cmp(&b.0)).map_or_else(|| guessed_keys(base), |one| one.1);
-        if users.iter().any(|one| one.1 != cache.keys) {
+        let users: Vec<_> = workloads.iter().filter(|user| user.2.contains(&cache.endpoint)).collect();
+        cache.keys = users.iter().max_by(|a, b| a.0.total_cmp(&b.0)).map_or_else(|| guessed_keys(base), |user| user.1);
+        if users.iter().any(|user| user.1 != cache.keys) {
             let (name, limit) = (
                 cache.name.clone(),
                 "its workloads have different numbers of keys, so only the busiest has the measured hit ratio",

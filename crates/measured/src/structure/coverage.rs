@@ -32,12 +32,13 @@ impl Coverage {
     /// Computes the coverage, and corrects each endpoint's measured rate for the gaps. `roots` are the traced external
     /// requests.
     pub(super) fn new(traced: &Traced<'_>, roots: &[&Request], counted: &[Counted], model: &mut Model) -> Coverage {
-        let timed = counted.iter().filter(|one| one.rate().is_some());
-        let period = timed.clone().map(|one| one.period.clone()).reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));
+        let timed = counted.iter().filter(|counts| counts.rate().is_some());
+        let period =
+            timed.clone().map(|counts| counts.period.clone()).reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));
         let has_traced_rate = roots.len() >= TRACES_MIN;
         let has_rate = has_traced_rate || period.is_some();
         let (arrivals, period): (Vec<Interval>, _) = match period {
-            Some(period) => (timed.flat_map(|one| &one.stats.arrivals).copied().collect(), period),
+            Some(period) => (timed.flat_map(|counts| &counts.stats.arrivals).copied().collect(), period),
             None => (roots.iter().map(|root| arrival(root)).collect(), traced.period.clone()),
         };
         let gaps = gaps(&arrivals, &period);

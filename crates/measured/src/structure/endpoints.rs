@@ -157,7 +157,7 @@ fn endpoint(key: &Key, (service, is_only): (usize, bool), base: &Base<'_>, model
         );
         description = format!("{description} from {}", model.reference(caller));
     }
-    let exactly = bases.iter().position(|one| one.name == name && !(is_dependency && one.is_generic()));
+    let exactly = bases.iter().position(|endpoint| endpoint.name == name && !(is_dependency && endpoint.is_generic()));
     let named = exactly.or_else(|| {
         routes::named(bases, &key.route)
             .filter(|index| !is_dependency || !bases[*index].is_generic() && !bases[*index].name.contains("-for-"))

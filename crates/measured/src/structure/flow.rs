@@ -32,7 +32,7 @@ struct Slot<'a> {
 /// The nodes of the flow, each with the sum of the own time before it.
 pub(super) fn infer(requests: &[&[Item]]) -> Vec<(Node, f64)> {
     let slots = align(requests);
-    let kinds: Vec<Kind> = slots.iter().map(Kind::of).collect();
+    let kinds: Vec<Kind> = slots.iter().map(Kind::from_slot).collect();
     let (mut nodes, mut first) = (Vec::new(), 0);
     while first < slots.len() {
         let last = last_dependent(&slots, first);
@@ -181,7 +181,7 @@ enum Kind {
 }
 
 impl Kind {
-    fn of(slot: &Slot<'_>) -> Kind {
+    fn from_slot(slot: &Slot<'_>) -> Kind {
         match *slot.token {
             Token::Call(target) => Kind::Repeated(Node::Call(target)),
             Token::Detached(target) => Kind::Repeated(Node::Detached(target)),

@@ -42,7 +42,7 @@ pub(crate) enum Part {
 
 impl Part {
     /// The time range of this part within `period`. Gaps among the `arrivals` do not count towards its length.
-    fn of(self, period: &Range<f64>, arrivals: &dyn Fn() -> Vec<Interval>) -> Range<f64> {
+    fn range_within(self, period: &Range<f64>, arrivals: &dyn Fn() -> Vec<Interval>) -> Range<f64> {
         let split = || {
             let gaps = profile::gaps(&arrivals(), period);
             let idle: f64 = gaps.iter().map(|gap| gap.end - gap.start).sum();
@@ -88,7 +88,7 @@ pub(crate) struct Traced<'a> {
 }
 
 impl Traced<'_> {
-    pub(crate) fn of(&self, endpoint: usize) -> impl Iterator<Item = &Request> {
+    pub(crate) fn requests_of(&self, endpoint: usize) -> impl Iterator<Item = &Request> {
         self.by_endpoint.get(endpoint).into_iter().flatten().map(|index| &self.requests[*index])
     }
 
@@ -113,9 +113,9 @@ impl Traced<'_> {
 pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Model {
     let (mut names, mut model) = (Names::new(base.scenario), Model::default());
     for (service, endpoints) in base.endpoints.iter().enumerate() {
-        let endpoint = |(index, one): (usize, &crate::base::BaseEndpoint<'_>)| Endpoint {
+        let endpoint = |(index, original): (usize, &crate::base::BaseEndpoint<'_>)| Endpoint {
             service,
-            name: one.name.to_owned(),
+            name: original.name.to_owned(),
             base: Some(index),
             ..Endpoint::default()
         };
@@ -152,7 +152,10 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
     caches::count_keys(base, &mut model);
     let resolve = |name: &str| names.find(name).map(|service| names.all()[service].clone());
     // CPU usage is divided by the request rate, so both must be from the same period.
-    let arrivals = counted.iter().flat_map(|one| &one.stats.arrivals).map(|one| one.start..one.start + one.length);
+    let arrivals = counted
+        .iter()
+        .flat_map(|counts| &counts.stats.arrivals)
+        .map(|counts| counts.start..counts.start + counts.length);
     let window = arrivals.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));
     let window = window.or(Some(traced.period.clone()).filter(|period| period.end - period.start >= 1.0));
     let cpu = evidence.telemetry.metrics.cpu(window.as_ref(), &resolve);
@@ -177,9 +180,10 @@ fn trace_period(traces: &telemetry::traces::Traces, part: Part) -> Range<f64> {
     let intervals = || starts.windows(2).map(|pair| normalise::seconds(pair[0], pair[1]));
     // A gap in the recording says nothing about the usual interval.
     let longest = profile::GAP_MIN.max(20.0 * median(intervals().collect()));
-    let (seconds, idle) = (normalise::seconds(first, last), intervals().filter(|one| *one > longest).sum::<f64>());
-    let usual = (seconds - idle).max(0.0) / intervals().filter(|one| *one <= longest).count().max(1) as f64;
+    let (seconds, idle) =
+        (normalise::seconds(first, last), intervals().filter(|interval| *interval > longest).sum::<f64>());
+    let usual = (seconds - idle).max(0.0) / intervals().filter(|interval| *interval <= longest).count().max(1) as f64;
     let start = first as f64 / 1e9;
     let arrival = |start: &u64| Interval { start: *start as f64 / 1e9, length: 0.0, count: 1.0 };
-    part.of(&(start..start + seconds + usual), &|| starts.iter().map(arrival).collect())
+    part.range_within(&(start..start + seconds + usual), &|| starts.iter().map(arrival).collect())
 }

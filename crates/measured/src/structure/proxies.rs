@@ -32,14 +32,18 @@ pub(super) struct Proxies<'a, 'b> {
 pub(super) struct Targets(BTreeMap<(usize, usize), usize>);
 
 impl Targets {
-    pub(super) fn of(&self, caller: u32, endpoint: u32) -> usize {
+    pub(super) fn resolve(&self, caller: u32, endpoint: u32) -> usize {
         self.0.get(&(caller as usize, endpoint as usize)).copied().unwrap_or(endpoint as usize)
     }
 }
 
 impl<'a, 'b> Proxies<'a, 'b> {
     pub(super) fn new(base: &'a Base<'b>, model: &Model) -> Proxies<'a, 'b> {
-        let traced = model.endpoints.iter().filter(|one| matches!(one.body, Body::Traced(_))).map(|one| one.service);
+        let traced = model
+            .endpoints
+            .iter()
+            .filter(|endpoint| matches!(endpoint.body, Body::Traced(_)))
+            .map(|endpoint| endpoint.service);
         let mut proxies = Proxies { base, fronts: Vec::new(), traced: traced.collect(), copies: BTreeMap::new() };
         for workload in base.scenario.workloads.values() {
             let targets = workload.targets().into_iter().filter_map(|(_, to)| base.scenario.resolve(to));
@@ -51,8 +55,8 @@ impl<'a, 'b> Proxies<'a, 'b> {
     pub(super) fn is_proxy(&self, service: usize) -> bool {
         let mut endpoints = self.base.endpoints_of(service).iter();
         !self.traced.contains(&service)
-            && endpoints.clone().any(|one| one.role == Role::Forwarder)
-            && !endpoints.any(|one| one.has_open_time())
+            && endpoints.clone().any(|endpoint| endpoint.role == Role::Forwarder)
+            && !endpoints.any(|endpoint| endpoint.has_open_time())
     }
 
     /// The services that calls to these endpoints reach, nearest first.
@@ -60,13 +64,13 @@ impl<'a, 'b> Proxies<'a, 'b> {
         let front = |(service, endpoint): Hop| Front { proxies: Vec::new(), service, endpoint };
         let (mut pending, mut fronts): (Vec<Front>, _) = (targets.map(front).collect(), Vec::new());
         let (mut next, mut seen) = (0, BTreeSet::new());
-        while let Some(one) = pending.get(next).cloned() {
+        while let Some(current) = pending.get(next).cloned() {
             next += 1;
-            let endpoint = &self.base.endpoints[one.service][one.endpoint];
-            if endpoint.role != Role::Forwarder || self.traced.contains(&one.service) {
-                fronts.push(one);
-            } else if seen.insert((one.service, one.endpoint)) {
-                let proxies = [&one.proxies[..], &[(one.service, one.endpoint)]].concat();
+            let endpoint = &self.base.endpoints[current.service][current.endpoint];
+            if endpoint.role != Role::Forwarder || self.traced.contains(&current.service) {
+                fronts.push(current);
+            } else if seen.insert((current.service, current.endpoint)) {
+                let proxies = [&current.proxies[..], &[(current.service, current.endpoint)]].concat();
                 let behind = |site: &crate::base::Site<'_>| Front {
                     proxies: proxies.clone(),
                     ..front((site.service, site.endpoint))
@@ -101,7 +105,9 @@ impl<'a, 'b> Proxies<'a, 'b> {
         front.proxies.iter().rev().fold(endpoint, |callee, hop @ (service, index)| {
             // All backends that a proxy balances across share one copy of its endpoint.
             let is_shared = |copy: &&usize| match model.endpoints[**copy].body {
-                Body::Forward(other) => self.same_step(*hop, [other, callee].map(|one| model.endpoints[one].service)),
+                Body::Forward(other) => {
+                    self.same_step(*hop, [other, callee].map(|target| model.endpoints[target].service))
+                }
                 _ => false,
             };
             if let Some(copy) = self.copies.get(&(*hop, route.clone())).filter(is_shared) {
@@ -135,10 +141,10 @@ impl<'a, 'b> Proxies<'a, 'b> {
     /// Whether one step of a proxy's endpoint balances across both services, as opposed to a guessed split by path.
     fn same_step(&self, (service, index): Hop, callees: [usize; 2]) -> bool {
         let endpoint = &self.base.endpoints[service][index];
-        let [one, other] =
+        let [first, second] =
             callees.map(|callee| endpoint.sites.iter().find(|site| site.service == callee).map(|site| site.step));
         callees[0] == callees[1]
-            || one.is_some_and(|step| Some(step) == other && !self.base.is_guessed_branch(&endpoint.step_path(step)))
+            || first.is_some_and(|step| Some(step) == second && !self.base.is_guessed_branch(&endpoint.step_path(step)))
     }
 
     /// Finds the traced calls that the configuration sends through a proxy.
@@ -152,7 +158,7 @@ impl<'a, 'b> Proxies<'a, 'b> {
         }
         let mut targets = Targets::default();
         for (caller, endpoint) in calls {
-            let sites = self.base.endpoints_of(caller).iter().flat_map(|one| &one.sites);
+            let sites = self.base.endpoints_of(caller).iter().flat_map(|endpoint| &endpoint.sites);
             let (fronts, callee) =
                 (self.behind(sites.map(|site| (site.service, site.endpoint))), &model.endpoints[endpoint]);
             let is_direct = fronts.iter().any(|front| front.service == callee.service && front.proxies.is_empty());

@@ -24,20 +24,20 @@ pub(super) fn infer(
     let mut entries = Vec::new();
     for consumer in 0..traced.by_endpoint.len() {
         let messages: Vec<&Request> =
-            traced.of(consumer).filter(|one| matches!(one.source, Cause::Message(_))).collect();
+            traced.requests_of(consumer).filter(|request| matches!(request.source, Cause::Message(_))).collect();
         let Some(example) = messages.first() else { continue };
         let (system, destination) = match &traced.operation(example.operation).protocol {
             Protocol::Messaging { system, destination, .. } => (system.as_str(), destination.as_str()),
             _ => ("", ""),
         };
-        let partitions: BTreeSet<u16> = messages.iter().filter_map(|one| one.partition).collect();
+        let partitions: BTreeSet<u16> = messages.iter().filter_map(|message| message.partition).collect();
         let partitions = partitions.last().filter(|_| system == "kafka").map(|last| usize::from(*last) + 1);
         let shares = publishers(traced, &messages, destination, model);
         let broker = shares.first().map(|(publisher, _)| model.endpoints[*publisher].service);
         let queue = add_queue(base, model, (broker, consumer), destination, partitions);
-        let total: f64 = messages.iter().map(|one| f64::from(one.messages)).sum();
+        let total: f64 = messages.iter().map(|message| f64::from(message.messages)).sum();
         for (publisher, share) in &shares {
-            let sent = traced.of(*publisher).filter(|one| one.is_ok()).count().max(1) as f64;
+            let sent = traced.requests_of(*publisher).filter(|request| request.is_ok()).count().max(1) as f64;
             let each = total * share / sent;
             // Some messages are still queued when a recording ends, and linked traces are sampled separately.
             let each = if (each - 1.0).abs() < 0.1 + 4.0 / sent.sqrt().max(10.0) { 1.0 } else { each };
@@ -72,8 +72,8 @@ fn report_lag(traced: &Traced<'_>, messages: &[&Request], consumer: usize, model
     let mut waits: Vec<(u64, f64)> = messages.iter().filter_map(wait).collect();
     waits.order_by_key(|(start, _)| *start);
     let quarter = waits.len() / 4;
-    let [first, last] =
-        [&waits[..quarter], &waits[waits.len() - quarter..]].map(|part| median(part.iter().map(|one| one.1).collect()));
+    let [first, last] = [&waits[..quarter], &waits[waits.len() - quarter..]]
+        .map(|part| median(part.iter().map(|sample| sample.1).collect()));
     if last > 1.0 && last > 2.0 * first {
         let limit = format!(
             "its messages waited {} at the start of the recording and {} at the end, so it is already saturated",
@@ -97,10 +97,11 @@ fn publishers(traced: &Traced<'_>, messages: &[&Request], destination: &str, mod
         }
     }
     counts.retain(|endpoint, _| {
-        model.endpoints.get(*endpoint).is_some_and(|one| matches!(one.body, Body::Dependency(_)))
+        model.endpoints.get(*endpoint).is_some_and(|candidate| matches!(candidate.body, Body::Dependency(_)))
     });
     if counts.is_empty() {
-        let is_publisher = |one: &Endpoint| one.route.method == "publish" && one.route.path == destination;
+        let is_publisher =
+            |candidate: &Endpoint| candidate.route.method == "publish" && candidate.route.path == destination;
         let publishers = (0..traced.by_endpoint.len()).filter(|index| is_publisher(&model.endpoints[*index]));
         counts.extend(publishers.map(|index| (index, traced.count(index))));
     }

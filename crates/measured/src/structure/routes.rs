@@ -63,10 +63,11 @@ pub(super) fn similarity(counted: &Route, traced: &Route) -> Option<usize> {
     if counted.path == traced.path || words(&counted.label()) == words(&traced.label()) && !counted.path.contains('*') {
         return Some(usize::MAX);
     }
-    let [one, other] = [counted, traced].map(|route| route.path.split('/').filter(|part| !part.is_empty()).rev());
-    let is_same_length = one.clone().count() == other.clone().count();
+    let [counted_parts, traced_parts] =
+        [counted, traced].map(|route| route.path.split('/').filter(|part| !part.is_empty()).rev());
+    let is_same_length = counted_parts.clone().count() == traced_parts.clone().count();
     let mut equal = 0;
-    for (counted, traced) in one.zip(other) {
+    for (counted, traced) in counted_parts.zip(traced_parts) {
         equal += usize::from(counted == traced && traced != "*");
         if counted != traced && traced != "*" {
             return None;
@@ -77,10 +78,10 @@ pub(super) fn similarity(counted: &Route, traced: &Route) -> Option<usize> {
 
 /// The base endpoint that has a route's name, or whose name's words are in the route.
 pub(super) fn named(endpoints: &[BaseEndpoint<'_>], route: &Route) -> Option<usize> {
-    let (own, asked) = (name(route), words(&route.label()));
+    let (own, route_words) = (name(route), words(&route.label()));
     let length = |index: &usize| {
         let wanted = words(endpoints[*index].name);
-        let is_in = !wanted.is_empty() && asked.windows(wanted.len()).any(|some| *some == wanted[..]);
+        let is_in = !wanted.is_empty() && route_words.windows(wanted.len()).any(|some| *some == wanted[..]);
         (is_in && !endpoints[*index].is_generic() && !is_probe(&endpoints[*index])).then_some(wanted.len())
     };
     let exactly = endpoints.iter().position(|endpoint| endpoint.name == own);
@@ -106,8 +107,9 @@ pub(super) fn of_base(base: &Base<'_>, service: usize, endpoint: usize) -> usize
 
 /// Adds an endpoint under a name that its service does not have yet.
 pub(super) fn add(model: &mut Model, mut endpoint: Endpoint) -> usize {
-    let is_taken =
-        |name: &String| model.endpoints.iter().any(|one| one.service == endpoint.service && one.name == *name);
+    let is_taken = |name: &String| {
+        model.endpoints.iter().any(|existing| existing.service == endpoint.service && existing.name == *name)
+    };
     let numbered = (2..).map(|number| format!("{}-{number}", endpoint.name));
     endpoint.name =
         std::iter::once(endpoint.name.clone()).chain(numbered).find(|name| !is_taken(name)).unwrap_or_default();

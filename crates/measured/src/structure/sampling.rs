@@ -26,20 +26,21 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
     report_other_period(traced, counted, model);
     complete_counts(traced, counted, model);
     let mut by_service: BTreeMap<usize, Vec<&Counted>> = BTreeMap::new();
-    counted.iter().for_each(|one| by_service.entry(one.service).or_default().push(one));
+    counted.iter().for_each(|counts| by_service.entry(counts.service).or_default().push(counts));
     let endpoints = model.by_service();
     // The best comparison is at the service with the most requests that both count.
     let pairs = by_service.iter().map(|(service, counted)| {
-        let is_counted = |index: &&usize| counted.iter().any(|one| one.endpoint.is_none_or(|own| own == **index));
+        let is_counted = |index: &&usize| counted.iter().any(|counts| counts.endpoint.is_none_or(|own| own == **index));
         let requests: Vec<&Request> =
-            endpoints[*service].iter().filter(is_counted).flat_map(|one| traced.of(*one)).collect();
-        let is_traced = |one: &&&Counted| one.endpoint.is_none_or(|index| traced.count(index) > 0);
+            endpoints[*service].iter().filter(is_counted).flat_map(|index| traced.requests_of(*index)).collect();
+        let is_traced = |counts: &&&Counted| counts.endpoint.is_none_or(|index| traced.count(index) > 0);
         (requests, counted.iter().filter(is_traced).copied().collect::<Vec<_>>())
     });
-    let pair =
-        pairs.filter(|(requests, _)| requests.iter().any(|one| !one.is_dependency)).max_by_key(|pair| pair.0.len());
+    let pair = pairs
+        .filter(|(requests, _)| requests.iter().any(|request| !request.is_dependency))
+        .max_by_key(|pair| pair.0.len());
     let compared = pair.as_ref().and_then(|(requests, counted)| {
-        let rate: f64 = counted.iter().filter_map(|one| rate_during(one, traced)).sum();
+        let rate: f64 = counted.iter().filter_map(|counts| rate_during(counts, traced)).sum();
         let ratio = requests.len() as f64 / traced.seconds() / rate;
         ratio
             .is_finite()
@@ -55,7 +56,7 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
     }
     // With too few traces, the rate itself is reported as unknown elsewhere.
     if found.is_none()
-        && traced.requests.iter().filter(|one| !matches!(one.source, Cause::Call(_))).count() >= TRACES_MIN
+        && traced.requests.iter().filter(|request| !matches!(request.source, Cause::Call(_))).count() >= TRACES_MIN
     {
         let assumed = "so every request is assumed to have a trace";
         if model.has_ignored_counters {
@@ -67,7 +68,9 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
         }
     }
     let ratio = model.sampling.unwrap_or(kept);
-    for endpoint in model.endpoints.iter_mut().filter(|one| one.observed.count > 0.0 && traced.seconds() > 0.0) {
+    for endpoint in
+        model.endpoints.iter_mut().filter(|endpoint| endpoint.observed.count > 0.0 && traced.seconds() > 0.0)
+    {
         endpoint.observed.rate = Some(endpoint.observed.count / traced.seconds() / ratio);
     }
     let sign = match pair {
@@ -83,9 +86,12 @@ pub(super) fn infer(evidence: Evidence<'_>, traced: &Traced<'_>, counted: &mut [
 
 /// Reports counts from a different period than the traces, because their ratio then does not give the sampling ratio.
 fn report_other_period(traced: &Traced<'_>, counted: &[Counted], model: &mut Model) {
-    let distance = |one: &Counted| (one.period.start - traced.period.end).max(traced.period.start - one.period.end);
-    let timed = counted.iter().filter(|one| one.rate().is_some());
-    if let Some(other) = timed.min_by(|a, b| distance(a).total_cmp(&distance(b))).filter(|one| distance(one) > 0.0) {
+    let distance =
+        |counts: &Counted| (counts.period.start - traced.period.end).max(traced.period.start - counts.period.end);
+    let timed = counted.iter().filter(|counts| counts.rate().is_some());
+    if let Some(other) =
+        timed.min_by(|a, b| distance(a).total_cmp(&distance(b))).filter(|counts| distance(counts) > 0.0)
+    {
         let (apart, source) = (SimDuration::from_secs(distance(other).ceil() as u64), &other.stats.source);
         let limit = format!("the traces are {apart} apart from {source}, and the traffic is assumed to be the same");
         let measure = "export the same period from every source";
@@ -99,10 +105,11 @@ fn report_other_period(traced: &Traced<'_>, counted: &[Counted], model: &mut Mod
 /// Scales up the counts of a service that has more traces than counted requests, as with the log of one replica.
 fn complete_counts(traced: &Traced<'_>, counted: &mut [Counted], model: &mut Model) {
     for (service, endpoints) in model.by_service().into_iter().enumerate() {
-        let is_traced = |one: &&Counted| one.service == service && one.endpoint.is_none_or(|own| traced.count(own) > 0);
+        let is_traced =
+            |counts: &&Counted| counts.service == service && counts.endpoint.is_none_or(|own| traced.count(own) > 0);
         let own: Vec<&Counted> = counted.iter().filter(is_traced).collect();
-        let is_counted = |index: &usize| own.iter().any(|one| one.endpoint.is_none_or(|own| own == *index));
-        let expected = own.iter().filter_map(|one| rate_during(one, traced)).sum::<f64>() * traced.seconds();
+        let is_counted = |index: &usize| own.iter().any(|counts| counts.endpoint.is_none_or(|own| own == *index));
+        let expected = own.iter().filter_map(|counts| rate_during(counts, traced)).sum::<f64>() * traced.seconds();
         let seen =
             endpoints.into_iter().filter(is_counted).map(|index| traced.roots(index).count()).sum::<usize>() as f64;
         if expected <= 0.0 || seen < 1.1 * expected + 4.0 * expected.sqrt() {
@@ -113,7 +120,7 @@ fn complete_counts(traced: &Traced<'_>, counted: &mut [Counted], model: &mut Mod
             "the logs or metrics count only {} of the traced requests of {name}, so their rate was scaled up",
             percent(1.0 / factor)
         ));
-        for stats in counted.iter_mut().filter(|one| one.service == service).map(|one| &mut one.stats) {
+        for stats in counted.iter_mut().filter(|counts| counts.service == service).map(|counts| &mut counts.stats) {
             (stats.total, stats.failed) = (stats.total * factor, stats.failed.map(|failed| failed * factor));
             stats.arrivals.iter_mut().for_each(|interval| interval.count *= factor);
             stats.source += ", scaled up to the traces";
@@ -127,8 +134,10 @@ fn rate_during(counted: &Counted, traced: &Traced<'_>) -> Option<f64> {
     if end - start < 0.5 * traced.seconds() || counted.stats.arrivals.is_empty() {
         return counted.rate();
     }
-    let inside = |one: &telemetry::Interval| {
-        one.count * (((one.start + one.length).min(end) - one.start.max(start)) / one.length).clamp(0.0, 1.0)
+    let inside = |interval: &telemetry::Interval| {
+        interval.count
+            * (((interval.start + interval.length).min(end) - interval.start.max(start)) / interval.length)
+                .clamp(0.0, 1.0)
     };
     Some(counted.stats.arrivals.iter().map(inside).sum::<f64>() / (end - start))
 }
@@ -136,11 +145,11 @@ fn rate_during(counted: &Counted, traced: &Traced<'_>) -> Option<f64> {
 /// Describes how the traced requests differ from all requests, if the difference is statistically significant.
 fn bias(requests: &[&Request], counted: &[&Counted]) -> Option<String> {
     let (all, size) = (combined(counted), requests.len() as f64);
-    let failed = requests.iter().filter(|one| !one.is_ok()).count() as f64;
+    let failed = requests.iter().filter(|request| !request.is_ok()).count() as f64;
     if let Some(share) = all.failed.filter(|share| failed > 1.5 * share * size + 4.0 * (share * size + 1.0).sqrt()) {
         return Some(format!("{} of the traces fail but {} of the requests", percent(failed / size), percent(share)));
     }
-    let times: Vec<f64> = requests.iter().filter(|one| one.is_ok()).map(|one| one.seconds()).collect();
+    let times: Vec<f64> = requests.iter().filter(|request| request.is_ok()).map(|request| request.seconds()).collect();
     let (traced, error) = (mean(&times), (variance(&times) / size).sqrt());
     let latency = all.latency.filter(|latency| traced > 1.15 * latency.mean + 3.0 * error)?;
     Some(format!("traced requests take {} on average but all take {}", time(traced), time(latency.mean)))

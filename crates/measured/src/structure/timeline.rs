@@ -70,7 +70,7 @@ struct Stage {
 }
 
 /// The timeline of a request, its steps, and its own time after the last.
-pub(super) fn of(request: &Request, traced: &Traced<'_>, targets: &Targets) -> (Timeline, Vec<Item>, f64) {
+pub(super) fn from_request(request: &Request, traced: &Traced<'_>, targets: &Targets) -> (Timeline, Vec<Item>, f64) {
     let calls = logical_calls(request, traced, targets);
     let stages = stages(request, &calls, traced);
     let has_failed_call = calls.iter().any(|call| !call.last().is_ok() && call.last().is_awaited);
@@ -90,11 +90,14 @@ pub(super) fn of(request: &Request, traced: &Traced<'_>, targets: &Targets) -> (
         gap += gaps[index];
         let last = last_held[index];
         let held = &stages[index..=last.unwrap_or(index)];
-        timeline.checkout +=
-            held.iter().filter(|one| one.calls.is_empty()).map(|one| seconds(one.start, one.end)).sum::<f64>();
+        timeline.checkout += held
+            .iter()
+            .filter(|stage| stage.calls.is_empty())
+            .map(|stage| seconds(stage.start, stage.end))
+            .sum::<f64>();
         let mut inner: Vec<Item> = held.iter().filter_map(item).collect();
         if let (Some(last), Some((database, _)), Some(query)) =
-            (last, stage.database, held.iter().find_map(|one| one.calls.first()))
+            (last, stage.database, held.iter().find_map(|stage| stage.calls.first()))
         {
             let time: f64 = gaps[index + 1..=last].iter().sum();
             let time = if time < HELD_MIN { 0.0 } else { time };
@@ -104,7 +107,7 @@ pub(super) fn of(request: &Request, traced: &Traced<'_>, targets: &Targets) -> (
                 if stage.calls.is_empty() { stage.end } else { stage.start },
                 stages[last].end,
             ));
-            timeline.has_parallel_queries |= held.iter().any(|one| one.database.is_some() && one.calls.len() > 1);
+            timeline.has_parallel_queries |= held.iter().any(|stage| stage.database.is_some() && stage.calls.len() > 1);
             inner =
                 vec![Item { token: Token::Hold(database, query.0), gap: 0.0, calls: Vec::new(), inner, held: time }];
         }

@@ -29,7 +29,7 @@ pub(super) fn measure(traced: &Traced<'_>, targets: &Targets, model: &mut Model)
         let typical = typical(all, traced);
         let (stride, mut sequences) = (typical.len().div_ceil(FLOW_REQUESTS_MAX), Vec::new());
         for index in all {
-            let (timeline, items, tail) = timeline::of(&traced.requests[*index], traced, targets);
+            let (timeline, items, tail) = timeline::from_request(&traced.requests[*index], traced, targets);
             timelines[*index] = timeline;
             if typical.binary_search(index).is_ok_and(|rank| rank % stride == 0) {
                 sequences.push((items, tail));
@@ -122,7 +122,8 @@ fn observed(all: &[usize], clients: &[Option<&Call>], traced: &Traced<'_>) -> Ob
     };
     let successes: Vec<f64> = all.iter().filter_map(outcome).collect();
     let is_message = |request: &&Request| matches!(request.source, Cause::Message(_));
-    let batched = all.iter().map(|index| &traced.requests[*index]).filter(is_message).map(|one| one.messages - 1);
+    let batched =
+        all.iter().map(|index| &traced.requests[*index]).filter(is_message).map(|message| message.messages - 1);
     Observed {
         count: all.len() as f64 + batched.map(f64::from).sum::<f64>(),
         rate: None,

@@ -51,8 +51,8 @@ pub(super) fn infer(
     let served: Vec<usize> = traced
         .requests
         .iter()
-        .filter(|one| traced.operation(one.operation).kind == Kind::Server)
-        .map(|one| one.service as usize)
+        .filter(|request| traced.operation(request.operation).kind == Kind::Server)
+        .map(|request| request.service as usize)
         .collect::<std::collections::BTreeSet<_>>()
         .into_iter()
         .collect();
@@ -77,21 +77,23 @@ pub(super) fn infer(
     }
     for (publisher, consumer) in publishers {
         let name = format!("{}-publishers", model.services[model.endpoints[*publisher].service].name);
-        all.entry(name).or_default().traced.push((*publisher, *publisher, traced.of(*consumer).collect()));
+        all.entry(name).or_default().traced.push((*publisher, *publisher, traced.requests_of(*consumer).collect()));
     }
     let by_service = model.by_service();
-    for one in counted {
-        let endpoints = one.endpoint.map_or(by_service[one.service].clone(), |endpoint| vec![endpoint]);
+    for counts in counted {
+        let endpoints = counts.endpoint.map_or(by_service[counts.service].clone(), |endpoint| vec![endpoint]);
         let spans: usize = endpoints.iter().map(|endpoint| traced.count(*endpoint)).sum();
         let roots: f64 = endpoints.iter().filter_map(|endpoint| external.get(*endpoint)).sum();
         let share = if spans == 0 { 1.0 } else { roots / spans as f64 };
-        if let Some((name, target)) = (share > 0.0).then(|| enter(one.service, one.endpoint, proxies, model)).flatten()
+        if let Some((name, target)) =
+            (share > 0.0).then(|| enter(counts.service, counts.endpoint, proxies, model)).flatten()
         {
-            all.entry(name).or_default().counted.push((target, one, share));
+            all.entry(name).or_default().counted.push((target, counts, share));
         }
     }
     let is_only = all.len() == 1 && has_one_entry != Some(false) && proxies.base.scenario.workloads.is_empty();
-    let roots: Vec<&Request> = all.values().flat_map(|one| &one.traced).flat_map(|one| &one.2).copied().collect();
+    let roots: Vec<&Request> =
+        all.values().flat_map(|traffic| &traffic.traced).flat_map(|traffic| &traffic.2).copied().collect();
     let coverage = Coverage::new(traced, &roots, counted, model);
     for (name, traffic) in all {
         let name = if is_only { "customers".to_owned() } else { name };
@@ -123,15 +125,16 @@ fn enter(
         let name = base.scenario.workloads.get_index(index)?.0.clone();
         return Some((name, endpoint.map(|endpoint| proxies.lead(&front, endpoint, model))));
     }
-    let is_traced =
-        |caller: usize| model.endpoints.iter().any(|one| one.service == caller && matches!(one.body, Body::Traced(_)));
+    let is_traced = |caller: usize| {
+        model.endpoints.iter().any(|candidate| candidate.service == caller && matches!(candidate.body, Body::Traced(_)))
+    };
     let calls = |endpoints: &Vec<crate::base::BaseEndpoint<'_>>| {
-        endpoints.iter().flat_map(|one| &one.sites).any(|site| site.service == service)
+        endpoints.iter().flat_map(|candidate| &candidate.sites).any(|site| site.service == service)
     };
     let has_caller =
         base.endpoints.iter().enumerate().any(|(caller, endpoints)| calls(endpoints) && !is_traced(caller));
-    let is_consumer =
-        endpoint.is_none_or(|one| !matches!(model.endpoints[one].body, Body::Traced(_))) && base.is_consumer(service);
+    let is_consumer = endpoint.is_none_or(|index| !matches!(model.endpoints[index].body, Body::Traced(_)))
+        && base.is_consumer(service);
     (!has_caller && !is_consumer).then(|| (format!("{}-customers", model.services[service].name), endpoint))
 }
 
@@ -145,22 +148,27 @@ fn workload(
     let roots = || traffic.traced.iter().flat_map(|(.., roots)| roots);
     let arrivals: Vec<Interval> = roots().map(|root| arrival(root)).collect();
     let from_traces = LoadProfile::fit(&arrivals, &traced.period, &coverage.gaps).filter(|_| coverage.has_traced_rate);
-    let timed: Vec<_> = traffic.counted.iter().filter(|(_, one, _)| one.rate().is_some()).collect();
-    let scaled = |(_, one, share): &&(_, &Counted, f64)| {
-        one.stats.arrivals.iter().map(|one| Interval { count: one.count * share, ..*one }).collect::<Vec<_>>()
+    let timed: Vec<_> = traffic.counted.iter().filter(|(_, counts, _)| counts.rate().is_some()).collect();
+    let scaled = |(_, counts, share): &&(_, &Counted, f64)| {
+        counts
+            .stats
+            .arrivals
+            .iter()
+            .map(|interval| Interval { count: interval.count * share, ..*interval })
+            .collect::<Vec<_>>()
     };
     let period =
-        timed.iter().map(|(_, one, _)| one.period.clone()).reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));
+        timed.iter().map(|(_, counts, _)| counts.period.clone()).reduce(|a, b| a.start.min(b.start)..a.end.max(b.end));
     let from_counts = period.and_then(|period| {
         LoadProfile::fit(&timed.iter().flat_map(scaled).collect::<Vec<_>>(), &period, &coverage.gaps)
     });
     // Counters that are scraped a few times a minute cannot show how requests are spaced.
-    let is_exact = timed.iter().flat_map(|(_, one, _)| &one.stats.arrivals).all(|one| one.length <= 1.0);
+    let is_exact = timed.iter().flat_map(|(_, counts, _)| &counts.stats.arrivals).all(|counts| counts.length <= 1.0);
     let dispersion = from_traces
         .as_ref()
         .filter(|_| ratio == 1.0 && arrivals.len() >= SPACED_MIN)
         .or(from_counts.as_ref().filter(|_| is_exact))
-        .and_then(|one| one.dispersion);
+        .and_then(|profile| profile.dispersion);
     let length = |profile: &LoadProfile| SimDuration::from_secs(profile.seconds.round() as u64);
     let (mut profile, source) = match (from_counts, from_traces) {
         (Some(profile), _) => {
@@ -178,7 +186,7 @@ fn workload(
             (Some(profile), source)
         }
         (None, None) => {
-            (None, traffic.counted.first().map_or(traced.files, |(_, one, _)| &one.stats.source).to_owned())
+            (None, traffic.counted.first().map_or(traced.files, |(_, counts, _)| &counts.stats.source).to_owned())
         }
     };
     if let Some(dispersion) = dispersion.filter(|dispersion| *dispersion > BURSTY) {
@@ -209,12 +217,12 @@ fn workload(
 fn mix(traffic: &Traffic<'_>, per_trace: f64, factor: f64, model: &Model) -> (Vec<(usize, f64)>, f64, Observed) {
     // Each target with the endpoint behind it, and its weight.
     let mut parts: Vec<(usize, usize, f64)> = Vec::new();
-    for (target, one, share) in &traffic.counted {
+    for (target, counts, share) in &traffic.counted {
         let of_service =
-            traffic.traced.iter().filter(|(_, endpoint, _)| model.endpoints[*endpoint].service == one.service);
+            traffic.traced.iter().filter(|(_, endpoint, _)| model.endpoints[*endpoint].service == counts.service);
         let roots: usize = of_service.clone().map(|(.., roots)| roots.len()).sum();
-        let weight = one.rate().unwrap_or(one.stats.total).max(1e-12) * share * factor;
-        match target.zip(one.endpoint) {
+        let weight = counts.rate().unwrap_or(counts.stats.total).max(1e-12) * share * factor;
+        match target.zip(counts.endpoint) {
             Some((target, endpoint)) => parts.push((target, endpoint, weight)),
             None => parts.extend(
                 of_service
@@ -223,7 +231,7 @@ fn mix(traffic: &Traffic<'_>, per_trace: f64, factor: f64, model: &Model) -> (Ve
         }
     }
     // A route that bypasses the proxy is in the traces, but not in its log.
-    let has_rate = traffic.counted.iter().any(|(_, one, _)| one.rate().is_some());
+    let has_rate = traffic.counted.iter().any(|(_, counts, _)| counts.rate().is_some());
     if !has_rate && !traffic.traced.is_empty() {
         parts.clear();
     }
@@ -236,18 +244,19 @@ fn mix(traffic: &Traffic<'_>, per_trace: f64, factor: f64, model: &Model) -> (Ve
     let mut mix: BTreeMap<usize, f64> = BTreeMap::new();
     parts.iter().for_each(|(target, _, weight)| *mix.entry(*target).or_default() += weight / total);
     let whole: Vec<&Counted> =
-        traffic.counted.iter().map(|(_, one, _)| *one).filter(|one| one.endpoint.is_none()).collect();
+        traffic.counted.iter().map(|(_, counts, _)| *counts).filter(|counts| counts.endpoint.is_none()).collect();
     let mut weights: BTreeMap<usize, f64> = BTreeMap::new();
     parts.iter().for_each(|(_, endpoint, weight)| *weights.entry(*endpoint).or_default() += weight / total);
     let each: Vec<(f64, &Observed)> =
         weights.iter().map(|(endpoint, weight)| (*weight, &model.endpoints[*endpoint].observed)).collect();
-    let latencies: Vec<_> = each.iter().filter_map(|(weight, one)| Some((*weight, one.latency.as_ref()?))).collect();
+    let latencies: Vec<_> =
+        each.iter().filter_map(|(weight, measured)| Some((*weight, measured.latency.as_ref()?))).collect();
     let mut observed = Observed {
-        count: each.iter().map(|(_, one)| one.count).sum(),
+        count: each.iter().map(|(_, measured)| measured.count).sum(),
         rate: None,
-        failed: each.iter().filter_map(|(weight, one)| Some(weight * one.failed?)).reduce(|a, b| a + b),
+        failed: each.iter().filter_map(|(weight, measured)| Some(weight * measured.failed?)).reduce(|a, b| a + b),
         latency: merged(&latencies),
-        includes_queue: each.iter().any(|(_, one)| one.includes_queue),
+        includes_queue: each.iter().any(|(_, measured)| measured.includes_queue),
     };
     if !whole.is_empty() {
         let whole = combined(&whole);
@@ -263,9 +272,9 @@ fn mix(traffic: &Traffic<'_>, per_trace: f64, factor: f64, model: &Model) -> (Ve
 fn find_obsolete(traced: &Traced<'_>, proxies: &Proxies<'_, '_>, model: &mut Model) {
     let by_service = model.by_service();
     let is_traced = |service: usize| {
-        by_service[service]
-            .iter()
-            .any(|one| traced.count(*one) > 0 || matches!(model.endpoints[*one].body, Body::Dependency(_)))
+        by_service[service].iter().any(|endpoint| {
+            traced.count(*endpoint) > 0 || matches!(model.endpoints[*endpoint].body, Body::Dependency(_))
+        })
     };
     for (name, fronts) in proxies.base.scenario.workloads.keys().zip(&proxies.fronts) {
         let is_measured = model.workloads.iter().any(|workload| workload.name == *name);

@@ -50,8 +50,8 @@ impl Comparison {
         }
         // Agreement counts only if the compared entry points have at least half of the requests.
         comparison.agreement.take_if(|_| uncompared > 0.5 * comparison.requests);
-        comparison.has_latency = measured.workloads.iter().any(|one| one.observed.latency.is_some());
-        comparison.has_rate = measured.workloads.iter().any(|one| one.profile.is_some());
+        comparison.has_latency = measured.workloads.iter().any(|workload| workload.observed.latency.is_some());
+        comparison.has_rate = measured.workloads.iter().any(|workload| workload.profile.is_some());
         let endpoints = rows::endpoints(fitted, measured, simulation);
         comparison.check_rates(fitted, simulation);
         let scale = comparison.scale();
@@ -122,9 +122,10 @@ impl Comparison {
     /// Checks each busy route separately. Errors in two routes can cancel out at the entry point, but would show once a
     /// fault affects one of them.
     fn check_routes(&mut self, endpoints: &[(Row, &Endpoint)], scale: Option<f64>) {
-        let is_busy = |one: &Endpoint| one.observed.count >= (ROUTE_SHARE_MIN * self.requests).max(ROUTE_REQUESTS_MIN);
+        let is_busy =
+            |endpoint: &Endpoint| endpoint.observed.count >= (ROUTE_SHARE_MIN * self.requests).max(ROUTE_REQUESTS_MIN);
         // The spans of a dependency include the waits of its callers.
-        let is_own = |one: &Endpoint| !matches!(one.body, Body::Dependency(_));
+        let is_own = |endpoint: &Endpoint| !matches!(endpoint.body, Body::Dependency(_));
         let miss = |(row, endpoint): &(Row, &Endpoint)| {
             let observed = &endpoint.observed;
             let text =
@@ -133,20 +134,21 @@ impl Comparison {
             Some(Miss { size: 0.0, text, workload: None })
         };
         let misses: Vec<Miss> =
-            endpoints.iter().filter(|(_, one)| is_busy(one) && is_own(one)).filter_map(miss).collect();
+            endpoints.iter().filter(|(_, endpoint)| is_busy(endpoint) && is_own(endpoint)).filter_map(miss).collect();
         self.misses.extend(misses);
     }
 
     /// Checks the load on each service. With the wrong load it would saturate at the wrong point, even if its latency
     /// matches now.
     fn check_rates(&mut self, model: &Model, simulation: &Simulation) {
-        let total: f64 = model.workloads.iter().filter_map(|one| one.observed.rate).sum();
-        let workloads = model.workloads.iter().filter_map(|one| simulation.workloads.get(&one.name));
+        let total: f64 = model.workloads.iter().filter_map(|workload| workload.observed.rate).sum();
+        let workloads = model.workloads.iter().filter_map(|workload| simulation.workloads.get(&workload.name));
         let simulated_total: f64 = workloads.map(|run| run.attempts).sum();
         for (service, endpoints) in model.services.iter().zip(model.by_service()) {
             let observed = endpoints.iter().map(|endpoint| &model.endpoints[*endpoint].observed);
-            let requests: f64 = observed.clone().map(|one| one.count).sum();
-            let traced = observed.filter_map(|one| one.rate).reduce(|a, b| a + b).filter(|_| requests >= 50.0);
+            let requests: f64 = observed.clone().map(|measured| measured.count).sum();
+            let traced =
+                observed.filter_map(|measured| measured.rate).reduce(|a, b| a + b).filter(|_| requests >= 50.0);
             let Some(real) = service.counted_rate.filter(|rate| *rate > 0.5).or(traced) else { continue };
             let runs = endpoints.iter().filter_map(|endpoint| simulation.endpoints.get(&model.reference(*endpoint)));
             let simulated = runs.map(|run| run.attempts).sum::<f64>() / simulated_total * total;

@@ -18,8 +18,9 @@ pub(super) fn suspect(
     (rows, scale): (&[(Row, &Endpoint)], Option<f64>),
     workload: Option<&str>,
 ) -> Option<String> {
-    let workload = model.workloads.iter().find(|one| Some(one.name.as_str()) == workload);
-    let mut pending: Vec<String> = workload.iter().flat_map(|one| &one.mix).map(|one| model.reference(one.0)).collect();
+    let workload = model.workloads.iter().find(|candidate| Some(candidate.name.as_str()) == workload);
+    let mut pending: Vec<String> =
+        workload.iter().flat_map(|entry| &entry.mix).map(|entry| model.reference(entry.0)).collect();
     let mut reached: BTreeSet<String> = pending.iter().cloned().collect();
     while let Some(endpoint) = pending.pop() {
         let callees = simulation.endpoints.get(&endpoint).into_iter().flat_map(|run| run.calls.keys());
@@ -37,9 +38,10 @@ pub(super) fn suspect(
 /// The simulated and the measured rate of a service in words, if the simulated one is clearly higher.
 fn excess_load(service: &str, rows: &[(Row, &Endpoint)], scale: f64) -> Option<String> {
     let own = rows.iter().filter(|(row, _)| row.place.strip_prefix(service).is_some_and(|rest| rest.starts_with('/')));
-    let figures =
-        |(row, one): &(Row, &Endpoint)| Some((row.measured.rate?, row.simulated.rate? * scale, one.observed.count));
-    let (real, simulated, count) = own.filter_map(figures).reduce(|a, b| (a.0 + b.0, a.1 + b.1, a.2 + b.2))?;
+    let metrics = |(row, endpoint): &(Row, &Endpoint)| {
+        Some((row.measured.rate?, row.simulated.rate? * scale, endpoint.observed.count))
+    };
+    let (real, simulated, count) = own.filter_map(metrics).reduce(|a, b| (a.0 + b.0, a.1 + b.1, a.2 + b.2))?;
     let is_higher = simulated > real * (1.0 + (ERRORS / count.sqrt()).max(0.1));
     is_higher.then(|| format!("{} instead of {}", rate_text(simulated), rate_text(real)))
 }

@@ -98,14 +98,20 @@ impl Comparison {
 
 /// Combines the comparison on the held-out part, if there is one, with that of the final scenario on all the recording.
 pub(crate) fn verdict(held_out: Option<Comparison>, whole: Comparison) -> Validation {
-    let undecided = whole.undecided.iter().chain(held_out.iter().flat_map(|one| &one.undecided)).next().cloned();
-    let held_out = held_out.filter(|one| one.worst().is_some() || one.agreement.is_some());
+    let undecided =
+        whole.undecided.iter().chain(held_out.iter().flat_map(|comparison| &comparison.undecided)).next().cloned();
+    let held_out = held_out.filter(|comparison| comparison.worst().is_some() || comparison.agreement.is_some());
     let changed = " It matches the recording as a whole, so the system may have changed during it.";
-    let objection =
-        |is_mismatch| whole.objections.iter().find(|one| one.is_mismatch == is_mismatch).map(|one| one.text.clone());
+    let objection = |is_mismatch| {
+        whole
+            .objections
+            .iter()
+            .find(|objection| objection.is_mismatch == is_mismatch)
+            .map(|objection| objection.text.clone())
+    };
     let mismatch = objection(true)
         .or_else(|| whole.mismatch(if whole.has_rate { "At the recorded load," } else { "At a guessed load," }))
-        .or_else(|| held_out.as_ref().and_then(|one| Some(one.mismatch(&one.part())? + changed)));
+        .or_else(|| held_out.as_ref().and_then(|comparison| Some(comparison.mismatch(&comparison.part())? + changed)));
     let (verdict, summary, advice) = match (mismatch, &held_out) {
         (Some(summary), _) => {
             let doubt = objection(false).map(|doubt| format!(" {doubt}")).unwrap_or_default();
@@ -119,10 +125,10 @@ pub(crate) fn verdict(held_out: Option<Comparison>, whole: Comparison) -> Valida
             format!("In the simulation, {}, but it has too few requests to decide.", undecided.unwrap_or_default()),
             "Compare a longer run with the recording before you rely on this scenario.",
         ),
-        (None, Some(one)) => {
-            let mut summary = format!("{} {}.", one.part(), one.agreement.as_deref().unwrap_or_default());
+        (None, Some(comparison)) => {
+            let mut summary = format!("{} {}.", comparison.part(), comparison.agreement.as_deref().unwrap_or_default());
             let names = whole.entry_points.iter().map(|row| row.place.clone());
-            let others = listed(names.filter(|name| !one.compared.contains(name)));
+            let others = listed(names.filter(|name| !comparison.compared.contains(name)));
             if !others.is_empty() {
                 summary += &format!(" There are too few latencies to validate {others}.");
             }

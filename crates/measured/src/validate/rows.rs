@@ -8,7 +8,7 @@ use super::{ERRORS, LATENCY_FLOOR, PERCENTILES};
 use crate::fit::{Simulated, Simulation};
 use crate::model::{Endpoint, Model, Observed};
 use crate::samples::quantile;
-use crate::{Figures, Row};
+use crate::{EndpointMetrics, Row};
 
 /// A percentile is compared only if at least this many requests lie above it.
 const BEYOND_MIN: f64 = 3.0;
@@ -18,31 +18,33 @@ pub(super) fn endpoints<'a>(fitted: &Model, measured: &'a Model, simulation: &Si
     // Numbered names can differ between parts of a recording, so endpoints are matched by their descriptions.
     let mut described: BTreeMap<(&str, &str), Vec<String>> = BTreeMap::new();
     let mut taken = BTreeSet::new();
-    for (index, one) in fitted.endpoints.iter().enumerate().filter(|(_, one)| !one.description.is_empty()) {
-        let key = (fitted.services[one.service].name.as_str(), one.description.as_str());
+    for (index, endpoint) in
+        fitted.endpoints.iter().enumerate().filter(|(_, endpoint)| !endpoint.description.is_empty())
+    {
+        let key = (fitted.services[endpoint.service].name.as_str(), endpoint.description.as_str());
         described.entry(key).or_default().push(fitted.reference(index));
         taken.insert(fitted.reference(index));
     }
-    let transit = |(index, one): (usize, &Endpoint)| (fitted.reference(index), one.transit.fitted);
+    let transit = |(index, endpoint): (usize, &Endpoint)| (fitted.reference(index), endpoint.transit.fitted);
     let transits: BTreeMap<String, f64> = fitted.endpoints.iter().enumerate().map(transit).collect();
     let mut rows = Vec::new();
-    for (index, one) in measured.endpoints.iter().enumerate() {
-        if one.observed.count <= 0.0 && one.observed.latency.is_none() {
+    for (index, endpoint) in measured.endpoints.iter().enumerate() {
+        if endpoint.observed.count <= 0.0 && endpoint.observed.latency.is_none() {
             continue;
         }
-        let (service, own) = (measured.services[one.service].name.as_str(), measured.reference(index));
-        let is_numbered = one.name.rsplit('-').next().is_some_and(|last| last.parse::<u32>().is_ok());
-        let place = match described.get(&(service, one.description.as_str())) {
+        let (service, own) = (measured.services[endpoint.service].name.as_str(), measured.reference(index));
+        let is_numbered = endpoint.name.rsplit('-').next().is_some_and(|last| last.parse::<u32>().is_ok());
+        let place = match described.get(&(service, endpoint.description.as_str())) {
             Some(same) if !same.contains(&own) => same[0].clone(),
-            None if is_numbered && taken.contains(&own) => format!("{service}, {}", one.description),
+            None if is_numbered && taken.contains(&own) => format!("{service}, {}", endpoint.description),
             _ => own,
         };
         let run = simulation.endpoints.get(&place);
         // A caller's span includes the transit, which is simulated in the caller.
-        let transit = transits.get(&place).copied().filter(|_| one.observed.includes_queue).unwrap_or(0.0);
-        let mut row = row(place, &one.observed, run, simulation.seconds);
+        let transit = transits.get(&place).copied().filter(|_| endpoint.observed.includes_queue).unwrap_or(0.0);
+        let mut row = row(place, &endpoint.observed, run, simulation.seconds);
         row.simulated.latency.iter_mut().flatten().for_each(|latency| *latency += transit);
-        rows.push((row, one));
+        rows.push((row, endpoint));
     }
     rows
 }
@@ -69,13 +71,13 @@ pub(super) fn row(place: String, measured: &Observed, run: Option<&Simulated>, s
         let histogram = if measured.includes_queue { &run.latency } else { &run.after_queue };
         let percentile =
             |(_, share, _): (&str, f64, f64)| (!histogram.is_empty()).then(|| histogram.quantile(share) as f64 / 1e9);
-        Figures {
+        EndpointMetrics {
             rate: Some(run.attempts / seconds),
             ok: Some(1.0 - run.failed / run.attempts),
             latency: PERCENTILES.map(percentile),
         }
     });
-    let measured = Figures {
+    let measured = EndpointMetrics {
         rate: measured.rate,
         ok: measured.failed.map(|failed| 1.0 - failed),
         latency: [0, 1, 2].map(percentile),

@@ -24,7 +24,9 @@ impl Writer<'_, '_> {
     /// Returns the checks that new queues need.
     pub(super) fn components(&self, patch: &mut Patch<'_, '_>) -> Vec<Item> {
         let mut all: Vec<(String, Item)> = Vec::new();
-        for ((_, callee), pool) in self.model.links.iter().filter_map(|(link, one)| Some((link, one.pool.as_ref()?))) {
+        for ((_, callee), pool) in
+            self.model.links.iter().filter_map(|(link, settings)| Some((link, settings.pool.as_ref()?)))
+        {
             let (Some((size, mark)), path) = (&pool.size, component_path(&pool.name)) else { continue };
             match self.base.scenario.components.get(&pool.name) {
                 Some(Component::Pool(own)) => {
@@ -136,7 +138,7 @@ impl Writer<'_, '_> {
         let Component::Stream(stream) = component else { return None };
         let service = self.base.service(self.model.endpoints[queue.consumer].service);
         let busy = queue.prefetch.as_ref().map_or(1, |(each, _)| *each)
-            * service.map_or(1, |one| one.replica_count() as usize);
+            * service.map_or(1, |settings| settings.replica_count() as usize);
         let named = queue.partitions.map(|count| (count, Mark::Measured("the consumer's spans".to_owned())));
         let found = named.or((busy > stream.partitions as usize).then_some((busy, Mark::Guess)));
         found.filter(|_| self.base.is_unknown(&format!("{path}.partitions")))

@@ -55,8 +55,12 @@ fn record(model: &Model, validation: &Validation) -> Item {
         Some(text(&quoted(&workload.name), &rate_text(workload.profile.as_ref()?.spike()?)))
     };
     let peaks: Vec<Item> = model.workloads.iter().filter_map(peak).collect();
-    let unknown = |one: &crate::Unknown| {
-        Item::group("(", vec![text("about", &one.about), text("limit", &one.limit), text("measure", &one.measure)], ")")
+    let unknown = |entry: &crate::Unknown| {
+        Item::group(
+            "(",
+            vec![text("about", &entry.about), text("limit", &entry.limit), text("measure", &entry.measure)],
+            ")",
+        )
     };
     let verdict = match validation.verdict {
         Verdict::Matches => "Matches",
@@ -168,7 +172,7 @@ impl Writer<'_, '_> {
                             || text.contains(&format!("{name}/{}", endpoint.name))
                     })
                 };
-                if self.is_superseded(own) && (probed.iter().any(|one| *one == endpoint.name) || is_named()) {
+                if self.is_superseded(own) && (probed.iter().any(|probe| *probe == endpoint.name) || is_named()) {
                     self.refer(own);
                 }
             }

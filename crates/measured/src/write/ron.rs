@@ -51,11 +51,11 @@ impl Item {
         let mut text = base.source.text()[span.clone()].to_owned();
         let mut inner: Vec<_> =
             replacements.iter().filter_map(|(path, value)| Some((base.span(path)?, value))).collect();
-        inner.retain(|(one, _)| span.start <= one.start && one.end <= span.end);
-        inner.sort_by_key(|(one, _)| std::cmp::Reverse(one.start));
-        inner.dedup_by_key(|(one, _)| one.start);
-        for (one, value) in inner {
-            text.replace_range(one.start - span.start..one.end - span.start, value);
+        inner.retain(|(range, _)| span.start <= range.start && range.end <= span.end);
+        inner.sort_by_key(|(range, _)| std::cmp::Reverse(range.start));
+        inner.dedup_by_key(|(range, _)| range.start);
+        for (range, value) in inner {
+            text.replace_range(range.start - span.start..range.end - span.start, value);
         }
         let before = base.line_before(span.start);
         let indent = &before[..before.len() - before.trim_start().len()];

@@ -376,7 +376,7 @@ time_intervals:
     }
 
     #[test]
-    fn children_have_what_they_do_not_say_from_their_parents() {
+    fn child_routes_inherit_omitted_settings() {
         let config: Config = SHOP.parse().unwrap();
         let db = labels(&[("alertname", "Down"), ("severity", "page"), ("team", "db")]);
         let [pager] = config.routes_of(&db)[..] else { panic!("one route") };
@@ -393,7 +393,7 @@ time_intervals:
     }
 
     #[test]
-    fn a_receiver_is_told_of_ends_as_its_channels_are_by_default() {
+    fn send_resolved_default_depends_on_the_integration() {
         let config: Config = SHOP.parse().unwrap();
         let of = |name: &str| {
             let channels = config.receivers[name].iter();
@@ -405,21 +405,21 @@ time_intervals:
     }
 
     #[test]
-    fn what_nobody_follows_is_named() {
+    fn unmodelled_time_intervals_are_reported() {
         let config: Config = SHOP.parse().unwrap();
         assert_eq!(config.left_out, ["time intervals are not modelled: the route to \"nobody\" is always active"]);
     }
 
     #[test]
-    fn words_with_nothing_behind_them_are_read() {
+    fn keys_without_values_are_accepted() {
         let empty = "global:\ninhibit_rules:\ntemplates:\nroute:\n  receiver: a\n  group_by:\n  routes:\n\
                      receivers:\n- name: a\n  slack_configs:\n";
         assert_eq!(empty.parse::<Config>().unwrap().receivers_of(&Labels::new()), ["a"]);
     }
 
     #[test]
-    fn mistakes_are_refused() {
-        for (wrong, complaint) in [
+    fn invalid_configurations_are_rejected() {
+        for (invalid, expected) in [
             ("receivers: []\nroute: { receiver: a }", "line 2: undefined receiver \"a\""),
             ("route: { receiver: a, continue: true }\nreceivers: [{ name: a }]", "line 1: the root route must have"),
             ("route: { receiver: a, group_interval: 0s }\nreceivers: [{ name: a }]", "must be greater than 0"),
@@ -435,8 +435,8 @@ time_intervals:
             ),
             ("route: { receiver: a }\nreceivers:\n- name: a\n- name: a", "line 4: duplicate receiver \"a\""),
         ] {
-            let error = wrong.parse::<Config>().unwrap_err().to_string();
-            assert!(error.contains(complaint), "{wrong}: {error}");
+            let error = invalid.parse::<Config>().unwrap_err().to_string();
+            assert!(error.contains(expected), "{invalid}: {error}");
         }
     }
 }

@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn several_stand_between_braces_and_commas() {
+    fn comma_separated_matchers_in_braces_are_parsed() {
         let both = r#"{ team = "web,db" , path=~"/a\.html\"?", }"#;
         assert!(holds(both, &[("team", "web,db"), ("path", "/a.html\"")]));
         assert!(!holds(both, &[("team", "web,db"), ("path", "/a-html")]));
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_none_is_refused() {
+    fn malformed_matchers_are_rejected() {
         for text in ["severity", "a b=c", "=x", "a=\"b", "a=b\"c\"", "a~b", "a!b", "a=b,,c=d", "a=~\"(\""] {
             assert!(text.parse::<Matchers>().is_err(), "{text}");
         }

@@ -11,8 +11,8 @@
 //! 0.28.1, which keeps empty groups for up to 30 s. Not modelled: clustering, unreachable receivers, and the expiry of
 //! notification log entries after twice the `repeat_interval`.
 
+mod caveats;
 mod config;
-mod doubts;
 mod extract;
 mod matchers;
 
@@ -39,7 +39,7 @@ pub struct Alertmanager {
     silences: Vec<Silence>,
     groups: BTreeMap<GroupKey, Group>,
     /// The notification log: the last notification of each group on each channel of its receiver.
-    told: BTreeMap<(GroupKey, usize), SentNotification>,
+    notification_log: BTreeMap<(GroupKey, usize), SentNotification>,
 }
 
 /// An alert as Prometheus posts it.
@@ -96,7 +96,7 @@ struct Group {
     alerts: BTreeSet<Labels>,
     /// The time of the group's next flush.
     next: Time,
-    has_spoken: bool,
+    has_flushed: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -109,8 +109,8 @@ struct SentNotification {
 impl Alertmanager {
     /// Creates an Alertmanager without alerts or silences.
     pub fn new(config: Config) -> Alertmanager {
-        let (alerts, sources, silences, groups, told) = Default::default();
-        Alertmanager { config, alerts, sources, silences, groups, told }
+        let (alerts, sources, silences, groups, notification_log) = Default::default();
+        Alertmanager { config, alerts, sources, silences, groups, notification_log }
     }
 
     /// Descriptions of the settings in the configuration that are not modelled.
@@ -131,7 +131,7 @@ impl Alertmanager {
             times_out: ends_at.is_none(),
         };
         if let Some(before) = self.alerts.get_mut(&labels) {
-            activity = activity.after(before, now);
+            activity = activity.merged_with(before, now);
             *before = activity;
         } else {
             self.alerts.insert(labels.clone(), activity);
@@ -143,12 +143,12 @@ impl Alertmanager {
         }
         for id in self.config.routes_of(&labels) {
             let route = &self.config.routes[id];
-            let new = || Group { alerts: BTreeSet::new(), next: now + route.group_wait, has_spoken: false };
+            let new = || Group { alerts: BTreeSet::new(), next: now + route.group_wait, has_flushed: false };
             let group = self.groups.entry((id, route.group(&labels))).or_insert_with(new);
             if !group.alerts.contains(&labels) {
                 group.alerts.insert(labels.clone());
             }
-            if !group.has_spoken && activity.from + route.group_wait < now {
+            if !group.has_flushed && activity.from + route.group_wait < now {
                 group.next = now;
             }
         }
@@ -166,18 +166,18 @@ impl Alertmanager {
 
     /// Flushes all groups that are due by `now`, and returns their notifications in order.
     pub fn advance(&mut self, now: Time) -> Vec<Notification> {
-        let mut said = Vec::new();
+        let mut sent = Vec::new();
         while let Some(at) = self.next_at().filter(|&at| at <= now) {
             let due = self.groups.iter().filter(|(_, group)| group.next == at).map(|(key, _)| key.clone());
             for key in due.collect::<Vec<_>>() {
-                self.speak(at, key, &mut said);
+                self.flush(at, key, &mut sent);
             }
         }
-        said
+        sent
     }
 
     /// Flushes a group: sends the notifications that are due, and removes its resolved alerts.
-    fn speak(&mut self, now: Time, key: GroupKey, said: &mut Vec<Notification>) {
+    fn flush(&mut self, now: Time, key: GroupKey, sent: &mut Vec<Notification>) {
         let route = &self.config.routes[key.0];
         let group = self.groups.get_mut(&key).expect("who speaks is there");
         let alerts = std::mem::take(&mut group.alerts);
@@ -185,34 +185,34 @@ impl Alertmanager {
             alerts.into_iter().partition(|labels| self.alerts[labels].has_ended(now));
         group.alerts = firing.clone();
         group.next = now + route.group_interval;
-        group.has_spoken = true;
+        group.has_flushed = true;
         if group.alerts.is_empty() {
             self.groups.remove(&key);
         }
 
-        let heard = |alerts: BTreeSet<Labels>| -> BTreeSet<Labels> {
+        let unmuted = |alerts: BTreeSet<Labels>| -> BTreeSet<Labels> {
             alerts.into_iter().filter(|labels| !self.is_muted(labels, now)).collect()
         };
-        let news = SentNotification { at: now, firing: heard(firing), resolved: heard(resolved) };
-        if news.firing.is_empty() && news.resolved.is_empty() {
+        let current = SentNotification { at: now, firing: unmuted(firing), resolved: unmuted(resolved) };
+        if current.firing.is_empty() && current.resolved.is_empty() {
             return;
         }
         for (index, channel) in self.config.receivers[&route.receiver].iter().enumerate() {
             let key = (key.clone(), index);
-            if !news.is_worth_telling(self.told.get(&key), channel.sends_resolved, route.repeat_interval) {
+            if !current.needs_sending(self.notification_log.get(&key), channel.sends_resolved, route.repeat_interval) {
                 continue;
             }
-            if channel.sends_resolved || !news.firing.is_empty() {
-                let resolved = news.resolved.iter().filter(|_| channel.sends_resolved);
-                said.push(Notification {
+            if channel.sends_resolved || !current.firing.is_empty() {
+                let resolved = current.resolved.iter().filter(|_| channel.sends_resolved);
+                sent.push(Notification {
                     at: now,
                     receiver: route.receiver.clone(),
                     channel: channel.kind.clone(),
-                    firing: news.firing.iter().cloned().collect(),
+                    firing: current.firing.iter().cloned().collect(),
                     resolved: resolved.cloned().collect(),
                 });
             }
-            self.told.insert(key, news.clone());
+            self.notification_log.insert(key, current.clone());
         }
     }
 
@@ -248,7 +248,7 @@ impl Activity {
     }
 
     /// Merges this period with the earlier one of the same alert, if they overlap.
-    fn after(self, before: &Activity, now: Time) -> Activity {
+    fn merged_with(self, before: &Activity, now: Time) -> Activity {
         let covers = |at: Time| before.from < at && at < before.until;
         if !covers(self.from) && !covers(self.until) {
             return self;
@@ -263,7 +263,7 @@ impl Activity {
 
 impl SentNotification {
     /// Whether this notification must be sent to a channel whose last notification was `before`.
-    fn is_worth_telling(
+    fn needs_sending(
         &self,
         before: Option<&SentNotification>,
         sends_resolved: bool,
@@ -297,35 +297,41 @@ mod tests {
     }
 
     /// An Alertmanager with one receiver that has these integrations.
-    fn told_by(channels: &str) -> Alertmanager {
+    fn with_channels(channels: &str) -> Alertmanager {
         let file = format!("route: {{ receiver: us, group_by: [alertname] }}\nreceivers: [{{ name: us, {channels} }}]");
         Alertmanager::new(file.parse().unwrap())
     }
 
-    fn lines(said: Vec<Notification>) -> Vec<String> {
+    fn lines(sent: Vec<Notification>) -> Vec<String> {
         let names =
             |alerts: Vec<Labels>| alerts.into_iter().flat_map(Labels::into_values).collect::<Vec<_>>().join(" ");
-        let line = |said: Notification| {
-            format!("{} {}: {} | {}", said.at, said.channel, names(said.firing), names(said.resolved))
+        let line = |notification: Notification| {
+            format!(
+                "{} {}: {} | {}",
+                notification.at,
+                notification.channel,
+                names(notification.firing),
+                names(notification.resolved)
+            )
         };
-        said.into_iter().map(line).collect()
+        sent.into_iter().map(line).collect()
     }
 
     /// The notifications sent while the alert `Down` is posted every minute from `from`, until it resolves at `until`.
     fn posted(alertmanager: &mut Alertmanager, from: u64, until: u64) -> Vec<String> {
-        let mut said = Vec::new();
+        let mut sent = Vec::new();
         for minute in from..until {
-            said.extend(alertmanager.advance(at(minute)));
+            sent.extend(alertmanager.advance(at(minute)));
             alertmanager.post(at(minute), alert("Down", from, Some(minute + 4)));
         }
-        said.extend(alertmanager.advance(at(until)));
+        sent.extend(alertmanager.advance(at(until)));
         alertmanager.post(at(until), alert("Down", from, Some(until)));
-        lines(said)
+        lines(sent)
     }
 
     #[test]
-    fn a_repeat_waits_for_the_first_look_after_its_interval() {
-        let mut pager = told_by("pagerduty_configs: [{}]");
+    fn repeat_is_sent_at_the_first_flush_after_repeat_interval() {
+        let mut pager = with_channels("pagerduty_configs: [{}]");
         // Four hours are exactly 48 flushes. The interval must be exceeded, so the 49th flush sends the repeat.
         assert_eq!(posted(&mut pager, 1, 300), ["1min30s pagerduty: Down | ", "4h6min30s pagerduty: Down | "]);
         assert_eq!(lines(pager.advance(at(400))), ["5h1min30s pagerduty:  | Down"]);
@@ -333,8 +339,8 @@ mod tests {
     }
 
     #[test]
-    fn an_old_alert_does_not_wait_but_for_the_rhythm_of_its_group() {
-        let mut pager = told_by("pagerduty_configs: [{}]");
+    fn old_alert_skips_group_wait_but_not_group_interval() {
+        let mut pager = with_channels("pagerduty_configs: [{}]");
         pager.post(at(10), alert("Down", 5, None));
         assert_eq!(lines(pager.advance(at(10))), ["10min pagerduty: Down | "]);
         let mut other = alert("Down", 5, None);
@@ -344,8 +350,8 @@ mod tests {
     }
 
     #[test]
-    fn each_channel_hears_what_it_wants() {
-        let mut both = told_by("pagerduty_configs: [{}], slack_configs: [{}]");
+    fn resolved_notifications_follow_send_resolved_per_channel() {
+        let mut both = with_channels("pagerduty_configs: [{}], slack_configs: [{}]");
         assert_eq!(posted(&mut both, 0, 3), ["30s pagerduty: Down | ", "30s slack: Down | "]);
         assert_eq!(lines(both.advance(at(10))), ["5min30s pagerduty:  | Down"]);
         // Slack got no resolved notification, but is still notified when the alert fires again.
@@ -353,8 +359,8 @@ mod tests {
     }
 
     #[test]
-    fn an_end_in_silence_is_never_told() {
-        let mut pager = told_by("pagerduty_configs: [{}]");
+    fn alert_that_resolves_while_silenced_sends_no_notification() {
+        let mut pager = with_channels("pagerduty_configs: [{}]");
         assert_eq!(posted(&mut pager, 0, 8), ["30s pagerduty: Down | "]);
         pager.silence(Silence { matchers: "alertname=Down".parse().unwrap(), starts_at: at(8), ends_at: at(20) });
         assert_eq!(lines(pager.advance(at(30))), [""; 0]);
@@ -363,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_told_where_no_channel_is() {
-        assert_eq!(posted(&mut told_by("labels: {}"), 0, 30), [""; 0]);
+    fn receiver_without_channels_gets_no_notifications() {
+        assert_eq!(posted(&mut with_channels("labels: {}"), 0, 30), [""; 0]);
     }
 }

@@ -48,7 +48,7 @@ impl Settings for ChangePoint {
 
     fn build(&self, every: SimDuration) -> Box<dyn Detect> {
         let learn = values_in(self.window, every) as u64;
-        Box::new(Sums { learn, slack: self.slack, usual: Welford::default(), up: 0.0, down: 0.0 })
+        Box::new(Sums { learn, slack: self.slack, baseline: Welford::default(), up: 0.0, down: 0.0 })
     }
 }
 
@@ -56,25 +56,25 @@ impl Settings for ChangePoint {
 struct Sums {
     learn: u64,
     slack: f64,
-    usual: Welford,
+    baseline: Welford,
     up: f64,
     down: f64,
 }
 
 impl Detect for Sums {
     fn deviation(&mut self, value: f64) -> f64 {
-        if self.usual.count() < self.learn {
-            self.usual.record(value);
+        if self.baseline.count() < self.learn {
+            self.baseline.record(value);
             return 0.0;
         }
-        let apart = value - self.usual.mean();
-        let step = in_deviations(apart, self.usual.variance().sqrt()).min(STEP_MAX).copysign(apart);
+        let residual = value - self.baseline.mean();
+        let step = in_deviations(residual, self.baseline.variance().sqrt()).min(STEP_MAX).copysign(residual);
         self.up = (self.up + step - self.slack).max(0.0);
         self.down = (self.down - step - self.slack).max(0.0);
         self.up.max(self.down)
     }
 
     fn alarmed(&mut self) {
-        (self.usual, self.up, self.down) = (Welford::default(), 0.0, 0.0);
+        (self.baseline, self.up, self.down) = (Welford::default(), 0.0, 0.0);
     }
 }

@@ -44,13 +44,13 @@ struct Average {
 
 impl Detect for Average {
     fn deviation(&mut self, value: f64) -> f64 {
-        let apart = value - self.mean;
-        let deviation = if self.seen < self.length { 0.0 } else { in_deviations(apart, self.variance.sqrt()) };
+        let residual = value - self.mean;
+        let deviation = if self.seen < self.length { 0.0 } else { in_deviations(residual, self.variance.sqrt()) };
         self.seen += 1;
         // The first samples have equal weights, which avoids a bias towards the initial mean.
         let weight = (1.0 / self.seen as f64).max(2.0 / (self.length + 1) as f64);
-        self.mean += weight * apart;
-        self.variance = (1.0 - weight) * (self.variance + weight * apart * apart);
+        self.mean += weight * residual;
+        self.variance = (1.0 - weight) * (self.variance + weight * residual * residual);
         deviation
     }
 }

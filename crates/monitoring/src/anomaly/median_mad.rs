@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
 use sim_core::stats::median_high;
 
-use super::recent::Recent;
+use super::sliding_window::Recent;
 use super::{Detect, Settings, values_in};
 
 /// The ratio of the standard deviation to the median absolute deviation in a normal distribution.

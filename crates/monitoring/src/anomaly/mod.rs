@@ -9,9 +9,9 @@ mod change_point;
 mod ewma;
 mod holt_winters;
 mod median_mad;
-mod recent;
 mod score;
 mod series;
+mod sliding_window;
 mod z_score;
 
 use std::fmt::Debug;
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_is_passed_over() {
+    fn non_finite_samples_are_ignored() {
         for detector in all() {
             let gaps = around(10.0, 60).flat_map(|value| [value, f64::NAN]).chain([f64::INFINITY, 40.0]);
             assert_eq!(alarms(&detector, 0, gaps), [121], "{detector:?}");
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_follows_an_alarm() {
+    fn cooldown_suppresses_repeated_alerts() {
         let step = || around(10.0, 60).chain(around(60.0, 10));
         let [z_score, ..] = all();
         assert_eq!(alarms(&z_score, 0, step()), [60]);
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_season_tells_noon_from_midnight() {
+    fn seasonal_detector_flags_a_missing_daily_peak() {
         let days = |noon: f64| [0.0, 0.0, 0.0, 0.0, noon, 0.0, 0.0, 0.0];
         let busy = (0..20).flat_map(|day| days(100.0).map(|value| value + f64::from(day % 3)));
         let [_, _, mad, seasons, _] = all();
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn small_shifts_add_up_to_a_change() {
+    fn change_point_detector_finds_a_small_level_shift() {
         let shift = || around(10.0, 60).chain(around(13.5, 200));
         let [z_score, _, mad, _, changes] = all();
         assert!(alarms(&z_score, 0, shift()).is_empty());

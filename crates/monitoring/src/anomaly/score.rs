@@ -37,13 +37,14 @@ impl Score {
             let first = within.min();
             score.delays.push(first.map(|row| row - window.start()));
             let length = (window.end() - window.start() + 1) as f64;
-            score.points += first.map_or(-1.0, |row| worth(-((window.end() - row + 1) as f64) / length) / worth(-1.0));
+            score.points += first
+                .map_or(-1.0, |row| scaled_sigmoid(-((window.end() - row + 1) as f64) / length) / scaled_sigmoid(-1.0));
         }
         for row in alarms.iter().filter(|row| !windows.iter().any(|window| window.contains(row))) {
             let before = windows.iter().rfind(|window| window.end() < row);
             let late = before
                 .map_or(f64::INFINITY, |window| (row - window.end()) as f64 / (window.end() - window.start()) as f64);
-            score.points += FALSE_ALARM * worth(late);
+            score.points += FALSE_ALARM * scaled_sigmoid(late);
             score.false_alarms += 1;
         }
         score
@@ -59,6 +60,6 @@ impl Score {
 
 /// NAB's scaled sigmoid of an alert's position relative to the end of a window: 1 long before the end, 0 at the end,
 /// and -1 long after it.
-fn worth(place: f64) -> f64 {
-    if place > 3.0 { -1.0 } else { 2.0 / (1.0 + libm::exp(5.0 * place)) - 1.0 }
+fn scaled_sigmoid(position: f64) -> f64 {
+    if position > 3.0 { -1.0 } else { 2.0 / (1.0 + libm::exp(5.0 * position)) - 1.0 }
 }

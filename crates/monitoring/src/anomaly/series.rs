@@ -26,14 +26,14 @@ pub struct Anomalies {
     state: QueryState,
     watches: Memo<Identity, Watch>,
     alerts: Vec<Alert>,
-    trouble: Option<String>,
+    last_error: Option<String>,
 }
 
 impl Anomalies {
     /// Creates untrained detectors for `query`.
     pub fn new(name: String, query: Query, by: Detector, threshold: f64, silence: SimDuration) -> Anomalies {
-        let (state, watches, alerts, trouble) = Default::default();
-        Anomalies { name, query, by, threshold, silence, state, watches, alerts, trouble }
+        let (state, watches, alerts, last_error) = Default::default();
+        Anomalies { name, query, by, threshold, silence, state, watches, alerts, last_error }
     }
 
     /// All alerts so far, including resolved ones.
@@ -42,12 +42,12 @@ impl Anomalies {
     }
 
     /// The error of the most recent evaluation that failed, if any.
-    pub(crate) fn trouble(&self) -> Option<&str> {
-        self.trouble.as_deref()
+    pub(crate) fn last_error(&self) -> Option<&str> {
+        self.last_error.as_deref()
     }
 
     /// Evaluates the query and scores its samples. Returns whether a new alert fired. A failed evaluation is skipped.
-    pub fn look(&mut self, now: Time, store: &mut Store, settings: &Settings) -> bool {
+    pub fn evaluate(&mut self, now: Time, store: &mut Store, settings: &Settings) -> bool {
         // Alerts end in the order in which they began.
         for alert in self.alerts.iter_mut().rev().take_while(|alert| alert.ended.is_none()) {
             if alert.firing_since.is_some_and(|since| since + self.silence <= now) {
@@ -57,13 +57,13 @@ impl Anomalies {
         let before = self.alerts.len();
         let is_within_limit = self.state.usage.check_alerts(before);
         let elements = is_within_limit.and_then(|()| self.query.evaluate_with(store, settings, now, &mut self.state));
-        for element in elements.unwrap_or_else(|trouble| {
-            self.trouble = Some(trouble);
+        for element in elements.unwrap_or_else(|error| {
+            self.last_error = Some(error);
             Vec::new()
         }) {
             let new = || Watch::new(self.by.build(settings.evaluation_interval), self.threshold, self.silence);
             if self.watches.get_or(element.identity, new).alarms(now, element.value) {
-                let mut labels = store.words_of(element.identity);
+                let mut labels = store.label_strings_of(element.identity);
                 labels.remove("__name__");
                 labels.insert("alertname".to_owned(), self.name.clone());
                 self.alerts.push(Alert {
@@ -78,5 +78,10 @@ impl Anomalies {
             }
         }
         self.alerts.len() > before
+    }
+
+    #[doc(hidden)]
+    pub fn look(&mut self, now: Time, store: &mut Store, settings: &Settings) -> bool {
+        self.evaluate(now, store, settings)
     }
 }

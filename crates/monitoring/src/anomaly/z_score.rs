@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
 use sim_core::stats::Welford;
 
-use super::recent::Recent;
+use super::sliding_window::Recent;
 use super::{Detect, Settings, values_in};
 
 /// Compares each sample with the mean and standard deviation of a sliding window.

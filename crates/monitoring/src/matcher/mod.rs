@@ -52,7 +52,7 @@ impl Matcher {
     pub fn new(label: &str, comparison: Comparison, value: &str) -> Result<Matcher, String> {
         let is_regex = matches!(comparison, Comparison::Like | Comparison::Unlike);
         let is_list = value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"|-_/:".contains(&byte));
-        let regex = if is_regex && !is_list { Some(whole(value)?) } else { None };
+        let regex = if is_regex && !is_list { Some(anchored(value)?) } else { None };
         Ok(Matcher { label: label.to_owned(), comparison, value: value.to_owned(), regex })
     }
 
@@ -60,7 +60,9 @@ impl Matcher {
     pub fn matches(&self, value: &str) -> bool {
         let is_like = || match &self.regex {
             Some(regex) => regex.is_match(value),
-            None => self.value.as_bytes().split(|byte| *byte == b'|').any(|one| one == value.as_bytes()),
+            None => {
+                self.value.as_bytes().split(|byte| *byte == b'|').any(|alternative| alternative == value.as_bytes())
+            }
         };
         match self.comparison {
             Comparison::Equal => value == self.value,
@@ -83,7 +85,7 @@ impl fmt::Display for Matcher {
 /// # Errors
 ///
 /// The pattern is invalid or too large.
-pub(crate) fn whole(pattern: &str) -> Result<Regex, String> {
+pub(crate) fn anchored(pattern: &str) -> Result<Regex, String> {
     let invalid = |error: &dyn fmt::Display| format!("invalid regular expression {pattern:?}: {error}");
     let translated = re2::translate(pattern).map_err(|error| invalid(&error))?;
     compile(&format!("^(?s:{translated})$")).map_err(|error| invalid(&error))

@@ -12,7 +12,7 @@ pub(super) struct Aggregation {
     pub(super) name: &'static str,
     /// Whether the operator takes a scalar parameter first, as in `topk(3, metric)`.
     pub(super) takes_number: bool,
-    does: Does,
+    reduction: Reduction,
 }
 
 // Stored runs are named by a hash of this text, so it must not contain the address of a function.
@@ -22,15 +22,15 @@ impl std::fmt::Debug for Aggregation {
     }
 }
 
-enum Does {
+enum Reduction {
     /// Reduces the group to one value, given the scalar parameter.
     Value(fn(&[Item], f64) -> f64),
     /// Sorts the group by value with this ordering, and keeps as many elements as the scalar parameter specifies.
     First(fn(&f64, &f64) -> Option<Ordering>),
 }
 
-const fn value(name: &'static str, does: fn(&[Item], f64) -> f64) -> Aggregation {
-    Aggregation { name, takes_number: false, does: Does::Value(does) }
+const fn value(name: &'static str, reduction: fn(&[Item], f64) -> f64) -> Aggregation {
+    Aggregation { name, takes_number: false, reduction: Reduction::Value(reduction) }
 }
 
 fn values(group: &[Item]) -> impl Iterator<Item = f64> + Clone {
@@ -47,8 +47,8 @@ static AGGREGATIONS: [Aggregation; 11] = [
     value("stdvar", |group, _| functions::variance(values(group))),
     value("stddev", |group, _| functions::variance(values(group)).sqrt()),
     Aggregation { takes_number: true, ..value("quantile", |group, q| functions::quantile(q, values(group).collect())) },
-    Aggregation { name: "topk", takes_number: true, does: Does::First(|a, b| b.partial_cmp(a)) },
-    Aggregation { name: "bottomk", takes_number: true, does: Does::First(f64::partial_cmp) },
+    Aggregation { name: "topk", takes_number: true, reduction: Reduction::First(|a, b| b.partial_cmp(a)) },
+    Aggregation { name: "bottomk", takes_number: true, reduction: Reduction::First(f64::partial_cmp) },
 ];
 
 /// The aggregation of this name.
@@ -59,15 +59,15 @@ pub(super) fn find(name: &str) -> Option<&'static Aggregation> {
 impl Aggregation {
     /// Whether it selects elements, with all their labels, instead of combining them.
     pub(super) fn keeps_labels(&self) -> bool {
-        matches!(self.does, Does::First(_))
+        matches!(self.reduction, Reduction::First(_))
     }
 
     /// Reduces and empties the `groups`, in the order in which they were met. The results replace those in `vector`.
     pub(super) fn apply(&self, number: f64, groups: &mut Groups<Item>, mut vector: Vec<Item>) -> Vec<Item> {
         vector.clear();
-        groups.drain(|identity, group| match self.does {
-            Does::Value(of) => vector.push(Item { identity, value: of(group, number) }),
-            Does::First(order) => {
+        groups.drain(|identity, group| match self.reduction {
+            Reduction::Value(of) => vector.push(Item { identity, value: of(group, number) }),
+            Reduction::First(order) => {
                 // NaN sorts last.
                 let by_nan = |a: &Item, b: &Item| a.value.is_nan().cmp(&b.value.is_nan());
                 group.order_by(|a, b| order(&a.value, &b.value).unwrap_or_else(|| by_nan(a, b)));

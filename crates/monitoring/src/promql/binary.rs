@@ -55,7 +55,7 @@ const OPERATORS: [(&str, u8, Operator); 16] = [
 impl Operator {
     pub(super) fn find(text: &str) -> Option<(u8, Operator)> {
         let found = OPERATORS.iter().find(|(sign, ..)| *sign == text);
-        found.map(|(_, binds, operator)| (*binds, *operator))
+        found.map(|(_, precedence, operator)| (*precedence, *operator))
     }
 
     pub(super) fn is_comparison(self) -> bool {
@@ -63,7 +63,7 @@ impl Operator {
     }
 
     /// Whether this is a set operator: `and`, `or` or `unless`.
-    pub(super) fn is_of_sets(self) -> bool {
+    pub(super) fn is_set_operator(self) -> bool {
         matches!(self, And | Or | Unless)
     }
 
@@ -119,26 +119,26 @@ pub(super) fn with_number(
 
 /// The labels of a grouping clause, as interned symbols.
 #[derive(Clone, Debug)]
-pub(super) enum Known {
+pub(super) enum GroupingLabels {
     By(Vec<Symbol>),
     /// The labels to drop. The first is always `__name__`.
     Without(Vec<Symbol>),
 }
 
-impl Known {
-    pub(super) fn new(grouping: &Grouping, symbols: &mut Symbols) -> Known {
-        let mut known = |labels: &[String]| labels.iter().map(|label| symbols.of(label)).collect::<Vec<_>>();
+impl GroupingLabels {
+    pub(super) fn new(grouping: &Grouping, symbols: &mut Symbols) -> GroupingLabels {
+        let mut known = |labels: &[String]| labels.iter().map(|label| symbols.intern(label)).collect::<Vec<_>>();
         match grouping {
-            Grouping::By(labels) => Known::By(known(labels)),
-            Grouping::Without(labels) => Known::Without([vec![Symbol::NAME], known(labels)].concat()),
+            Grouping::By(labels) => GroupingLabels::By(known(labels)),
+            Grouping::Without(labels) => GroupingLabels::Without([vec![Symbol::NAME], known(labels)].concat()),
         }
     }
 
     /// Keeps only the labels that the grouping selects. The metric name is kept only if `by` or `on` lists it.
-    pub(super) fn of(&self, identity: Identity, symbols: &mut Symbols) -> Identity {
+    pub(super) fn select(&self, identity: Identity, symbols: &mut Symbols) -> Identity {
         match self {
-            Known::By(names) => symbols.filtered(identity, names, true),
-            Known::Without(names) => symbols.filtered(identity, names, false),
+            GroupingLabels::By(names) => symbols.filtered(identity, names, true),
+            GroupingLabels::Without(names) => symbols.filtered(identity, names, false),
         }
     }
 }
@@ -146,50 +146,55 @@ impl Known {
 /// Matches the elements of two vectors.
 #[derive(Clone, Debug)]
 pub(super) struct Join {
-    counted: Known,
+    counted: GroupingLabels,
     /// The signature of each series: the labels on which it is matched.
     signatures: Memo<Identity, Identity>,
     /// The signatures of the side that is looked up.
-    there: Positions<Identity>,
+    lookup: Positions<Identity>,
     /// The labels of `group_left` or `group_right`, once they are interned.
-    taken_over: Option<Vec<Symbol>>,
+    included: Option<Vec<Symbol>>,
     /// The labels of the result for each pair of series.
     results: Memo<(Identity, Identity), Identity>,
     /// The signatures that have been matched, each with the labels of its result if a side may have many.
-    met: Positions<(Identity, Identity)>,
+    matched: Positions<(Identity, Identity)>,
 }
 
 impl Join {
     pub(super) fn new(matching: &Matching, symbols: &mut Symbols) -> Join {
-        let (signatures, there, taken_over, results, met) = Default::default();
-        Join { counted: Known::new(&matching.labels, symbols), signatures, there, taken_over, results, met }
+        let (signatures, lookup, included, results, matched) = Default::default();
+        Join { counted: GroupingLabels::new(&matching.labels, symbols), signatures, lookup, included, results, matched }
     }
 
     /// The labels on which a series is matched.
     pub(super) fn signature(&mut self, identity: Identity, symbols: &mut Symbols) -> Identity {
-        *self.signatures.get_or(identity, || self.counted.of(identity, symbols))
+        *self.signatures.get_or(identity, || self.counted.select(identity, symbols))
     }
 
     /// Indexes `side` by signature for lookups. Returns whether its signatures are all different.
     fn index(&mut self, side: &[Item], symbols: &mut Symbols) -> bool {
-        self.there.clear();
+        self.lookup.clear();
         let mut are_distinct = true;
         for (at, item) in side.iter().enumerate() {
             let signature = self.signature(item.identity, symbols);
-            are_distinct &= self.there.insert(signature, at);
+            are_distinct &= self.lookup.insert(signature, at);
         }
         are_distinct
     }
 
     /// Applies `and`, `or` or `unless`.
-    pub(super) fn of_sets(&mut self, operator: Operator, sides: [Vec<Item>; 2], symbols: &mut Symbols) -> Vec<Item> {
+    pub(super) fn apply_set_operator(
+        &mut self,
+        operator: Operator,
+        sides: [Vec<Item>; 2],
+        symbols: &mut Symbols,
+    ) -> Vec<Item> {
         let [mut left, mut right] = sides;
         let (filtered, other) = if operator == Or { (&mut right, &left) } else { (&mut left, &right) };
         if !filtered.is_empty() {
             self.index(other, symbols);
             filtered.retain(|item| {
                 let signature = self.signature(item.identity, symbols);
-                self.there.get(signature).is_some() == (operator == And)
+                self.lookup.get(signature).is_some() == (operator == And)
             });
         }
         if operator == Or {
@@ -203,7 +208,7 @@ impl Join {
     /// # Errors
     ///
     /// The match is ambiguous: it is many-to-many, or many-to-one without `group_left` or `group_right`.
-    pub(super) fn of_vectors(
+    pub(super) fn apply_to_vectors(
         &mut self,
         (operator, is_bool): (Operator, bool),
         [left, right]: [Vec<Item>; 2],
@@ -214,29 +219,29 @@ impl Join {
         if left.is_empty() || right.is_empty() {
             return Ok(Vec::new());
         }
-        let is_turned = matches!(matching.many, Some((Side::Right, _)));
-        let (many, one) = if is_turned { (right, left) } else { (left, right) };
-        let taken_over = matching.many.iter().flat_map(|(_, labels)| labels);
-        self.taken_over.get_or_insert_with(|| taken_over.map(|label| symbols.of(label)).collect());
-        if !self.index(&one, symbols) {
+        let is_swapped = matches!(matching.many, Some((Side::Right, _)));
+        let (many_side, one_side) = if is_swapped { (right, left) } else { (left, right) };
+        let included = matching.many.iter().flat_map(|(_, labels)| labels);
+        self.included.get_or_insert_with(|| included.map(|label| symbols.intern(label)).collect());
+        if !self.index(&one_side, symbols) {
             return Err("found duplicate series on the \"one\" side of the match".to_owned());
         }
-        self.met.clear();
-        let (has_many, mut results) = (matching.many.is_some(), Vec::with_capacity(many.len()));
-        for item in many {
+        self.matched.clear();
+        let (has_many, mut results) = (matching.many.is_some(), Vec::with_capacity(many_side.len()));
+        for item in many_side {
             let signature = self.signature(item.identity, symbols);
-            let Some(other) = self.there.get(signature).map(|at| one[at]) else { continue };
+            let Some(other) = self.lookup.get(signature).map(|at| one_side[at]) else { continue };
             let own = if is_bool || !operator.is_comparison() { item.identity.unnamed() } else { item.identity };
             let identity = self.result(own, other.identity, has_many, symbols);
             // Several elements may share a match only with a group modifier, and their result labels must differ.
-            if !self.met.insert((signature, if has_many { identity } else { Identity::NONE }), 0) {
+            if !self.matched.insert((signature, if has_many { identity } else { Identity::NONE }), 0) {
                 return Err(
                     "multiple matches for the same labels: many-to-one matching needs group_left or group_right, and \
                      unique result labels"
                         .to_owned(),
                 );
             }
-            let (left, right) = if is_turned { (other.value, item.value) } else { (item.value, other.value) };
+            let (left, right) = if is_swapped { (other.value, item.value) } else { (item.value, other.value) };
             results.extend(operator.value(is_bool, left, right).map(|value| Item { identity, value }));
         }
         Ok(results)
@@ -246,13 +251,13 @@ impl Join {
     fn result(&mut self, own: Identity, other: Identity, has_many: bool, symbols: &mut Symbols) -> Identity {
         *self.results.get_or((own, other), || match &self.counted {
             _ if has_many => {
-                let taken_over = self.taken_over.iter().flatten().map(|label| (*label, symbols.get(other, *label)));
-                let changes: Vec<(Symbol, Symbol)> = taken_over.collect();
+                let included = self.included.iter().flatten().map(|label| (*label, symbols.get(other, *label)));
+                let changes: Vec<(Symbol, Symbol)> = included.collect();
                 symbols.with(own, &changes)
             }
-            Known::By(names) => symbols.filtered(own, names, true),
+            GroupingLabels::By(names) => symbols.filtered(own, names, true),
             // Do not drop `__name__` here, because a filtering comparison keeps it.
-            Known::Without(names) => symbols.filtered(own, &names[1..], false),
+            GroupingLabels::Without(names) => symbols.filtered(own, &names[1..], false),
         })
     }
 }

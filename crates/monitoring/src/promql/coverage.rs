@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::binary::Operator;
 use super::expression::{Expression, Grouping, Kind, Matching, Side};
-use super::functions::{Does, OwnWay};
+use super::functions::{Evaluation, SpecialFunction};
 use super::{Query, Selector};
 use crate::matcher::{Comparison, Matcher};
 
@@ -44,12 +44,12 @@ pub(crate) struct Coverage {
 pub(crate) type Lookup<'a> = &'a mut dyn FnMut(&Selector) -> Coverage;
 
 impl Coverage {
-    pub(crate) const fn of(data: Data) -> Coverage {
+    pub(crate) const fn new(data: Data) -> Coverage {
         Coverage { data, gaps: Vec::new(), is_partial: false, is_excessive: false }
     }
 
     pub(crate) fn missing(reason: String) -> Coverage {
-        Coverage { gaps: vec![reason], ..Coverage::of(Data::Missing) }
+        Coverage { gaps: vec![reason], ..Coverage::new(Data::Missing) }
     }
 
     /// Marks the coverage as uncertain for `reason`: the expression may have too few or too many results.
@@ -117,7 +117,7 @@ impl Query {
     /// The coverage of those results that satisfy `wanted`.
     pub(crate) fn coverage(&self, wanted: &[Matcher], lookup: Lookup<'_>) -> Coverage {
         match &self.unsupported {
-            Some(refusal) => Coverage::missing(refusal.message.clone()),
+            Some(error) => Coverage::missing(error.message.clone()),
             None => coverage(&self.expression, wanted, lookup),
         }
     }
@@ -128,13 +128,14 @@ impl Query {
         let probe = [Matcher::new(label, Comparison::Equal, "\0").ok()?];
         let mut values = BTreeSet::new();
         let found = self.coverage(&probe, &mut |selector| {
-            let equal = selector.labels().filter(|one| one.label == label && one.comparison == Comparison::Equal);
+            let equal =
+                selector.labels().filter(|matcher| matcher.label == label && matcher.comparison == Comparison::Equal);
             match equal.collect::<Vec<_>>()[..] {
                 [own, .., last] if last.value == probe[0].value => {
                     values.insert(own.value.clone());
-                    Coverage::of(Data::Missing)
+                    Coverage::new(Data::Missing)
                 }
-                _ => Coverage::of(Data::Simulated),
+                _ => Coverage::new(Data::Simulated),
             }
         });
         values.pop_first().filter(|_| values.is_empty() && found.data <= Data::Absence)
@@ -159,8 +160,8 @@ fn prune(expression: &mut Expression, lookup: Lookup<'_>) {
 
 fn coverage(expression: &Expression, wanted: &[Matcher], lookup: Lookup<'_>) -> Coverage {
     match expression {
-        Expression::Number(_) => Coverage::of(Data::Constant),
-        Expression::Empty => Coverage::of(Data::Missing),
+        Expression::Number(_) => Coverage::new(Data::Constant),
+        Expression::Empty => Coverage::new(Data::Missing),
         Expression::Select(selector) | Expression::Range { of: selector, .. } if wanted.is_empty() => lookup(selector),
         Expression::Select(selector) | Expression::Range { of: selector, .. } => lookup(&selector.narrowed(wanted)),
         Expression::Subquery { of, .. } | Expression::Negative(of) => coverage(of, wanted, lookup),
@@ -172,9 +173,9 @@ fn coverage(expression: &Expression, wanted: &[Matcher], lookup: Lookup<'_>) -> 
         | Expression::Join { of, label, .. }
         | Expression::ValueToLabel { of, label } => coverage(of, &retained(wanted, &|name| name != label), lookup),
         Expression::Call { function, arguments } => {
-            let drops_bound = matches!(function.does, Does::Own(OwnWay::HistogramQuantile));
+            let drops_bound = matches!(function.evaluation, Evaluation::Special(SpecialFunction::HistogramQuantile));
             let wanted = retained(wanted, &|name| !(drops_bound && name == "le"));
-            arguments.iter().fold(Coverage::of(Data::Constant), |all, argument| {
+            arguments.iter().fold(Coverage::new(Data::Constant), |all, argument| {
                 all.and(coverage(argument, if argument.kind() == Kind::Scalar { &[] } else { &wanted }, lookup))
             })
         }
@@ -203,7 +204,7 @@ fn binary(
     let are_vectors = sides.iter().all(|side| side.kind() == Kind::Vector);
     let inherited = retained(wanted, &|name| match &matching.many {
         Some((_, copied)) => !copied.iter().any(|label| label == name),
-        None => operator.is_of_sets() || matching.labels.has(name),
+        None => operator.is_set_operator() || matching.labels.has(name),
     });
     let (of_left, of_right) = if left.kind() == Kind::Scalar || matches!(matching.many, Some((Side::Right, _))) {
         (

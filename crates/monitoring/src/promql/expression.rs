@@ -162,8 +162,9 @@ impl Expression {
     /// Whether it matches two vectors with `on`.
     pub(super) fn has_join(&self) -> bool {
         let mut found = false;
-        self.each(&mut |one| {
-            found |= matches!(one, Expression::Binary { matching: Matching { labels: Grouping::By(_), .. }, .. });
+        self.each(&mut |expression| {
+            found |=
+                matches!(expression, Expression::Binary { matching: Matching { labels: Grouping::By(_), .. }, .. });
         });
         found
     }

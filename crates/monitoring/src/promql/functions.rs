@@ -7,7 +7,7 @@
 use super::calendar;
 use super::expression::Kind;
 use super::expression::Kind::{Range, Scalar, Vector};
-use super::functions::Does::{Each, Over, Own};
+use super::functions::Evaluation::{Each, Over, Special};
 use crate::series::Sample;
 
 /// A PromQL function.
@@ -17,7 +17,7 @@ pub(super) struct Function {
     pub(super) takes: &'static [Kind],
     /// The number of trailing arguments that are optional.
     pub(super) optional: usize,
-    pub(super) does: Does,
+    pub(super) evaluation: Evaluation,
     pub(super) reads: Reads,
 }
 
@@ -43,17 +43,17 @@ impl std::fmt::Debug for Function {
 
 /// How a function is evaluated. The closures also receive the function's scalar arguments.
 #[derive(Clone, Copy)]
-pub(super) enum Does {
+pub(super) enum Evaluation {
     /// Maps each value of an instant vector. If the vector is omitted, the evaluation time is used.
     Each(fn(f64, &[f64]) -> f64),
     /// Reduces the samples of a window to one value.
     Over(fn(&Window, &[f64]) -> Option<f64>),
-    Own(OwnWay),
+    Special(SpecialFunction),
 }
 
 /// The functions that the evaluator handles as special cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum OwnWay {
+pub(super) enum SpecialFunction {
     Time,
     Timestamp,
     ToScalar,
@@ -71,8 +71,8 @@ impl Function {
     }
 
     pub(super) fn yields(&self) -> Kind {
-        match self.does {
-            Own(OwnWay::Time | OwnWay::ToScalar) => Scalar,
+        match self.evaluation {
+            Special(SpecialFunction::Time | SpecialFunction::ToScalar) => Scalar,
             _ => Vector,
         }
     }
@@ -102,16 +102,16 @@ pub(super) fn unsupported(name: &str) -> Option<(&'static [Kind], usize)> {
     })
 }
 
-const fn each(name: &'static str, does: fn(f64, &[f64]) -> f64) -> Function {
-    Function { name, takes: &[Vector], optional: 0, does: Each(does), reads: Reads::All }
+const fn each(name: &'static str, evaluation: fn(f64, &[f64]) -> f64) -> Function {
+    Function { name, takes: &[Vector], optional: 0, evaluation: Each(evaluation), reads: Reads::All }
 }
 
-const fn part_of_date(name: &'static str, does: fn(f64, &[f64]) -> f64) -> Function {
-    Function { name, takes: &[Vector], optional: 1, does: Each(does), reads: Reads::All }
+const fn part_of_date(name: &'static str, evaluation: fn(f64, &[f64]) -> f64) -> Function {
+    Function { name, takes: &[Vector], optional: 1, evaluation: Each(evaluation), reads: Reads::All }
 }
 
-const fn over(name: &'static str, does: fn(&Window, &[f64]) -> Option<f64>) -> Function {
-    Function { name, takes: &[Range], optional: 0, does: Over(does), reads: Reads::All }
+const fn over(name: &'static str, evaluation: fn(&Window, &[f64]) -> Option<f64>) -> Function {
+    Function { name, takes: &[Range], optional: 0, evaluation: Over(evaluation), reads: Reads::All }
 }
 
 const fn change<const IS_COUNTER: bool, const IS_RATE: bool>(name: &'static str) -> Function {
@@ -119,8 +119,8 @@ const fn change<const IS_COUNTER: bool, const IS_RATE: bool>(name: &'static str)
     Function { reads, ..over(name, |window, _| extrapolated(window, IS_COUNTER, IS_RATE)) }
 }
 
-const fn own(name: &'static str, takes: &'static [Kind], way: OwnWay) -> Function {
-    Function { name, takes, optional: 0, does: Own(way), reads: Reads::All }
+const fn special(name: &'static str, takes: &'static [Kind], kind: SpecialFunction) -> Function {
+    Function { name, takes, optional: 0, evaluation: Special(kind), reads: Reads::All }
 }
 
 static FUNCTIONS: &[Function] = &[
@@ -172,14 +172,14 @@ static FUNCTIONS: &[Function] = &[
         takes: &[Scalar, Range],
         ..over("quantile_over_time", |window, q| Some(quantile(q[0], window.values().collect())))
     },
-    own("last_over_time", &[Range], OwnWay::LastOverTime),
-    own("time", &[], OwnWay::Time),
-    own("timestamp", &[Vector], OwnWay::Timestamp),
-    own("scalar", &[Vector], OwnWay::ToScalar),
-    own("vector", &[Scalar], OwnWay::ToVector),
-    own("histogram_quantile", &[Scalar, Vector], OwnWay::HistogramQuantile),
-    own("sort", &[Vector], OwnWay::Sort),
-    own("sort_desc", &[Vector], OwnWay::Sort),
+    special("last_over_time", &[Range], SpecialFunction::LastOverTime),
+    special("time", &[], SpecialFunction::Time),
+    special("timestamp", &[Vector], SpecialFunction::Timestamp),
+    special("scalar", &[Vector], SpecialFunction::ToScalar),
+    special("vector", &[Scalar], SpecialFunction::ToVector),
+    special("histogram_quantile", &[Scalar, Vector], SpecialFunction::HistogramQuantile),
+    special("sort", &[Vector], SpecialFunction::Sort),
+    special("sort_desc", &[Vector], SpecialFunction::Sort),
 ];
 
 /// The samples of one series between two times, in milliseconds. There is always at least one sample.
@@ -239,7 +239,7 @@ impl Extrapolation {
 
     /// Extrapolates `increase` for a series whose first value in the window is `first`.
     #[inline]
-    pub(super) fn of(&self, increase: f64, first: f64, is_counter: bool) -> f64 {
+    pub(super) fn apply(&self, increase: f64, first: f64, is_counter: bool) -> f64 {
         let Extrapolation { sampled, mut to_start, to_end, divisor } = *self;
         if is_counter && increase > 0.0 && first >= 0.0 {
             to_start = to_start.min(sampled * (first / increase));
@@ -253,7 +253,7 @@ fn extrapolated(window: &Window, is_counter: bool, is_rate: bool) -> Option<f64>
     let resets = window.steps().filter(|(before, after)| is_counter && after < before);
     let increase = resets.fold(last.value - first.value, |increase, (before, _)| increase + before);
     let (span, count) = ((first.time, last.time), window.samples.len());
-    Some(Extrapolation::new((window.from, window.to), span, count, is_rate).of(increase, first.value, is_counter))
+    Some(Extrapolation::new((window.from, window.to), span, count, is_rate).apply(increase, first.value, is_counter))
 }
 
 /// Computes `irate` or `idelta` from the last two samples.

@@ -22,7 +22,7 @@ pub(super) struct Histograms {
 
 impl Histograms {
     pub(super) fn new(symbols: &mut Symbols) -> Histograms {
-        Histograms { label: symbols.of("le"), bounds: Memo::default(), buckets: Groups::default() }
+        Histograms { label: symbols.intern("le"), bounds: Memo::default(), buckets: Groups::default() }
     }
 
     /// The quantile of each histogram in `vector`, and the highest finite bound among all buckets, if there is one.
@@ -57,7 +57,7 @@ fn quantile(q: f64, buckets: &mut Vec<(f64, f64)>) -> f64 {
         *sum += if is_same { *count } else { 0.0 };
         is_same
     });
-    level(buckets);
+    make_monotonic(buckets);
     let [.., (highest, _), (last, observations)] = buckets[..] else { return f64::NAN };
     if last != f64::INFINITY || observations == 0.0 {
         return f64::NAN;
@@ -76,7 +76,7 @@ fn quantile(q: f64, buckets: &mut Vec<(f64, f64)>) -> f64 {
 }
 
 /// Makes the cumulative counts monotonic. Counter resets and rounding errors can break this in bucket rates.
-fn level(buckets: &mut [(f64, f64)]) {
+fn make_monotonic(buckets: &mut [(f64, f64)]) {
     let mut before = buckets[0].1;
     for (_, count) in &mut buckets[1..] {
         let is_rounding = (*count - before).abs() < 1e-12 * (count.abs() + before.abs());

@@ -2,7 +2,7 @@
 //!
 //! As in Prometheus 3, a duration is a number of seconds: `[5m]` equals `[300]`. Both produce the same token.
 
-use super::Refusal;
+use super::ParseError;
 
 /// A PromQL token.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,7 +22,7 @@ const SIGNS: [&str; 25] = [
 ];
 
 /// Splits `text` into tokens with their byte offsets. The last token is `End`.
-pub(super) fn tokens(text: &str) -> Result<Vec<(usize, Token<'_>)>, Refusal> {
+pub(super) fn tokens(text: &str) -> Result<Vec<(usize, Token<'_>)>, ParseError> {
     let mut tokens = Vec::new();
     let mut at = 0;
     // Inside square brackets a colon separates the range from the step. Elsewhere it is part of a name.
@@ -39,19 +39,20 @@ pub(super) fn tokens(text: &str) -> Result<Vec<(usize, Token<'_>)>, Refusal> {
         } else if first.is_ascii_digit() || (first == '.' && rest[1..].starts_with(|c: char| c.is_ascii_digit())) {
             let length = number_length(rest);
             let word = &rest[..length];
-            let value = number(word).ok_or_else(|| Refusal::new(at, format!("invalid number or duration {word:?}")))?;
+            let value =
+                number(word).ok_or_else(|| ParseError::new(at, format!("invalid number or duration {word:?}")))?;
             (length, Token::Number(value))
         } else if is_name(first) {
             let length = rest.find(|c| !is_name(c)).unwrap_or(rest.len());
             (length, Token::Name(&rest[..length]))
         } else if matches!(first, '"' | '\'' | '`') {
-            let (length, value) = string(rest).map_err(|message| Refusal::new(at, message))?;
+            let (length, value) = string(rest).map_err(|message| ParseError::new(at, message))?;
             (length, Token::Text(value))
         } else if let Some(sign) = SIGNS.into_iter().find(|sign| rest.starts_with(sign)) {
             is_in_brackets = sign == "[" || (is_in_brackets && sign != "]");
             (sign.len(), Token::Sign(sign))
         } else {
-            return Err(Refusal::new(at, format!("unexpected character {first:?}")));
+            return Err(ParseError::new(at, format!("unexpected character {first:?}")));
         };
         tokens.push((at, token));
         at += length;

@@ -75,20 +75,20 @@ impl Settings {
 
 /// An error in a PromQL expression.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct ParseError {
     /// The byte offset of the error in the expression.
     pub at: usize,
     /// The error message.
     pub message: String,
 }
 
-impl Refusal {
-    fn new(at: usize, message: impl Into<String>) -> Refusal {
-        Refusal { at, message: message.into() }
+impl ParseError {
+    fn new(at: usize, message: impl Into<String>) -> ParseError {
+        ParseError { at, message: message.into() }
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for ParseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} (character {})", self.message, self.at + 1)
     }
@@ -115,7 +115,7 @@ pub(crate) struct Item {
 pub struct Query {
     expression: Arc<Expression>,
     /// The first part that Prometheus accepts and that cannot be evaluated here.
-    unsupported: Option<Refusal>,
+    unsupported: Option<ParseError>,
 }
 
 impl Query {
@@ -124,20 +124,21 @@ impl Query {
     /// # Errors
     ///
     /// The first mistake in it, the first feature that is not supported, or that it has too many subquery steps.
-    pub fn parse(text: &str) -> Result<Query, Refusal> {
+    pub fn parse(text: &str) -> Result<Query, ParseError> {
         let query = Query::parse_valid(text)?;
-        let excess = limits::too_many_steps(query.steps(&Settings::default())).map(|message| Refusal::new(0, message));
+        let excess =
+            limits::too_many_steps(query.steps(&Settings::default())).map(|message| ParseError::new(0, message));
         query.unsupported.clone().or(excess).map_or(Ok(query), Err)
     }
 
     /// As [`Query::parse`], but an unsupported feature is an error only when the query is evaluated.
-    pub(crate) fn parse_valid(text: &str) -> Result<Query, Refusal> {
+    pub(crate) fn parse_valid(text: &str) -> Result<Query, ParseError> {
         parse::parse(text)
     }
 
     /// Why the query cannot be evaluated, if it uses an unsupported feature.
     pub(crate) fn unsupported(&self) -> Option<&str> {
-        self.unsupported.as_ref().map(|refusal| &*refusal.message)
+        self.unsupported.as_ref().map(|error| &*error.message)
     }
 
     /// The metrics that it selects by name.
@@ -148,8 +149,8 @@ impl Query {
     /// Its series selectors, in the order in which they are written.
     pub fn selectors(&self) -> Vec<&Selector> {
         let mut found = Vec::new();
-        self.expression.each(&mut |one| {
-            if let Expression::Select(selector) | Expression::Range { of: selector, .. } = one {
+        self.expression.each(&mut |expression| {
+            if let Expression::Select(selector) | Expression::Range { of: selector, .. } = expression {
                 found.push(selector);
             }
         });
@@ -159,7 +160,7 @@ impl Query {
     /// The functions and aggregations that it uses.
     pub fn functions(&self) -> Vec<&'static str> {
         let mut found = Vec::new();
-        self.expression.each(&mut |one| found.extend(one.function()));
+        self.expression.each(&mut |expression| found.extend(expression.function()));
         found
     }
 
@@ -190,6 +191,9 @@ impl Query {
 }
 
 /// A number as Prometheus writes it.
-pub(crate) fn written(value: f64) -> String {
+pub(crate) fn format_number(value: f64) -> String {
     if value.is_infinite() { format!("{}Inf", if value > 0.0 { '+' } else { '-' }) } else { value.to_string() }
 }
+
+#[doc(hidden)]
+pub use self::ParseError as Refusal;

@@ -59,8 +59,8 @@ pub(super) fn join(sides: &[Expression; 2], vectors: [&[Item]; 2], join: &mut Jo
     if vectors.iter().any(|side| side.is_empty()) {
         return None;
     }
-    let mut labels = |one: &Item| {
-        let signature = join.signature(one.identity, symbols);
+    let mut labels = |item: &Item| {
+        let signature = join.signature(item.identity, symbols);
         symbols.labels(signature)
     };
     let [left, right] = vectors.map(|side| side.iter().map(&mut labels).collect::<BTreeSet<_>>());
@@ -87,7 +87,7 @@ fn is_filtered(expression: &Expression) -> bool {
             Expression::Select(of) | Expression::Range { of, .. } => {
                 of.labels().next().is_some() || of.metric().is_none_or(|name| name.contains(':'))
             }
-            Expression::Binary { operator, .. } => operator.is_comparison() || operator.is_of_sets(),
+            Expression::Binary { operator, .. } => operator.is_comparison() || operator.is_set_operator(),
             Expression::Aggregate { aggregation, .. } => aggregation.keeps_labels(),
             _ => false,
         };

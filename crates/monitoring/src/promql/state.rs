@@ -9,7 +9,7 @@ use indexmap::IndexMap;
 use sim_core::order::Order;
 
 use super::Item;
-use super::binary::{Join, Known};
+use super::binary::{GroupingLabels, Join};
 use super::expression::{Expression, Kind};
 use super::histogram::Histograms;
 use super::obstacles::Obstacles;
@@ -41,7 +41,7 @@ pub(super) struct Part {
     pub(super) selection: Option<SelectionId>,
     pub(super) distinct: Option<Box<Positions<Identity>>>,
     pub(super) relabelled: Option<Box<Memo<Identity, Identity>>>,
-    pub(super) aggregated: Option<Box<(Known, Groups<Item>)>>,
+    pub(super) aggregated: Option<Box<(GroupingLabels, Groups<Item>)>>,
     pub(super) join: Option<Box<Join>>,
     pub(super) histograms: Option<Box<Histograms>>,
     pub(super) steps: Option<Box<Groups<Sample>>>,
@@ -49,9 +49,9 @@ pub(super) struct Part {
 
 impl Part {
     /// The initial state of `expression`. `next` is its position, and is advanced past its operands.
-    pub(super) fn of(expression: &Expression, next: &mut usize) -> Part {
+    pub(super) fn new(expression: &Expression, next: &mut usize) -> Part {
         let position = std::mem::replace(next, *next + 1);
-        let operands = expression.operands().into_iter().map(|operand| Part::of(operand, next)).collect();
+        let operands = expression.operands().into_iter().map(|operand| Part::new(operand, next)).collect();
         Part { position, is_scalar: expression.kind() == Kind::Scalar, operands, ..Part::default() }
     }
 
@@ -114,8 +114,8 @@ impl<T> Groups<T> {
     /// Puts the groups that have values in the order of their labels.
     pub(super) fn sort(&mut self, symbols: &Symbols) {
         let labels = |number: &usize| *self.groups.get_index(*number).expect("groups are never removed").0;
-        let compare = |one: &usize, other: &usize| symbols.compare(labels(one), labels(other));
-        if !self.filled.is_sorted_by(|one, other| compare(one, other).is_le()) {
+        let compare = |a: &usize, b: &usize| symbols.compare(labels(a), labels(b));
+        if !self.filled.is_sorted_by(|a, b| compare(a, b).is_le()) {
             self.filled.order_by(compare);
         }
     }

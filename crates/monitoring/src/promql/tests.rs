@@ -2,7 +2,7 @@
 
 use sim_core::{SimDuration, Time};
 
-use super::{Query, Settings, Windows, written};
+use super::{Query, Settings, Windows, format_number};
 use crate::series::Store;
 
 fn minutes(minutes: u64) -> Time {
@@ -28,8 +28,8 @@ fn store(series: &[Series]) -> Store {
 }
 
 /// Evaluates an expression at `minute`, and formats each element like `{job=api} 1`.
-fn ask(store: &mut Store, expression: &str, minute: u64) -> String {
-    let query = Query::parse(expression).unwrap_or_else(|refusal| panic!("{expression}: {refusal}"));
+fn eval(store: &mut Store, expression: &str, minute: u64) -> String {
+    let query = Query::parse(expression).unwrap_or_else(|error| panic!("{expression}: {error}"));
     let elements = match query.evaluate(store, &Settings::default(), minutes(minute)) {
         Ok(elements) => elements,
         Err(error) => return error,
@@ -37,9 +37,9 @@ fn ask(store: &mut Store, expression: &str, minute: u64) -> String {
     let mut elements: Vec<String> = elements
         .iter()
         .map(|element| {
-            let words = store.words(&element.labels);
+            let words = store.label_strings(&element.labels);
             let labels: Vec<_> = words.iter().map(|(label, value)| format!("{label}={value}")).collect();
-            format!("{{{}}} {}", labels.join(","), written((element.value * 1e6).round() / 1e6))
+            format!("{{{}}} {}", labels.join(","), format_number((element.value * 1e6).round() / 1e6))
         })
         .collect();
     elements.sort();
@@ -48,12 +48,12 @@ fn ask(store: &mut Store, expression: &str, minute: u64) -> String {
 
 fn check(store: &mut Store, minute: u64, expectations: &[(&str, &str)]) {
     for (expression, expected) in expectations {
-        assert_eq!(ask(store, expression, minute), *expected, "{expression}");
+        assert_eq!(eval(store, expression, minute), *expected, "{expression}");
     }
 }
 
 #[test]
-fn operators_bind_as_in_arithmetic() {
+fn operators_follow_promql_precedence() {
     let expectations = [
         ("1 + 2 * 3 ^ 2 ^ 1 % 5", "{} 4"),
         ("-2 ^ 2", "{} -4"),
@@ -68,7 +68,7 @@ fn operators_bind_as_in_arithmetic() {
 }
 
 #[test]
-fn counters_may_begin_anew() {
+fn range_functions_handle_counter_resets_and_extrapolation() {
     let mut store = store(&[
         ("even", &[], "0 60 120 180 240 300"),
         ("reset", &[], "100 160 20 80 140 200"),
@@ -92,7 +92,7 @@ fn counters_may_begin_anew() {
 }
 
 #[test]
-fn a_window_of_version_2_holds_its_beginning_too() {
+fn prometheus_2_windows_include_their_start() {
     let mut store = store(&[("up", &[], "1 1 1 1 1 1 1 1")]);
     let settings = Settings { windows: Windows::Closed, ..Settings::default() };
     for (expression, open, closed) in [("count_over_time(up[5m])", 5.0, 6.0), ("count_over_time(up[5m:1m])", 5.0, 6.0)]
@@ -104,15 +104,15 @@ fn a_window_of_version_2_holds_its_beginning_too() {
 }
 
 #[test]
-fn what_ends_is_gone_and_what_stops_lingers() {
+fn series_stay_visible_for_five_minutes_unless_marked_stale() {
     let mut store = store(&[("up", &[("job", "ends")], "1 1 end"), ("up", &[("job", "stops")], "1 1")]);
     let there = "{__name__=up,job=ends} 1 {__name__=up,job=stops} 1";
-    assert_eq!(ask(&mut store, "up", 1), there);
-    assert_eq!(ask(&mut store, "up", 2), "{__name__=up,job=stops} 1");
-    assert_eq!(ask(&mut store, "up", 6), "");
-    assert_eq!(ask(&mut store, "absent(up{job=\"ends\",zone=~\"a\"})", 2), "{job=ends} 1");
-    assert_eq!(ask(&mut store, "absent_over_time(up{job=\"ends\"}[5m])", 2), "");
-    assert_eq!(ask(&mut store, "time() - timestamp(up)", 3), "{job=stops} 120");
+    assert_eq!(eval(&mut store, "up", 1), there);
+    assert_eq!(eval(&mut store, "up", 2), "{__name__=up,job=stops} 1");
+    assert_eq!(eval(&mut store, "up", 6), "");
+    assert_eq!(eval(&mut store, "absent(up{job=\"ends\",zone=~\"a\"})", 2), "{job=ends} 1");
+    assert_eq!(eval(&mut store, "absent_over_time(up{job=\"ends\"}[5m])", 2), "");
+    assert_eq!(eval(&mut store, "time() - timestamp(up)", 3), "{job=stops} 120");
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn vectors_match_by_their_labels() {
 }
 
 #[test]
-fn aggregations_keep_the_labels_that_they_are_told() {
+fn aggregations_keep_their_grouping_labels() {
     let mut store = store(&[
         ("load", &[("zone", "a"), ("pod", "1")], "1"),
         ("load", &[("zone", "a"), ("pod", "2")], "3"),
@@ -186,7 +186,7 @@ fn quantiles_lie_between_the_bounds_of_a_bucket() {
 }
 
 #[test]
-fn the_run_begins_on_a_thursday_in_1970() {
+fn date_functions_count_from_the_unix_epoch() {
     let expectations = [
         ("hour() * 100 + minute()", "{} 102"),
         ("day_of_week()", "{} 4"),
@@ -197,7 +197,7 @@ fn the_run_begins_on_a_thursday_in_1970() {
 }
 
 #[test]
-fn what_is_not_read_is_refused_with_its_place() {
+fn invalid_queries_are_rejected_with_their_position() {
     for (expression, at, message) in [
         ("up == 0 and", 11, "expected a metric, a function or a number, found the end of the expression"),
         ("sum(rate(x[5m]) by (job)", 16, "expected \")\", found \"by\""),
@@ -214,9 +214,9 @@ fn what_is_not_read_is_refused_with_its_place() {
         ("x{a=\"b}", 4, "unclosed string"),
         ("1 > 0", 2, "a comparison between scalars requires bool"),
     ] {
-        let refusal = Query::parse(expression).unwrap_err();
-        assert!(refusal.message.starts_with(message), "{expression}: {refusal}");
-        assert_eq!(refusal.at, at, "{expression}: {refusal}");
+        let error = Query::parse(expression).unwrap_err();
+        assert!(error.message.starts_with(message), "{expression}: {error}");
+        assert_eq!(error.at, at, "{expression}: {error}");
     }
     assert!(Query::parse(&"(".repeat(100_000)).unwrap_err().message.contains("more than 200 parts"));
 }

@@ -5,7 +5,7 @@
 
 use super::binary::Operator;
 use super::expression::Expression;
-use super::functions::{Does, Function, OwnWay};
+use super::functions::{Evaluation, Function, SpecialFunction};
 use super::{Query, Selector};
 
 const DATE_FUNCTIONS: [&str; 8] =
@@ -40,7 +40,7 @@ impl Timing {
     pub(crate) fn with(self, other: Timing) -> Timing {
         let lookbacks = self.lookback.into_iter().chain(other.lookback);
         Timing {
-            lookback: lookbacks.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1))),
+            lookback: lookbacks.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))),
             has_offset: self.has_offset || other.has_offset,
             complete_from: self.complete_from.max(other.complete_from),
             timestamps: if self.timestamps == 0 { other.timestamps } else { self.timestamps },
@@ -96,8 +96,8 @@ fn call(function: &'static Function, arguments: &[Expression], lookup: Lookup<'_
             _ => timing(argument, lookup),
         })
     });
-    match function.does {
-        Does::Own(OwnWay::Time | OwnWay::Timestamp) => Timing { timestamps: 1, ..all },
+    match function.evaluation {
+        Evaluation::Special(SpecialFunction::Time | SpecialFunction::Timestamp) => Timing { timestamps: 1, ..all },
         _ if DATE_FUNCTIONS.contains(&function.name) => Timing { timestamps: 0, clock: Some(function.name), ..all },
         _ => all,
     }
@@ -107,7 +107,7 @@ fn binary(operator: Operator, is_bool: bool, left: Timing, right: Timing) -> Tim
     let (timestamps, needs_date) = match operator {
         Operator::Add => (left.timestamps.saturating_add(right.timestamps), false),
         Operator::Subtract => (left.timestamps.saturating_sub(right.timestamps), false),
-        _ if operator.is_of_sets() => (left.timestamps, false),
+        _ if operator.is_set_operator() => (left.timestamps, false),
         _ if operator.is_comparison() => {
             (if is_bool { 0 } else { left.timestamps }, left.timestamps != right.timestamps)
         }

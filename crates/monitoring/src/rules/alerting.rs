@@ -23,7 +23,7 @@ pub(super) struct Alerting {
     /// labels of the alert then.
     labelled: Memo<Identity, Option<(u64, Identity)>>,
     /// The position of each alert among the [`Triggered`] alerts of this evaluation.
-    asked: Positions<Identity>,
+    triggered: Positions<Identity>,
     /// `alertstate`, `pending`, `firing`, `ALERTS` and `ALERTS_FOR_STATE`.
     symbols: Option<[Symbol; 5]>,
 }
@@ -44,7 +44,7 @@ struct Active {
 
 /// An alert whose condition holds.
 #[derive(Clone, Copy)]
-pub(super) struct Asked {
+pub(super) struct Triggered {
     labels: Identity,
     result: Item,
 }
@@ -65,15 +65,15 @@ impl Alerting {
     }
 
     /// The alerts for the `results` of the rule `name`, which sets `labels`.
-    pub(super) fn asked(
+    pub(super) fn triggered(
         &mut self,
         (name, labels): (&str, &[(String, Template)]),
         results: &[Item],
         store: &mut Store,
         usage: &mut Usage,
-    ) -> Result<Vec<Asked>, String> {
-        self.asked.clear();
-        let mut asked = Vec::new();
+    ) -> Result<Vec<Triggered>, String> {
+        self.triggered.clear();
+        let mut triggered = Vec::new();
         let has_templates = !results.is_empty() && labels.iter().any(|(_, template)| !template.is_plain());
         for &result in results {
             let bits = if has_templates { result.value.to_bits() } else { 0 };
@@ -85,23 +85,25 @@ impl Alerting {
                     stale.insert((bits, own)).1
                 }
             };
-            if !self.asked.insert(own, asked.len()) {
+            if !self.triggered.insert(own, triggered.len()) {
                 return Err("several alerts have the same labels".to_owned());
             }
-            asked.push(Asked { labels: own, result });
+            triggered.push(Triggered { labels: own, result });
         }
-        Ok(asked)
+        Ok(triggered)
     }
 
     /// Updates the state of all alerts with the result of the preceding call to [`Alerting::triggered`].
-    pub(super) fn follow(&mut self, asked: Vec<Asked>, store: &Store, tick: &mut Tick<'_>) {
-        if asked.is_empty() && self.active.is_empty() {
+    pub(super) fn update(&mut self, triggered: Vec<Triggered>, store: &Store, tick: &mut Tick<'_>) {
+        if triggered.is_empty() && self.active.is_empty() {
             return;
         }
-        let (now, mut asked) = (tick.now, asked.into_iter().map(Some).collect::<Vec<_>>());
+        let (now, mut triggered) = (tick.now, triggered.into_iter().map(Some).collect::<Vec<_>>());
         self.active.retain_mut(|active| {
             let alert = &mut tick.alerts[active.number];
-            if let Some(Asked { result, .. }) = self.asked.get(active.labels).and_then(|at| asked[at].take()) {
+            if let Some(Triggered { result, .. }) =
+                self.triggered.get(active.labels).and_then(|at| triggered[at].take())
+            {
                 let key = |result: Item| (result.identity, result.value.to_bits());
                 if key(result) != key(active.result) {
                     alert.annotations = expanded(&self.annotations, result, store);
@@ -117,7 +119,7 @@ impl Alerting {
             tick.changed.extend(alert.firing_since.map(|_| active.number));
             false
         });
-        self.begin(asked.into_iter().flatten().collect(), store, tick);
+        self.begin(triggered.into_iter().flatten().collect(), store, tick);
         for active in &self.active {
             let alert = &mut tick.alerts[active.number];
             if alert.firing_since.is_none() && now.since(alert.pending_since) >= self.hold {
@@ -128,15 +130,15 @@ impl Alerting {
     }
 
     /// Makes `new` alerts pending, in the order of their labels.
-    fn begin(&mut self, mut new: Vec<Asked>, store: &Store, tick: &mut Tick<'_>) {
+    fn begin(&mut self, mut new: Vec<Triggered>, store: &Store, tick: &mut Tick<'_>) {
         if new.is_empty() {
             return;
         }
-        new.order_by(|one, other| store.symbols.compare(one.labels, other.labels));
-        for Asked { labels, result } in new {
+        new.order_by(|a, b| store.symbols.compare(a.labels, b.labels));
+        for Triggered { labels, result } in new {
             self.active.push(Active { number: tick.alerts.len(), labels, result, over_since: None, written: None });
             tick.alerts.push(Alert {
-                labels: store.words_of(labels),
+                labels: store.label_strings_of(labels),
                 annotations: expanded(&self.annotations, result, store),
                 value: result.value,
                 pending_since: tick.now,
@@ -145,7 +147,7 @@ impl Alerting {
                 interval: tick.interval,
             });
         }
-        self.active.order_by(|one, other| store.symbols.compare(one.labels, other.labels));
+        self.active.order_by(|a, b| store.symbols.compare(a.labels, b.labels));
     }
 
     /// Ends all alerts, as Prometheus does when a rule exceeds its limit.
@@ -159,15 +161,19 @@ impl Alerting {
     /// The `ALERTS` and `ALERTS_FOR_STATE` samples of the active alerts, which other rules can query.
     pub(super) fn written(&mut self, alerts: &[Alert], store: &mut Store) -> Vec<Item> {
         let symbols = &mut store.symbols;
-        let intern = || ["alertstate", "pending", "firing", "ALERTS", "ALERTS_FOR_STATE"].map(|text| symbols.of(text));
-        let [state, pending, firing, there, since] = *self.symbols.get_or_insert_with(intern);
+        let intern =
+            || ["alertstate", "pending", "firing", "ALERTS", "ALERTS_FOR_STATE"].map(|text| symbols.intern(text));
+        let [state, pending, firing, alerts_metric, since] = *self.symbols.get_or_insert_with(intern);
         let mut written = Vec::with_capacity(2 * self.active.len());
         for active in &mut self.active {
             let alert = &alerts[active.number];
             let fires = alert.firing_since.is_some();
             active.written.take_if(|(fired, _)| *fired != fires);
             let (_, identity) = *active.written.get_or_insert_with(|| {
-                (fires, symbols.with(active.labels.named(there), &[(state, if fires { firing } else { pending })]))
+                (
+                    fires,
+                    symbols.with(active.labels.named(alerts_metric), &[(state, if fires { firing } else { pending })]),
+                )
             });
             written.push(Item { identity, value: 1.0 });
             written
@@ -179,22 +185,22 @@ impl Alerting {
 
 /// The labels of the alert for a `result` of the rule `name`.
 fn alert_labels(name: &str, labels: &[(String, Template)], result: Item, store: &mut Store) -> Identity {
-    let words = words_for(labels, result, store);
+    let words = template_labels(labels, result, store);
     let (symbols, mut changes) = (&mut store.symbols, Vec::new());
     for (label, template) in labels {
-        changes.push((symbols.of(label), symbols.of(&template.expand(&words, result.value))));
+        changes.push((symbols.intern(label), symbols.intern(&template.expand(&words, result.value))));
     }
-    changes.push((symbols.of("alertname"), symbols.of(name)));
+    changes.push((symbols.intern("alertname"), symbols.intern(name)));
     symbols.with(result.identity.unnamed(), &changes)
 }
 
 fn expanded(templates: &[(String, Template)], result: Item, store: &Store) -> BTreeMap<String, String> {
-    let words = words_for(templates, result, store);
+    let words = template_labels(templates, result, store);
     templates.iter().map(|(name, template)| (name.clone(), template.expand(&words, result.value))).collect()
 }
 
 /// The labels of `result`, if one of the `templates` can read them.
-fn words_for(templates: &[(String, Template)], result: Item, store: &Store) -> BTreeMap<String, String> {
+fn template_labels(templates: &[(String, Template)], result: Item, store: &Store) -> BTreeMap<String, String> {
     let are_plain = templates.iter().all(|(_, template)| template.is_plain());
-    if are_plain { BTreeMap::new() } else { store.words_of(result.identity) }
+    if are_plain { BTreeMap::new() } else { store.label_strings_of(result.identity) }
 }

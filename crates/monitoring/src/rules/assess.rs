@@ -154,20 +154,21 @@ impl<'a> Resolver<'a> {
         }
         if self.known.len() >= SELECTORS_MAX {
             let reason = format!("{selector} was not analysed, because the rules have over {SELECTORS_MAX} selectors");
-            return Coverage::of(Data::Simulated).uncertain(reason);
+            return Coverage::new(Data::Simulated).uncertain(reason);
         }
         if self.depth >= DEPTH_MAX {
-            return Coverage::of(Data::Simulated)
+            return Coverage::new(Data::Simulated)
                 .uncertain(format!("the rules behind {selector} are nested too deeply"));
         }
         // Insert a provisional entry, which stops the recursion if a rule reads its own series.
-        self.known.insert(key.clone(), Coverage::of(Data::Simulated));
+        self.known.insert(key.clone(), Coverage::new(Data::Simulated));
         self.depth += 1;
-        let alternatives = alternatives(selector).into_iter().map(|one| self.selector(&one)).reduce(Coverage::or);
+        let alternatives =
+            alternatives(selector).into_iter().map(|alternative| self.selector(&alternative)).reduce(Coverage::or);
         let coverage = alternatives.unwrap_or_else(|| match (self.exported)(selector) {
-            None if selector.metric().is_some() => Coverage::of(Data::Simulated),
+            None if selector.metric().is_some() => Coverage::new(Data::Simulated),
             None => {
-                Coverage::of(Data::Simulated).uncertain(format!("{selector} can match metrics that are not simulated"))
+                Coverage::new(Data::Simulated).uncertain(format!("{selector} can match metrics that are not simulated"))
             }
             Some(_) if matches!(selector.metric(), Some("ALERTS" | "ALERTS_FOR_STATE")) => self.alerts(selector),
             Some(reason) => self.recorded(selector).unwrap_or_else(|| Coverage::missing(reason)),
@@ -178,7 +179,7 @@ impl<'a> Resolver<'a> {
     }
 
     fn alerts(&mut self, selector: &Selector) -> Coverage {
-        let rules = self.alerts.of(selector);
+        let rules = self.alerts.for_selector(selector);
         let coverages = rules.into_iter().map(|(rule, ())| match self.query(&rule.query, &[]) {
             found if found.has_data() => Coverage { data: Data::Simulated, ..found },
             found => Coverage { data: Data::Missing, ..found },
@@ -192,16 +193,16 @@ impl<'a> Resolver<'a> {
     /// The coverage of a selector of recorded series. `None` if no rule records its metric.
     fn recorded(&mut self, selector: &Selector) -> Option<Coverage> {
         let metrics: Vec<_> = match selector.metric() {
-            Some(metric) => vec![self.recordings.get_mut(metric)?.of(selector)],
+            Some(metric) => vec![self.recordings.get_mut(metric)?.for_selector(selector)],
             None => {
                 let accepted = self.recordings.iter_mut().filter(|(metric, _)| selector.accepts_metric(metric));
-                accepted.map(|(_, writers)| writers.of(selector)).collect()
+                accepted.map(|(_, writers)| writers.for_selector(selector)).collect()
             }
         };
         let (mut found, mut mismatch) = (None::<Coverage>, None);
         for (rule, ()) in metrics.iter().flatten() {
             let wanted: Vec<Matcher> =
-                selector.labels().filter(|one| rule.label(&one.label).is_none()).cloned().collect();
+                selector.labels().filter(|matcher| rule.label(&matcher.label).is_none()).cloned().collect();
             let whole = self.query(&rule.query, &[]);
             if whole.data == Data::Simulated && !wanted.is_empty() {
                 let selected = self.query(&rule.query, &wanted);
@@ -251,7 +252,8 @@ impl Rules {
         for group in &mut self.groups {
             for rule in &mut group.rules {
                 let timing = timings.query(&rule.query, group.interval, group.query_offset);
-                (rule.coverage, rule.history) = (with_clock(rule.coverage.clone(), timing), History::of(timing));
+                (rule.coverage, rule.history) =
+                    (with_clock(rule.coverage.clone(), timing), History::from_timing(timing));
             }
         }
     }
@@ -262,9 +264,9 @@ impl Rules {
         for (group, rule) in self.groups.iter().flat_map(|group| group.rules.iter().map(move |rule| (group, rule))) {
             let Kind::Alerting(alerting) = &rule.kind else { continue };
             let inherited = |of: &BTreeMap<&str, String>| -> BTreeSet<String> {
-                rule.query.metrics().iter().filter_map(|one| of.get(one).cloned()).collect()
+                rule.query.metrics().iter().filter_map(|metric| of.get(metric).cloned()).collect()
             };
-            let own = rule.trouble.iter().map(|error| format!("evaluation failed: {error}"));
+            let own = rule.last_error.iter().map(|error| format!("evaluation failed: {error}"));
             let errors = own.chain(inherited(&recordings.failed)).collect();
             let mut coverage = rule.coverage.clone();
             let mut obstacles =
@@ -300,10 +302,10 @@ pub(crate) struct Recordings<'a> {
 }
 
 impl<'a> Recordings<'a> {
-    pub(crate) fn of(files: &'a [Rules]) -> Recordings<'a> {
+    pub(crate) fn new(files: &'a [Rules]) -> Recordings<'a> {
         Recordings {
             failed: affected(files, |rule| {
-                Some(format!("recording rule {} failed: {}", rule.name, rule.trouble.as_ref()?))
+                Some(format!("recording rule {} failed: {}", rule.name, rule.last_error.as_ref()?))
             }),
             blocked: affected(files, |rule| {
                 Some(format!("in recording rule {}, {}", rule.name, rule.state.obstacles.blocked()?))
@@ -320,7 +322,7 @@ fn affected(files: &[Rules], problem: fn(&Rule) -> Option<String>) -> BTreeMap<&
     loop {
         let before = found.len();
         for rule in recordings() {
-            let inherited = || rule.query.metrics().iter().find_map(|one| found.get(one).cloned());
+            let inherited = || rule.query.metrics().iter().find_map(|metric| found.get(metric).cloned());
             if let Some(problem) = problem(rule).or_else(inherited) {
                 found.entry(&rule.name).or_insert(problem);
             }

@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agrees_with_comparing_each_alert() {
+    fn indexed_lookup_agrees_with_pairwise_comparison() {
         let mut rng = RequestRng::new(1);
         let mut alert = |_| {
             let mut below = |limit: u64| rng.next_u64() % limit;
@@ -73,8 +73,9 @@ mod tests {
         let all: Vec<Alert> = (0..500).map(&mut alert).collect();
         let (others, own) = all.split_at(20);
         let firings = Firings::of(others);
-        let expected: Vec<bool> = own.iter().map(|one| others.iter().any(|other| one.coincides_with(other))).collect();
-        assert_eq!(own.iter().map(|one| firings.has(one)).collect::<Vec<_>>(), expected);
+        let expected: Vec<bool> =
+            own.iter().map(|candidate| others.iter().any(|other| candidate.coincides_with(other))).collect();
+        assert_eq!(own.iter().map(|candidate| firings.has(candidate)).collect::<Vec<_>>(), expected);
         assert!(expected.contains(&true) && expected.contains(&false));
     }
 }

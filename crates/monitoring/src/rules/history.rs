@@ -27,7 +27,7 @@ pub struct History {
 }
 
 impl History {
-    pub(crate) fn of(timing: Timing) -> History {
+    pub(crate) fn from_timing(timing: Timing) -> History {
         let (shortest, longest) = timing.lookback.unwrap_or_default();
         let duration = |millis: i64| SimDuration::from_millis(millis.clamp(0, MILLIS_MAX).unsigned_abs());
         History {
@@ -86,10 +86,12 @@ impl<'a> Timings<'a> {
         // Insert a provisional entry, which stops the recursion if a rule reads its own series.
         self.known.insert(key.clone(), Timing::scraped());
         let writers = match selector.metric() {
-            Some(metric) => self.writers.get_mut(metric).map(|writers| writers.of(selector)).unwrap_or_default(),
+            Some(metric) => {
+                self.writers.get_mut(metric).map(|writers| writers.for_selector(selector)).unwrap_or_default()
+            }
             None => {
                 let accepted = self.writers.iter_mut().filter(|(metric, _)| selector.accepts_metric(metric));
-                accepted.flat_map(|(_, writers)| writers.of(selector)).collect()
+                accepted.flat_map(|(_, writers)| writers.for_selector(selector)).collect()
             }
         };
         self.depth += 1;

@@ -114,7 +114,7 @@ struct Rule {
     writer: Writer,
     state: QueryState,
     /// The error of the last evaluation that failed.
-    trouble: Option<String>,
+    last_error: Option<String>,
     coverage: Coverage,
     history: History,
     /// Its alerts, as indices in [`Rules::alerts`].
@@ -223,10 +223,9 @@ impl Rules {
             // Before the first scrape, every series is absent only because the run has just started.
             let has_samples = now >= self.first_scrape + group.query_offset;
             for rule in group.rules.iter_mut().filter(|rule| rule.is_evaluated(has_samples)) {
-                if let Err(trouble) =
-                    rule.evaluate(store, &self.settings, (Time::from_nanos(at), group.limit), &mut tick)
+                if let Err(error) = rule.evaluate(store, &self.settings, (Time::from_nanos(at), group.limit), &mut tick)
                 {
-                    rule.trouble = Some(trouble);
+                    rule.last_error = Some(error);
                 }
             }
         }
@@ -245,8 +244,9 @@ impl Rules {
                 Some(of_group) => problems.push(of_group),
                 None => {
                     let rules = group.rules.iter().filter(|rule| rule.is_evaluated(true));
-                    problems
-                        .extend(rules.filter_map(|one| problem(&one.name, one.line, one.query.steps(&self.settings))));
+                    problems.extend(
+                        rules.filter_map(|rule| problem(&rule.name, rule.line, rule.query.steps(&self.settings))),
+                    );
                 }
             }
         }
@@ -268,9 +268,14 @@ impl Rules {
 
     /// The name and most recent error of each rule that has failed to evaluate. A failed query leaves the rule's alerts
     /// and series unchanged.
-    pub fn troubles(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn errors(&self) -> impl Iterator<Item = (&str, &str)> {
         let rules = self.groups.iter().flat_map(|group| &group.rules);
-        rules.filter_map(|rule| Some((&*rule.name, rule.trouble.as_deref()?)))
+        rules.filter_map(|rule| Some((&*rule.name, rule.last_error.as_deref()?)))
+    }
+
+    #[doc(hidden)]
+    pub fn troubles(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.errors()
     }
 }
 
@@ -283,10 +288,10 @@ fn within_limit(count: usize, limit: Option<usize>) -> Result<(), String> {
 
 impl Rule {
     fn new(name: &str, line: usize, query: Query, labels: Vec<(String, Template)>, kind: Kind) -> Rule {
-        let coverage = query.coverage(&[], &mut |_| Coverage::of(Data::Simulated));
-        let (recording, writer, state, trouble, history, alerts) = Default::default();
+        let coverage = query.coverage(&[], &mut |_| Coverage::new(Data::Simulated));
+        let (recording, writer, state, last_error, history, alerts) = Default::default();
         let name = name.to_owned();
-        Rule { name, line, query, labels, kind, recording, writer, state, trouble, coverage, history, alerts }
+        Rule { name, line, query, labels, kind, recording, writer, state, last_error, coverage, history, alerts }
     }
 
     /// The value of a label that the rule sets, before templates are expanded.
@@ -304,7 +309,8 @@ impl Rule {
 
     /// Whether its fixed labels satisfy `selector`.
     fn may_write(&self, selector: &Selector) -> bool {
-        self.fixed_labels().all(|(label, value)| selector.labels().all(|one| one.label != label || one.matches(value)))
+        self.fixed_labels()
+            .all(|(label, value)| selector.labels().all(|matcher| matcher.label != label || matcher.matches(value)))
     }
 
     fn is_evaluated(&self, has_samples: bool) -> bool {
@@ -333,9 +339,9 @@ impl Rule {
                 self.recording.recorded(own, results, store)?
             }
             Kind::Alerting(alerting) => {
-                let (asked, before) = (alerting.asked(own, &results, store, usage)?, tick.alerts.len());
-                within_limit(asked.len(), limit).inspect_err(|_| alerting.clear(tick))?;
-                alerting.follow(asked, store, tick);
+                let (triggered, before) = (alerting.triggered(own, &results, store, usage)?, tick.alerts.len());
+                within_limit(triggered.len(), limit).inspect_err(|_| alerting.clear(tick))?;
+                alerting.update(triggered, store, tick);
                 self.alerts.extend(before..tick.alerts.len());
                 alerting.written(tick.alerts, store)
             }
@@ -377,22 +383,22 @@ groups:
     }
 
     #[test]
-    fn an_alert_waits_fires_lingers_and_ends() {
+    fn alerts_respect_for_and_keep_firing_for() {
         let mut rules = Rules::parse(FILE, Settings::default()).unwrap();
         let mut store = Store::default();
         let up = store.series("up", &[("job", "api")]);
-        let mut rang = Vec::new();
+        let mut transitions = Vec::new();
         while rules.next() <= minute(6.0) {
             let now = rules.next();
             let is_down = (minute(1.0)..minute(3.0)).contains(&now);
             store.append(up, now, if is_down { 0.0 } else { 1.0 });
             for alert in rules.tick(now, &mut store) {
                 let name = alert.labels["alertname"].clone();
-                rang.push((now.as_secs_f64() / 60.0, name, alert.ended.is_none()));
+                transitions.push((now.as_secs_f64() / 60.0, name, alert.ended.is_none()));
             }
         }
         let expected = [(2.0, "Down", true), (2.0, "Worse", true), (4.0, "Down", false), (4.0, "Worse", false)];
-        assert_eq!(rang, expected.map(|(at, name, fires)| (at, name.to_owned(), fires)));
+        assert_eq!(transitions, expected.map(|(at, name, fires)| (at, name.to_owned(), fires)));
         let down = &rules.alerts()[0];
         assert_eq!((down.pending_since, down.value), (minute(1.0), 0.0));
         assert_eq!(down.labels["severity"], "api-page");
@@ -402,7 +408,7 @@ groups:
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_its_line() {
+    fn rule_errors_give_the_line_number() {
         let problems = |from: &str, to: &str| {
             assert!(FILE.contains(from));
             let problems = Rules::parse(&FILE.replace(from, to), Settings::default()).unwrap_err();

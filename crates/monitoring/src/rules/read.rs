@@ -112,9 +112,9 @@ impl Reader<'_> {
         if text.trim().is_empty() {
             return Err(rule.problem("a rule must have an expr"));
         }
-        Query::parse_valid(text).map_err(|refusal| Problem {
-            line: line_of(self.text, expression, &text[..refusal.at], text[refusal.at..].chars().next()),
-            message: refusal.message,
+        Query::parse_valid(text).map_err(|error| Problem {
+            line: line_of(self.text, expression, &text[..error.at], text[error.at..].chars().next()),
+            message: error.message,
         })
     }
 }

@@ -29,9 +29,9 @@ impl Recording {
     ) -> Result<Vec<Item>, String> {
         let symbols = &mut store.symbols;
         if self.changes.is_empty() {
-            self.changes.push((Symbol::NAME, symbols.of(name)));
+            self.changes.push((Symbol::NAME, symbols.intern(name)));
             for (label, value) in labels {
-                self.changes.push((symbols.of(label), symbols.of(&value.expand(&BTreeMap::new(), 0.0))));
+                self.changes.push((symbols.intern(label), symbols.intern(&value.expand(&BTreeMap::new(), 0.0))));
             }
         }
         self.distinct.clear();

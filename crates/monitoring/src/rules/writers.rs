@@ -35,9 +35,11 @@ impl<'a, T: Copy> Writers<'a, T> {
 
     /// The rules that may write series that match `selector`, in order. If the index excludes all of them, the first
     /// rule is tried, so that its query can explain the mismatch.
-    pub(super) fn of(&mut self, selector: &Selector) -> Vec<(&'a Rule, T)> {
+    pub(super) fn for_selector(&mut self, selector: &Selector) -> Vec<(&'a Rule, T)> {
         let mut fewest: Option<Vec<usize>> = None;
-        for matcher in selector.labels().filter(|one| one.comparison == Comparison::Equal && self.rules.len() > 1) {
+        for matcher in
+            selector.labels().filter(|matcher| matcher.comparison == Comparison::Equal && self.rules.len() > 1)
+        {
             let by_value = self.by_label.entry(matcher.label.clone());
             let ByValue { fixed, any } = by_value.or_insert_with(|| index(&self.rules, &matcher.label));
             let fixed = fixed.get(&matcher.value).map_or(&[][..], Vec::as_slice);

@@ -94,15 +94,15 @@ impl Trace {
 pub struct Collector {
     policies: Vec<Box<dyn Decide>>,
     wait: SimDuration,
-    room: usize,
+    capacity: usize,
     /// The buffered traces, in order of arrival.
     traces: VecDeque<Held>,
     /// The number of traces evicted so far, which is the sequence number of the first buffered trace.
-    gone: usize,
+    evicted: usize,
     /// The number of traces that have been decided or evicted.
-    past: usize,
+    processed: usize,
     /// The sequence number of each buffered trace, by trace ID.
-    places: BTreeMap<u128, usize>,
+    sequence_numbers: BTreeMap<u128, usize>,
     forgotten: u64,
 }
 
@@ -119,11 +119,11 @@ impl Collector {
         Collector {
             policies: settings.policies.iter().map(|policy| policy.build()).collect(),
             wait: settings.decision_wait,
-            room: settings.num_traces as usize,
+            capacity: settings.num_traces as usize,
             traces: VecDeque::new(),
-            gone: 0,
-            past: 0,
-            places: BTreeMap::new(),
+            evicted: 0,
+            processed: 0,
+            sequence_numbers: BTreeMap::new(),
             forgotten: 0,
         }
     }
@@ -131,8 +131,8 @@ impl Collector {
     /// Decides the traces that are due by `now`, and returns the next one that is kept. Call it until it returns
     /// `None`.
     pub fn decide(&mut self, now: Time) -> Option<Trace> {
-        while let Some(held) = self.traces.get_mut(self.past - self.gone).filter(|held| held.due <= now) {
-            self.past += 1;
+        while let Some(held) = self.traces.get_mut(self.processed - self.evicted).filter(|held| held.due <= now) {
+            self.processed += 1;
             for policy in &mut self.policies {
                 // Do not short-circuit: a rate limit must see every trace.
                 held.is_kept |= policy.wants(held.due, &held.trace);
@@ -147,23 +147,23 @@ impl Collector {
     /// Receives spans of a trace. Call [`decide`](Self::decide) first for all traces that are due. Returns true if the
     /// trace has already been kept, so that these late spans are kept too.
     pub fn receive(&mut self, now: Time, part: &Trace) -> bool {
-        if let Some(&place) = self.places.get(&part.id) {
-            let held = &mut self.traces[place - self.gone];
-            if place >= self.past {
+        if let Some(&sequence) = self.sequence_numbers.get(&part.id) {
+            let held = &mut self.traces[sequence - self.evicted];
+            if sequence >= self.processed {
                 held.trace.add(part);
             }
             return held.is_kept;
         }
-        if self.traces.len() == self.room {
+        if self.traces.len() == self.capacity {
             let oldest = self.traces.pop_front().expect("there is room for one");
-            self.places.remove(&oldest.trace.id);
-            self.forgotten += u64::from(self.past == self.gone);
-            self.gone += 1;
-            self.past = self.past.max(self.gone);
+            self.sequence_numbers.remove(&oldest.trace.id);
+            self.forgotten += u64::from(self.processed == self.evicted);
+            self.evicted += 1;
+            self.processed = self.processed.max(self.evicted);
         }
         let seconds = now.as_nanos().div_ceil(SECOND.as_nanos());
         let due = Time::ZERO + SECOND * seconds + self.wait;
-        self.places.insert(part.id, self.gone + self.traces.len());
+        self.sequence_numbers.insert(part.id, self.evicted + self.traces.len());
         self.traces.push_back(Held { trace: *part, due, is_kept: false });
         false
     }
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trace_is_decided_about_once_and_what_is_late_follows() {
+    fn late_spans_follow_the_earlier_sampling_decision() {
         let mut collector =
             collector(vec![Policy::Errors(Errors {}), Policy::Slower(Slower(SimDuration::from_secs(2)))], 10);
         for (id, from, to, has_error) in [(1, 0, 100, false), (2, 0, 200, false), (3, 0, 300, false), (1, 0, 400, true)]
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn under_load_the_oldest_are_forgotten() {
+    fn full_collector_evicts_the_oldest_traces() {
         let mut collector = collector(vec![Policy::Errors(Errors {})], 3);
         (0..5).for_each(|id| _ = collector.receive(at(100), &call(id, 0, 100, true)));
         // A late span of an evicted trace starts a new trace.
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_counts_calls_and_a_share_goes_by_the_number() {
+    fn rate_limit_counts_spans_and_share_samples_by_trace_id() {
         let mut limited = collector(vec![Policy::AtMost(AtMost(Rate::per_second(2.0)))], 1_000);
         (0..6).for_each(|id| _ = limited.receive(at(500), &call(id, 0, 500, false)));
         (6..9).for_each(|id| _ = limited.receive(at(1_500), &call(id, 0, 1_500, false)));

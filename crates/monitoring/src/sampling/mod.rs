@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn the_head_decides_by_the_number() {
+    fn head_sampling_decides_by_trace_id() {
         let begun = |head: f64, trace| Tracing { head: Ratio::new(head), tail: None }.begins(trace);
         let (low, middle, high) = (u128::from(u64::MAX) << 64, 1 << 63, u128::MAX);
         assert_eq!([low, middle, high].map(|trace| begun(1.0, trace)), [true; 3]);

@@ -86,7 +86,7 @@ fn number(index: usize) -> u32 {
 }
 
 impl Symbols {
-    pub(crate) fn of(&mut self, text: &str) -> Symbol {
+    pub(crate) fn intern(&mut self, text: &str) -> Symbol {
         self.find(text).unwrap_or_else(|| {
             self.bytes += text.len();
             Symbol(number(self.texts.insert_full(text.into()).0))
@@ -155,14 +155,14 @@ impl Symbols {
     }
 
     /// Compares two identities by their [`Labels`].
-    pub(crate) fn compare(&self, one: Identity, other: Identity) -> Ordering {
-        if one.name == other.name {
-            return self.sets[one.set as usize].cmp(&self.sets[other.set as usize]);
+    pub(crate) fn compare(&self, a: Identity, b: Identity) -> Ordering {
+        if a.name == b.name {
+            return self.sets[a.set as usize].cmp(&self.sets[b.set as usize]);
         }
-        self.pairs(one).cmp(self.pairs(other))
+        self.pairs(a).cmp(self.pairs(b))
     }
 
-    pub(crate) fn words(&self, labels: &Labels) -> BTreeMap<String, String> {
+    pub(crate) fn label_strings(&self, labels: &Labels) -> BTreeMap<String, String> {
         labels.0.iter().map(|&(label, value)| (self.text(label).to_owned(), self.text(value).to_owned())).collect()
     }
 }

@@ -33,7 +33,7 @@ pub(crate) struct Sample {
 }
 
 /// The bits of the NaN that Prometheus uses as a staleness marker.
-const ENDED: u64 = 0x7ff0_0000_0000_0002;
+const STALE_NAN: u64 = 0x7ff0_0000_0000_0002;
 
 /// A series in its [`Store`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,13 +95,15 @@ impl Store {
         let mut labels = self.intern(metric, labels);
         let mut identities = Vec::with_capacity(bounds.len().max(1));
         for bound in bounds {
-            labels.set(self.symbols.of(BOUND), self.symbols.of(bound));
+            labels.set(self.symbols.intern(BOUND), self.symbols.intern(bound));
             identities.push(self.symbols.identify(&labels));
         }
         if bounds.is_empty() {
             identities.push(self.symbols.identify(&labels));
         }
-        let is_new = |(at, one): (usize, &Identity)| !self.series.contains_key(one) && !identities[..at].contains(one);
+        let is_new = |(at, identity): (usize, &Identity)| {
+            !self.series.contains_key(identity) && !identities[..at].contains(identity)
+        };
         let table = identities.iter().enumerate().all(is_new).then(|| self.add_table(&identities));
         SeriesGroup { series: identities.into_iter().map(|identity| self.find(identity)).collect(), table }
     }
@@ -109,7 +111,7 @@ impl Store {
     fn intern(&mut self, metric: &str, labels: &[(&str, &str)]) -> Labels {
         let mut own = Labels::default();
         for (label, value) in [("__name__", metric)].iter().chain(labels) {
-            own.set(self.symbols.of(label), self.symbols.of(value));
+            own.set(self.symbols.intern(label), self.symbols.intern(value));
         }
         own
     }
@@ -149,7 +151,7 @@ impl Store {
         }
         let block = table.split.get_mut(series.0 as usize - table.first).unwrap_or(&mut table.block);
         self.stored -= block.size();
-        if value.to_bits() == ENDED {
+        if value.to_bits() == STALE_NAN {
             block.end(millis(now));
         } else {
             block.push(millis(now), &[value]);
@@ -159,7 +161,7 @@ impl Store {
 
     /// Marks the series as stale at `now`, because its target has disappeared or could not be scraped.
     pub fn end(&mut self, series: SeriesId, now: Time) {
-        self.append(series, now, f64::from_bits(ENDED));
+        self.append(series, now, f64::from_bits(STALE_NAN));
     }
 
     /// Appends one of the `values` to each series of `group`.
@@ -194,12 +196,17 @@ impl Store {
     }
 
     /// Converts interned labels to strings. The metric name is the label `__name__`.
-    pub fn words(&self, labels: &Labels) -> BTreeMap<String, String> {
-        self.symbols.words(labels)
+    pub fn label_strings(&self, labels: &Labels) -> BTreeMap<String, String> {
+        self.symbols.label_strings(labels)
     }
 
-    pub(crate) fn words_of(&self, identity: Identity) -> BTreeMap<String, String> {
-        self.words(&self.symbols.labels(identity))
+    #[doc(hidden)]
+    pub fn words(&self, labels: &Labels) -> BTreeMap<String, String> {
+        self.label_strings(labels)
+    }
+
+    pub(crate) fn label_strings_of(&self, identity: Identity) -> BTreeMap<String, String> {
+        self.label_strings(&self.symbols.labels(identity))
     }
 
     /// Whether it has exceeded its size limit. It then takes no more samples, and queries fail.

@@ -70,10 +70,12 @@ impl Store {
 
     fn extend_selection(&mut self, id: SelectionId, matchers: &[Matcher]) {
         let Store { symbols, tables, identities, selections, .. } = self;
-        let matchers: Vec<(&Matcher, Symbol)> = matchers.iter().map(|one| (one, symbols.of(&one.label))).collect();
-        let (of_columns, of_table): (Vec<_>, Vec<_>) = matchers.into_iter().partition(|(one, _)| one.label == BOUND);
+        let matchers: Vec<(&Matcher, Symbol)> =
+            matchers.iter().map(|matcher| (matcher, symbols.intern(&matcher.label))).collect();
+        let (of_columns, of_table): (Vec<_>, Vec<_>) =
+            matchers.into_iter().partition(|(matcher, _)| matcher.label == BOUND);
         let (equal, others): (Vec<_>, Vec<_>) =
-            of_table.into_iter().partition(|(one, _)| one.comparison == Comparison::Equal);
+            of_table.into_iter().partition(|(matcher, _)| matcher.comparison == Comparison::Equal);
 
         let index = selections.indexes.entry(equal.iter().map(|(_, label)| *label).collect()).or_default();
         for (number, table) in tables.iter().enumerate().skip(index.seen) {
@@ -84,10 +86,12 @@ impl Store {
 
         let selection = &mut selections.by_key[id.0];
         let seen = std::mem::replace(&mut selection.seen, tables.len());
-        let values: Option<Vec<Symbol>> = equal.iter().map(|(one, _)| symbols.find(&one.value)).collect();
+        let values: Option<Vec<Symbol>> = equal.iter().map(|(matcher, _)| symbols.find(&matcher.value)).collect();
         let Some(candidates) = values.and_then(|values| index.tables.get(&values)) else { return };
         let accepts = |matchers: &[(&Matcher, Symbol)], series: usize| {
-            matchers.iter().all(|(one, label)| one.matches(symbols.text(symbols.get(identities[series], *label))))
+            matchers
+                .iter()
+                .all(|(matcher, label)| matcher.matches(symbols.text(symbols.get(identities[series], *label))))
         };
         let new = &candidates[candidates.partition_point(|number| *number < seen)..];
         for &number in new.iter().filter(|number| accepts(&others, tables[**number].first)) {

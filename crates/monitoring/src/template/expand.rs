@@ -7,7 +7,7 @@ use regex_lite::Regex;
 use super::numbers::{duration, general, humanize};
 use super::parse::{Block, Node, Operand, Pipeline};
 use crate::matcher::{self, re2};
-use crate::promql::written;
+use crate::promql::format_number;
 
 /// Limits the loop iterations of one expansion, and the length of any text in it.
 const SIZE_MAX: usize = 1 << 16;
@@ -173,8 +173,8 @@ impl<'a> Expansion<'a> {
 
 fn call<'a>(function: &str, arguments: &[Value<'a>]) -> Option<Value<'a>> {
     Some(match (function, arguments) {
-        ("and", [.., last]) => arguments.iter().find(|one| !one.is_true()).unwrap_or(last).clone(),
-        ("or", [.., last]) => arguments.iter().find(|one| one.is_true()).unwrap_or(last).clone(),
+        ("and", [.., last]) => arguments.iter().find(|argument| !argument.is_true()).unwrap_or(last).clone(),
+        ("or", [.., last]) => arguments.iter().find(|argument| argument.is_true()).unwrap_or(last).clone(),
         ("not", [value]) => Value::Bool(!value.is_true()),
         ("eq", [left, others @ ..]) => Value::Bool(others.contains(left)),
         ("ne", [left, right]) => Value::Bool(left != right),
@@ -247,7 +247,7 @@ fn printf(format: &str, values: &[Value<'_>]) -> Option<String> {
             "g" => general(values.next()?.number()?, precision.map(|digits| digits.max(1))),
             "f" => match values.next()?.number()? {
                 value if value.is_finite() => format!("{value:.*}", precision.unwrap_or(6)),
-                value => written(value),
+                value => format_number(value),
             },
             _ => return None,
         });

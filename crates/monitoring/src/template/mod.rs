@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn gaps_are_filled() {
+    fn labels_and_values_are_substituted() {
         assert_eq!(expand("{{ $labels.instance }} of {{.Labels.job}}{{ $labels.none }}", 0.0), "web:80 of shop");
         assert_eq!(expand("{{ $labels }} = {{ $value }}", 0.25), "map[instance:web:80 job:shop] = 0.25");
         assert_eq!(expand("{{ printf \"%.2f\" $value }}%, {{ $value | printf \"%.1f%%\" }}", 12.345), "12.35%, 12.3%");
@@ -100,10 +100,10 @@ mod tests {
 
     /// The cases are based on Prometheus' own tests.
     #[test]
-    fn numbers_are_written_for_people() {
+    fn humanize_functions_match_prometheus() {
         let all = |function: &str, values: &[f64]| {
-            let gap = format!("{{{{ $value | {function} }}}}");
-            values.iter().map(|value| expand(&gap, *value)).collect::<Vec<_>>().join(" : ")
+            let template = format!("{{{{ $value | {function} }}}}");
+            values.iter().map(|value| expand(&template, *value)).collect::<Vec<_>>().join(" : ")
         };
         assert_eq!(all("humanize", &[0.0, -1.0, 1_234_567.0, 0.12, 9.3e18]), "0 : -1 : 1.235M : 120m : 9.3E");
         assert_eq!(all("humanize1024", &[0.0, 1.0, 1_048_576.0, 0.12]), "0 : 1 : 1Mi : 0.12");

@@ -1,11 +1,11 @@
 //! Formats numbers as Go and Prometheus' `humanize` functions do.
 
-use crate::promql::written;
+use crate::promql::format_number;
 
 /// Go's `%g` with this many significant digits, or with as many as are needed: `1.235e+08`, `0.12`.
 pub(super) fn general(value: f64, digits: Option<usize>) -> String {
     if !value.is_finite() {
-        return written(value);
+        return format_number(value);
     }
     let scientific = digits.map_or_else(|| format!("{value:e}"), |digits| format!("{value:.*e}", digits - 1));
     let (mantissa, exponent) = scientific.split_once('e').expect("scientific notation has an exponent");
@@ -56,7 +56,7 @@ fn small(mut value: f64) -> String {
 /// `1d 2h 3m 4s`, from days down to whole seconds.
 pub(super) fn duration(seconds: f64) -> String {
     if !seconds.is_finite() {
-        return written(seconds);
+        return format_number(seconds);
     }
     if seconds == 0.0 || seconds.abs() < 1.0 {
         return if seconds == 0.0 { "0".to_owned() } else { small(seconds) } + "s";

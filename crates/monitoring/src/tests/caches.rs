@@ -30,7 +30,7 @@ type Results = Result<Vec<(BTreeMap<String, String>, u64)>, String>;
 
 fn results(query: &Query, store: &mut Store, seconds: u64, state: &mut QueryState) -> Results {
     let items = query.evaluate_with(store, &Settings::default(), at(seconds), state)?;
-    Ok(items.iter().map(|item| (store.words_of(item.identity), item.value.to_bits())).collect())
+    Ok(items.iter().map(|item| (store.label_strings_of(item.identity), item.value.to_bits())).collect())
 }
 
 #[test]

@@ -15,7 +15,7 @@ fn reason(rules: &[String]) -> String {
     let up = watch.store.series("up", &[("job", "shop")]);
     for seconds in (0..600).step_by(15) {
         watch.store.append(up, at(seconds), 1.0);
-        watch.look(at(seconds));
+        watch.evaluate(at(seconds));
     }
     let status = watch.statuses().pop().unwrap();
     assert_ne!(status.evaluability, Evaluability::Full);
@@ -24,7 +24,7 @@ fn reason(rules: &[String]) -> String {
 }
 
 #[test]
-fn a_label_cannot_double_for_ever() {
+fn label_value_length_is_limited() {
     let joined = (0..40).fold("up".to_owned(), |of, _| format!(r#"label_join({of}, "job", "", "job", "job")"#));
     let replaced =
         (0..40).fold("up".to_owned(), |of, _| format!(r#"label_replace({of}, "job", "$1$1", "job", "(.*)")"#));
@@ -80,7 +80,7 @@ fn durations_and_regular_expressions_are_limited() {
 }
 
 #[test]
-fn a_template_that_explodes_is_not_expanded() {
+fn template_with_oversized_output_is_not_expanded() {
     let long = "x".repeat(60_000);
     let text = format!(r#"{{{{ reReplaceAll "" "{long}" "{long}" }}}}"#);
     assert_eq!(Template::parse(&text).unwrap().expand(&Default::default(), 0.0), text);

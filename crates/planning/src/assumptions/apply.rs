@@ -32,8 +32,8 @@ pub(super) fn apply(assumptions: &Assumptions, mut scenario: Item) -> Assumed {
     }
     checks(&mut scenario, assumed.all("expect"));
     merge.remove_unused(&mut scenario, &before, assumed);
-    let added = scenario.all("services").iter().filter(|one| before.at(&["services", &one.name]).is_none());
-    Assumed { added: added.map(|one| one.name.clone()).collect(), text: scenario.file(), unused: merge.unused }
+    let added = scenario.all("services").iter().filter(|service| before.at(&["services", &service.name]).is_none());
+    Assumed { added: added.map(|service| service.name.clone()).collect(), text: scenario.file(), unused: merge.unused }
 }
 
 impl Merge<'_> {
@@ -85,15 +85,17 @@ impl Merge<'_> {
         for section in ["services", "components", "services"] {
             let used = references(scenario);
             let is_used = |name: &str| used.contains(name) || has_prefix(&used, &format!("{name}/"));
-            for one in assumed.all(section).iter().filter(|one| before.at(&[section, &one.name]).is_none()) {
-                if scenario.at(&[section, &one.name]).is_some() && !is_used(&one.name) {
-                    scenario.entry(section, "{}").remove(&one.name);
-                    self.note(one, &format!("{section}.{}", key(&one.name)), "nothing calls it");
+            for entry in assumed.all(section).iter().filter(|entry| before.at(&[section, &entry.name]).is_none()) {
+                if scenario.at(&[section, &entry.name]).is_some() && !is_used(&entry.name) {
+                    scenario.entry(section, "{}").remove(&entry.name);
+                    self.note(entry, &format!("{section}.{}", key(&entry.name)), "nothing calls it");
                 }
             }
         }
         let used = references(scenario);
-        for service in assumed.all("services").iter().filter(|one| before.at(&["services", &one.name]).is_some()) {
+        for service in
+            assumed.all("services").iter().filter(|service| before.at(&["services", &service.name]).is_some())
+        {
             let (name, endpoints) = (&service.name, service.all("endpoints"));
             if endpoints.is_empty() || service.at(&["endpoints", "request"]).is_some() {
                 continue;
@@ -101,10 +103,9 @@ impl Merge<'_> {
             let is_called = |endpoint: &str| used.contains(&format!("{name}/{endpoint}"));
             if !used.contains(name) && !is_called("request") {
                 scenario.at_mut(&["services", name, "endpoints"]).into_iter().for_each(|own| own.remove("request"));
-            } else if !endpoints
-                .iter()
-                .any(|one| is_called(&one.name) || before.at(&["services", name, "endpoints", &one.name]).is_some())
-            {
+            } else if !endpoints.iter().any(|endpoint| {
+                is_called(&endpoint.name) || before.at(&["services", name, "endpoints", &endpoint.name]).is_some()
+            }) {
                 let path = format!("services.{}.endpoints", key(name));
                 self.note(&endpoints[0], &path, "nothing calls these endpoints; calls go to \"request\"");
             }
@@ -136,7 +137,7 @@ pub(crate) fn references_in(part: &Item) -> BTreeSet<String> {
 /// Adds the assumed checks, replacing those with the same SLO or metric, and drops the SLOs of removed workloads.
 fn checks(scenario: &mut Item, assumed: &[Item]) {
     let subject = |check: &Item| ["slo", "metric"].map(|name| check.get(name).map(Item::compact));
-    let workloads: BTreeSet<String> = scenario.all("workloads").iter().map(|one| one.name.clone()).collect();
+    let workloads: BTreeSet<String> = scenario.all("workloads").iter().map(|workload| workload.name.clone()).collect();
     let subjects: BTreeSet<_> = assumed.iter().map(subject).collect();
     let is_orphan =
         |check: &Item| check.get("slo").and_then(Item::as_str).is_some_and(|name| !workloads.contains(name));

@@ -44,7 +44,7 @@ pub(super) fn replace_endpoints(endpoints: &mut Item, assumed: &Item) {
         let mut steps = steps.clone();
         let name = steps.name.clone();
         edit(&mut steps, &policies(&imported, &name), |own, configured| {
-            own.retain(|one| configured.iter().all(|other| other.compact() != one.compact()));
+            own.retain(|policy| configured.iter().all(|other| other.compact() != policy.compact()));
             own.extend(configured.iter().cloned());
         });
         endpoints.set(&name, steps);
@@ -55,7 +55,7 @@ pub(super) fn replace_endpoints(endpoints: &mut Item, assumed: &Item) {
 pub(super) fn without_configured(steps: &Item, imported: &Item) -> Item {
     let mut own = steps.clone();
     edit(&mut own, &policies(imported, &steps.name), |own, configured| {
-        own.retain(|one| configured.iter().all(|other| other.compact() != one.compact()));
+        own.retain(|policy| configured.iter().all(|other| other.compact() != policy.compact()));
     });
     own
 }

@@ -18,7 +18,9 @@ pub(super) fn extract(imported: &Item, calibrated: &Item) -> String {
         };
         own.into_iter().for_each(|own| root.set(&section.name, own));
     }
-    for removed in imported.all("workloads").iter().filter(|one| calibrated.at(&["workloads", &one.name]).is_none()) {
+    for removed in
+        imported.all("workloads").iter().filter(|workload| calibrated.at(&["workloads", &workload.name]).is_none())
+    {
         root.entry("workloads", "{}").set(&removed.name, Item::new("None"));
     }
     HEADER.to_owned() + &root.file()

@@ -146,23 +146,24 @@ type Rule<'a> = &'a dyn Fn(&Item, &Item) -> bool;
 pub(crate) fn match_workloads(own: &[Item], other: &[Item]) -> Vec<(String, String)> {
     let is_alias = |short: &Item, long: &Item| short.name == "customers" && long.name.ends_with("-customers");
     let rules: [Rule<'_>; 4] = [
-        &|one, other| one.name == other.name && entry_services(one) == entry_services(other),
-        &|one, other| {
-            entry_services(one) == entry_services(other) && (one.name == "customers" || other.name == "customers")
+        &|workload, other| workload.name == other.name && entry_services(workload) == entry_services(other),
+        &|workload, other| {
+            entry_services(workload) == entry_services(other)
+                && (workload.name == "customers" || other.name == "customers")
         },
-        &|one, other| one.name == other.name,
-        &|one, other| {
-            entry_services(one) == entry_services(other) && one.has_guess()
-                || is_alias(one, other)
-                || is_alias(other, one)
+        &|workload, other| workload.name == other.name,
+        &|workload, other| {
+            entry_services(workload) == entry_services(other) && workload.has_guess()
+                || is_alias(workload, other)
+                || is_alias(other, workload)
         },
     ];
     let (mut own, mut other): (Vec<&Item>, Vec<&Item>) = (own.iter().collect(), other.iter().collect());
     let mut pairs = Vec::new();
     for rule in rules {
-        own.retain(|one| {
-            let found = other.iter().position(|other| rule(one, other)).map(|at| other.remove(at));
-            pairs.extend(found.map(|other| (one.name.clone(), other.name.clone())));
+        own.retain(|workload| {
+            let found = other.iter().position(|other| rule(workload, other)).map(|at| other.remove(at));
+            pairs.extend(found.map(|other| (workload.name.clone(), other.name.clone())));
             found.is_none()
         });
     }

@@ -7,12 +7,12 @@ use std::rc::Rc;
 
 use sim_core::stats::{Interval, mean};
 
+use super::comparison::{Difference, DrillComparison};
 use super::conditions::{Candidate, Conditions};
-use super::contest::{Contest, Difference};
 use super::results::Confirmation;
 use super::scope::Scope;
 use super::versions::{Versions, new_flaws};
-use crate::lab::{Halt, Lab};
+use crate::runner::{Halt, TrialRunner};
 
 /// The fractions of a difference that a change must account for to be blamed: when it is reverted, and when it is
 /// applied alone.
@@ -22,7 +22,7 @@ const LEVEL: f64 = 0.9;
 const SEEDS_MAX: usize = 30;
 
 /// Builds and caches the intermediate versions, which have only some of the changes.
-pub(super) struct Lineup<'a> {
+pub(super) struct IntermediateVersions<'a> {
     pub(super) versions: &'a Versions<'a>,
     conditions: &'a Conditions<'a>,
     folder: &'a Path,
@@ -30,14 +30,14 @@ pub(super) struct Lineup<'a> {
     known: RefCell<BTreeMap<Vec<usize>, Option<Rc<Candidate>>>>,
 }
 
-impl<'a> Lineup<'a> {
+impl<'a> IntermediateVersions<'a> {
     pub(super) fn new(
         versions: &'a Versions<'a>,
         conditions: &'a Conditions<'a>,
         folder: &'a Path,
         head: Candidate,
-    ) -> Lineup<'a> {
-        Lineup { versions, conditions, folder, head: Rc::new(head), known: RefCell::default() }
+    ) -> IntermediateVersions<'a> {
+        IntermediateVersions { versions, conditions, folder, head: Rc::new(head), known: RefCell::default() }
     }
 
     fn build(&self, indices: &[usize]) -> Option<Candidate> {
@@ -51,11 +51,11 @@ impl<'a> Lineup<'a> {
 
     /// Returns the changes among `indices` that affect the simulated system or its configuration mistakes. It bisects,
     /// because most changes in a large set affect only labels and versions.
-    pub(super) fn modelled(&self, lab: &Lab<'_>, indices: &[usize]) -> Result<Vec<usize>, Halt> {
-        lab.go_on()?;
-        let is_like_head = |one: Candidate| {
-            let (own, head) = (&one.mistakes, &self.head.mistakes);
-            one.is_like(&self.head) && new_flaws(own, head).is_empty() && new_flaws(head, own).is_empty()
+    pub(super) fn modelled(&self, runner: &TrialRunner<'_>, indices: &[usize]) -> Result<Vec<usize>, Halt> {
+        runner.check_stop()?;
+        let is_like_head = |candidate: Candidate| {
+            let (own, head) = (&candidate.mistakes, &self.head.mistakes);
+            candidate.is_like(&self.head) && new_flaws(own, head).is_empty() && new_flaws(head, own).is_empty()
         };
         if indices.is_empty() || self.build(indices).is_some_and(is_like_head) {
             return Ok(Vec::new());
@@ -64,20 +64,21 @@ impl<'a> Lineup<'a> {
         if first.is_empty() {
             return Ok(second.to_vec());
         }
-        Ok([self.modelled(lab, first)?, self.modelled(lab, second)?].concat())
+        Ok([self.modelled(runner, first)?, self.modelled(runner, second)?].concat())
     }
 
     /// The new version without the changes at `indices`. `None` if it is invalid, or has a mistake that neither version
     /// has.
-    pub(super) fn sound(&self, indices: &[usize]) -> Option<Rc<Candidate>> {
+    pub(super) fn valid_without(&self, indices: &[usize]) -> Option<Rc<Candidate>> {
         let known = [&self.versions.base.mistakes[..], &self.head.mistakes].concat();
-        self.without(indices).filter(|one| one.loaded.is_ok() && new_flaws(&one.mistakes, &known).is_empty())
+        self.without(indices)
+            .filter(|candidate| candidate.loaded.is_ok() && new_flaws(&candidate.mistakes, &known).is_empty())
     }
 
     /// Finds the `modelled` changes that are responsible for a difference, and returns how that was confirmed.
     pub(super) fn blame(
         &self,
-        contest: &Contest<'_>,
+        comparison: &DrillComparison<'_>,
         modelled: &[usize],
         difference: &Difference,
     ) -> Result<(Vec<usize>, Option<Confirmation>), Halt> {
@@ -85,7 +86,7 @@ impl<'a> Lineup<'a> {
             let Some((subject, other)) = difference.drill.subject.as_ref().zip(self.without(&[*index])) else {
                 return true;
             };
-            Scope::of(&other, &self.head).includes(subject.name())
+            Scope::between(&other, &self.head).includes(subject.name())
         };
         let (near, far): (Vec<usize>, Vec<usize>) = modelled.iter().copied().partition(is_near);
         let ways = [Confirmation::Reverting, Confirmation::Applying];
@@ -93,8 +94,13 @@ impl<'a> Lineup<'a> {
             let mut found = Vec::new();
             for index in suspects {
                 let others: Vec<usize> = modelled.iter().copied().filter(|other| other != index).collect();
-                let version = if way == Confirmation::Reverting { self.sound(&[*index]) } else { self.sound(&others) };
-                if version.map(|one| explains(contest, &one, difference, way)).transpose()? == Some(true) {
+                let version = if way == Confirmation::Reverting {
+                    self.valid_without(&[*index])
+                } else {
+                    self.valid_without(&others)
+                };
+                if version.map(|candidate| explains(comparison, &candidate, difference, way)).transpose()? == Some(true)
+                {
                     found.push(*index);
                 }
             }
@@ -108,14 +114,14 @@ impl<'a> Lineup<'a> {
 
 /// Whether `version` removes enough of `difference` from the new version, or adds enough of it to the old one.
 fn explains(
-    contest: &Contest<'_>,
+    comparison: &DrillComparison<'_>,
     version: &Candidate,
     difference: &Difference,
     way: Confirmation,
 ) -> Result<bool, Halt> {
     let (seeds, size) = (difference.base.len().min(SEEDS_MAX), difference.size());
-    let runs = contest.run(version, &difference.drill, seeds as u32)?;
-    let own = contest.values(&runs, &difference.measure);
+    let runs = comparison.run(version, &difference.drill, seeds as u32)?;
+    let own = comparison.values(&runs, &difference.measure);
     let (more, less, least) = match way {
         Confirmation::Reverting => (&difference.head, &own, SHARES.0),
         Confirmation::Applying => (&own, &difference.base, SHARES.1),

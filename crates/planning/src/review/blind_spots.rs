@@ -32,7 +32,7 @@ pub(super) fn of_change(change: &Change, is_modelled: bool, renames: &[Rename]) 
             Some("both versions get the load and the faults of the old one")
         }
         ("", "") => None,
-        _ if is_renamed && RENAMEABLE.split_whitespace().any(|one| one == kind) => None,
+        _ if is_renamed && RENAMEABLE.split_whitespace().any(|renameable| renameable == kind) => None,
         _ if !is_modelled && !is_cosmetic(change, renames) => Some("the simulation does not use it"),
         _ => None,
     }
@@ -47,9 +47,11 @@ fn is_cosmetic(change: &Change, renames: &[Rename]) -> bool {
     let is_reference = ["spec.selector", "spec.scaleTargetRef.name"].iter().any(|path| field.starts_with(path))
         || field.ends_with("].name") && field.contains(".containers[") && field.matches('[').count() == 1;
     let is_renaming =
-        |one: &Rename| [&change.before, &change.after] == [&Some(one.old.clone()), &Some(one.new.clone())];
+        |rename: &Rename| [&change.before, &change.after] == [&Some(rename.old.clone()), &Some(rename.new.clone())];
     ["metadata.labels", "metadata.annotations"].iter().any(|path| field.contains(path))
         || field.ends_with(".image")
         || variable.is_some_and(|name| DESCRIPTIVE.split_whitespace().any(|ending| name.ends_with(ending)))
-        || renames.iter().any(|one| is_reference || field == format!("services.{}", one.new) && is_renaming(one))
+        || renames
+            .iter()
+            .any(|rename| is_reference || field == format!("services.{}", rename.new) && is_renaming(rename))
 }

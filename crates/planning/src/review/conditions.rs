@@ -59,7 +59,7 @@ impl Candidate {
             scenario
         };
         match (&self.loaded, &other.loaded) {
-            (Ok(one), Ok(other)) => plain(&one.scenario) == plain(&other.scenario),
+            (Ok(own), Ok(other)) => plain(&own.scenario) == plain(&other.scenario),
             (Err(_), Err(_)) => self.template.source().text() == other.template.source().text(),
             _ => false,
         }

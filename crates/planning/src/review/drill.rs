@@ -190,7 +190,7 @@ impl Drill {
         if self.kind == Kind::AsWritten {
             return vec![Vec::new()];
         }
-        let mut common = calm(scenario, is_imported && self.kind == Kind::NoFault);
+        let mut common = baseline_overrides(scenario, is_imported && self.kind == Kind::NoFault);
         if let Kind::Surge(surge) = &self.kind {
             return vec![[common, surge.overrides(loaded)].concat()];
         }
@@ -245,7 +245,8 @@ impl Drill {
             }
             Kind::SlowDependency(callers) => {
                 let from = |caller: &Part| format!(", from: ({}){lasts}", caller.selector());
-                let mut senders: Vec<String> = callers.iter().filter(|one| exists(scenario, one)).map(from).collect();
+                let mut senders: Vec<String> =
+                    callers.iter().filter(|caller| exists(scenario, caller)).map(from).collect();
                 senders.extend(callers.is_empty().then(|| lasts.clone()));
                 let what = format!("Latency(delay: \"{}\")", self.delay);
                 senders.iter().map(|from| fault(&what, "", from)).collect::<Vec<_>>().join(", ")
@@ -287,7 +288,7 @@ pub(super) fn mean_rates(scenario: &Scenario) -> impl Iterator<Item = (String, f
 }
 
 /// The overrides that remove all events, and hold the load at its mean. Only SLOs stay, unless it `keeps_checks`.
-pub(super) fn calm(scenario: &Scenario, keeps_checks: bool) -> Vec<String> {
+pub(super) fn baseline_overrides(scenario: &Scenario, keeps_checks: bool) -> Vec<String> {
     let cleared =
         ["faults=[]", "actions=[]", "releases=[]", "pipelines={}", "guard=false", "monitoring=None", "sample_every=5s"];
     let mut overrides = cleared.map(String::from).to_vec();

@@ -18,7 +18,8 @@ pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
     let Some((old, loaded)) = base.scenario().zip(head.loaded.as_ref().ok()) else { return Vec::new() };
     let (new, mut doubts) = (&loaded.scenario, Vec::new());
     let written = Item::parse(head.template.source()).unwrap_or_default();
-    let has_guessed_keys = written.all("workloads").iter().any(|one| one.get("keys").is_some_and(Item::has_guess));
+    let has_guessed_keys =
+        written.all("workloads").iter().any(|workload| workload.get("keys").is_some_and(Item::has_guess));
     if has_guessed_keys && !limits_per_client(new).is_subset(&limits_per_client(old)) {
         let doubt = "A rate limit for each client is new or has changed, and the clients are a guess. Give the \
                      workload's `keys` in the assumptions.";
@@ -46,7 +47,7 @@ pub(super) fn doubts(base: &Candidate, head: &Candidate) -> Vec<String> {
 fn limits_per_client(scenario: &Scenario) -> BTreeSet<(String, String)> {
     let mut found = BTreeSet::new();
     each_call(scenario, &mut |_, to, policies| {
-        let own = policies.iter().filter(|one| matches!(one, CallPolicy::RateLimit(limit) if limit.per_key));
+        let own = policies.iter().filter(|policy| matches!(policy, CallPolicy::RateLimit(limit) if limit.per_key));
         found.extend(own.map(|limit| (to.to_owned(), text::write("", limit))));
     });
     found

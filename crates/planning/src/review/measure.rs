@@ -87,7 +87,7 @@ impl Measure {
     }
 
     /// The value of the measure in one run. Only the requests of `workloads` count.
-    pub(super) fn of(&self, trial: &Trial, workloads: &[String]) -> f64 {
+    pub(super) fn value_in(&self, trial: &Trial, workloads: &[String]) -> f64 {
         let of = |name: &str, metric| trial.metric("workload", name, metric).unwrap_or(0.0);
         let value = match self {
             Measure::Requests => {

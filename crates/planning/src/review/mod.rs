@@ -6,16 +6,16 @@
 
 mod blame;
 mod blind_spots;
+mod comparison;
 mod conditions;
-mod contest;
 mod drill;
-mod inquiry;
 mod limits;
 mod measure;
 mod renames;
 mod results;
 mod scope;
 mod sensitivity;
+mod stages;
 mod surge;
 mod versions;
 
@@ -23,18 +23,18 @@ use std::collections::BTreeSet;
 
 use scenarios::text::Diagnostics;
 
-use self::blame::Lineup;
+use self::blame::IntermediateVersions;
 use self::conditions::{Candidate, Conditions};
-use self::inquiry::Inquiry;
 use self::renames::Rename;
 pub use self::results::{
     Confirmation, DecisiveGuess, DrillName, Effect, Finding, GuessReport, Mistake, Resources, Review, ReviewedChange,
     Verdict,
 };
+use self::stages::ReviewStages;
 pub use self::versions::Side;
 use self::versions::{Flaw, UNREADABLE, Versions, new_flaws};
 use crate::assumptions::Assumptions;
-use crate::lab::{Error, Halt, Lab, Runner};
+use crate::runner::{Error, Halt, Runner, TrialRunner};
 
 /// The old and the new version of a system, and the settings of their review.
 #[derive(Debug)]
@@ -74,29 +74,31 @@ impl Proposal {
                 scenarios::parse(source, folder)?;
             }
         }
-        let versions = Versions::of(&self.base, &self.head, self.assumptions.as_ref())?;
+        let versions = Versions::new(&self.base, &self.head, self.assumptions.as_ref())?;
         let conditions = Conditions::new(self, [&versions.base, &versions.head], true)?;
         let base = conditions.prepare(&versions.base, "the old version", self.base.folder())?;
         base.loaded.as_ref().map_err(Diagnostics::clone)?;
         let head = conditions.prepare(&versions.head, "the new version", self.head.folder())?;
-        let (lab, lineup) = (Lab::new(*runner), Lineup::new(&versions, &conditions, self.head.folder(), head));
+        let (trial_runner, intermediates) =
+            (TrialRunner::new(*runner), IntermediateVersions::new(&versions, &conditions, self.head.folder(), head));
         let mut review = Review::default();
-        let work = self.sort_changes(&lab, &lineup, &mut review).and_then(|modelled| {
-            review.mistakes = self.mistakes(&base, &lineup, &modelled);
-            Inquiry::new(self, &lab, &base, &lineup, &modelled).map_or(Ok(()), |inquiry| inquiry.fill(&mut review))
+        let work = self.sort_changes(&trial_runner, &intermediates, &mut review).and_then(|modelled| {
+            review.mistakes = self.mistakes(&base, &intermediates, &modelled);
+            ReviewStages::new(self, &trial_runner, &base, &intermediates, &modelled)
+                .map_or(Ok(()), |stages| stages.fill(&mut review))
         });
         match work {
             Err(Halt::Store(error)) => return Err(Error::Store(error)),
             Err(Halt::Stopped) => review.stopped_early = true,
             Ok(()) => {}
         }
-        self.qualify(&base, &lineup, &mut review);
-        Ok(conclude(Review { runs: lab.runs(), ..review }))
+        self.qualify(&base, &intermediates, &mut review);
+        Ok(conclude(Review { runs: trial_runner.runs(), ..review }))
     }
 
     /// Adds the doubts and notes that follow from the versions themselves.
-    fn qualify(&self, base: &Candidate, lineup: &Lineup<'_>, review: &mut Review) {
-        let (versions, unread) = (lineup.versions, self.head.unread());
+    fn qualify(&self, base: &Candidate, intermediates: &IntermediateVersions<'_>, review: &mut Review) {
+        let (versions, unread) = (intermediates.versions, self.head.unread());
         for flaw in versions.head.mistakes.iter().filter(|flaw| flaw.kind == UNREADABLE).chain(&unread) {
             let place = self.head.position(flaw).map(|position| position.to_string()).unwrap_or_default();
             review.doubts.push(format!("{place} cannot be read, so changes to it were not reviewed."));
@@ -117,8 +119,9 @@ impl Proposal {
                 }
             }
         }
-        review.doubts.extend(limits::doubts(base, &lineup.head));
-        let versions_scored = [base, &lineup.head].map(|one| one.scenario().and_then(|one| one.min_resilience_score));
+        review.doubts.extend(limits::doubts(base, &intermediates.head));
+        let versions_scored = [base, &intermediates.head]
+            .map(|candidate| candidate.scenario().and_then(|candidate| candidate.min_resilience_score));
         if versions_scored.iter().any(Option::is_some) {
             review.notes.push("`min_resilience_score` was not checked. Use `gameday compare` for that.".to_owned());
         }
@@ -127,21 +130,27 @@ impl Proposal {
                 .notes
                 .push(format!("{new} was compared with {old}. The switch from one to the other was not tested."));
         }
-        let unused = lineup.head.unused.iter().filter(|text| base.unused.contains(text));
+        let unused = intermediates.head.unused.iter().filter(|text| base.unused.contains(text));
         review.notes.extend(unused.map(|text| format!("{text}.")));
     }
 
     /// Lists the changes in `review`, and returns the indices of those that are modelled.
-    fn sort_changes(&self, lab: &Lab<'_>, lineup: &Lineup<'_>, review: &mut Review) -> Result<Vec<usize>, Halt> {
-        let (versions, all) = (lineup.versions, Vec::from_iter(0..lineup.versions.changes.len()));
-        let modelled = lineup.modelled(lab, &all)?;
+    fn sort_changes(
+        &self,
+        trial_runner: &TrialRunner<'_>,
+        intermediates: &IntermediateVersions<'_>,
+        review: &mut Review,
+    ) -> Result<Vec<usize>, Halt> {
+        let (versions, all) = (intermediates.versions, Vec::from_iter(0..intermediates.versions.changes.len()));
+        let modelled = intermediates.modelled(trial_runner, &all)?;
         let others: Vec<usize> = all.into_iter().filter(|index| modelled.binary_search(index).is_err()).collect();
         let plain =
             self.assumptions.as_ref().and_then(|_| Conditions::new(self, [&versions.base, &versions.head], false).ok());
         let head =
             plain.as_ref().and_then(|plain| Some((plain, plain.prepare(&versions.head, "", self.head.folder()).ok()?)));
-        let hidden =
-            head.map(|(plain, head)| Lineup::new(versions, plain, self.head.folder(), head).modelled(lab, &others));
+        let hidden = head.map(|(plain, head)| {
+            IntermediateVersions::new(versions, plain, self.head.folder(), head).modelled(trial_runner, &others)
+        });
         let hidden = hidden.transpose()?.unwrap_or_default();
         for (index, change) in versions.changes.iter().enumerate() {
             let reason = match hidden.contains(&index) {
@@ -159,15 +168,17 @@ impl Proposal {
         Ok(modelled)
     }
 
-    fn mistakes(&self, base: &Candidate, lineup: &Lineup<'_>, modelled: &[usize]) -> Vec<Mistake> {
-        let head = &lineup.head;
+    fn mistakes(&self, base: &Candidate, intermediates: &IntermediateVersions<'_>, modelled: &[usize]) -> Vec<Mistake> {
+        let head = &intermediates.head;
         let mistake = |position, message: String, is_gone: &dyn Fn(&Candidate) -> bool| {
-            let is_cause = |index: &usize| lineup.without(&[*index]).is_some_and(|one| is_gone(&one));
+            let is_cause =
+                |index: &usize| intermediates.without(&[*index]).is_some_and(|candidate| is_gone(&candidate));
             Mistake { position, message, changes: modelled.iter().copied().filter(is_cause).collect() }
         };
         let of_flaw = |flaw: &Flaw| {
-            let is_gone = |one: &Candidate| {
-                head.mistakes.len() > one.mistakes.len() && one.mistakes.iter().all(|own| own.message != flaw.message)
+            let is_gone = |candidate: &Candidate| {
+                head.mistakes.len() > candidate.mistakes.len()
+                    && candidate.mistakes.iter().all(|own| own.message != flaw.message)
             };
             mistake(self.head.position(flaw), flaw.message.clone(), &is_gone)
         };
@@ -181,7 +192,7 @@ impl Proposal {
         all.extend(new_flaws(&unread, &self.base.unread()).into_iter().map(of_file));
         for name in head.added.iter().filter(|name| !base.added.contains(name)) {
             let message = format!("{name} is gone, but the assumptions have calls to it");
-            all.push(mistake(None, message, &|one| !one.added.contains(name)));
+            all.push(mistake(None, message, &|candidate| !candidate.added.contains(name)));
         }
         for error in head.loaded.as_ref().err().iter().flat_map(|errors| errors.0.first()) {
             let path = error.path.as_deref().unwrap_or_default();
@@ -195,7 +206,7 @@ impl Proposal {
                     error.message
                 ),
             };
-            all.push(mistake(None, message, &|one| one.loaded.is_ok()));
+            all.push(mistake(None, message, &|candidate| candidate.loaded.is_ok()));
         }
         all
     }
@@ -204,11 +215,11 @@ impl Proposal {
 fn conclude(mut review: Review) -> Review {
     // A broken system can seem to gain, as when a placeholder stands for a service that is gone.
     let is_broken = !review.mistakes.is_empty();
-    review.findings.retain(|one| !is_broken || one.effect != Effect::Better);
-    let count = |effect: Effect| review.findings.iter().filter(|one| one.effect == effect).count();
+    review.findings.retain(|finding| !is_broken || finding.effect != Effect::Better);
+    let count = |effect: Effect| review.findings.iter().filter(|finding| finding.effect == effect).count();
     let (worse, undecided) = (count(Effect::Worse), count(Effect::Undecided));
-    let unmodelled = review.changes.iter().any(|one| one.reason.is_some());
-    let rests_on_guess = review.guesses.iter().flat_map(|report| &report.decisive).any(|one| one.worse.is_some());
+    let unmodelled = review.changes.iter().any(|change| change.reason.is_some());
+    let rests_on_guess = review.guesses.iter().flat_map(|report| &report.decisive).any(|guess| guess.worse.is_some());
     let doubts = [
         (rests_on_guess, "A drill is worse with another value of a guess. Replace the guess with --assume."),
         (review.stopped_early, "The work was stopped early, so the review is incomplete."),

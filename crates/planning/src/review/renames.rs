@@ -37,8 +37,9 @@ pub(super) fn find(base: &Item, head: &Item, assumptions: Option<&Assumptions>) 
     let [old_callers, new_callers] = [base, head].map(|scenario| callers(scenario, &common));
     let mut renames: Vec<Rename> = Vec::new();
     for section in SECTIONS {
-        let [gone, mut added] = [base, head]
-            .map(|scenario| scenario.all(section).iter().filter(|one| !common.contains(&one.name)).collect::<Vec<_>>());
+        let [gone, mut added] = [base, head].map(|scenario| {
+            scenario.all(section).iter().filter(|part| !common.contains(&part.name)).collect::<Vec<_>>()
+        });
         let mut open: Vec<&Item> = gone;
         // A name that contains the other decides between parts that are otherwise alike.
         for needs_related_name in [true, false] {
@@ -51,7 +52,8 @@ pub(super) fn find(base: &Item, head: &Item, assumptions: Option<&Assumptions>) 
                 };
                 let best = (0..added.len()).rev().filter(fits).max_by_key(|at| likeness(old, added[*at]));
                 let Some(new) = best.map(|at| added.remove(at).name.clone()) else { return true };
-                let keeps_old = assumptions.is_some_and(|one| one.mentions(&old.name) && !one.mentions(&new));
+                let keeps_old =
+                    assumptions.is_some_and(|assumed| assumed.mentions(&old.name) && !assumed.mentions(&new));
                 if renames.iter().all(|known| known.old != old.name) {
                     renames.push(Rename { old: old.name.clone(), new, keeps_old });
                 }
@@ -79,7 +81,7 @@ fn callers(scenario: &Item, common: &BTreeSet<String>) -> BTreeMap<String, BTree
 
 /// The number of equal fields, and then how close the names are in length.
 fn likeness(old: &Item, new: &Item) -> (usize, std::cmp::Reverse<usize>) {
-    let is_equal = |one: &&Item| new.get(&one.name).is_some_and(|other| other.compact() == one.compact());
+    let is_equal = |field: &&Item| new.get(&field.name).is_some_and(|other| other.compact() == field.compact());
     (old.members().iter().filter(is_equal).count(), std::cmp::Reverse(old.name.len().abs_diff(new.name.len())))
 }
 

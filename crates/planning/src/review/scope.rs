@@ -74,18 +74,18 @@ fn edges(scenario: &Scenario) -> Edges {
     edges
 }
 
-fn is_same(one: &Service, other: &Service) -> bool {
+fn is_same(old: &Service, new: &Service) -> bool {
     let plain = |service: &Service| {
         let mut service = service.clone();
         service.metadata = None;
         service
     };
-    plain(one) == plain(other)
+    plain(old) == plain(new)
 }
 
 impl Scope {
     /// The scope of the differences between two versions. It is empty if either version is invalid.
-    pub(super) fn of(base: &Candidate, head: &Candidate) -> Scope {
+    pub(super) fn between(base: &Candidate, head: &Candidate) -> Scope {
         let has_real_nodes = base.has_real_nodes || head.has_real_nodes;
         let Some((base, head)) = base.scenario().zip(head.scenario()) else { return Scope::default() };
         let (old, new) = (edges(base), edges(head));

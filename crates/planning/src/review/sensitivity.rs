@@ -5,12 +5,12 @@ use std::path::Path;
 use scenarios::text::GUESS;
 use sim_core::{Bytes, Rate, SimDuration};
 
+use super::comparison::DrillComparison;
 use super::conditions::Candidate;
-use super::contest::Contest;
 use super::drill::{Drill, Kind};
 use super::results::{DecisiveGuess, Effect, GuessReport};
 use crate::guesses::{has_word, scaled};
-use crate::lab::Halt;
+use crate::runner::Halt;
 
 /// A kind of guess.
 struct Guess {
@@ -39,7 +39,7 @@ const SEEDS_MAX: u32 = 10;
 const SEEDS_CONFIRMING: u32 = 40;
 
 /// The review's result so far, with the drills in which a varied guess could reverse it.
-pub(super) enum Stakes<'a> {
+pub(super) enum ProvisionalVerdict<'a> {
     /// No regression was found, but one of these drills could show one.
     Passed(&'a [Drill]),
     /// For each regression, the change that is responsible and the drills that show it.
@@ -47,12 +47,12 @@ pub(super) enum Stakes<'a> {
 }
 
 pub(super) fn vary(
-    contest: &Contest<'_>,
+    comparison: &DrillComparison<'_>,
     sides: [(&Candidate, &Path); 2],
-    stakes: &Stakes<'_>,
+    verdict: &ProvisionalVerdict<'_>,
     report: &mut GuessReport,
 ) -> Result<(), Halt> {
-    if matches!(stakes, Stakes::Failed(regressions) if regressions.is_empty()) {
+    if matches!(verdict, ProvisionalVerdict::Failed(regressions) if regressions.is_empty()) {
         return Ok(());
     }
     for kind in &GUESSES {
@@ -64,22 +64,26 @@ pub(super) fn vary(
             if base.is_like(sides[0].0) && head.is_like(sides[1].0) {
                 continue;
             }
-            let idle = contest.run(&base, &Drill::of_system(Kind::NoFault), 1)?;
-            let (requests, bad) = contest.traffic(&idle);
+            let idle = comparison.run(&base, &Drill::of_system(Kind::NoFault), 1)?;
+            let (requests, bad) = comparison.traffic(&idle);
             if idle.error().is_some() || bad > BROKEN * requests {
                 continue;
             }
             compared += 1;
-            let most_seeds = contest.cap.min(SEEDS_CONFIRMING);
-            let contest =
-                Contest { cap: contest.cap.min(SEEDS_MAX), background: bad / requests.max(1.0), ..contest.clone() };
-            let trial = Variation { contest: &contest, sides: [&base, &head], is_of_rates: guess == RATES, most_seeds };
+            let most_seeds = comparison.cap.min(SEEDS_CONFIRMING);
+            let comparison = DrillComparison {
+                cap: comparison.cap.min(SEEDS_MAX),
+                background: bad / requests.max(1.0),
+                ..comparison.clone()
+            };
+            let trial =
+                Variation { comparison: &comparison, sides: [&base, &head], is_of_rates: guess == RATES, most_seeds };
             let decisive = |worse, change| DecisiveGuess { guess, is_doubled, worse, change };
-            match stakes {
-                Stakes::Passed(drills) => report
+            match verdict {
+                ProvisionalVerdict::Passed(drills) => report
                     .decisive
-                    .extend(trial.first_worse(drills, false)?.map(|one| decisive(Some(one.name()), None))),
-                Stakes::Failed(regressions) => {
+                    .extend(trial.first_worse(drills, false)?.map(|drill| decisive(Some(drill.name()), None))),
+                ProvisionalVerdict::Failed(regressions) => {
                     for (change, drills) in regressions {
                         report
                             .decisive
@@ -96,7 +100,7 @@ pub(super) fn vary(
 
 /// Both versions with one kind of guess varied.
 struct Variation<'a> {
-    contest: &'a Contest<'a>,
+    comparison: &'a DrillComparison<'a>,
     sides: [&'a Candidate; 2],
     is_of_rates: bool,
     /// The seeds that confirm a drill that seems worse.
@@ -117,23 +121,26 @@ impl Variation<'_> {
         } else if self.sides[1].loaded.is_err() {
             return Ok(drills.first());
         }
-        let drills: Vec<(&Drill, u32)> =
-            drills.iter().filter(|drill| !is_fixed(drill)).map(|one| (one, if were_worse { 3 } else { 1 })).collect();
+        let drills: Vec<(&Drill, u32)> = drills
+            .iter()
+            .filter(|drill| !is_fixed(drill))
+            .map(|drill| (drill, if were_worse { 3 } else { 1 }))
+            .collect();
         if !were_worse {
-            self.sides.iter().try_for_each(|side| self.contest.warm(side, &drills))?;
+            self.sides.iter().try_for_each(|side| self.comparison.warm(side, &drills))?;
         }
         for (drill, seeds) in drills {
-            let is_worse = |contest: &Contest<'_>, seeds, effects: &[Effect]| {
-                let found = contest.compare(self.sides, drill, seeds)?.unwrap_or_default();
-                Ok(found.iter().any(|one| effects.contains(&one.effect)))
+            let is_worse = |comparison: &DrillComparison<'_>, seeds, effects: &[Effect]| {
+                let found = comparison.compare(self.sides, drill, seeds)?.unwrap_or_default();
+                Ok(found.iter().any(|difference| effects.contains(&difference.effect)))
             };
             let seemingly = [Effect::Worse, Effect::Undecided];
             // Among hundreds of comparisons, one is often worse by chance.
-            let confirming = Contest { cap: self.most_seeds, ..self.contest.clone() };
+            let confirming = DrillComparison { cap: self.most_seeds, ..self.comparison.clone() };
             let is_confirmed = match were_worse {
-                true => is_worse(self.contest, seeds, &seemingly)?,
+                true => is_worse(self.comparison, seeds, &seemingly)?,
                 false => {
-                    is_worse(self.contest, seeds, &[Effect::Worse])?
+                    is_worse(self.comparison, seeds, &[Effect::Worse])?
                         && is_worse(&confirming, confirming.cap, &seemingly)?
                 }
             };

@@ -8,10 +8,10 @@ use scenarios::schema::{Scenario, Step, walk};
 use scenarios::text::{GUESS, Outline, key};
 
 use super::conditions::Candidate;
-use super::drill::{calm, mean_rates};
+use super::drill::{baseline_overrides, mean_rates};
 use crate::guesses::{has_guessed_rate, scaled};
-use crate::lab::{Halt, Lab};
 use crate::load::rounded;
+use crate::runner::{Halt, TrialRunner};
 use crate::trial::Trial;
 
 /// The utilisation of a service at its peak, with all the replicas that it can have.
@@ -41,7 +41,7 @@ pub(super) struct Surge {
 impl Surge {
     /// The surge for a service of `base`. `idle` is the trial of `base` without a fault.
     pub(super) fn size(
-        lab: &Lab<'_>,
+        runner: &TrialRunner<'_>,
         base: &Candidate,
         idle: &Trial,
         name: &str,
@@ -73,8 +73,9 @@ impl Surge {
             let rates =
                 mean_rates(scenario).map(|(path, rate)| format!("{path}.rate={}/s", rounded(rate * surge.factor)));
             let run = ["duration=30s", "warm_up=5s"].map(String::from).into_iter().chain(rates).chain(fixed);
-            let overrides = calm(scenario, false).into_iter().chain(surge.work(loaded)).chain(run).collect();
-            match busy(&lab.run(&base.template, &[overrides], 1)?[0]) {
+            let overrides =
+                baseline_overrides(scenario, false).into_iter().chain(surge.work(loaded)).chain(run).collect();
+            match busy(&runner.run(&base.template, &[overrides], 1)?[0]) {
                 Some(found) if (found / PEAK - 1.0).abs() > 0.1 => {
                     utilisation = if found > 0.95 { 2.0 * found } else { found }
                 }

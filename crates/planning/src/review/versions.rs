@@ -46,12 +46,12 @@ pub(super) struct Flaw {
 }
 
 impl Flaw {
-    fn of_error(error: &ImportError) -> Flaw {
+    fn from_error(error: &ImportError) -> Flaw {
         let location = Location::new(&error.file, error.line as u32, 0);
         Flaw { kind: UNREADABLE.to_owned(), name: error.message.clone(), message: error.message.clone(), location }
     }
 
-    fn of_omission(omission: &Omission) -> Flaw {
+    fn from_omission(omission: &Omission) -> Flaw {
         let text = omission.to_string();
         let message = text.strip_prefix(&format!("{}: ", omission.location)).unwrap_or(&text).to_owned();
         let field: String = omission.field.split(['[', ']']).step_by(2).collect();
@@ -93,7 +93,8 @@ impl Side {
     /// Whether it has nodes and zones, which containers and proxies on one host do not.
     pub(super) fn has_cluster(&self) -> bool {
         let is_pod = |kind: &str| !["Container", "Proxy", "Server"].contains(&kind);
-        self.snapshot().is_none_or(|one| one.imported.system.workloads.iter().any(|workload| is_pod(&workload.kind)))
+        self.snapshot()
+            .is_none_or(|snapshot| snapshot.imported.system.workloads.iter().any(|workload| is_pod(&workload.kind)))
     }
 
     pub(super) fn position(&self, flaw: &Flaw) -> Option<Position> {
@@ -102,7 +103,7 @@ impl Side {
 
     /// The files that could not be read.
     pub(super) fn unread(&self) -> Vec<Flaw> {
-        self.snapshot().iter().flat_map(|snapshot| snapshot.unread()).map(Flaw::of_error).collect()
+        self.snapshot().iter().flat_map(|snapshot| snapshot.unread()).map(Flaw::from_error).collect()
     }
 
     fn name(&self) -> &str {
@@ -129,11 +130,12 @@ fn imported(system: &System) -> Result<Version, Diagnostics> {
     let mut scenario = Item::parse(&Source::new("", &text[text.find("\nScenario(").map_or(0, |at| at + 1)..]))?;
     ["monitoring", "faults"].iter().for_each(|name| scenario.remove(name));
     scenario.set("duration", Item::string("10min"));
-    let is_mistake = |one: &&Omission| one.is_mistake() && one.kind != "document" && !one.name.is_empty();
-    let mistakes = draft.omissions().iter().filter(is_mistake).map(Flaw::of_omission);
-    let others = draft.omissions().iter().filter(|one| one.affects_traffic && !is_mistake(one));
-    let omissions = others.map(Flaw::of_omission).collect();
-    Ok(Version { scenario, omissions, mistakes: mistakes.chain(system.errors.iter().map(Flaw::of_error)).collect() })
+    let is_mistake =
+        |omission: &&Omission| omission.is_mistake() && omission.kind != "document" && !omission.name.is_empty();
+    let mistakes = draft.omissions().iter().filter(is_mistake).map(Flaw::from_omission);
+    let others = draft.omissions().iter().filter(|omission| omission.affects_traffic && !is_mistake(omission));
+    let omissions = others.map(Flaw::from_omission).collect();
+    Ok(Version { scenario, omissions, mistakes: mistakes.chain(system.errors.iter().map(Flaw::from_error)).collect() })
 }
 
 /// The old and the new version, and the changes between them.
@@ -158,7 +160,7 @@ enum Step {
 }
 
 impl<'a> Versions<'a> {
-    pub(super) fn of(
+    pub(super) fn new(
         old: &'a Side,
         new: &'a Side,
         assumptions: Option<&Assumptions>,
@@ -220,9 +222,11 @@ fn compare<'a>(old: Option<&'a Item>, new: Option<&'a Item>, path: &mut Vec<Step
     };
     match old.zip(new).filter(|(old, new)| old.opening() == new.opening() && !new.opening().is_empty()) {
         Some((old, new)) if old.has_keys() && new.has_keys() => {
-            new.members().iter().for_each(|one| inner(Step::Name(one.name.clone()), old.get(&one.name), Some(one)));
-            let removed = old.members().iter().filter(|one| new.get(&one.name).is_none());
-            removed.for_each(|one| inner(Step::Name(one.name.clone()), Some(one), None));
+            new.members()
+                .iter()
+                .for_each(|member| inner(Step::Name(member.name.clone()), old.get(&member.name), Some(member)));
+            let removed = old.members().iter().filter(|member| new.get(&member.name).is_none());
+            removed.for_each(|member| inner(Step::Name(member.name.clone()), Some(member), None));
         }
         Some((old, new)) if new.opening() == "[" && old.members().len() == new.members().len() => {
             let pairs = old.members().iter().zip(new.members()).enumerate();

@@ -51,7 +51,7 @@ pub(crate) struct Knobs(pub(super) Vec<Knob>);
 
 impl Knobs {
     /// `today` shows which services get requests. The others, and those that keep data, are not resized.
-    pub(crate) fn of(scenario: &Scenario, today: &Trial) -> Knobs {
+    pub(crate) fn new(scenario: &Scenario, today: &Trial) -> Knobs {
         let mut knobs = Knobs(Vec::new());
         for (name, service) in &scenario.services {
             if today.metric("service", name, "attempts") != Some(0.0) && !scenario.keeps_data(service) {

@@ -10,10 +10,10 @@ mod requests;
 
 use self::knobs::Knobs;
 use self::optimise::{Optimiser, REPLICATIONS_MAX, Tried};
-use crate::lab::Halt;
 use crate::load::rounded;
 use crate::results::{Change, Cost, Sizing};
-use crate::system::{FEW, Outcome, Point, System};
+use crate::runner::Halt;
+use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 use crate::trial::Trial;
 
 /// The multiples of the load-proportional size that are tried in order to find an overprovisioned starting point.
@@ -50,7 +50,7 @@ pub(crate) fn size(
     };
     let (generous, sized) = match size_pods(&pods)? {
         Ok(found) => found,
-        Err(Outcome { trial, .. }) => {
+        Err(PointOutcome { trial, .. }) => {
             let obstacle = trial.error.clone().or_else(|| trial.causes.first().map(|(_, claim)| claim.clone()));
             return Ok(Sizing { checks: trial.checks.clone(), obstacle, ..sizing });
         }
@@ -68,7 +68,7 @@ pub(crate) fn size(
         (requests, nodes.point.set, fitted) = (Vec::new(), Vec::new(), sized);
     }
     let smallest = nodes.minimise(&fitted)?;
-    let whole = |values: &[u32], outcome: &Outcome| (pods.cost)(values, outcome) + (nodes.cost)(values, outcome);
+    let whole = |values: &[u32], outcome: &PointOutcome| (pods.cost)(values, outcome) + (nodes.cost)(values, outcome);
     let all = Optimiser { free: (0..knobs.0.len()).collect(), point: nodes.point.clone(), cost: &whole, ..nodes };
     let (confirmed, is_confirmed) = confirm(all, smallest.values, &generous)?;
 
@@ -81,20 +81,20 @@ pub(crate) fn size(
 }
 
 /// Whether the nodes have room for all pods. After a loss, it is enough that the checks pass.
-fn has_room(outcome: &Outcome) -> bool {
+fn has_room(outcome: &PointOutcome) -> bool {
     outcome.loss.is_fault() || outcome.trial.metric("cluster", "", "pods.pending").is_none_or(|pending| pending < 0.5)
 }
 
 /// Returns overprovisioned knob values and the cheapest ones that pass under every loss. If no size passes, returns the
 /// outcome of the largest valid size.
-fn size_pods(pods: &Optimiser<'_>) -> Result<Result<(Vec<u32>, Tried), Outcome>, Halt> {
+fn size_pods(pods: &Optimiser<'_>) -> Result<Result<(Vec<u32>, Tried), PointOutcome>, Halt> {
     loop {
         let generous = generous(pods)?;
         if !pods.passes(&generous) {
             return Ok(Err(generous.outcome));
         }
         let sized = pods.minimise(&generous)?;
-        if !pods.system.add_worst_loss(&pods.point(&sized.values), 4 * FEW)? {
+        if !pods.system.add_worst_loss(&pods.point(&sized.values), 4 * INITIAL_REPLICATIONS)? {
             return Ok(Ok((generous.values, sized)));
         }
     }
@@ -128,7 +128,7 @@ fn confirm(mut all: Optimiser<'_>, mut values: Vec<u32>, generous: &[u32]) -> Re
         round += 1;
         all.point.set.retain(|set| !set.starts_with("seed="));
         all.point.set.push(format!("seed={}", all.system.scenario().seed.wrapping_add(round)));
-        all.system.add_worst_loss(&all.point(&values), 4 * FEW)?;
+        all.system.add_worst_loss(&all.point(&values), 4 * INITIAL_REPLICATIONS)?;
         let mut fresh = all.decide(values)?;
         fresh.outcome = all
             .system
@@ -145,7 +145,7 @@ fn confirm(mut all: Optimiser<'_>, mut values: Vec<u32>, generous: &[u32]) -> Re
 fn cost(system: &System<'_>, factor: f64, sizing: &Sizing, today: &Trial) -> Result<Option<Cost>, Halt> {
     let Ok(sized) = system.template.load(&sizing.set) else { return Ok(None) };
     let overrides = [system.load.scaled(factor), sizing.set.clone()].concat();
-    let trial = system.lab.run(system.template, &[overrides], FEW)?.remove(0);
+    let trial = system.lab.run(system.template, &[overrides], INITIAL_REPLICATIONS)?.remove(0);
     let (unit, before) = cost::total(system.question, system.scenario(), today);
     let (_, after) = cost::total(system.question, &sized.scenario, &trial);
     Ok(Some(Cost { unit, today: rounded(before), sized: rounded(after) }))

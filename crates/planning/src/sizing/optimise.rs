@@ -5,8 +5,8 @@
 //! Science 13, 1966). Last, single steps down and exchanges between two knobs are tried.
 
 use super::knobs::Knobs;
-use crate::lab::Halt;
-use crate::system::{FEW, Outcome, Point, System};
+use crate::runner::Halt;
+use crate::system::{INITIAL_REPLICATIONS, Point, PointOutcome, System};
 
 /// The most replications that decide whether a size passes.
 pub(super) const REPLICATIONS_MAX: u32 = 32;
@@ -20,16 +20,16 @@ pub(super) struct Optimiser<'a> {
     pub(super) free: Vec<usize>,
     /// The load, and overrides that follow those of the knobs.
     pub(super) point: Point,
-    pub(super) cost: &'a dyn Fn(&[u32], &Outcome) -> f64,
+    pub(super) cost: &'a dyn Fn(&[u32], &PointOutcome) -> f64,
     /// What must hold besides the checks.
-    pub(super) is_acceptable: &'a dyn Fn(&Outcome) -> bool,
+    pub(super) is_acceptable: &'a dyn Fn(&PointOutcome) -> bool,
 }
 
 /// The value of each knob, and its outcome.
 #[derive(Clone)]
 pub(super) struct Tried {
     pub(super) values: Vec<u32>,
-    pub(super) outcome: Outcome,
+    pub(super) outcome: PointOutcome,
 }
 
 impl Optimiser<'_> {
@@ -81,8 +81,8 @@ impl Optimiser<'_> {
             let candidates: Vec<Vec<u32>> =
                 steps.iter().map(|(at, value)| with(&current.values, *at, *value)).collect();
             let points: Vec<Point> =
-                [&current.values].into_iter().chain(&candidates).map(|one| self.point(one)).collect();
-            let outcomes = self.system.test_all(&points, 4 * FEW)?;
+                [&current.values].into_iter().chain(&candidates).map(|values| self.point(values)).collect();
+            let outcomes = self.system.test_all(&points, 4 * INITIAL_REPLICATIONS)?;
             let (score, cost) = (score_of(&outcomes[0]), (self.cost)(&current.values, &outcomes[0]));
             let gains = candidates.into_iter().zip(&outcomes[1..]).map(|(values, outcome)| {
                 ((score_of(outcome) - score) / ((self.cost)(&values, outcome) - cost).max(0.01 * cost), values)
@@ -106,7 +106,8 @@ impl Optimiser<'_> {
         while std::mem::take(&mut is_improved) {
             for &down in &self.free {
                 for up in [None].into_iter().chain(others.iter().filter(|up| **up != down).map(Some)) {
-                    let Some(lower) = best.values[down].checked_sub(1).filter(|one| *one >= self.knobs.0[down].floor)
+                    let Some(lower) =
+                        best.values[down].checked_sub(1).filter(|value| *value >= self.knobs.0[down].floor)
                     else {
                         break;
                     };
@@ -136,6 +137,6 @@ fn with(values: &[u32], index: usize, value: u32) -> Vec<u32> {
 }
 
 /// The margin on a logarithmic scale, so that halving the use of a limit always gains the same.
-fn score_of(outcome: &Outcome) -> f64 {
+fn score_of(outcome: &PointOutcome) -> f64 {
     -libm::log(1.0 - outcome.trial.margin().min(0.5))
 }

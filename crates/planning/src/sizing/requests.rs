@@ -7,9 +7,9 @@ use scenarios::text::key;
 use sim_core::Cores;
 
 use super::knobs::{Knobs, TARGET_MAX};
-use crate::lab::Halt;
 use crate::results::Change;
-use crate::system::{FEW, Point, System};
+use crate::runner::Halt;
+use crate::system::{INITIAL_REPLICATIONS, Point, System};
 
 /// The target peak CPU usage of a pod, as a fraction of its request.
 const USED: f64 = 0.7;
@@ -34,7 +34,8 @@ pub(super) fn fit(system: &System<'_>, knobs: &Knobs, values: &[u32], point: &Po
     }
     let unlimited = services.iter().filter(|(_, service, _)| service.usable_cores().is_none());
     let cores: Vec<String> = unlimited.map(|(name, ..)| format!("services.{}.cores={UNLIMITED}", key(name))).collect();
-    let measured = system.test(&Point::new(point.factor, &[point.set.clone(), cores].concat()), FEW)?.trial;
+    let measured =
+        system.test(&Point::new(point.factor, &[point.set.clone(), cores].concat()), INITIAL_REPLICATIONS)?.trial;
     let mut changes = Vec::new();
     for (name, service, today) in services {
         let Some(percent) = measured.metric("service", name, "cpu.peak").filter(|percent| *percent > 0.0) else {

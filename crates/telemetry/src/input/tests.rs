@@ -37,7 +37,7 @@ fn request(spans: u64) -> Value {
 }
 
 #[test]
-fn the_form_of_a_file_does_not_matter() {
+fn json_layout_and_compression_do_not_change_the_records() {
     let (line, pretty) = (request(2).to_string(), format!("{:#}", request(2)));
     for text in [
         format!("{line}\n{line}\n"),
@@ -55,7 +55,7 @@ fn the_form_of_a_file_does_not_matter() {
 }
 
 #[test]
-fn a_cut_line_is_broken_and_the_rest_is_read() {
+fn a_truncated_line_is_counted_as_broken_and_the_rest_is_read() {
     let line = request(2).to_string();
     for at in (1..line.len()).filter(|at| line.is_char_boundary(*at)) {
         let (head, tail) = line.split_at(at);
@@ -69,7 +69,7 @@ fn a_cut_line_is_broken_and_the_rest_is_read() {
 }
 
 #[test]
-fn a_cut_document_keeps_its_spans() {
+fn a_truncated_document_keeps_its_complete_spans() {
     let text = request(3).to_string();
     assert_eq!(counts(&text[..text.len() - 20]), Ok((2, 1, 1)));
     let compressed = gzip(&text);
@@ -96,7 +96,7 @@ fn limits_have_clear_errors() {
 }
 
 #[test]
-fn other_content_is_named() {
+fn errors_describe_unrecognised_content() {
     let expected = "f:1: expected an access log entry, a trace or Prometheus metrics, found";
     assert_eq!(error(""), format!("{expected} an empty file"));
     assert_eq!(error("\n\u{1}\u{2}"), format!("{expected} binary data").replace("f:1", "f:2"));
@@ -117,7 +117,7 @@ fn configuration_in_json_is_not_telemetry() {
 }
 
 #[test]
-fn values_are_those_of_serde_json() {
+fn parsed_values_match_serde_json() {
     let text = r#"{"a":[1,-2.5e3,true,null,{},[]],"\u00e9\n":"\ud83d\ude00 \"\\","b":18446744073709551615}"#;
     let mut tokens = Vec::new();
     assert_eq!(json::parse(text.as_bytes(), &mut tokens), Ok(text.len()));
@@ -194,7 +194,7 @@ fn a_long_line_of_a_log_is_skipped() {
 }
 
 #[test]
-fn an_outlying_date_has_the_number_of_its_line() {
+fn an_outlying_date_is_reported_with_its_line_number() {
     let (mut telemetry, stray) = (Telemetry::default(), LINE.replace("2025", "1970"));
     let text = format!("# comment\n\n{LINE}\n\n\n{stray}\n{LINE}\n");
     telemetry.read("f", &mut text.as_bytes(), &ReadOptions::default()).expect("a log");
@@ -211,7 +211,7 @@ fn an_export_of_victoria_metrics_is_read() {
 }
 
 #[test]
-fn unsupported_exports_are_named() {
+fn errors_name_unsupported_export_formats() {
     assert!(error(r#"{"traces": [{"traceID": "1", "rootServiceName": "a"}]}"#).contains("search reply of Tempo"));
     assert!(error("#Version: 1.0\n#Fields: date time x-edge-location\n2025-10-10\t13:55:00\tLAX").contains("W3C log"));
 }

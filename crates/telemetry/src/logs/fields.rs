@@ -264,7 +264,7 @@ pub(super) fn parse(value: &Value) -> Option<Parsed<'_>> {
     };
     let is_nginx = fields.name(Role::Total) == "request_time" || fields.name(Role::End).starts_with("time_");
     let (format, unit) = if is_envoy {
-        (Format::of_cluster(fields.text(Role::Backend)), Some(1e-3))
+        (Format::from_cluster(fields.text(Role::Backend)), Some(1e-3))
     } else if matches!(fields.name(Role::Status), "DownstreamStatus" | "OriginStatus") {
         // Traefik logs 0 if it answered by itself.
         record.timing.upstream = record.timing.upstream.filter(|time| time.value > 0.0);

@@ -6,7 +6,7 @@ use super::tokens;
 
 /// A variable and the literal text after it.
 #[derive(Debug)]
-struct Piece {
+struct Segment {
     name: Option<Name>,
     /// Whether it is one of nginx's `$upstream_` variables, which list a value for each try.
     is_list: bool,
@@ -15,54 +15,54 @@ struct Piece {
 
 /// A compiled log format. Its first segment has no variable.
 #[derive(Debug)]
-pub(super) struct Layout(Vec<Piece>);
+pub(super) struct Layout(Vec<Segment>);
 
 impl Layout {
     /// Compiles a format string, or the whole directive that contains it.
     pub(super) fn new(format: &str) -> Result<Self, String> {
         let format = format_string(format);
         let is_nginx = format.contains('$');
-        let mut pieces = Vec::new();
-        let mut piece = Piece { name: None, is_list: false, literal: String::new() };
+        let mut segments = Vec::new();
+        let mut segment = Segment { name: None, is_list: false, literal: String::new() };
         let mut rest = format.as_str();
         while let Some((literal, after)) = rest.split_once(if is_nginx { '$' } else { '%' }) {
-            piece.literal.push_str(literal);
+            segment.literal.push_str(literal);
             if let Some(after) = after.strip_prefix('%') {
-                piece.literal.push('%');
+                segment.literal.push('%');
                 rest = after;
                 continue;
             }
             let (variable, after) = if is_nginx { nginx_variable(after) } else { apache_directive(after)? };
-            let next = Piece {
+            let next = Segment {
                 name: Name::find(variable.trim_matches(['[', ']'])),
                 is_list: variable.starts_with("upstream_"),
                 literal: if variable.ends_with(']') { "]".to_owned() } else { String::new() },
             };
             if variable.starts_with('[') {
-                piece.literal.push('[');
+                segment.literal.push('[');
             }
             // `$uri$is_args$args` is read as one value.
-            if pieces.is_empty() || !piece.literal.is_empty() || next.has(Role::Address) {
-                pieces.push(std::mem::replace(&mut piece, next));
+            if segments.is_empty() || !segment.literal.is_empty() || next.has(Role::Address) {
+                segments.push(std::mem::replace(&mut segment, next));
             }
             rest = after;
         }
-        piece.literal.push_str(rest);
-        pieces.push(piece);
+        segment.literal.push_str(rest);
+        segments.push(segment);
         for (roles, what) in [
             ([Role::Start, Role::End], "the time, such as $time_local or %t"),
             ([Role::Request, Role::Address], "the request, such as $request or %r"),
             ([Role::Status; 2], "the status, such as $status or %>s"),
         ] {
-            if !pieces.iter().any(|piece| roles.iter().any(|role| piece.has(*role))) {
+            if !segments.iter().any(|segment| roles.iter().any(|role| segment.has(*role))) {
                 return Err(format!("--log-format must contain {what}"));
             }
         }
-        Ok(Self(pieces))
+        Ok(Self(segments))
     }
 
     /// The layout of the W3C extended format of IIS, whose `time-taken` is in milliseconds.
-    pub(super) fn of_w3c(fields: &str) -> Option<Self> {
+    pub(super) fn from_w3c(fields: &str) -> Option<Self> {
         let variable = |field: &str| match field {
             "date_time" => "$time",
             "cs-method" => "$method",
@@ -79,18 +79,18 @@ impl Layout {
     pub(super) fn parse<'a>(&self, line: &'a str) -> Option<Parsed<'a>> {
         let mut fields = Fields::default();
         let mut rest = line.strip_prefix(self.0[0].literal.as_str())?;
-        for (at, piece) in self.0.iter().enumerate().skip(1) {
-            let length = piece.length(rest, at + 1 == self.0.len())?;
-            if let Some(name) = piece.name {
+        for (at, segment) in self.0.iter().enumerate().skip(1) {
+            let length = segment.length(rest, at + 1 == self.0.len())?;
+            if let Some(name) = segment.name {
                 fields.set(name, &rest[..length]);
             }
-            rest = rest[length..].strip_prefix(piece.literal.as_str())?;
+            rest = rest[length..].strip_prefix(segment.literal.as_str())?;
         }
         fields.record().filter(|_| rest.is_empty()).map(Parsed::Request)
     }
 }
 
-impl Piece {
+impl Segment {
     fn has(&self, role: Role) -> bool {
         self.name.is_some_and(|name| name.role == role)
     }

@@ -71,7 +71,7 @@ impl Logs {
 
     /// Reads the `#Fields:` line of a W3C log. Returns whether it can be used.
     pub(crate) fn set_fields(&mut self, fields: &str) -> bool {
-        let layout = Layout::of_w3c(fields).map(Arc::new);
+        let layout = Layout::from_w3c(fields).map(Arc::new);
         self.file.is_w3c = layout.is_some();
         self.file.layout = layout.or(self.file.layout.take());
         self.file.is_w3c

@@ -38,7 +38,7 @@ impl Format {
     }
 
     /// The kind of Envoy that has this upstream cluster.
-    pub(super) fn of_cluster(cluster: &str) -> Self {
+    pub(super) fn from_cluster(cluster: &str) -> Self {
         match cluster.split('|').next() {
             Some("outbound") => Self::IstioOutbound,
             Some("inbound" | "inbound-vip") => Self::IstioInbound,

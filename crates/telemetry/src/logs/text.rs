@@ -51,9 +51,9 @@ fn envoy<'a>(rest: &[Token<'a>], record: &mut Record<'a>) -> Option<()> {
     record.timing.is_start = true;
     let mut quoted = rest[at..].iter().filter(|token| token.is_quoted()).map(|token| token.text).skip(1);
     let [agent, id, authority] = [(); 3].map(|()| quoted.next().unwrap_or_default());
-    let cluster = rest[at..].iter().map(|token| token.text).find(|text| Format::of_cluster(text) != Format::Envoy);
+    let cluster = rest[at..].iter().map(|token| token.text).find(|text| Format::from_cluster(text) != Format::Envoy);
     let cluster = cluster.unwrap_or_default();
-    (record.format, record.agent, record.id) = (Format::of_cluster(cluster), agent, id);
+    (record.format, record.agent, record.id) = (Format::from_cluster(cluster), agent, id);
     record.backends[0] = (Candidate::Name, cluster);
     record.backends[1] = (Candidate::Host, authority);
     Some(())

@@ -238,7 +238,7 @@ pub(super) fn subject(title: &str) -> String {
 }
 
 /// Whether a title names a quantity, even one that cannot be used.
-pub(super) fn says_what(title: &str) -> bool {
+pub(super) fn names_quantity(title: &str) -> bool {
     let words = words(title);
     [REQUEST_WORDS, RATE_WORDS, ERROR_WORDS, TIME_WORDS, OTHER_WORDS, "cpu"].iter().any(|list| has(&words, list))
         || words.iter().any(|word| quantile_of(word).is_some())

@@ -145,15 +145,17 @@ fn column_class(file: &mut File, name: &str, labels: &mut Labels, has_successes:
     let subject = classify::subject(name);
     let title = match () {
         () if is_error => format!("{panel} errors"),
-        () if classify::says_what(name) => format!("{} {name}", classify::subject(panel)),
+        () if classify::names_quantity(name) => format!("{} {name}", classify::subject(panel)),
         // A panel may show a total beside its parts.
-        () if is_in("total all sum", &name.to_lowercase()) && classify::says_what(panel) => format!("{panel} total"),
-        () if classify::says_what(panel) => panel.to_owned(),
+        () if is_in("total all sum", &name.to_lowercase()) && classify::names_quantity(panel) => {
+            format!("{panel} total")
+        }
+        () if classify::names_quantity(panel) => panel.to_owned(),
         () if subject.is_empty() && !name.is_empty() => format!("{panel} {name} requests"),
         () => format!("{panel} requests"),
     };
     let class = file.store.classify(Name::Title { title: &title, shown }, labels, false)?;
-    if classify::says_what(name) {
+    if classify::names_quantity(name) {
         labels.set(HINT, &subject);
     } else if !subject.is_empty() {
         labels.set("service", name);

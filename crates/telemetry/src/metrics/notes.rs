@@ -62,7 +62,7 @@ pub(super) fn all(metrics: &Metrics, resolve: Resolver<'_>) -> Vec<String> {
     if !unknown.is_empty() {
         notes.insert(format!("these names in the metrics match no service: {}", list(&unknown, 12)));
     }
-    used.iter().for_each(|group| doubts(group, &mut notes));
+    used.iter().for_each(|group| note_suspicious_series(group, &mut notes));
     for file in metrics.without_errors.keys() {
         notes.insert(format!("{file} has no series, which is taken to mean that no request failed"));
     }
@@ -112,7 +112,7 @@ fn assumptions(choice: &Choice<'_>, notes: &mut BTreeSet<String>) {
 }
 
 /// Notes series that do not behave as their name says.
-fn doubts(group: &Group<'_>, notes: &mut BTreeSet<String>) {
+fn note_suspicious_series(group: &Group<'_>, notes: &mut BTreeSet<String>) {
     let (kind, title) = (group.family.kind, group.family.title());
     let mut counts = group.members.iter().filter_map(|member| member.parts.count());
     let only_rises = |series: &Series| {

@@ -51,7 +51,7 @@ impl Series {
             let next = self.points.get(self.points.partition_point(|point| point.0 <= range.start));
             self.is_interleaved |= next.is_some_and(|point| point.0 < range.end);
         }
-        self.has_erratic_file |= other.wavers();
+        self.has_erratic_file |= other.fluctuates();
         let start = self.points.len().saturating_sub(1);
         self.points.extend(other.points);
         self.is_instant |= other.is_instant;
@@ -87,11 +87,11 @@ impl Series {
     /// Whether it falls so often that it cannot be the counter of one process. Merged exports from two Prometheus
     /// replicas do that too, harmlessly.
     pub(super) fn is_erratic(&self) -> bool {
-        self.has_erratic_file || !self.is_interleaved && (self.wavers() || self.falls_often())
+        self.has_erratic_file || !self.is_interleaved && (self.fluctuates() || self.falls_often())
     }
 
     /// Whether the series often drops to a value that is too high to be explained by a counter reset.
-    fn wavers(&self) -> bool {
+    fn fluctuates(&self) -> bool {
         let falls = self.points.windows(2).filter(|pair| (0.5 * pair[0].1..pair[0].1).contains(&pair[1].1)).count();
         falls >= 3 && falls * 10 >= self.points.len()
     }

@@ -105,7 +105,7 @@ impl Traces {
             process,
             operation,
             link: raw.link,
-            status: status::of(raw),
+            status: status::from_span(raw),
             relation: if raw.is_follower { Relation::FollowsFrom } else { Relation::ChildOf },
             partition,
             messages,

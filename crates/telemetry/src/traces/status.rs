@@ -45,7 +45,7 @@ const ERROR_KEYS: [&str; 11] = [
     "event",
 ];
 
-pub(super) fn of(raw: &RawSpan<'_>) -> Status {
+pub(super) fn from_span(raw: &RawSpan<'_>) -> Status {
     let attributes = &raw.attributes;
     // Envoy's flags for an upstream timeout, an idle stream and the two limits on a stream's duration.
     if attributes.text(&["response_flags"]).split(',').any(|flag| matches!(flag, "UT" | "SI" | "UMSDR" | "DT")) {

@@ -122,7 +122,7 @@ fn all_formats_give_the_same_spans_in_any_key_order() {
 }
 
 #[test]
-fn protobuf_json_duplicates_its_hexadecimal_form() {
+fn base64_and_hexadecimal_ids_identify_the_same_span() {
     let mut telemetry = Telemetry::default();
     read_into(&mut telemetry, &otlp(vec![span(0x5b8efff798038103d269b633813fc60c, 0xeee19b7ec3c1b174, 0, 2, 0, 5)]));
     assert_eq!(telemetry.traces.spans().len(), 1);
@@ -176,7 +176,7 @@ fn each_attempt_of_an_exported_call_has_its_spans() {
 }
 
 #[test]
-fn spans_with_impossible_times_are_named() {
+fn spans_with_impossible_times_are_skipped_and_reported() {
     let mut spans: Vec<Value> = (1..=5).map(|id| span(7, id, 0, 2, id, 100)).collect();
     spans[0]["endTimeUnixNano"] = json!("0");
     (spans[1]["startTimeUnixNano"], spans[1]["endTimeUnixNano"]) = (json!(5), json!(9));
@@ -190,7 +190,7 @@ fn spans_with_impossible_times_are_named() {
 }
 
 #[test]
-fn the_sample_of_too_many_spans_is_whole_traces_in_any_order() {
+fn downsampling_keeps_whole_traces_regardless_of_input_order() {
     let mut spans: Vec<Value> = (0..3_000).map(|at| span(at % 1_000, at as u64 + 1, 0, 2, 0, 5)).collect();
     let mut sample = |is_reversed: bool| {
         let mut telemetry = Telemetry::default();
@@ -219,7 +219,7 @@ fn distinct_names_are_capped() {
 }
 
 #[test]
-fn trace_ids_show_the_ratio_of_each_sdk() {
+fn sampling_ratio_is_inferred_from_the_trace_ids_of_each_sdk() {
     let ratio = |id: &dyn Fn(u64, u64, u64) -> Option<(u64, u64)>| {
         let ids = (0..).filter_map(|at| id(at, hash_words(&[at, 1]), hash_words(&[at, 2]))).take(300);
         let spans = ids.map(|(high, low)| span(u128::from(high) << 64 | u128::from(low), 1, 0, 2, 0, 5));
@@ -240,7 +240,7 @@ fn trace_ids_show_the_ratio_of_each_sdk() {
 }
 
 #[test]
-fn spans_state_their_ratio() {
+fn sampling_ratio_is_read_from_tags_and_trace_state() {
     let ratio = |state: &str, tags: Value| {
         let mut root = span(7, 1, 0, 2, 0, 5);
         (root["traceState"], root["attributes"]) = (json!(state), attributes(&tags));

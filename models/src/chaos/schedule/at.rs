@@ -4,7 +4,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
-use super::{Recur, Settings, happens};
+use super::{Recur, Settings, check_within_run};
 
 /// One injection at this time after the start of the run, as in `At("5min")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -13,7 +13,7 @@ pub struct At(pub SimDuration);
 
 impl Settings for At {
     fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
-        happens("", self.0, duration)
+        check_within_run("", self.0, duration)
     }
 
     forward_check!(fn check(&self, duration: SimDuration));

@@ -58,7 +58,7 @@ fn closes_default() -> u8 {
 
 impl BusinessHours {
     /// The first time within business hours at or after `time`, and the time from then until closing.
-    fn at_work(&self, time: Time) -> (Time, SimDuration) {
+    fn next_open_period(&self, time: Time) -> (Time, SimDuration) {
         let offset = self.day as u64 * DAY + u64::from(self.hour) * HOUR;
         let mut clock = time.as_nanos().saturating_add(offset);
         loop {
@@ -84,7 +84,7 @@ impl Settings for BusinessHours {
             self.opens,
             self.closes
         );
-        let begins = self.at_work(Time::ZERO).0.since(Time::ZERO);
+        let begins = self.next_open_period(Time::ZERO).0.since(Time::ZERO);
         refuse!(
             begins >= duration,
             "",
@@ -105,7 +105,7 @@ impl Recur for BusinessHours {
         let mut left = exponential(self.mean, rng);
         let mut from = last.unwrap_or(Time::ZERO);
         loop {
-            let (begins, lasts) = self.at_work(from);
+            let (begins, lasts) = self.next_open_period(from);
             if left < lasts {
                 return Some(begins + left);
             }
@@ -121,7 +121,7 @@ mod tests {
     use sim_core::Seed;
 
     #[test]
-    fn it_strikes_at_work_only_and_as_often_as_it_says() {
+    fn injections_fall_in_business_hours_at_the_configured_rate() {
         let mut hours =
             BusinessHours { mean: SimDuration::from_secs(3_600), day: Day::Friday, hour: 14, opens: 9, closes: 15 };
         let mut rng = Seed::new(1).stream("times");

@@ -4,7 +4,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
-use super::{Recur, Settings, before, check_window, happens};
+use super::{Recur, Settings, before, check_window, check_within_run};
 
 /// Periodic injections at a fixed interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,7 +29,7 @@ impl Every {
 impl Settings for Every {
     fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         check_window("interval", self.interval, self.first(), self.until)?;
-        happens("from", self.first(), duration)
+        check_within_run("from", self.first(), duration)
     }
 
     forward_check!(fn check(&self, duration: SimDuration));

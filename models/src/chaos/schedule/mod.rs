@@ -38,7 +38,7 @@ pub trait Recur: DynClone {
     fn next(&mut self, last: Option<Time>, rng: &mut Rng) -> Option<Time>;
 
     /// Called for every occurrence. Returns the delay after which to inject the fault, or `None` to ignore it.
-    fn occurred(&mut self, _cue: &Occurrence) -> Option<SimDuration> {
+    fn occurred(&mut self, _occurrence: &Occurrence) -> Option<SimDuration> {
         None
     }
 
@@ -93,7 +93,7 @@ strategies! {
 }
 
 /// Validates that `at` is before the end of the run.
-fn happens(place: &str, at: SimDuration, duration: SimDuration) -> Result<(), SettingsError> {
+fn check_within_run(place: &str, at: SimDuration, duration: SimDuration) -> Result<(), SettingsError> {
     match at < duration {
         true => Ok(()),
         false => Err(SettingsError::at(place, format_args!("{at} must be before the end of the run ({duration})"))),

@@ -6,7 +6,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
-use super::{Recur, Settings, before, check_window, happens};
+use super::{Recur, Settings, before, check_window, check_within_run};
 use crate::support::refuse::refuse;
 
 /// Per-instance Chaos Monkey: at each interval, selects every candidate independently.
@@ -40,7 +40,7 @@ impl Settings for Monkey {
             self.level
         );
         check_window("every", self.every, self.first(), self.until)?;
-        happens("from", self.first(), duration)
+        check_within_run("from", self.first(), duration)
     }
 
     forward_check!(fn check(&self, duration: SimDuration));

@@ -4,7 +4,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
-use super::{Build, BuildContext, Recur, Settings, happens};
+use super::{Build, BuildContext, Recur, Settings, check_within_run};
 use crate::chaos::trigger::{Awaited, Occurrence, Trigger};
 
 /// Injection on a trigger, with an optional delay.
@@ -29,7 +29,7 @@ impl Settings for On {
     fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         match self.times {
             0 => Err(SettingsError::at("times", format_args!("must be at least 1"))),
-            _ => happens("after", self.after, duration),
+            _ => check_within_run("after", self.after, duration),
         }
     }
 
@@ -41,8 +41,8 @@ impl Settings for On {
 }
 
 impl Build<dyn Recur> for On {
-    fn build(&self, surroundings: &BuildContext) -> Box<dyn Recur> {
-        let awaited = self.fact.resolve(surroundings);
+    fn build(&self, context: &BuildContext) -> Box<dyn Recur> {
+        let awaited = self.fact.resolve(context);
         Box::new(Waiting { awaited, after: self.after, left: self.times })
     }
 }

@@ -4,7 +4,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
-use super::{Recur, Settings, before, check_window, exponential, happens};
+use super::{Recur, Settings, before, check_window, check_within_run, exponential};
 
 /// Random injections with exponentially distributed intervals (a Poisson process).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -23,7 +23,7 @@ pub struct Random {
 impl Settings for Random {
     fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
         check_window("mean", self.mean, self.from, self.until)?;
-        happens("from", self.from, duration)
+        check_within_run("from", self.from, duration)
     }
 
     forward_check!(fn check(&self, duration: SimDuration));

@@ -4,7 +4,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
-use super::{Recur, Settings, happens};
+use super::{Recur, Settings, check_within_run};
 use crate::support::refuse::refuse;
 
 /// Injections at each of these times, in ascending order, as in `Times(["1min", "90s"])`.
@@ -21,7 +21,7 @@ impl Settings for Times {
                 pair[0], pair[1]
             )));
         }
-        self.0.iter().try_for_each(|at| happens("", *at, duration))
+        self.0.iter().try_for_each(|at| check_within_run("", *at, duration))
     }
 
     forward_check!(fn check(&self, duration: SimDuration));

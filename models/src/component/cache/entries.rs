@@ -76,8 +76,8 @@ struct Ends {
 /// The bit fields of a mark: the list, the `EntryState` (both bits set for an incorrect response), and the policy's
 /// note.
 const LIST: u8 = 0b0000_0111;
-const SAYS: u8 = 0b0001_1000;
-const SAYS_SHIFT: u32 = 3;
+const STATE: u8 = 0b0001_1000;
+const STATE_SHIFT: u32 = 3;
 const NOTE_SHIFT: u32 = 5;
 
 /// The kind of result that an entry caches.
@@ -99,7 +99,7 @@ pub struct Entries {
     slots: Vec<Slot>,
     marks: Vec<u8>,
     /// The expiry time of each entry. Empty while no entry expires.
-    good_until: Vec<Time>,
+    expires_at: Vec<Time>,
     /// The size of each entry. Empty while all sizes are 1.
     sizes: Vec<u32>,
     lists: [Ends; LISTS],
@@ -122,7 +122,7 @@ impl Entries {
         Entries {
             slots: Vec::new(),
             marks: Vec::new(),
-            good_until: Vec::new(),
+            expires_at: Vec::new(),
             sizes: Vec::new(),
             lists: [Ends { front: EntryId::NONE, back: EntryId::NONE, size: 0 }; LISTS],
             unused: EntryId::NONE,
@@ -172,7 +172,7 @@ impl Entries {
     /// Sets the policy's note on an entry. `note` must be below 8.
     pub fn set_note(&mut self, id: EntryId, note: u8) {
         let mark = &mut self.marks[id.index()];
-        *mark = *mark & (LIST | SAYS) | note << NOTE_SHIFT;
+        *mark = *mark & (LIST | STATE) | note << NOTE_SHIFT;
     }
 
     /// Returns the front entry of a list, which is where [`put`](Entries::put) and [`add`](Entries::add) insert.
@@ -255,23 +255,23 @@ impl Entries {
     }
 
     /// Returns the expiry time of an entry.
-    pub(super) fn good_until(&self, id: EntryId) -> Time {
-        self.good_until.get(id.index()).copied().unwrap_or(Time::MAX)
+    pub(super) fn expires_at(&self, id: EntryId) -> Time {
+        self.expires_at.get(id.index()).copied().unwrap_or(Time::MAX)
     }
 
     /// Sets the expiry time of an entry.
-    pub(super) fn set_good_until(&mut self, id: EntryId, time: Time) {
-        if self.good_until.is_empty() && time < Time::MAX {
-            self.good_until = vec![Time::MAX; self.slots.len()];
+    pub(super) fn set_expires_at(&mut self, id: EntryId, time: Time) {
+        if self.expires_at.is_empty() && time < Time::MAX {
+            self.expires_at = vec![Time::MAX; self.slots.len()];
         }
-        if let Some(good_until) = self.good_until.get_mut(id.index()) {
-            *good_until = time;
+        if let Some(expires_at) = self.expires_at.get_mut(id.index()) {
+            *expires_at = time;
         }
     }
 
     /// Returns the kind of result that an entry caches.
-    pub(super) fn says(&self, id: EntryId) -> EntryState {
-        match (self.marks[id.index()] & SAYS) >> SAYS_SHIFT {
+    pub(super) fn state(&self, id: EntryId) -> EntryState {
+        match (self.marks[id.index()] & STATE) >> STATE_SHIFT {
             1 => EntryState::Nothing,
             2 => EntryState::Failure,
             _ => EntryState::Answer,
@@ -279,18 +279,18 @@ impl Entries {
     }
 
     /// Sets the kind of result that a new entry caches.
-    pub(super) fn set_says(&mut self, id: EntryId, says: EntryState) {
-        self.marks[id.index()] |= (says as u8) << SAYS_SHIFT;
+    pub(super) fn set_state(&mut self, id: EntryId, state: EntryState) {
+        self.marks[id.index()] |= (state as u8) << STATE_SHIFT;
     }
 
     /// Whether the cached response is incorrect. Its [state](Entries::state) is still that of a successful response.
     pub(super) fn is_wrong(&self, id: EntryId) -> bool {
-        self.marks[id.index()] & SAYS == SAYS
+        self.marks[id.index()] & STATE == STATE
     }
 
     /// Marks the response in a new entry as incorrect.
     pub(super) fn set_wrong(&mut self, id: EntryId) {
-        self.marks[id.index()] |= SAYS;
+        self.marks[id.index()] |= STATE;
     }
 
     /// Inserts an entry at the front of a list. The key must not have an entry yet.
@@ -357,9 +357,9 @@ impl Entries {
         }
         self.slots.push(Slot { key: 0, ahead: EntryId::NONE, behind: EntryId::NONE });
         self.marks.push(0);
-        if !self.good_until.is_empty() {
-            self.good_until.reserve_exact(self.slots.capacity() - self.good_until.len());
-            self.good_until.push(Time::MAX);
+        if !self.expires_at.is_empty() {
+            self.expires_at.reserve_exact(self.slots.capacity() - self.expires_at.len());
+            self.expires_at.push(Time::MAX);
         }
         if !self.sizes.is_empty() {
             self.sizes.reserve_exact(self.slots.capacity() - self.sizes.len());
@@ -401,13 +401,13 @@ impl Entries {
         if self.index.is_empty() {
             return None;
         }
-        let (mut place, look) = self.home(key);
+        let (mut place, tag) = self.home(key);
         loop {
             let found = self.index[place];
             if found == VACANT {
                 return None;
             }
-            if (found ^ look) >> self.id_bits == 0 && self.slots[self.at(place).index()].key == key {
+            if (found ^ tag) >> self.id_bits == 0 && self.slots[self.at(place).index()].key == key {
                 return Some(place);
             }
             place = self.next(place);
@@ -415,11 +415,11 @@ impl Entries {
     }
 
     fn enter(&mut self, id: EntryId) {
-        let (mut place, look) = self.home(self.key(id));
+        let (mut place, tag) = self.home(self.key(id));
         while self.index[place] != VACANT {
             place = self.next(place);
         }
-        self.index[place] = look | id.0;
+        self.index[place] = tag | id.0;
     }
 
     /// Frees an index position, and shifts back later entries that linear probing would otherwise no longer reach.

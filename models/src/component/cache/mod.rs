@@ -20,8 +20,8 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
 use sim_core::harm::Harm;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, SimDuration, Time};
 use sim_core::{SettingsError, forward_check, metric};
@@ -232,18 +232,18 @@ impl Settings for Cache {
         refuse!(self.preloaded > entries, "preloaded", "must not exceed the capacity of {entries} entries");
         refuse!(self.timeout == Some(SimDuration::ZERO), "timeout", "must be greater than 0s");
         if !self.shared {
-            let wrong = "requires `shared: true`; otherwise the cache is in each replica's process";
-            refuse!(!self.location.is_default(), "location", "{wrong}");
-            refuse!(self.server.is_some(), "server", "{wrong}");
-            refuse!(self.timeout.is_some(), "timeout", "{wrong}");
-            refuse!(self.required, "required", "{wrong}");
+            let message = "requires `shared: true`; otherwise the cache is in each replica's process";
+            refuse!(!self.location.is_default(), "location", "{message}");
+            refuse!(self.server.is_some(), "server", "{message}");
+            refuse!(self.timeout.is_some(), "timeout", "{message}");
+            refuse!(self.required, "required", "{message}");
         }
         if self.ttl.is_none() {
-            let wrong = "requires `ttl`; without it, entries never expire";
-            refuse!(self.expire_after_access, "expire_after_access", "{wrong}");
-            refuse!(self.purge_expired, "purge_expired", "{wrong}");
-            refuse!(self.stale_while_revalidate > SimDuration::ZERO, "stale_while_revalidate", "{wrong}");
-            refuse!(self.stale_if_error > SimDuration::ZERO, "stale_if_error", "{wrong}");
+            let message = "requires `ttl`; without it, entries never expire";
+            refuse!(self.expire_after_access, "expire_after_access", "{message}");
+            refuse!(self.purge_expired, "purge_expired", "{message}");
+            refuse!(self.stale_while_revalidate > SimDuration::ZERO, "stale_while_revalidate", "{message}");
+            refuse!(self.stale_if_error > SimDuration::ZERO, "stale_if_error", "{message}");
         }
         refuse!(
             self.purge_expired && self.keeps_stale(),
@@ -269,39 +269,39 @@ impl Settings for Cache {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let (mut levers, more) = (Vec::new(), self.capacity().0.saturating_mul(10));
+        let (mut candidates, more) = (Vec::new(), self.capacity().0.saturating_mul(10));
         match self.bytes {
-            Some(_) => levers.push(CandidateChange::new(
+            Some(_) => candidates.push(CandidateChange::new(
                 "bytes",
                 format!("{:?}", Bytes::new(more).to_string()),
                 format!("a cache size of {}", Bytes::new(more)),
             )),
-            None => levers.push(CandidateChange::new("entries", more, format!("a cache size of {more} entries"))),
+            None => candidates.push(CandidateChange::new("entries", more, format!("a cache size of {more} entries"))),
         }
         if !self.shared {
-            levers.push(CandidateChange::new("shared", true, "a cache shared by all replicas"));
+            candidates.push(CandidateChange::new("shared", true, "a cache shared by all replicas"));
         }
         if self.required {
-            levers.push(CandidateChange::new("required", false, "treating cache errors as misses"));
+            candidates.push(CandidateChange::new("required", false, "treating cache errors as misses"));
         }
         if self.warm == 0 {
             let half = (self.capacity().1 / 2).clamp(1, FILLED_MAX);
-            levers.push(CandidateChange::new("warm", half, format!("cache warming with {half} entries")));
+            candidates.push(CandidateChange::new("warm", half, format!("cache warming with {half} entries")));
         }
         if self.coalesce.is_none() {
-            levers.push(CandidateChange::new("coalesce", "Collapse", "request coalescing"));
+            candidates.push(CandidateChange::new("coalesce", "Collapse", "request coalescing"));
         }
         if self.ttl.is_some() && !self.purge_expired && !self.keeps_stale() {
-            levers.push(CandidateChange::new("stale_if_error", "\"10min\"", "stale responses on error"));
+            candidates.push(CandidateChange::new("stale_if_error", "\"10min\"", "stale responses on error"));
         }
-        levers.extend(self.eviction.others().into_iter().map(|lever| lever.below("eviction")));
+        candidates.extend(self.eviction.others().into_iter().map(|candidate| candidate.below("eviction")));
         let current = self.timeout.unwrap_or(TIMEOUT);
         let shorter = [100, 20].map(SimDuration::from_millis).into_iter().find(|timeout| *timeout < current);
         if let Some(timeout) = shorter.filter(|_| self.shared) {
             let about = format!("set the cache timeout to {timeout}");
-            levers.push(CandidateChange::new("timeout", format!("\"{timeout}\""), about));
+            candidates.push(CandidateChange::new("timeout", format!("\"{timeout}\""), about));
         }
-        levers
+        candidates
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -341,10 +341,10 @@ impl Settings for Cache {
         Some(self.timeout.unwrap_or(TIMEOUT))
     }
 
-    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
+    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
         Box::new(Caches {
             size: self.bytes.map(|_| self.entry.distribution().sampler(&Recordings::default())),
-            sizes: RequestRng::new(surroundings.seed.stream("sizes").next_u64()),
+            sizes: RequestRng::new(context.seed.stream("sizes").next_u64()),
             settings: self.clone(),
             stores: BTreeMap::new(),
             to_preload: BTreeMap::from([(None, true)]),
@@ -353,7 +353,7 @@ impl Settings for Cache {
             being_written: BTreeMap::new(),
             is_timed: false,
             is_down: false,
-            server: surroundings.kept_by.map(|owner| owner.service),
+            server: context.kept_by.map(|owner| owner.service),
             has_standby: false,
         })
     }
@@ -389,24 +389,24 @@ struct Caches {
 struct Waiting {
     user: AccessContext,
     since: Time,
-    ticket: EventHandle,
+    handle: EventHandle,
 }
 
 /// The wake-up number of the write-behind timer. It differs from every task number.
-const PASS_ON: u64 = u64::MAX;
+const WRITE_BEHIND_TIMER: u64 = u64::MAX;
 
 impl Caches {
     fn size(&self, key: u64) -> u64 {
         self.size.as_ref().map_or(1, |size| size.draw(&mut self.sizes.branch(key)).as_nanos().max(1))
     }
 
-    fn good_until(&self, now: Time) -> Time {
+    fn expires_at(&self, now: Time) -> Time {
         self.settings.ttl.map_or(Time::MAX, |ttl| now + ttl)
     }
 
     /// The key in `stores` of the cache that a replica uses. The replicas of a database shard share one cache.
     fn owner(&self, env: &Env<'_, '_>, replica: ReplicaId) -> Option<ReplicaId> {
-        (!self.settings.shared).then(|| env.first_copy(replica))
+        (!self.settings.shared).then(|| env.first_data_replica(replica))
     }
 
     fn store(&mut self, env: &Env<'_, '_>, replica: ReplicaId) -> &mut Store {
@@ -435,7 +435,7 @@ impl Caches {
     /// recently used.
     fn warm(&self, now: Time, store: &mut Store) {
         for key in (1..=self.settings.warm).rev() {
-            store.keep(now, key, self.size(key), self.good_until(now));
+            store.keep(now, key, self.size(key), self.expires_at(now));
         }
         store.take_evicted();
     }
@@ -448,59 +448,59 @@ impl Caches {
         } else if let Found::Later(after) = found {
             let number = user.task.word();
             let since = self.waiting.get(&number).map_or(env.now, |waiting| waiting.since);
-            let ticket = env.after(after, number);
-            self.waiting.insert(number, Waiting { user: *user, since, ticket });
+            let handle = env.after(after, number);
+            self.waiting.insert(number, Waiting { user: *user, since, handle });
         }
         let is_wrong = self.store(env, user.replica).is_wrong(user.key);
-        go_on(env, user.task, found, is_wrong)
+        admission_for(env, user.task, found, is_wrong)
     }
 
     /// Resumes the requests that were waiting for a coalesced fetch.
-    fn tell(env: &mut Env<'_, '_>, WokenWaiter { who, found }: WokenWaiter, is_wrong: bool) {
+    fn resume_waiters(env: &mut Env<'_, '_>, WokenWaiter { who, found }: WokenWaiter, is_wrong: bool) {
         for task in who.into_iter().map(TaskId::from_word) {
-            let answer = go_on(env, task, found, is_wrong);
-            if answer != Admission::GoIn {
+            let admission = admission_for(env, task, found, is_wrong);
+            if admission != Admission::GoIn {
                 env.emit(COALESCED, 1);
             }
-            env.resume(task, answer);
+            env.resume(task, admission);
         }
     }
 
     /// Ends a fetch whose result cannot be stored. Requests that were waiting for it fetch for themselves.
     fn release(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let woken = self.store(env, user.replica).release(user.key, user.task.word());
-        Caches::tell(env, woken, false);
+        Caches::resume_waiters(env, woken, false);
     }
 
     fn keep(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         if !env.is_reachable(user.replica) {
             return self.release(env, user);
         }
-        let (size, good_until) = (self.size(user.key), self.good_until(env.now));
+        let (size, expires_at) = (self.size(user.key), self.expires_at(env.now));
         let store = self.store(env, user.replica);
-        let told = store.fetched(env.now, user.key, user.task.word(), size, good_until);
+        let woken = store.fetched(env.now, user.key, user.task.word(), size, expires_at);
         if user.is_wrong {
-            store.spoil(user.key);
+            store.mark_wrong(user.key);
         }
         let evicted = store.take_evicted();
         if evicted > 0 {
             env.emit(EVICTED, evicted);
         }
-        Caches::tell(env, told, user.is_wrong);
+        Caches::resume_waiters(env, woken, user.is_wrong);
     }
 
     /// Buffers a write for write-behind. It replaces the replica's earlier buffered write to the same key.
     fn write_later(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, after: SimDuration) {
         self.unwritten.insert((user.replica, user.key), *user);
-        self.tell_unwritten(env);
+        self.emit_unwritten(env);
         if !self.is_timed {
             self.is_timed = true;
-            env.after(after, PASS_ON);
+            env.after(after, WRITE_BEHIND_TIMER);
         }
     }
 
     /// Sends the buffered writes of the replicas that satisfy `is_due` to the origin, as far as they have free workers.
-    fn pass_on(&mut self, env: &mut Env<'_, '_>, is_due: impl Fn(ReplicaId) -> bool) {
+    fn send_buffered_writes(&mut self, env: &mut Env<'_, '_>, is_due: impl Fn(ReplicaId) -> bool) {
         if self.unwritten.is_empty() {
             return;
         }
@@ -510,16 +510,16 @@ impl Caches {
                 None => _ = self.unwritten.insert(of, write),
             }
         }
-        self.tell_unwritten(env);
+        self.emit_unwritten(env);
     }
 
-    fn tell_unwritten(&self, env: &mut Env<'_, '_>) {
+    fn emit_unwritten(&self, env: &mut Env<'_, '_>) {
         env.emit(UNWRITTEN, (self.unwritten.len() + self.being_written.len()) as u64);
     }
 }
 
 /// Converts a lookup result to an admission, and downgrades the task's outcome if the response is stale or incorrect.
-fn go_on(env: &mut Env<'_, '_>, task: TaskId, found: Found, is_wrong: bool) -> Admission {
+fn admission_for(env: &mut Env<'_, '_>, task: TaskId, found: Found, is_wrong: bool) -> Admission {
     if is_wrong && matches!(found, Found::Fresh(_) | Found::Stale { .. }) {
         env.lower(task, Outcome::Wrong);
     }
@@ -579,7 +579,7 @@ impl ComponentModel for Caches {
 
     fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         if self.being_written.remove(&user.task.word()).is_some() {
-            return self.tell_unwritten(env);
+            return self.emit_unwritten(env);
         }
         self.keep(env, user);
     }
@@ -599,79 +599,81 @@ impl ComponentModel for Caches {
             self.release(env, user);
             return false;
         }
-        let says = if outcome == Outcome::Invalid { EntryState::Nothing } else { EntryState::Failure };
+        let state = if outcome == Outcome::Invalid { EntryState::Nothing } else { EntryState::Failure };
         let now = env.now;
         let store = self.store(env, user.replica);
-        let told = store.failed(now, user.key, user.task.word(), says);
-        let has_old = !user.is_errand && store.has_old(now, user.key);
+        let woken = store.failed(now, user.key, user.task.word(), state);
+        let has_stale = !user.is_errand && store.has_old(now, user.key);
         let is_wrong = store.is_wrong(user.key);
-        if has_old {
+        if has_stale {
             env.emit(STALE, 1);
         }
-        if has_old && is_wrong {
+        if has_stale && is_wrong {
             env.lower(user.task, Outcome::Wrong);
         }
-        Caches::tell(env, told, is_wrong);
-        has_old
+        Caches::resume_waiters(env, woken, is_wrong);
+        has_stale
     }
 
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, waited: bool) {
         let number = user.task.word();
         if self.being_written.remove(&number).is_some() {
             env.emit(WRITES_LOST, 1);
-            return self.tell_unwritten(env);
+            return self.emit_unwritten(env);
         }
         if let Some(waiting) = self.waiting.remove(&number) {
-            env.cancel(waiting.ticket);
+            env.cancel(waiting.handle);
         }
         let Some(store) = self.stores.get_mut(&self.owner(env, user.replica)) else { return };
         if waited {
             store.give_up(user.key, number);
         } else {
-            let told = store.release(user.key, number);
-            Caches::tell(env, told, false);
+            let woken = store.release(user.key, number);
+            Caches::resume_waiters(env, woken, false);
         }
     }
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
-        if number == PASS_ON {
-            self.pass_on(env, |_| true);
+        if number == WRITE_BEHIND_TIMER {
+            self.send_buffered_writes(env, |_| true);
             self.is_timed = !self.unwritten.is_empty();
             if let Some(after) = self.settings.write_behind.filter(|_| self.is_timed) {
-                env.after(after, PASS_ON);
+                env.after(after, WRITE_BEHIND_TIMER);
             }
             return;
         }
         let Waiting { user, since, .. } = self.waiting[&number];
         let now = env.now;
         let found = self.store(env, user.replica).ask_again(now, user.key, number, now.since(since));
-        let answer = self.found(env, &user, found);
-        if answer != Admission::Wait {
+        let admission = self.found(env, &user, found);
+        if admission != Admission::Wait {
             self.waiting.remove(&number);
-            if answer != Admission::GoIn {
+            if admission != Admission::GoIn {
                 env.emit(COALESCED, 1);
             }
-            env.resume(user.task, answer);
+            env.resume(user.task, admission);
         }
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, event: ProcessEvent) {
         let is_server = self.server == Some(env.upstream(replica).0);
-        if self.settings.preloaded > 0 && matches!(program, ProcessEvent::Listens) && env.now == Time::ZERO {
-            self.to_preload.entry(Some(env.first_copy(replica))).or_insert(true);
+        if self.settings.preloaded > 0 && matches!(event, ProcessEvent::Listens) && env.now == Time::ZERO {
+            self.to_preload.entry(Some(env.first_data_replica(replica))).or_insert(true);
         }
-        match program {
-            ProcessEvent::Listens if is_server && env.now == Time::ZERO => self.has_standby |= env.has_twin(replica),
+        match event {
+            ProcessEvent::Listens if is_server && env.now == Time::ZERO => {
+                self.has_standby |= env.has_live_peer(replica)
+            }
             ProcessEvent::Listens | ProcessEvent::Leads | ProcessEvent::Follows => {}
             // A terminating process sends as many buffered writes as it can.
-            ProcessEvent::Leaves => self.pass_on(env, |of| of == replica),
+            ProcessEvent::Leaves => self.send_buffered_writes(env, |of| of == replica),
             ProcessEvent::Ended => {
-                if !env.has_twin(replica) {
-                    let owner = Some(env.first_copy(replica));
+                if !env.has_live_peer(replica) {
+                    let owner = Some(env.first_data_replica(replica));
                     self.stores.remove(&owner);
                     self.to_preload.entry(owner).and_modify(|is_due| *is_due = false);
                 }
-                if is_server && !(self.has_standby && env.has_twin(replica)) {
+                if is_server && !(self.has_standby && env.has_live_peer(replica)) {
                     self.flush(env);
                 }
                 let before = self.unwritten.len();
@@ -679,7 +681,7 @@ impl ComponentModel for Caches {
                 let lost = before - self.unwritten.len();
                 if lost > 0 {
                     env.emit(WRITES_LOST, lost as u64);
-                    self.tell_unwritten(env);
+                    self.emit_unwritten(env);
                 }
             }
         }

@@ -61,7 +61,7 @@ fn five_seconds() -> SimDuration {
 }
 
 /// The polling interval of requests that wait for a [`Coalesce::Lock`].
-const LOOKS_EVERY: SimDuration = SimDuration::from_millis(500);
+const POLL_INTERVAL: SimDuration = SimDuration::from_millis(500);
 
 /// One cache: responses by key, and the fetches in flight.
 #[derive(Clone)]
@@ -72,7 +72,7 @@ pub struct Store {
     /// The fetches in flight by key: the fetching request, and the requests that wait for it.
     fetches: BTreeMap<u64, (u64, Vec<u64>)>,
     /// The keys that are not coalesced, because their last fetch could not be cached.
-    apart: BTreeSet<u64>,
+    uncoalesced: BTreeSet<u64>,
     /// The keys ordered by earliest possible expiry. Only used with `purge_expired`.
     expiring: BTreeSet<(Time, u64)>,
 }
@@ -91,30 +91,30 @@ impl Store {
             entries: Entries::new(settings.capacity().0),
             policy,
             fetches: BTreeMap::new(),
-            apart: BTreeSet::new(),
+            uncoalesced: BTreeSet::new(),
             expiring: BTreeSet::new(),
         }
     }
 
     /// Looks up a key for a request.
-    pub fn ask(&mut self, now: Time, key: u64, who: u64) -> Found {
-        let Some(id) = self.entry(key) else { return self.miss(key, who) };
-        let (good_until, says) = (self.entries.good_until(id), self.entries.says(id));
-        let is_answer = says == EntryState::Answer;
-        if now < good_until {
+    pub fn ask(&mut self, now: Time, key: u64, request: u64) -> Found {
+        let Some(id) = self.entry(key) else { return self.miss(key, request) };
+        let (expires_at, state) = (self.entries.expires_at(id), self.entries.state(id));
+        let is_answer = state == EntryState::Answer;
+        if now < expires_at {
             self.policy.found(&mut self.entries, id);
             if let Some(ttl) = self.settings.ttl.filter(|_| self.settings.expire_after_access && is_answer) {
-                self.entries.set_good_until(id, now + ttl);
+                self.entries.set_expires_at(id, now + ttl);
             }
-            return Found::Fresh(says);
+            return Found::Fresh(state);
         }
-        let age = now.since(good_until);
+        let age = now.since(expires_at);
         if is_answer && age < self.settings.stale_while_revalidate {
             self.policy.found(&mut self.entries, id);
             if self.fetches.contains_key(&key) {
                 return Found::Stale { fetch: false };
             }
-            self.fetches.insert(key, (who, Vec::new()));
+            self.fetches.insert(key, (request, Vec::new()));
             return if self.settings.background_update { Found::Stale { fetch: true } } else { Found::Missing };
         }
         if let Some(Coalesce::Lock { .. }) = self.settings.coalesce {
@@ -123,50 +123,50 @@ impl Store {
         if !is_answer || age >= self.settings.stale_if_error {
             self.remove(key);
         }
-        self.miss(key, who)
+        self.miss(key, request)
     }
 
     /// Repeats a lookup that returned [`Found::Later`]. `waited` is the request's total waiting time so far.
-    pub fn ask_again(&mut self, now: Time, key: u64, who: u64, waited: SimDuration) -> Found {
-        match (self.ask(now, key, who), self.settings.coalesce) {
+    pub fn ask_again(&mut self, now: Time, key: u64, request: u64, waited: SimDuration) -> Found {
+        match (self.ask(now, key, request), self.settings.coalesce) {
             (Found::Later(_), Some(Coalesce::Lock { timeout })) if waited >= timeout => Found::Missing,
             (Found::Later(_), Some(Coalesce::Lock { timeout })) => {
-                Found::Later(LOOKS_EVERY.min(timeout.saturating_sub(waited)))
+                Found::Later(POLL_INTERVAL.min(timeout.saturating_sub(waited)))
             }
             (found, _) => found,
         }
     }
 
-    fn miss(&mut self, key: u64, who: u64) -> Found {
-        let Some(coalesce) = self.settings.coalesce.filter(|_| !self.apart.contains(&key)) else {
+    fn miss(&mut self, key: u64, request: u64) -> Found {
+        let Some(coalesce) = self.settings.coalesce.filter(|_| !self.uncoalesced.contains(&key)) else {
             return Found::Missing;
         };
         match (self.fetches.get_mut(&key), coalesce) {
             (None, _) => {
-                self.fetches.insert(key, (who, Vec::new()));
+                self.fetches.insert(key, (request, Vec::new()));
                 Found::Missing
             }
             // This request is already fetching the key in an enclosing step, and must not wait for itself.
-            (Some((by, _)), _) if *by == who => Found::Missing,
+            (Some((by, _)), _) if *by == request => Found::Missing,
             (Some((_, waiting)), Coalesce::Collapse) => {
-                waiting.push(who);
+                waiting.push(request);
                 Found::Coming
             }
-            (Some(_), Coalesce::Lock { timeout }) => Found::Later(LOOKS_EVERY.min(timeout)),
+            (Some(_), Coalesce::Lock { timeout }) => Found::Later(POLL_INTERVAL.min(timeout)),
         }
     }
 
     /// Assigns the refresh of a [stale](Found::Stale) entry to another request, or cancels it with `None`.
-    pub fn hand_over(&mut self, key: u64, who: Option<u64>) {
-        match (self.fetches.get_mut(&key), who) {
-            (Some((by, _)), Some(who)) => *by = who,
+    pub fn hand_over(&mut self, key: u64, request: Option<u64>) {
+        match (self.fetches.get_mut(&key), request) {
+            (Some((by, _)), Some(request)) => *by = request,
             _ => _ = self.fetches.remove(&key),
         }
     }
 
     /// Inserts a response without a preceding lookup, as for cache warming.
-    pub fn keep(&mut self, now: Time, key: u64, size: u64, good_until: Time) {
-        self.put(now, key, size, good_until, EntryState::Answer);
+    pub fn keep(&mut self, now: Time, key: u64, size: u64, expires_at: Time) {
+        self.put(now, key, size, expires_at, EntryState::Answer);
     }
 
     /// Removes all entries. Fetches in flight and their waiting requests are unaffected.
@@ -177,20 +177,25 @@ impl Store {
 
     /// Completes a fetch: caches the response, unless it is larger than the whole cache, and returns the waiting
     /// requests.
-    pub fn fetched(&mut self, now: Time, key: u64, who: u64, size: u64, good_until: Time) -> WokenWaiter {
-        if !self.put(now, key, size, good_until, EntryState::Answer) {
-            return self.release(key, who);
+    pub fn fetched(&mut self, now: Time, key: u64, request: u64, size: u64, expires_at: Time) -> WokenWaiter {
+        if !self.put(now, key, size, expires_at, EntryState::Answer) {
+            return self.release(key, request);
         }
-        self.apart.remove(&key);
-        let (_, who) = self.fetches.remove(&key).unwrap_or_default();
-        WokenWaiter { who, found: Found::Fresh(EntryState::Answer) }
+        self.uncoalesced.remove(&key);
+        let (_, waiters) = self.fetches.remove(&key).unwrap_or_default();
+        WokenWaiter { who: waiters, found: Found::Fresh(EntryState::Answer) }
     }
 
     /// Marks the response just fetched for a key as incorrect. Lookups still treat it as a normal hit.
-    pub fn spoil(&mut self, key: u64) {
+    pub fn mark_wrong(&mut self, key: u64) {
         if let Some(id) = self.entry(key) {
             self.entries.set_wrong(id);
         }
+    }
+
+    #[doc(hidden)]
+    pub fn spoil(&mut self, key: u64) {
+        self.mark_wrong(key)
     }
 
     /// Whether the cached response for a key is incorrect.
@@ -199,44 +204,44 @@ impl Store {
     }
 
     /// Records a failed fetch, and returns the waiting requests.
-    pub fn failed(&mut self, now: Time, key: u64, who: u64, says: EntryState) -> WokenWaiter {
+    pub fn failed(&mut self, now: Time, key: u64, request: u64, state: EntryState) -> WokenWaiter {
         if self.has_old(now, key) {
-            return WokenWaiter { found: Found::Stale { fetch: false }, ..self.release(key, who) };
+            return WokenWaiter { found: Found::Stale { fetch: false }, ..self.release(key, request) };
         }
         if let Some(ttl) = self.settings.negative_ttl {
-            self.put(now, key, 1, now + ttl, says);
-            let (_, who) = self.fetches.remove(&key).unwrap_or_default();
-            return WokenWaiter { who, found: Found::Fresh(says) };
+            self.put(now, key, 1, now + ttl, state);
+            let (_, waiters) = self.fetches.remove(&key).unwrap_or_default();
+            return WokenWaiter { who: waiters, found: Found::Fresh(state) };
         }
-        if self.settings.background_update && self.fetches.get(&key).is_some_and(|(by, _)| *by == who) {
+        if self.settings.background_update && self.fetches.get(&key).is_some_and(|(by, _)| *by == request) {
             self.remove(key);
         }
-        self.release(key, who)
+        self.release(key, request)
     }
 
     /// Whether the key has a response that may be served under `stale_if_error`.
     pub fn has_old(&self, now: Time, key: u64) -> bool {
-        let is_old = |id: EntryId| now.since(self.entries.good_until(id)) < self.settings.stale_if_error;
-        self.entry(key).is_some_and(|id| self.entries.says(id) == EntryState::Answer && is_old(id))
+        let is_old = |id: EntryId| now.since(self.entries.expires_at(id)) < self.settings.stale_if_error;
+        self.entry(key).is_some_and(|id| self.entries.state(id) == EntryState::Answer && is_old(id))
     }
 
     /// Ends a fetch that was abandoned or whose result cannot be cached. The waiting requests get a miss.
-    pub fn release(&mut self, key: u64, who: u64) -> WokenWaiter {
+    pub fn release(&mut self, key: u64, request: u64) -> WokenWaiter {
         let found = Found::Missing;
-        if self.fetches.get(&key).is_none_or(|(by, _)| *by != who) {
+        if self.fetches.get(&key).is_none_or(|(by, _)| *by != request) {
             return WokenWaiter { who: Vec::new(), found };
         }
         if self.settings.coalesce == Some(Coalesce::Collapse) {
-            self.apart.insert(key);
+            self.uncoalesced.insert(key);
         }
-        let (_, who) = self.fetches.remove(&key).unwrap_or_default();
-        WokenWaiter { who, found }
+        let (_, waiters) = self.fetches.remove(&key).unwrap_or_default();
+        WokenWaiter { who: waiters, found }
     }
 
     /// Removes a request from those that wait for the fetch of a key.
-    pub fn give_up(&mut self, key: u64, who: u64) {
+    pub fn give_up(&mut self, key: u64, request: u64) {
         if let Some((_, waiting)) = self.fetches.get_mut(&key) {
-            waiting.retain(|one| *one != who);
+            waiting.retain(|waiter| *waiter != request);
         }
     }
 
@@ -263,13 +268,13 @@ impl Store {
     }
 
     /// Inserts or replaces the entry for a key. Returns false if it is larger than the whole cache.
-    fn put(&mut self, now: Time, key: u64, size: u64, good_until: Time, says: EntryState) -> bool {
-        let mut comes = IncomingEntry { key, size, ghost: None };
+    fn put(&mut self, now: Time, key: u64, size: u64, expires_at: Time, state: EntryState) -> bool {
+        let mut incoming = IncomingEntry { key, size, ghost: None };
         if let Some(old) = self.entries.find(key) {
             if self.entries.is_held(old) {
                 self.policy.leaves(&self.entries, old);
             } else {
-                comes.ghost = Some(self.entries.list(old));
+                incoming.ghost = Some(self.entries.list(old));
                 self.policy.returns(&self.entries, old);
             }
             self.entries.remove(old);
@@ -279,17 +284,17 @@ impl Store {
         }
         if self.settings.purge_expired {
             self.purge(now);
-            self.expiring.insert((good_until, key));
+            self.expiring.insert((expires_at, key));
         }
         // A policy may reorder its entries a few times before it drops one.
         let mut calls_left = self.entries.held().saturating_mul(16);
         while self.entries.held() + size > self.entries.capacity() {
             calls_left = calls_left.checked_sub(1).expect("an eviction policy must evict entries from a full cache");
-            self.policy.evict(&mut self.entries, &comes);
+            self.policy.evict(&mut self.entries, &incoming);
         }
-        let id = self.policy.admit(&mut self.entries, &comes);
-        self.entries.set_good_until(id, good_until);
-        self.entries.set_says(id, says);
+        let id = self.policy.admit(&mut self.entries, &incoming);
+        self.entries.set_expires_at(id, expires_at);
+        self.entries.set_state(id, state);
         true
     }
 
@@ -297,8 +302,8 @@ impl Store {
     fn purge(&mut self, now: Time) {
         while let Some(&(time, key)) = self.expiring.first().filter(|(time, _)| *time <= now) {
             self.expiring.remove(&(time, key));
-            match self.entry(key).map(|id| self.entries.good_until(id)) {
-                Some(good_until) if good_until > now => _ = self.expiring.insert((good_until, key)),
+            match self.entry(key).map(|id| self.entries.expires_at(id)) {
+                Some(expires_at) if expires_at > now => _ = self.expiring.insert((expires_at, key)),
                 Some(_) => self.remove(key),
                 None => {}
             }

@@ -9,8 +9,8 @@ use crate::component::Settings;
 
 fn cache(settings: &str) -> Cache {
     let text = format!("#![enable(implicit_some, unwrap_variant_newtypes)] {settings}");
-    let cache: Cache = crate::support::settings::read(&text).unwrap_or_else(|wrong| panic!("{settings}: {wrong}"));
-    cache.check().unwrap_or_else(|wrong| panic!("{settings}: {wrong}"));
+    let cache: Cache = crate::support::settings::read(&text).unwrap_or_else(|error| panic!("{settings}: {error}"));
+    cache.check().unwrap_or_else(|error| panic!("{settings}: {error}"));
     cache
 }
 
@@ -22,31 +22,31 @@ const HIT: Found = Found::Fresh(EntryState::Answer);
 
 /// An operation on a cache.
 #[derive(Clone, Copy, Debug)]
-enum Deed {
+enum Operation {
     Ask(u64),
     Remove(u64),
     Flush,
 }
 
-fn deeds() -> impl Strategy<Value = Vec<Deed>> {
-    let deed = prop_oneof![40 => (0..60u64).prop_map(Deed::Ask), 3 => (0..60u64).prop_map(Deed::Remove), 1 => Just(Deed::Flush)];
-    vec(deed, 0..600)
+fn operations() -> impl Strategy<Value = Vec<Operation>> {
+    let operation = prop_oneof![40 => (0..60u64).prop_map(Operation::Ask), 3 => (0..60u64).prop_map(Operation::Remove), 1 => Just(Operation::Flush)];
+    vec(operation, 0..600)
 }
 
 proptest! {
     /// Only keys that were inserted and not removed can hit, the cache never exceeds its capacity, and every entry that
     /// disappears otherwise is counted as an eviction.
     #[test]
-    fn every_policy_keeps_what_it_can(deeds in deeds(), room in 1..80u64, in_bytes: bool) {
+    fn every_policy_respects_capacity_and_counts_evictions(operations in operations(), room in 1..80u64, in_bytes: bool) {
         for listing in Eviction::LIST {
             let room_text = if in_bytes { format!("bytes: \"{}B\"", room * 10) } else { format!("entries: {room}") };
             let mut store = Store::new(&cache(&format!("({room_text}, eviction: {}())", listing.name)));
             let size = |key: u64| if in_bytes { 1 + key % 23 } else { 1 };
             let capacity = if in_bytes { room * 10 } else { room };
             let (mut there, mut lost) = (std::collections::BTreeSet::new(), 0);
-            for deed in &deeds {
-                match *deed {
-                    Deed::Ask(key) => match store.ask(Time::ZERO, key, 0) {
+            for operation in &operations {
+                match *operation {
+                    Operation::Ask(key) => match store.ask(Time::ZERO, key, 0) {
                         HIT => prop_assert!(there.contains(&key), "{}: {key} was never there", listing.name),
                         found => {
                             prop_assert_eq!(found, Found::Missing);
@@ -57,12 +57,12 @@ proptest! {
                             }
                         }
                     },
-                    Deed::Remove(key) => {
+                    Operation::Remove(key) => {
                         store.remove(key);
                         // The key may already have been evicted.
                         there.remove(&key);
                     }
-                    Deed::Flush => {
+                    Operation::Flush => {
                         prop_assert!(store.take_evicted() >= lost);
                         lost = 0;
                         store.flush();
@@ -77,11 +77,11 @@ proptest! {
 
     /// Compares the LRU cache with a plain list of keys, most recently used first.
     #[test]
-    fn lru_is_a_list_by_use(keys in vec(0..200u64, 0..2_000), room in 1..150usize) {
+    fn lru_matches_a_naive_list(keys in vec(0..200u64, 0..2_000), room in 1..150usize) {
         let mut store = Store::new(&cache(&format!("(entries: {room})")));
         let mut naive: Vec<u64> = Vec::new();
         for key in keys {
-            let was_there = naive.iter().position(|one| *one == key).map(|place| naive.remove(place)).is_some();
+            let was_there = naive.iter().position(|other| *other == key).map(|place| naive.remove(place)).is_some();
             naive.insert(0, key);
             naive.truncate(room);
             let found = store.ask(Time::ZERO, key, 0);
@@ -96,7 +96,7 @@ proptest! {
 /// The conformance family cache-miss-ratios checks the miss counts against libCacheSim's on recorded keys. Those
 /// recordings are not always available, so this snapshot detects a change in any policy without them.
 #[test]
-fn misses_of_each_policy() {
+fn miss_counts_of_each_policy_match_the_snapshot() {
     let (sampler, mut rng) = (Keys::Zipf { keys: 5_000, exponent: 0.9 }.sampler(), Seed::new(1).stream("keys"));
     // Every fourth request is part of a pass over all keys.
     let keys: Vec<u64> =
@@ -117,7 +117,7 @@ fn misses_of_each_policy() {
 }
 
 #[test]
-fn what_is_larger_than_the_cache_drives_nobody_out() {
+fn an_entry_larger_than_the_cache_evicts_nothing() {
     let mut store = Store::new(&Cache { entries: None, bytes: Some(Bytes::new(10)), ..cache("(entries: 1)") });
     store.keep(Time::ZERO, 1, 10, Time::MAX);
     store.fetched(Time::ZERO, 2, 0, 11, Time::MAX);
@@ -125,7 +125,7 @@ fn what_is_larger_than_the_cache_drives_nobody_out() {
 }
 
 #[test]
-fn those_who_miss_the_same_wait_for_one() {
+fn concurrent_misses_on_a_key_share_one_fetch() {
     let mut store = Store::new(&cache("(entries: 10, coalesce: Collapse)"));
     assert_eq!(store.ask(at(0), 7, 1), Found::Missing);
     assert_eq!(
@@ -145,7 +145,7 @@ fn those_who_miss_the_same_wait_for_one() {
 }
 
 #[test]
-fn who_waits_for_a_lock_looks_again_until_it_has_waited_long_enough() {
+fn a_request_polls_the_cache_lock_until_its_timeout() {
     let mut store = Store::new(&cache(r#"(entries: 10, coalesce: Lock(timeout: "1200ms"))"#));
     let half = SimDuration::from_millis(500);
     assert_eq!((store.ask(at(0), 7, 1), store.ask(at(0), 7, 2)), (Found::Missing, Found::Later(half)));
@@ -157,7 +157,7 @@ fn who_waits_for_a_lock_looks_again_until_it_has_waited_long_enough() {
 }
 
 #[test]
-fn an_old_answer_is_given_out_as_long_as_it_may_be() {
+fn stale_responses_are_served_only_within_their_windows() {
     let text = r#"(entries: 10, ttl: "10s", stale_while_revalidate: "5s", stale_if_error: "1min")"#;
     let mut store = Store::new(&cache(text));
     store.fetched(at(0), 7, 0, 1, at(10));
@@ -171,7 +171,7 @@ fn an_old_answer_is_given_out_as_long_as_it_may_be() {
 }
 
 #[test]
-fn it_is_remembered_that_there_is_nothing() {
+fn not_found_is_cached_for_the_negative_ttl() {
     let mut store = Store::new(&cache(r#"(entries: 10, negative_ttl: "10s", coalesce: Collapse)"#));
     assert_eq!((store.ask(at(0), 7, 1), store.ask(at(0), 7, 2)), (Found::Missing, Found::Coming));
     assert_eq!(
@@ -182,19 +182,19 @@ fn it_is_remembered_that_there_is_nothing() {
 }
 
 #[test]
-fn settings_that_would_do_nothing_are_refused() {
-    let wrong = |change: fn(&mut Cache)| {
+fn ineffective_cache_settings_are_rejected() {
+    let error_for = |change: fn(&mut Cache)| {
         let mut cache = cache("(entries: 10)");
         change(&mut cache);
         cache.check().unwrap_err()
     };
     insta::assert_snapshot!([
-        wrong(|cache| cache.bytes = Some(Bytes::new(1))),
-        wrong(|cache| cache.entry = super::Size::Constant(Bytes::new(1))),
-        wrong(|cache| cache.warm = 11),
-        wrong(|cache| cache.stale_if_error = SimDuration::from_secs(1)),
-        wrong(|cache| cache.background_update = false),
-        wrong(|cache| cache.coalesce = Some(Coalesce::Lock { timeout: SimDuration::ZERO })),
+        error_for(|cache| cache.bytes = Some(Bytes::new(1))),
+        error_for(|cache| cache.entry = super::Size::Constant(Bytes::new(1))),
+        error_for(|cache| cache.warm = 11),
+        error_for(|cache| cache.stale_if_error = SimDuration::from_secs(1)),
+        error_for(|cache| cache.background_update = false),
+        error_for(|cache| cache.coalesce = Some(Coalesce::Lock { timeout: SimDuration::ZERO })),
     ]
     .join("\n"), @"
     bytes: cannot be combined with `entries`

@@ -70,20 +70,20 @@ impl Default for Backup {
 
 impl Backup {
     /// Returns candidate changes to the backup settings.
-    pub(super) fn levers(&self) -> Vec<CandidateChange> {
-        let mut levers = Vec::new();
+    pub(super) fn candidate_changes(&self) -> Vec<CandidateChange> {
+        let mut candidates = Vec::new();
         if self.log_every.is_none() {
-            levers.push(CandidateChange::new("log_every", "5min", "log archiving for point-in-time recovery"));
+            candidates.push(CandidateChange::new("log_every", "5min", "log archiving for point-in-time recovery"));
         }
         if self.broken > Ratio::ZERO && self.drill_every.is_none() {
             let every = self.every / 4;
-            levers.push(CandidateChange::new(
+            candidates.push(CandidateChange::new(
                 "drill_every",
                 format!("\"{every}\""),
                 format!("a restore drill every {every}"),
             ));
         }
-        levers
+        candidates
     }
 
     /// The start time of the first backup in the run.
@@ -131,7 +131,7 @@ struct Saved {
     of: Moment,
     /// The backup's age at the start of the run, or zero if it was taken during the run.
     earlier: SimDuration,
-    whole_at: Time,
+    completed_at: Time,
     is_broken: bool,
 }
 
@@ -154,7 +154,7 @@ pub struct Restoration {
 #[derive(Clone, Debug)]
 pub struct Backups {
     settings: Backup,
-    draws: RequestRng,
+    rng: RequestRng,
     /// The completed backups, oldest first.
     saved: Vec<Saved>,
     begun: Option<Moment>,
@@ -163,22 +163,22 @@ pub struct Backups {
     /// The point up to which the log is archived.
     logged: Moment,
     /// Whether a broken backup has been discovered, after which new backups always work.
-    is_mended: bool,
+    is_fixed: bool,
 }
 
 impl Backups {
     /// Creates the state from validated settings. It starts with the last backup taken before the run.
-    pub fn new(settings: Backup, draws: RequestRng) -> Backups {
+    pub fn new(settings: Backup, rng: RequestRng) -> Backups {
         let earlier = settings.every.saturating_sub(settings.first());
         let (saved, logged) = (Vec::new(), Moment::default());
-        let mut backups = Backups { settings, draws, saved, begun: None, writes: 0, logged, is_mended: false };
+        let mut backups = Backups { settings, rng, saved, begun: None, writes: 0, logged, is_fixed: false };
         backups.add(Moment::default(), earlier, Time::ZERO);
         backups
     }
 
-    fn add(&mut self, of: Moment, earlier: SimDuration, whole_at: Time) {
-        let is_broken = self.draws.chance(self.settings.broken.fraction()) && !self.is_mended;
-        self.saved.push(Saved { of, earlier, whole_at, is_broken });
+    fn add(&mut self, of: Moment, earlier: SimDuration, completed_at: Time) {
+        let is_broken = self.rng.chance(self.settings.broken.fraction()) && !self.is_fixed;
+        self.saved.push(Saved { of, earlier, completed_at, is_broken });
     }
 
     /// Records `count` newly acknowledged writes.
@@ -224,9 +224,9 @@ impl Backups {
 
     /// Deletes the backups that are older than the retention period, except the newest.
     fn delete_old(&mut self, now: Time) {
-        let newest = self.saved.last().map(|one| one.whole_at);
-        let is_kept = |one: &Saved| now.since(one.of.at) + one.earlier <= self.settings.keep;
-        self.saved.retain(|one| Some(one.whole_at) == newest || is_kept(one));
+        let newest = self.saved.last().map(|backup| backup.completed_at);
+        let is_kept = |backup: &Saved| now.since(backup.of.at) + backup.earlier <= self.settings.keep;
+        self.saved.retain(|backup| Some(backup.completed_at) == newest || is_kept(backup));
     }
 
     /// Describes a loss of all data at `now`. After a mistake, such as a dropped table, the log is intact up to the
@@ -234,7 +234,7 @@ impl Backups {
     pub fn loss(&mut self, now: Time, by_mistake: bool) -> Loss {
         self.save_log(now);
         let present = self.present(now);
-        let newest = self.saved.last().map_or(Moment::default(), |one| one.of);
+        let newest = self.saved.last().map_or(Moment::default(), |backup| backup.of);
         let is_logged = self.settings.log_every.is_some() && !by_mistake;
         let logged = if newest.at > self.logged.at { newest } else { self.logged };
         Loss { at: now, until: if is_logged { logged } else { present } }
@@ -243,7 +243,7 @@ impl Backups {
     /// Returns the result of restoring the newest backup from before `loss`, if there is one.
     pub fn newest(&mut self, now: Time, loss: &Loss) -> Option<Restoration> {
         self.delete_old(now);
-        let is_from_before = |one: &&Saved| one.whole_at <= loss.at && one.of.at <= loss.until.at;
+        let is_from_before = |backup: &&Saved| backup.completed_at <= loss.at && backup.of.at <= loss.until.at;
         let &Saved { of, earlier, is_broken, .. } = self.saved.iter().rfind(is_from_before)?;
         let (to, earlier) =
             if self.settings.log_every.is_some() { (loss.until, SimDuration::ZERO) } else { (of, earlier) };
@@ -252,14 +252,14 @@ impl Backups {
     }
 
     /// Discards a backup that turned out to be broken, and fixes the cause for later backups.
-    pub fn found_broken(&mut self, one: &Restoration) {
-        self.saved.retain(|saved| saved.of.at != one.began);
-        self.is_mended = true;
+    pub fn found_broken(&mut self, backup: &Restoration) {
+        self.saved.retain(|saved| saved.of.at != backup.began);
+        self.is_fixed = true;
     }
 
     /// Rewinds the data to an earlier point. Returns the number of writes that are lost.
     pub fn go_back(&mut self, now: Time, to: Moment) -> u64 {
-        self.saved.retain(|one| one.of.at <= to.at);
+        self.saved.retain(|backup| backup.of.at <= to.at);
         self.logged = Moment { at: now, ..to };
         std::mem::replace(&mut self.writes, to.writes) - to.writes
     }
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_has_what_was_there_when_it_began() {
+    fn a_backup_contains_the_data_as_of_its_start() {
         let mut backups = day(Backup::default());
         let loss = backups.loss(at(20), true);
         assert_eq!(restored(&mut backups, &loss), Some((2, HOUR * 18)));
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_not_whole_is_none() {
+    fn an_incomplete_backup_cannot_be_restored() {
         let mut backups = day(Backup::default());
         assert!(backups.begin(at(20)) && !backups.begin(at(21)));
         let loss = backups.loss(at(20), true);
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn the_log_reaches_to_a_mistake_and_not_to_the_end_of_all_disks() {
+    fn the_unarchived_log_survives_a_dropped_table_but_not_disk_loss() {
         let mut backups = day(Backup { log_every: Some(HOUR * 3), ..Backup::default() });
         let (mistake, fire) = (backups.loss(at(20), true), backups.loss(at(20), false));
         assert_eq!(restored(&mut backups, &mistake), Some((20, SimDuration::ZERO)));
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn as_much_is_lost_as_theory_says() {
+    fn data_loss_matches_the_analytical_rpo() {
         const MINUTE: SimDuration = SimDuration::from_secs(60);
         for log_every in [None, Some(HOUR)] {
             let mut backups = Backups::new(Backup { log_every, ..Backup::default() }, RequestRng::new(7));
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn who_finds_a_broken_one_goes_further_back_and_mends_why() {
+    fn a_broken_backup_falls_back_to_an_older_one_and_later_backups_work() {
         let mut backups = day(Backup { broken: Ratio::ONE, ..Backup::default() });
         let loss = backups.loss(at(20), true);
         for loses in [HOUR * 18, HOUR * 42] {
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn old_ones_are_deleted_but_for_the_last() {
+    fn expired_backups_are_deleted_except_the_newest() {
         let mut backups = day(Backup { keep: DAY, ..Backup::default() });
         backups.delete_old(at(60));
         assert_eq!(backups.saved.len(), 1);

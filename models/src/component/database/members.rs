@@ -31,7 +31,7 @@ impl Members {
             Some(index) => self.0[index] = Some(member),
             None => self.0.push(Some(member)),
         }
-        CopyId::of(free.unwrap_or(self.0.len() - 1))
+        CopyId::from_index(free.unwrap_or(self.0.len() - 1))
     }
 
     /// Removes a member permanently.
@@ -50,7 +50,7 @@ impl Members {
 
     /// Iterates over the current members, including those that are down.
     pub fn iter(&self) -> impl Iterator<Item = (CopyId, &Member)> {
-        self.0.iter().enumerate().filter_map(|(index, member)| Some((CopyId::of(index), member.as_ref()?)))
+        self.0.iter().enumerate().filter_map(|(index, member)| Some((CopyId::from_index(index), member.as_ref()?)))
     }
 
     /// Returns the id of the copy that this replica hosts.
@@ -64,11 +64,11 @@ impl Members {
     }
 
     /// Whether two members are both running and can reach each other.
-    pub fn are_in_touch(&self, env: &Env<'_, '_>, one: CopyId, other: CopyId) -> bool {
-        let (Some(one), Some(other)) = (self.get(one), self.get(other)) else { return false };
-        let is_well = |member: &Member| member.is_up && !env.is_paused(member.replica);
-        is_well(one)
-            && is_well(other)
-            && (one.replica == other.replica || env.are_in_touch(Some(one.replica), other.replica))
+    pub fn are_in_touch(&self, env: &Env<'_, '_>, first: CopyId, second: CopyId) -> bool {
+        let (Some(first), Some(second)) = (self.get(first), self.get(second)) else { return false };
+        let is_running = |member: &Member| member.is_up && !env.is_paused(member.replica);
+        is_running(first)
+            && is_running(second)
+            && (first.replica == second.replica || env.are_connected(Some(first.replica), second.replica))
     }
 }

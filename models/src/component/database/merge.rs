@@ -76,11 +76,11 @@ impl Conflicts {
 
     /// Merges another replica's versions into `known`. Returns the writes that are lost as a result. Other replicas may
     /// report the same writes as lost.
-    pub fn receive(self, known: &mut Versions, heard: &Versions) -> Vec<Dot> {
-        if heard.seen <= known.seen {
+    pub fn receive(self, known: &mut Versions, received: &Versions) -> Vec<Dot> {
+        if received.seen <= known.seen {
             return Vec::new();
         }
-        known.merge(heard);
+        known.merge(received);
         if let Conflicts::LastWriterWins { .. } = self { known.keep_last() } else { Vec::new() }
     }
 }
@@ -128,9 +128,9 @@ impl VersionVector {
 impl PartialOrd for VersionVector {
     fn partial_cmp(&self, other: &VersionVector) -> Option<Ordering> {
         let copies = (0..self.0.len().max(other.0.len()) as u16).map(CopyId);
-        copies.map(|by| self.of(by).cmp(&other.of(by))).try_fold(Ordering::Equal, |all, one| match (all, one) {
-            (Ordering::Equal, one) => Some(one),
-            (all, one) => (one == all || one == Ordering::Equal).then_some(all),
+        copies.map(|by| self.of(by).cmp(&other.of(by))).try_fold(Ordering::Equal, |all, next| match (all, next) {
+            (Ordering::Equal, next) => Some(next),
+            (all, next) => (next == all || next == Ordering::Equal).then_some(all),
         })
     }
 }
@@ -212,7 +212,7 @@ mod tests {
 
     /// Two replicas each accept a write and merge, then B accepts another. Returns A's final values and the lost
     /// writes.
-    fn meet(conflicts: Conflicts, clocks: [i64; 3]) -> (Vec<i64>, Vec<Dot>) {
+    fn resolve_conflict(conflicts: Conflicts, clocks: [i64; 3]) -> (Vec<i64>, Vec<Dot>) {
         let (mut a, mut b) = (Versions::default(), Versions::default());
         let mut lost = conflicts.write(&mut a, A, clocks[0], 1);
         lost.extend(conflicts.write(&mut b, B, clocks[1], 2));
@@ -232,22 +232,25 @@ mod tests {
         let conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::ZERO };
         // In the first case, B overwrites A's concurrent write. In the second, B's clock is behind A's, so both its
         // writes are lost.
-        assert_eq!(meet(conflicts, [10, 20, 30]), (vec![4], vec![Dot { by: A, number: 1 }]));
-        assert_eq!(meet(conflicts, [40, 20, 30]), (vec![1], vec![Dot { by: B, number: 1 }, Dot { by: B, number: 2 }]));
+        assert_eq!(resolve_conflict(conflicts, [10, 20, 30]), (vec![4], vec![Dot { by: A, number: 1 }]));
+        assert_eq!(
+            resolve_conflict(conflicts, [40, 20, 30]),
+            (vec![1], vec![Dot { by: B, number: 1 }, Dot { by: B, number: 2 }])
+        );
     }
 
     #[test]
-    fn siblings_stay_until_somebody_writes_who_knows_them() {
-        assert_eq!(meet(Conflicts::Siblings, [0; 3]), (vec![4], vec![]));
+    fn a_write_supersedes_the_siblings_that_it_has_seen() {
+        assert_eq!(resolve_conflict(Conflicts::Siblings, [0; 3]), (vec![4], vec![]));
     }
 
     #[test]
-    fn what_can_be_merged_all_counts() {
-        assert_eq!(meet(Conflicts::Merge, [0; 3]), (vec![1, 6], vec![]));
+    fn merging_loses_no_increments() {
+        assert_eq!(resolve_conflict(Conflicts::Merge, [0; 3]), (vec![1, 6], vec![]));
     }
 
     #[test]
-    fn clocks_are_wrong_by_a_fixed_time() {
+    fn each_replica_has_a_constant_bounded_clock_skew() {
         let conflicts = Conflicts::LastWriterWins { clock_error: SimDuration::from_nanos(100) };
         let error = |now, copy| conflicts.clock(Time::from_nanos(now), RequestRng::new(copy)) - now as i64;
         assert!((0..50).all(|copy| error(1000, copy) == error(9000, copy) && error(0, copy).abs() <= 100));

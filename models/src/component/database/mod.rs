@@ -13,38 +13,38 @@
 //! Not modelled: the stored values.
 
 pub mod backup;
-pub mod copies;
 pub mod failover;
-pub mod forms;
+pub mod leaderless;
+pub mod log_replication;
 mod members;
 pub mod merge;
+pub mod migrations;
 mod persistence;
 pub mod replication;
 mod restore;
 pub mod rows;
 pub mod shards;
-pub mod spread;
-mod transactions;
 #[cfg(test)]
-mod trials;
+mod tests;
+mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
 use sim_core::harm::Harm;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, Draw, RequestRng, SimDuration, Time};
 use sim_core::{SettingsError, forward_check, metric};
 
 pub use self::backup::Backup;
-pub use self::forms::Migration;
+pub use self::migrations::Migration;
 pub use self::persistence::Persistence;
 
 use self::backup::Backups;
-use self::forms::SchemaVersions;
 use self::members::{Member, Members};
+use self::migrations::SchemaVersions;
 use self::replication::{Leader, Replicate, Replication, Serving, Write};
 use self::restore::{Archive, OF_BACKUPS, Step};
 use self::rows::{Lock, Owner, Rows, TransactionId};
@@ -64,7 +64,7 @@ use crate::support::refuse::refuse;
 pub struct CopyId(pub u16);
 
 impl CopyId {
-    fn of(index: usize) -> CopyId {
+    fn from_index(index: usize) -> CopyId {
         CopyId(index as u16)
     }
 
@@ -183,28 +183,35 @@ impl Settings for Database {
     fn levers(&self) -> Vec<CandidateChange> {
         let faster = self.iops.map(|iops| iops.saturating_mul(2));
         let disks = faster.map(|iops| CandidateChange::new("iops", iops, format!("disks with {iops} IOPS")));
-        let mut levers = Vec::from_iter(disks);
+        let mut candidates = Vec::from_iter(disks);
         if !self.volumes {
-            levers.push(CandidateChange::new("volumes", true, "persistent volumes"));
+            candidates.push(CandidateChange::new("volumes", true, "persistent volumes"));
         }
         if !self.volumes || self.backup.is_some() || matches!(self.sharding, Sharding::Ranges(_)) {
             let rate = Bytes::new(self.copy_rate.count().saturating_mul(8));
-            levers.push(CandidateChange::new("copy_rate", format!("\"{rate}\""), format!("a copy rate of {rate}/s")));
+            candidates.push(CandidateChange::new(
+                "copy_rate",
+                format!("\"{rate}\""),
+                format!("a copy rate of {rate}/s"),
+            ));
         }
         if matches!(&self.sharding, Sharding::Ranges(ranges) if !ranges.hashed) {
-            levers.push(CandidateChange::new("sharding.hashed", true, "hashed shard keys"));
+            candidates.push(CandidateChange::new("sharding.hashed", true, "hashed shard keys"));
         }
-        levers.extend(self.backup.iter().flat_map(Backup::levers).map(|lever| lever.below("backup")));
+        candidates
+            .extend(self.backup.iter().flat_map(Backup::candidate_changes).map(|candidate| candidate.below("backup")));
         // A scenario may omit the default `replication`. Its fields then cannot be set by path, so the whole value is
         // replaced.
         let is_default = self.replication == Database::default().replication;
-        levers.extend(self.replication.levers().into_iter().map(|lever| match is_default {
-            true => {
-                CandidateChange::new("replication", format!("Leader({}: {})", lever.path, lever.value), lever.about)
-            }
-            false => lever.below("replication"),
+        candidates.extend(self.replication.levers().into_iter().map(|candidate| match is_default {
+            true => CandidateChange::new(
+                "replication",
+                format!("Leader({}: {})", candidate.path, candidate.value),
+                candidate.about,
+            ),
+            false => candidate.below("replication"),
         }));
-        levers
+        candidates
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -252,14 +259,14 @@ impl Settings for Database {
         })
     }
 
-    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
-        let DataOwner { service, writes, regions } = surroundings.kept_by.expect("somebody keeps the data");
-        let draws = RequestRng::new(surroundings.seed.stream("shards").next_u64());
+    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
+        let DataOwner { service, writes, regions } = context.kept_by.expect("somebody keeps the data");
+        let rng = RequestRng::new(context.seed.stream("shards").next_u64());
         let shard = |number| Shard {
             members: Members::default(),
-            replication: self.replication.build(draws.branch(u64::from(number))),
+            replication: self.replication.build(rng.branch(u64::from(number))),
             timer: Timer::default(),
-            written_anew: None,
+            written_since_loss: None,
             is_lost: false,
             is_dropped: false,
         };
@@ -268,15 +275,15 @@ impl Settings for Database {
             records: self.records,
             record_size: self.record_size,
             regions: regions.len() as u16,
-            draws: draws.branch(u64::MAX),
+            draws: rng.branch(u64::MAX),
         };
-        let backups = self.backup.clone().map(|backup| Backups::new(backup, draws.branch(u64::MAX - 1)));
+        let backups = self.backup.clone().map(|backup| Backups::new(backup, rng.branch(u64::MAX - 1)));
         let is_lost = |reading: &Reading| reading.kind == Kind::Loss("writes");
         let lost = self.readings().iter().position(is_lost).expect("every replication counts the writes that it loses");
         Box::new(Data {
             lost: lost as u8,
             archive: backups.map(Archive::new),
-            forms: SchemaVersions::default(),
+            schema: SchemaVersions::default(),
             locked_until: Time::ZERO,
             service,
             writes,
@@ -313,7 +320,7 @@ struct Data {
     /// The index of the metric that counts lost acknowledged writes.
     lost: u8,
     archive: Option<Archive>,
-    forms: SchemaVersions,
+    schema: SchemaVersions,
     /// The time until which a schema migration blocks all reads and writes.
     locked_until: Time,
     /// Whether all shards reject requests because one of them has no leader.
@@ -342,7 +349,7 @@ struct Shard {
     replication: Box<dyn Replicate>,
     timer: Timer,
     /// The keys written since the shard lost all its data, if that has happened.
-    written_anew: Option<BTreeSet<u64>>,
+    written_since_loss: Option<BTreeSet<u64>>,
     /// Whether the data is lost, but can be restored from a backup.
     is_lost: bool,
     /// Whether its tables were dropped and no backup has them. Requests fail until an operator recreates them.
@@ -351,16 +358,16 @@ struct Shard {
 
 impl Shard {
     /// The replicas that are running and have completed their initial sync.
-    fn whole(&self, now: Time) -> impl Iterator<Item = &Member> {
+    fn synced_members(&self, now: Time) -> impl Iterator<Item = &Member> {
         self.members
             .iter()
-            .filter(move |(id, one)| one.is_up && self.replication.is_whole(now, *id))
-            .map(|(_, one)| one)
+            .filter(move |(id, member)| member.is_up && self.replication.is_whole(now, *id))
+            .map(|(_, member)| member)
     }
 
     /// The number of records that the shard actually has, of the `held` records that the shard map assigns to it.
     fn records(&self, held: u64) -> u64 {
-        if self.is_lost { 0 } else { self.written_anew.as_ref().map_or(held, |keys| held.min(keys.len() as u64)) }
+        if self.is_lost { 0 } else { self.written_since_loss.as_ref().map_or(held, |keys| held.min(keys.len() as u64)) }
     }
 }
 
@@ -380,17 +387,17 @@ enum Due {
     /// The prepare votes of a transaction's shards have reached the coordinator.
     Decide(TransactionId, u64),
     /// A shard learns how a transaction ended.
-    Tell(TransactionId, u16),
+    Notify(TransactionId, u16),
     /// A range has been copied.
     Moved(Move),
     /// A replica of this shard has completed its initial sync.
-    Whole(u16),
+    Synced(u16),
     /// The balancer checks whether ranges must split or move.
     Balance,
     /// A step of a backup, drill or restore is due.
     Backup(Step),
     /// The migration for a version has completed. The flag is set if the old schema remains usable.
-    Formed(ReplicaSetId, bool),
+    Migrated(ReplicaSetId, bool),
 }
 
 /// The interval between runs of the range balancer, as in MongoDB.
@@ -425,7 +432,7 @@ impl Data {
     }
 
     /// The time to copy this number of records.
-    fn copying(&self, records: u64) -> SimDuration {
+    fn copy_time(&self, records: u64) -> SimDuration {
         let bytes = records.saturating_mul(self.settings.record_size.count());
         SimDuration::from_secs(1).scale(bytes as f64 / self.settings.copy_rate.count() as f64)
     }
@@ -439,10 +446,10 @@ impl Data {
     fn balance(&mut self, env: &mut Env<'_, '_>) {
         while let Some(due) = self.keys.due(env.now) {
             if let shards::Due::Move(range) = due {
-                self.later(env, self.copying(range.records), Due::Moved(range));
+                self.later(env, self.copy_time(range.records), Due::Moved(range));
             }
         }
-        self.tell_records(env);
+        self.emit_records(env);
     }
 
     /// Schedules the range balancer if `is_due`, unless it is already scheduled.
@@ -452,15 +459,15 @@ impl Data {
         }
     }
 
-    fn tell_records(&self, env: &mut Env<'_, '_>) {
+    fn emit_records(&self, env: &mut Env<'_, '_>) {
         for (number, held) in (0..).zip(self.keys.held()) {
-            env.tell_of_shard(number, RECORDS, self.shards[usize::from(number)].records(held.records));
+            env.emit_for_shard(number, RECORDS, self.shards[usize::from(number)].records(held.records));
         }
     }
 
-    fn tell_copies(&mut self, env: &mut Env<'_, '_>, number: u16) {
-        let copies = self.shards[usize::from(number)].whole(env.now).count() as u64;
-        env.tell_of_shard(number, COPIES, copies);
+    fn emit_copies(&mut self, env: &mut Env<'_, '_>, number: u16) {
+        let copies = self.shards[usize::from(number)].synced_members(env.now).count() as u64;
+        env.emit_for_shard(number, COPIES, copies);
         if let Some(archive) = &mut self.archive {
             archive.are_there(env.now, number, copies > 0);
         }
@@ -505,12 +512,12 @@ impl Data {
     fn release(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         if !self.rows.are_free() {
             let next = self.rows.release(user.task.word(), env.shard(user.replica).1, user.key);
-            self.go_on(env, next);
+            self.resume_writers(env, next);
         }
     }
 
     /// Queues one operation on a replica's disk, after any blocking migration, and returns its completion time.
-    fn turn(&mut self, env: &Env<'_, '_>, replica: ReplicaId) -> Time {
+    fn reserve_disk(&mut self, env: &Env<'_, '_>, replica: ReplicaId) -> Time {
         let from = self.locked_until.max(env.now);
         let Some(iops) = self.settings.iops else { return from };
         // Range moves and backups use part of the disk's IOPS.
@@ -536,12 +543,12 @@ impl Data {
 
     fn read(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let (shard, copy) = (env.shard(user.replica).1, self.copy(env, user));
-        let Shard { members, replication, written_anew, .. } = &mut self.shards[usize::from(shard)];
+        let Shard { members, replication, written_since_loss: written_anew, .. } = &mut self.shards[usize::from(shard)];
         let Some(read) = copy.and_then(|copy| replication.read(env, members, copy, user)) else {
             return Some(Outcome::Error);
         };
         if read.missed > 0 || written_anew.as_ref().is_some_and(|keys| !keys.contains(&user.key)) {
-            env.did(user, SideEffect::Stale);
+            env.report_effect(user, SideEffect::Stale);
             env.emit(STALE, 1);
         }
         self.answer_at(env, user, read.at)
@@ -560,13 +567,13 @@ impl Data {
     fn write(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
         let shard = env.shard(user.replica).1;
         let Some(copy) = self.copy(env, user) else { return Some(Outcome::Error) };
-        let Shard { members, replication, written_anew, .. } = &mut self.shards[usize::from(shard)];
+        let Shard { members, replication, written_since_loss: written_anew, .. } = &mut self.shards[usize::from(shard)];
         if let Some(keys) = written_anew {
             keys.insert(user.key);
         }
         let write = replication.write(env, members, copy, user);
         if !matches!(write, Write::Fails(_)) {
-            env.did(user, SideEffect::Written);
+            env.report_effect(user, SideEffect::Written);
         }
         match write {
             Write::At(at) => self.answer_at(env, user, at),
@@ -580,7 +587,7 @@ impl Data {
     }
 
     /// Resumes the writers that have been granted a row lock.
-    fn go_on(&mut self, env: &mut Env<'_, '_>, next: impl IntoIterator<Item = u64>) {
+    fn resume_writers(&mut self, env: &mut Env<'_, '_>, next: impl IntoIterator<Item = u64>) {
         for writer in next {
             let since = self.waiting[&writer].since;
             env.emit(WAITED, env.now.since(since).as_nanos());
@@ -596,11 +603,11 @@ impl Data {
             self.written(env, &user, outcome);
         }
         self.release(env, &user);
-        env.resume(user.task, answer(outcome));
+        env.resume(user.task, admission_for(outcome));
     }
 
     /// Processes everything that is due on a shard.
-    fn look(&mut self, env: &mut Env<'_, '_>, number: u16) {
+    fn poll_shard(&mut self, env: &mut Env<'_, '_>, number: u16) {
         let is_serving = |shard: &&Shard| shard.replication.is_serving(env.now, &shard.members);
         let serving = Serving { serving: self.shards.iter().filter(is_serving).count(), all: self.shards.len() };
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
@@ -621,11 +628,11 @@ impl Data {
     }
 
     /// Updates all shards after a change in connectivity or in which replicas are running.
-    fn survey(&mut self, env: &mut Env<'_, '_>) {
+    fn refresh_shards(&mut self, env: &mut Env<'_, '_>) {
         for shard in &mut self.shards {
             shard.replication.changed(env, &shard.members);
         }
-        (0..self.shards.len() as u16).for_each(|shard| self.look(env, shard));
+        (0..self.shards.len() as u16).for_each(|shard| self.poll_shard(env, shard));
     }
 
     /// Handles the exit of a replica's process. If its pod is gone, its volume passes to a replacement that is already
@@ -642,11 +649,12 @@ impl Data {
             members.remove(copy);
             return replication.leave(env, members, copy);
         }
-        let heir = members.iter().find(|(_, one)| one.is_up && one.is_early).map(|(id, one)| (id, *one));
-        if let Some((id, heir)) = heir {
+        let successor =
+            members.iter().find(|(_, member)| member.is_up && member.is_early).map(|(id, member)| (id, *member));
+        if let Some((id, successor)) = successor {
             members.remove(id);
             replication.leave(env, members, id);
-            *members.get_mut(copy).expect("it has a disk") = Member { is_early: false, ..heir };
+            *members.get_mut(copy).expect("it has a disk") = Member { is_early: false, ..successor };
         }
     }
 
@@ -655,18 +663,18 @@ impl Data {
         let (number, identity) = (env.shard(replica).1, env.identity(replica));
         let place = env.place(replica);
         let records = self.keys.held()[usize::from(number)].records;
-        let copying = self.copying(records);
+        let copying = self.copy_time(records);
         let volumes = self.settings.volumes;
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
         let member = Member { replica, identity, place, is_up: true, is_early: false };
-        let is_own = |(_, one): &(CopyId, &Member)| one.replica == replica && one.identity == identity;
-        let is_left = |(_, one): &(CopyId, &Member)| !one.is_up && env.is_gone(one.replica, one.identity);
+        let is_own = |(_, member): &(CopyId, &Member)| member.replica == replica && member.identity == identity;
+        let is_left = |(_, member): &(CopyId, &Member)| !member.is_up && env.is_gone(member.replica, member.identity);
         let own = members.iter().find(is_own).map(|(id, _)| id);
         let left: Vec<_> = members.iter().filter(is_left).map(|(id, _)| id).collect();
         // Prefer the volume of the previous pod in this replica slot, so that no replica has two.
-        let is_here = |id: &&CopyId| members.get(**id).is_some_and(|one| one.replica == replica);
-        let heir = left.iter().find(is_here).or(left.first()).filter(|_| volumes);
-        if let Some(id) = own.or(heir.copied()) {
+        let is_here = |id: &&CopyId| members.get(**id).is_some_and(|member| member.replica == replica);
+        let successor = left.iter().find(is_here).or(left.first()).filter(|_| volumes);
+        if let Some(id) = own.or(successor.copied()) {
             let before = members.get_mut(id).expect("just found");
             *before = Member { is_early: before.is_early && own.is_some(), ..member };
             return;
@@ -684,12 +692,12 @@ impl Data {
         let id = members.add(Member { is_early: volumes && env.now > Time::ZERO, ..member });
         replication.join(env, members, id, whole_at);
         if whole_at > env.now {
-            self.later(env, whole_at.since(env.now), Due::Whole(number));
+            self.later(env, whole_at.since(env.now), Due::Synced(number));
         }
     }
 }
 
-fn answer(outcome: Outcome) -> Admission {
+fn admission_for(outcome: Outcome) -> Admission {
     if outcome.is_ok() { Admission::PassOver } else { Admission::Fail(outcome) }
 }
 
@@ -712,18 +720,18 @@ impl ComponentModel for Data {
             _ => {}
         }
         self.keys.asked(env.now, user.key);
-        env.tell_of_shard(env.shard(user.replica).1, if user.does == READ { READS } else { WRITES }, 1);
-        let at = self.turn(env, user.replica);
+        env.emit_for_shard(env.shard(user.replica).1, if user.does == READ { READS } else { WRITES }, 1);
+        let at = self.reserve_disk(env, user.replica);
         if at > env.now {
             self.wait(env, user);
             self.later(env, at.since(env.now), Due::Begin(user.task.word()));
             return Admission::Wait;
         }
-        self.begin(env, user).map_or(Admission::Wait, answer)
+        self.begin(env, user).map_or(Admission::Wait, admission_for)
     }
 
     fn leave(&mut self, _: &mut Env<'_, '_>, user: &AccessContext) {
-        if let Some(id) = self.come_out(user) {
+        if let Some(id) = self.exit_transaction(user) {
             self.close(id);
         }
     }
@@ -731,7 +739,7 @@ impl ComponentModel for Data {
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _: bool) {
         let user = &AccessContext { key: self.record(user.key), ..*user };
         if user.does == TRANSACTION {
-            if let Some(id) = self.come_out(user) {
+            if let Some(id) = self.exit_transaction(user) {
                 self.abort(env, id);
             }
             return;
@@ -747,22 +755,22 @@ impl ComponentModel for Data {
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
         let Some(number) = number.checked_sub(self.shards.len() as u64 + 1) else {
-            self.shards[number as usize].timer.has_rung();
-            return self.look(env, number as u16);
+            self.shards[number as usize].timer.mark_fired();
+            return self.poll_shard(env, number as u16);
         };
         match self.due.remove(&(number + 1)).expect("what is due was scheduled") {
             Due::Begin(writer) => {
                 let Some(Waiting { user, .. }) = self.waiting.get(&writer).copied() else { return };
                 if let Some(outcome) = self.begin(env, &user) {
                     self.waiting.remove(&writer);
-                    env.resume(user.task, answer(outcome));
+                    env.resume(user.task, admission_for(outcome));
                 }
             }
             Due::Answer(writer, outcome) => self.end(env, writer, outcome),
             Due::Decide(id, writer) => self.decide(env, id, writer),
-            Due::Tell(id, shard) => {
-                let next = self.rows.tell(id, shard);
-                self.go_on(env, next);
+            Due::Notify(id, shard) => {
+                let next = self.rows.notify(id, shard);
+                self.resume_writers(env, next);
                 self.close(id);
             }
             Due::Moved(range) => {
@@ -774,42 +782,42 @@ impl ComponentModel for Data {
                 self.balance(env);
                 self.balance_later(env, self.settings.sharding.moves());
             }
-            Due::Whole(number) => {
+            Due::Synced(number) => {
                 let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
                 replication.changed(env, members);
-                self.tell_copies(env, number);
+                self.emit_copies(env, number);
             }
             Due::Backup(step) => self.step(env, step),
-            Due::Formed(version, expands) => self.formed(env, version, expands),
+            Due::Migrated(version, expands) => self.finish_migration(env, version, expands),
         }
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, event: ProcessEvent) {
         let (service, number) = env.shard(replica);
-        if program == ProcessEvent::Ended && self.coordinators.values().any(|coordinator| *coordinator == replica) {
+        if event == ProcessEvent::Ended && self.coordinators.values().any(|coordinator| *coordinator == replica) {
             self.gone.insert(replica, env.identity(replica));
         }
-        if program == ProcessEvent::Listens && !self.gone.is_empty() {
+        if event == ProcessEvent::Listens && !self.gone.is_empty() {
             self.recover(env, replica);
         }
         if service != self.service {
             return;
         }
         let leads = self.leads(env, number, replica);
-        match program {
+        match event {
             ProcessEvent::Listens => {
                 self.join(env, replica);
                 self.plan_backups(env);
-                self.tell_records(env);
+                self.emit_records(env);
                 self.balance_later(env, self.settings.sharding.moves());
             }
             ProcessEvent::Leaves | ProcessEvent::Leads | ProcessEvent::Follows => {
                 let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
                 let Some(copy) = members.on(replica) else { return };
-                match program {
+                match event {
                     ProcessEvent::Leaves => replication.hand_over(env, members, copy),
                     ProcessEvent::Leads if replication.accepts_lock(env, members, copy, self.settings.record_size) => {
-                        env.tell_elected(replica);
+                        env.emit_elected(replica);
                         replication.elected(env, members, Some(copy));
                     }
                     ProcessEvent::Leads => _ = env.depose(replica),
@@ -821,14 +829,14 @@ impl ComponentModel for Data {
                 self.archive.iter_mut().for_each(|archive| archive.ended(replica));
                 if leads {
                     let next = self.rows.restart(number);
-                    self.go_on(env, next);
+                    self.resume_writers(env, next);
                 }
             }
         }
         let Shard { members, replication, .. } = &mut self.shards[usize::from(number)];
         replication.changed(env, members);
-        self.tell_copies(env, number);
-        self.look(env, number);
+        self.emit_copies(env, number);
+        self.poll_shard(env, number);
     }
 
     /// Lets the empty shards take their part of the data.
@@ -838,47 +846,47 @@ impl ComponentModel for Data {
     }
 
     fn disturbed(&mut self, env: &mut Env<'_, '_>) {
-        self.survey(env);
+        self.refresh_shards(env);
     }
 
     /// Drops all tables.
     fn flush(&mut self, env: &mut Env<'_, '_>) {
         self.lose(env, 0..self.shards.len() as u16, true);
-        self.tell_records(env);
+        self.emit_records(env);
     }
 
     fn restore(&mut self, env: &mut Env<'_, '_>) {
         self.restore_backup(env);
     }
 
-    fn migrate(&mut self, env: &mut Env<'_, '_>, version: ReplicaSetId, how: &Migration) -> SimDuration {
-        self.change_form(env, version, how)
+    fn migrate(&mut self, env: &mut Env<'_, '_>, version: ReplicaSetId, migration: &Migration) -> SimDuration {
+        self.start_migration(env, version, migration)
     }
 
     fn unfinished(&self, now: Time) -> Vec<(u8, SimDuration)> {
-        self.away(now)
+        self.unfinished_rto(now)
     }
 
-    fn answers(&mut self, env: &mut Env<'_, '_>, ask: &RoutingQuery) -> (u16, EligibleReplicas) {
-        let number = ask.shard.unwrap_or_else(|| self.shard_of(ask.key, ask.home));
+    fn answers(&mut self, env: &mut Env<'_, '_>, query: &RoutingQuery) -> (u16, EligibleReplicas) {
+        let number = query.shard.unwrap_or_else(|| self.shard_of(query.key, query.home));
         let Shard { members, replication, .. } = &self.shards[usize::from(number)];
         if self.is_stopped {
             return (number, EligibleReplicas::Nobody);
         }
-        (number, replication.answers(env.now, members, self.writes.contains(&ask.endpoint)))
+        (number, replication.answers(env.now, members, self.writes.contains(&query.endpoint)))
     }
 
     fn check(&self) {
         self.keys.check();
         self.shards.iter().for_each(|shard| shard.replication.check());
         self.rows.check(|writer| self.waiting.contains_key(&writer));
-        let is_told = |id: &TransactionId| {
-            let telling = self.due.values().any(|due| matches!(due, Due::Tell(told, _) if told == id));
-            telling
+        let will_end = |id: &TransactionId| {
+            let is_notifying = self.due.values().any(|due| matches!(due, Due::Notify(notified, _) if notified == id));
+            is_notifying
                 || self.gone.contains_key(&self.coordinators[id])
                 || self.inside.values().any(|(open, _)| open == id)
         };
-        assert!(self.coordinators.keys().all(is_told), "nobody ends a transaction");
+        assert!(self.coordinators.keys().all(will_end), "nobody ends a transaction");
     }
 
     fn check_recovered(&self, now: Time, long: SimDuration) {
@@ -893,3 +901,12 @@ impl Data {
         replication.answers(env.now, members, true) == EligibleReplicas::Only(replica)
     }
 }
+
+#[doc(hidden)]
+pub use self::log_replication as copies;
+
+#[doc(hidden)]
+pub use self::migrations as forms;
+
+#[doc(hidden)]
+pub use self::leaderless as spread;

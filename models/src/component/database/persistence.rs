@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time};
 
 use super::CopyId;
-use super::copies::Position;
+use super::log_replication::Position;
 use crate::support::refuse::refuse;
 
 /// Persistence: the data that a replica still has after its process restarts, as in Redis 7.0.

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::{SimDuration, Time};
 
 use super::backup::{Backups, Loss, Restoration};
@@ -42,7 +42,7 @@ const DRILL_RPO: u8 = 4;
 const DRILL_RTO: u8 = 5;
 
 /// Appends the backup metrics to `own`.
-pub(super) const fn and_of_backups<const OWN: usize, const ALL: usize>(own: [Reading; OWN]) -> [Reading; ALL] {
+pub(super) const fn with_backup_metrics<const OWN: usize, const ALL: usize>(own: [Reading; OWN]) -> [Reading; ALL] {
     let (mut all, mut next) = ([OF_BACKUPS[0]; ALL], 0);
     while next < ALL {
         all[next] = if next < OWN { own[next] } else { OF_BACKUPS[next - OWN] };
@@ -121,7 +121,7 @@ impl Archive {
     }
 
     /// The time since which restorable data has been unavailable.
-    pub(super) fn away_since(&self) -> Option<Time> {
+    pub(super) fn unavailable_since(&self) -> Option<Time> {
         self.restoring.map(|(loss, _)| loss).or(self.loss).map(|loss| loss.at)
     }
 }
@@ -137,12 +137,12 @@ impl Data {
     }
 
     /// Converts an index in `OF_BACKUPS` to an index in all of the database's metrics.
-    fn of_backups(&self, reading: u8) -> u8 {
+    fn backup_metric_index(&self, reading: u8) -> u8 {
         (self.settings.replication.readings().len() - OF_BACKUPS.len()) as u8 + reading
     }
 
-    fn tell_of_backups(&self, env: &mut Env<'_, '_>, reading: u8, value: u64) {
-        env.emit(self.of_backups(reading), value);
+    fn emit_backup_metric(&self, env: &mut Env<'_, '_>, reading: u8, value: u64) {
+        env.emit(self.backup_metric_index(reading), value);
     }
 
     /// Handles a scheduled backup event.
@@ -157,15 +157,15 @@ impl Data {
             Step::End(began) => {
                 if archive.backups.end(env.now, began) {
                     archive.read_from.clear();
-                    self.tell_of_backups(env, BACKUPS, 1);
+                    self.emit_backup_metric(env, BACKUPS, 1);
                 }
             }
             Step::Drill => {
                 let every = settings.drill_every.expect("only then one is planned");
                 let loss = archive.backups.loss(env.now, false);
-                let found = archive.backups.newest(env.now, &loss).filter(|_| archive.away_since().is_none());
+                let found = archive.backups.newest(env.now, &loss).filter(|_| archive.unavailable_since().is_none());
                 if let Some(found) = found {
-                    self.later(env, self.takes(&found), Due::Backup(Step::Drilled(env.now, found)));
+                    self.later(env, self.restore_time(&found), Due::Backup(Step::Drilled(env.now, found)));
                 }
                 self.later(env, every, Due::Backup(Step::Drill));
             }
@@ -173,12 +173,12 @@ impl Data {
                 archive.backups.found_broken(&found);
                 // A backup that is still running has the same defect.
                 archive.give_up();
-                self.tell_of_backups(env, BROKEN, 1);
+                self.emit_backup_metric(env, BROKEN, 1);
                 self.back_up(env);
             }
             Step::Drilled(began, found) => {
-                self.tell_of_backups(env, DRILL_RPO, found.loses.as_nanos());
-                self.tell_of_backups(env, DRILL_RTO, env.now.since(began).as_nanos());
+                self.emit_backup_metric(env, DRILL_RPO, found.loses.as_nanos());
+                self.emit_backup_metric(env, DRILL_RTO, env.now.since(began).as_nanos());
             }
             Step::Restored => self.restored(env),
         }
@@ -192,11 +192,16 @@ impl Data {
         let held = self.keys.held();
         let shards = (0..).zip(&self.shards).zip(&held).filter(|(_, held)| held.records > 0);
         let source = |((number, shard), _): ((u16, &Shard), _)| {
-            shard.whole(env.now).map(|one| one.replica).min_by_key(|replica| self.leads(env, number, *replica))
+            shard
+                .synced_members(env.now)
+                .map(|member| member.replica)
+                .min_by_key(|replica| self.leads(env, number, *replica))
         };
         let sources: Option<Vec<ReplicaId>> = shards.map(source).collect();
-        let takes = self.copying(self.largest());
-        let Some(archive) = self.archive.as_mut().filter(|archive| archive.away_since().is_none()) else { return };
+        let takes = self.copy_time(self.largest());
+        let Some(archive) = self.archive.as_mut().filter(|archive| archive.unavailable_since().is_none()) else {
+            return;
+        };
         if let Some(sources) = sources
             && archive.backups.begin(env.now)
         {
@@ -206,9 +211,9 @@ impl Data {
     }
 
     /// The time to restore a backup, replay its log and verify it. All shards are restored in parallel.
-    fn takes(&self, what: &Restoration) -> SimDuration {
+    fn restore_time(&self, restoration: &Restoration) -> SimDuration {
         let verify = self.settings.backup.as_ref().map_or(SimDuration::ZERO, |backup| backup.verify);
-        self.copying(self.largest() + what.replayed / self.shards.len() as u64) + verify
+        self.copy_time(self.largest() + restoration.replayed / self.shards.len() as u64) + verify
     }
 
     /// Loses the data of these shards. If a backup exists, the data is unavailable until it is restored. Otherwise the
@@ -218,7 +223,7 @@ impl Data {
         if let Some(archive) = &mut self.archive {
             let silent = archive.silent.get(&shards.start).copied().filter(|_| !by_mistake);
             let loss = silent.unwrap_or_else(|| archive.backups.loss(now, by_mistake));
-            if archive.away_since().is_some() || archive.backups.newest(now, &loss).is_some() {
+            if archive.unavailable_since().is_some() || archive.backups.newest(now, &loss).is_some() {
                 archive.loss.get_or_insert(loss);
                 for shard in &mut self.shards[usize::from(shards.start)..usize::from(shards.end)] {
                     shard.is_lost = true;
@@ -238,8 +243,8 @@ impl Data {
         let held = self.keys.held()[usize::from(number)].records;
         let shard = &mut self.shards[usize::from(number)];
         env.emit(DESTROYED, shard.records(held));
-        shard.written_anew = Some(BTreeSet::new());
-        self.tell_records(env);
+        shard.written_since_loss = Some(BTreeSet::new());
+        self.emit_records(env);
     }
 
     /// Empties a shard permanently, including the replicas that were copying it.
@@ -249,20 +254,20 @@ impl Data {
         shard.is_lost = false;
         env.emit(DESTROYED, if shard.is_dropped { 0 } else { held });
         shard.replication.begin_anew(env.now);
-        shard.written_anew = Some(BTreeSet::new());
+        shard.written_since_loss = Some(BTreeSet::new());
     }
 
     /// The RTO metric and its value so far, if restorable data is still unavailable.
-    pub(super) fn away(&self, now: Time) -> Vec<(u8, SimDuration)> {
-        let since = self.archive.as_ref().and_then(Archive::away_since);
-        since.map(|since| (self.of_backups(RTO), now.since(since))).into_iter().collect()
+    pub(super) fn unfinished_rto(&self, now: Time) -> Vec<(u8, SimDuration)> {
+        let since = self.archive.as_ref().and_then(Archive::unavailable_since);
+        since.map(|since| (self.backup_metric_index(RTO), now.since(since))).into_iter().collect()
     }
 
     /// Starts restoring the newest backup from before the data loss or, without a loss, from before the last breaking
     /// migration.
     pub(super) fn restore_backup(&mut self, env: &mut Env<'_, '_>) {
         let Some(archive) = self.archive.as_mut().filter(|archive| !archive.is_restoring()) else { return };
-        let until = self.forms.last().unwrap_or(archive.backups.present(env.now));
+        let until = self.schema.last().unwrap_or(archive.backups.present(env.now));
         let loss = archive.loss.unwrap_or(Loss { at: env.now, until });
         self.try_next(env, loss);
     }
@@ -272,14 +277,14 @@ impl Data {
         let found = archive.backups.newest(env.now, &loss);
         archive.restoring = found.map(|found| (loss, found));
         if let Some(found) = found {
-            return self.later(env, self.takes(&found), Due::Backup(Step::Restored));
+            return self.later(env, self.restore_time(&found), Due::Backup(Step::Restored));
         }
         // No usable backup is left, so the operator recreates the tables empty.
         archive.loss = None;
         let lost = (0..self.shards.len() as u16).filter(|shard| self.shards[usize::from(*shard)].is_lost);
         lost.collect::<Vec<_>>().into_iter().for_each(|shard| self.destroy(env, shard));
         self.shards.iter_mut().for_each(|shard| shard.is_dropped = false);
-        self.tell_records(env);
+        self.emit_records(env);
     }
 
     fn restored(&mut self, env: &mut Env<'_, '_>) {
@@ -287,18 +292,18 @@ impl Data {
         let (loss, found) = archive.restoring.take().expect("it was being restored");
         if found.is_broken {
             archive.backups.found_broken(&found);
-            self.tell_of_backups(env, BROKEN, 1);
+            self.emit_backup_metric(env, BROKEN, 1);
             return self.try_next(env, loss);
         }
         archive.give_up();
         archive.silent.clear();
         archive.loss = None;
         let lost = archive.backups.go_back(env.now, found.to);
-        self.forms.go_back(found.to.at);
+        self.schema.go_back(found.to.at);
         self.shards.iter_mut().for_each(|shard| (shard.is_lost, shard.is_dropped) = (false, false));
-        self.tell_records(env);
+        self.emit_records(env);
         env.emit(self.lost, lost);
-        self.tell_of_backups(env, RPO, found.loses.as_nanos());
-        self.tell_of_backups(env, RTO, env.now.since(loss.at).as_nanos());
+        self.emit_backup_metric(env, RPO, found.loses.as_nanos());
+        self.emit_backup_metric(env, RTO, env.now.since(loss.at).as_nanos());
     }
 }

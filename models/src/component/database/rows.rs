@@ -167,7 +167,7 @@ impl Rows {
             self.rows.remove(&place);
             return Vec::new();
         };
-        self.want_no_longer(next, place);
+        self.remove_wait(next, place);
         // A transaction that has ended would never release the lock, so the write holds it by itself.
         let id = next.transaction().filter(|id| !self.is_over(*id));
         let row = self.rows.get_mut(&place).expect("just found");
@@ -185,10 +185,10 @@ impl Rows {
         writers
     }
 
-    fn want_no_longer(&mut self, owner: Owner, place: Place) {
+    fn remove_wait(&mut self, owner: Owner, place: Place) {
         let transaction = owner.transaction().and_then(|id| self.transactions.get_mut(&id));
         if let Some(wants) = transaction.map(|transaction| &mut transaction.wants)
-            && let Some(index) = wants.iter().position(|one| *one == place)
+            && let Some(index) = wants.iter().position(|wanted| *wanted == place)
         {
             wants.swap_remove(index);
         }
@@ -200,7 +200,7 @@ impl Rows {
         let Some(row) = self.rows.get_mut(&place) else { return false };
         let Some(index) = row.waiting.iter().position(|owner| owner.writer() == writer) else { return false };
         let owner = row.waiting.remove(index).expect("just found");
-        self.want_no_longer(owner, place);
+        self.remove_wait(owner, place);
         true
     }
 
@@ -249,7 +249,7 @@ impl Rows {
 
     /// Notifies a shard that a transaction has ended, which releases its locks there. Returns the writers that get
     /// them.
-    pub fn tell(&mut self, id: TransactionId, shard: u16) -> Vec<u64> {
+    pub fn notify(&mut self, id: TransactionId, shard: u16) -> Vec<u64> {
         let Some(transaction) = self.transactions.get_mut(&id) else { return Vec::new() };
         let part = transaction.parts.remove(&shard).unwrap_or_default();
         if transaction.parts.is_empty() {
@@ -258,11 +258,16 @@ impl Rows {
         part.keys.into_iter().flat_map(|key| self.free((shard, key))).collect()
     }
 
+    #[doc(hidden)]
+    pub fn tell(&mut self, id: TransactionId, shard: u16) -> Vec<u64> {
+        self.notify(id, shard)
+    }
+
     /// Handles a shard's loss of contact with the coordinator. Unless the transaction is prepared there, its locks are
     /// released. Returns the writers that get them.
     pub fn forget(&mut self, id: TransactionId, shard: u16) -> Vec<u64> {
         let part = self.transactions.get(&id).and_then(|transaction| transaction.parts.get(&shard));
-        if part.is_some_and(|part| !part.is_prepared) { self.tell(id, shard) } else { Vec::new() }
+        if part.is_some_and(|part| !part.is_prepared) { self.notify(id, shard) } else { Vec::new() }
     }
 
     /// Handles the exit of a shard's leader: unprepared transactions lose their writes and locks there. Returns the
@@ -284,7 +289,7 @@ impl Rows {
             let has_it = match *owner {
                 Owner::Write(writer) => is_under_way(writer),
                 Owner::Transaction(id, _) => {
-                    let part = self.transactions.get(&id).and_then(|one| one.parts.get(&place.0));
+                    let part = self.transactions.get(&id).and_then(|transaction| transaction.parts.get(&place.0));
                     part.is_some_and(|part| part.keys.contains(&place.1))
                 }
             };
@@ -299,7 +304,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_goes_from_hand_to_hand() {
+    fn a_released_row_lock_passes_to_the_next_waiter() {
         let mut rows = Rows::default();
         let write = Owner::Write;
         assert_eq!(
@@ -328,19 +333,19 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_for_each_other_is_told() {
+    fn a_deadlock_aborts_the_transaction_that_closes_the_cycle() {
         let mut rows = with_a_row_each(3);
         assert_eq!(
             (lock(&mut rows, 1, 2), lock(&mut rows, 2, 3), lock(&mut rows, 3, 1)),
             (Lock::Waits, Lock::Waits, Lock::Fails)
         );
         // The third transaction must abort, which lets the second continue.
-        assert_eq!((lock(&mut rows, 3, 9), rows.tell(3, 0)), (Lock::Fails, vec![203]));
+        assert_eq!((lock(&mut rows, 3, 9), rows.notify(3, 0)), (Lock::Fails, vec![203]));
         assert_eq!(rows.shards(2), [0]);
     }
 
     #[test]
-    fn who_is_before_another_in_line_is_waited_for_too() {
+    fn deadlock_detection_includes_earlier_waiters_in_the_queue() {
         let mut rows = with_a_row_each(3);
         // Transaction 2 is ahead of transaction 3 in the queue for row 1, and then also requests row 3.
         assert_eq!((lock(&mut rows, 2, 1), lock(&mut rows, 3, 1)), (Lock::Waits, Lock::Waits));
@@ -351,21 +356,21 @@ mod tests {
     fn a_transaction_does_not_wait_for_itself() {
         let mut rows = with_a_row_each(2);
         let twice = [201, 202].map(|writer| rows.lock(Owner::Transaction(2, writer), 0, 1));
-        assert_eq!((twice, rows.tell(1, 0)), ([Lock::Waits; 2], vec![201, 202]));
+        assert_eq!((twice, rows.notify(1, 0)), ([Lock::Waits; 2], vec![201, 202]));
     }
 
     #[test]
-    fn who_gets_a_row_for_a_transaction_that_is_over_writes_for_itself() {
+    fn a_lock_granted_after_an_abort_is_released_by_its_write() {
         let mut rows = with_a_row_each(2);
         assert_eq!(lock(&mut rows, 2, 1), Lock::Waits);
         rows.abort(2);
-        assert!(rows.tell(2, 0).is_empty());
-        assert_eq!((rows.tell(1, 0), rows.release(201, 0, 1)), (vec![201], vec![]));
+        assert!(rows.notify(2, 0).is_empty());
+        assert_eq!((rows.notify(1, 0), rows.release(201, 0, 1)), (vec![201], vec![]));
         assert!(rows.are_free());
     }
 
     #[test]
-    fn what_is_prepared_waits_for_its_coordinator() {
+    fn a_prepared_transaction_keeps_its_locks_until_the_coordinator_decides() {
         let mut rows = Rows::default();
         rows.begin(1);
         rows.lock(Owner::Transaction(1, 0), 0, 10);
@@ -376,7 +381,7 @@ mod tests {
         assert_eq!((rows.in_doubt(0), rows.in_doubt(1)), (1, 0));
         assert_eq!((rows.lock(Owner::Write(2), 0, 10), rows.lock(Owner::Write(3), 1, 20)), (Lock::Waits, Lock::Got));
         assert!(!rows.prepare(1, 1) && !rows.is_committed(1));
-        assert_eq!(rows.tell(1, 0), [2]);
+        assert_eq!(rows.notify(1, 0), [2]);
         assert!(rows.shards(1).is_empty());
     }
 }

@@ -5,7 +5,7 @@
 use sim_core::{SimDuration, Time};
 
 use super::rows::TransactionId;
-use super::{ABORTED, Data, Due, IN_DOUBT, Shard, answer};
+use super::{ABORTED, Data, Due, IN_DOUBT, Shard, admission_for};
 use crate::component::{AccessContext, Admission, EligibleReplicas, Env};
 use crate::ids::ReplicaId;
 use crate::outcome::Outcome;
@@ -17,11 +17,11 @@ impl Data {
             return None;
         }
         let mut task = Some(user.task);
-        while let Some(one) = task {
-            if let Some((id, _)) = self.inside.get(&one.word()) {
+        while let Some(current) = task {
+            if let Some((id, _)) = self.inside.get(&current.word()) {
                 return Some(*id);
             }
-            task = env.caller(one);
+            task = env.caller(current);
         }
         None
     }
@@ -48,14 +48,16 @@ impl Data {
     }
 
     /// How long a message takes from a coordinator to the leader of a shard.
-    fn way(&self, env: &Env<'_, '_>, from: ReplicaId, shard: u16) -> SimDuration {
+    fn delay_to_leader(&self, env: &Env<'_, '_>, from: ReplicaId, shard: u16) -> SimDuration {
         let Shard { members, replication, .. } = &self.shards[usize::from(shard)];
         match replication.answers(env.now, members, true) {
             EligibleReplicas::Only(leader) => env.travel(env.place(from), env.place(leader)),
             // Without a single leader, use the nearest member as an estimate.
-            _ => {
-                members.iter().map(|(_, one)| env.travel(env.place(from), one.place)).min().unwrap_or(SimDuration::ZERO)
-            }
+            _ => members
+                .iter()
+                .map(|(_, member)| env.travel(env.place(from), member.place))
+                .min()
+                .unwrap_or(SimDuration::ZERO),
         }
     }
 
@@ -64,15 +66,15 @@ impl Data {
     pub(super) fn commit(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let Some((id, 1)) = self.inside.get(&user.task.word()).copied() else { return Admission::PassOver };
         let shards = self.rows.shards(id);
-        let far = shards.iter().map(|shard| self.way(env, user.replica, *shard)).max();
-        let Some(far) = far else {
-            return answer(if self.rows.commit(id) { Outcome::Ok } else { Outcome::Error });
+        let max_delay = shards.iter().map(|shard| self.delay_to_leader(env, user.replica, *shard)).max();
+        let Some(max_delay) = max_delay else {
+            return admission_for(if self.rows.commit(id) { Outcome::Ok } else { Outcome::Error });
         };
         if shards.len() > 1 {
             shards.iter().for_each(|shard| _ = self.rows.prepare(id, *shard));
         }
         self.wait(env, user);
-        self.later(env, far * 2, Due::Decide(id, user.task.word()));
+        self.later(env, max_delay * 2, Due::Decide(id, user.task.word()));
         Admission::Wait
     }
 
@@ -82,24 +84,24 @@ impl Data {
             return;
         }
         let shards = self.rows.shards(id);
-        let is_whole = shards.iter().all(|shard| self.rows.prepare(id, *shard)) && self.rows.commit(id);
-        if is_whole {
+        let is_committed = shards.iter().all(|shard| self.rows.prepare(id, *shard)) && self.rows.commit(id);
+        if is_committed {
             self.decided(env.now, id, true);
-            self.tell_all(env, id);
+            self.notify_shards(env, id);
         }
-        self.end(env, writer, if is_whole { Outcome::Ok } else { Outcome::Error });
+        self.end(env, writer, if is_committed { Outcome::Ok } else { Outcome::Error });
     }
 
     /// Sends the outcome of a transaction to its shards.
-    fn tell_all(&mut self, env: &mut Env<'_, '_>, id: TransactionId) {
+    fn notify_shards(&mut self, env: &mut Env<'_, '_>, id: TransactionId) {
         let coordinator = self.coordinators[&id];
         for shard in self.rows.shards(id) {
-            self.later(env, self.way(env, coordinator, shard), Due::Tell(id, shard));
+            self.later(env, self.delay_to_leader(env, coordinator, shard), Due::Notify(id, shard));
         }
     }
 
     /// Leaves one nesting level of a task's transaction. Returns the transaction if that was the outermost level.
-    pub(super) fn come_out(&mut self, user: &AccessContext) -> Option<TransactionId> {
+    pub(super) fn exit_transaction(&mut self, user: &AccessContext) -> Option<TransactionId> {
         let (id, times) = self.inside.get_mut(&user.task.word())?;
         *times -= 1;
         if *times > 0 {
@@ -120,11 +122,11 @@ impl Data {
             // doubt.
             for shard in self.rows.shards(id) {
                 let next = self.rows.forget(id, shard);
-                self.go_on(env, next);
+                self.resume_writers(env, next);
             }
-            self.tell_in_doubt(env);
+            self.emit_in_doubt(env);
         } else {
-            self.tell_all(env, id);
+            self.notify_shards(env, id);
         }
         self.close(id);
     }
@@ -132,12 +134,12 @@ impl Data {
     /// Removes a transaction once all its shards know the outcome.
     pub(super) fn close(&mut self, id: TransactionId) {
         if self.rows.shards(id).is_empty() {
-            self.rows.tell(id, 0);
+            self.rows.notify(id, 0);
             self.coordinators.remove(&id);
         }
     }
 
-    fn tell_in_doubt(&self, env: &mut Env<'_, '_>) {
+    fn emit_in_doubt(&self, env: &mut Env<'_, '_>) {
         let is_gone = |(_, coordinator): &(&TransactionId, &ReplicaId)| self.gone.contains_key(coordinator);
         let waiting = self.coordinators.iter().filter(is_gone).filter(|(id, _)| !self.rows.shards(**id).is_empty());
         env.emit(IN_DOUBT, waiting.count() as u64);
@@ -155,8 +157,8 @@ impl Data {
             self.gone.remove(&gone);
             let own = self.coordinators.iter().filter(|(_, coordinator)| **coordinator == gone);
             let own: Vec<TransactionId> = own.map(|(id, _)| *id).collect();
-            own.into_iter().for_each(|id| self.tell_all(env, id));
+            own.into_iter().for_each(|id| self.notify_shards(env, id));
         }
-        self.tell_in_doubt(env);
+        self.emit_in_doubt(env);
     }
 }

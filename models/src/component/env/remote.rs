@@ -21,7 +21,7 @@ use crate::place::{Place, Reachability};
 use crate::world::Subsystem;
 
 /// Separates the random draws of the network from those of the component.
-const DRAWS: u64 = 1 << 48;
+const NETWORK_RNG_BRANCH: u64 = 1 << 48;
 
 /// The requests that have not reached their components yet.
 #[derive(Clone, Default)]
@@ -88,7 +88,7 @@ impl Env<'_, '_> {
         let Some(server) = self.hosts.side(self.id) else { return true };
         let client = Side::Replica(replica);
         let is_refused = self.links.are_refused(client, server, self.servers, self.cluster);
-        self.is_up() && !is_refused && !self.are_apart(client, server)
+        self.is_up() && !is_refused && !self.are_partitioned(client, server)
     }
 
     /// Whether this component receives no heartbeats from `replica`, because it is paused or cannot reach it.
@@ -105,7 +105,7 @@ impl Env<'_, '_> {
     /// round-trip time, or `None` if the message does not get through.
     pub fn round_trip(&mut self, user: &AccessContext) -> Option<SimDuration> {
         let Some(server) = self.server().filter(|_| !self.is_direct()) else { return Some(SimDuration::ZERO) };
-        match self.trip(&AccessContext { seed: user.seed.branch(DRAWS), ..*user }, server) {
+        match self.trip(&AccessContext { seed: user.seed.branch(NETWORK_RNG_BRANCH), ..*user }, server) {
             // A client repeats a message that is answered with an error.
             Trip::Takes(time) | Trip::Fails(time, Outcome::Error) => Some(time),
             Trip::Fails(..) | Trip::Blocked => None,
@@ -146,10 +146,11 @@ impl Env<'_, '_> {
 
     /// Sends the blocked requests whose links have recovered, oldest first.
     pub(super) fn reconnect(&mut self, model: &mut dyn ComponentModel) {
-        let blocked = self.transits.pending.values().filter(|one| one.component == self.id && one.is_blocked);
+        let blocked =
+            self.transits.pending.values().filter(|transit| transit.component == self.id && transit.is_blocked);
         let mut recovered: Vec<(u64, usize)> = Vec::new();
         let mut tokens = Vec::new();
-        for transit in blocked.filter(|one| self.is_reachable(one.user.replica)) {
+        for transit in blocked.filter(|transit| self.is_reachable(transit.user.replica)) {
             recovered.push((transit.sent.as_nanos(), tokens.len()));
             tokens.push(transit.user.task.word());
         }
@@ -202,7 +203,7 @@ impl Env<'_, '_> {
                 let route = self.route(user, server.1);
                 match network::transmission_after(self.network.round_trip(route), sent, now) {
                     Some(at) => (at, Next::Retransmit),
-                    None => (sent + self.network.patience(route), Next::Fail(Outcome::Lost)),
+                    None => (sent + self.network.transport_timeout(route), Next::Fail(Outcome::Lost)),
                 }
             }
         };
@@ -230,10 +231,10 @@ impl Env<'_, '_> {
         let (client, route) = (Side::Replica(user.replica), self.route(user, place));
         let adds_distance = self.hosts.get(self.id).is_some_and(|host| host.adds_distance);
         let round_trip = self.network.round_trip(route);
-        let lost = Trip::Fails(self.network.patience(route), Outcome::Lost);
+        let lost = Trip::Fails(self.network.transport_timeout(route), Outcome::Lost);
         let mut total = SimDuration::ZERO;
         for (from, to, is_request) in [(client, server, true), (server, client, false)] {
-            let mut seed = user.seed.branch(DRAWS + 1 + u64::from(is_request));
+            let mut seed = user.seed.branch(NETWORK_RNG_BRANCH + 1 + u64::from(is_request));
             if adds_distance {
                 let Some(travel) = self.network.delay(route, &mut seed) else { return lost };
                 total += travel;
@@ -246,7 +247,13 @@ impl Env<'_, '_> {
                 Fate::Lost => return lost,
             }
         }
-        match self.links.injects_error(client, server, user.seed.branch(DRAWS + 3), self.servers, self.cluster) {
+        match self.links.injects_error(
+            client,
+            server,
+            user.seed.branch(NETWORK_RNG_BRANCH + 3),
+            self.servers,
+            self.cluster,
+        ) {
             true => Trip::Fails(total, Outcome::Error),
             false => Trip::Takes(total),
         }

@@ -12,13 +12,13 @@ use std::collections::VecDeque;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::gpus::{OWN_GPUS, check_guest};
 use super::hardware::{Speed, check_table, look_up};
-use super::servers::{Machine, Said, Servers};
+use super::servers::{InferenceServer, ServerOutput, Servers};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 use crate::support::refuse::refuse;
 
@@ -180,20 +180,20 @@ impl Batches {
         let Batcher { preferred_batch_size, max_queue_delay: delay, .. } = &self.settings;
         let (_, first) = self.waiting.front()?;
         let largest = self.settings.largest() as usize;
-        let there = self.waiting.len().min(largest);
-        let preferred = preferred_batch_size.iter().map(|size| *size as usize).filter(|size| *size <= there);
+        let available = self.waiting.len().min(largest);
+        let preferred = preferred_batch_size.iter().map(|size| *size as usize).filter(|size| *size <= available);
         // Without a delay a batch is closed as soon as it has a preferred size, though its instance is busy still.
         let preferred = if *delay == SimDuration::ZERO { preferred.min() } else { preferred.max() };
         let is_late = *first + *delay <= now;
         match preferred {
             Some(size) if !is_late || *delay == SimDuration::ZERO => Some(size),
-            _ => (is_late || there == largest).then_some(there),
+            _ => (is_late || available == largest).then_some(available),
         }
     }
 }
 
-impl Machine for Batches {
-    fn come(&mut self, now: Time, user: &AccessContext, _tokens: (u32, u32)) -> bool {
+impl InferenceServer for Batches {
+    fn submit(&mut self, now: Time, user: &AccessContext, _tokens: (u32, u32)) -> bool {
         self.add(now, user.task.word());
         true
     }
@@ -221,12 +221,12 @@ impl Machine for Batches {
         self.speed = speed;
     }
 
-    fn pass(&mut self, now: Time, speed: Speed, tell: &mut dyn FnMut(Said)) {
+    fn advance(&mut self, now: Time, speed: Speed, emit: &mut dyn FnMut(ServerOutput)) {
         self.speed = self.speed(speed);
         self.running.retain(|(end, batch)| {
             let has_ended = *end <= now;
             if has_ended {
-                batch.iter().for_each(|id| tell(Said::Answer(*id)));
+                batch.iter().for_each(|id| emit(ServerOutput::Response(*id)));
             }
             !has_ended
         });
@@ -234,11 +234,11 @@ impl Machine for Batches {
             && let Some(size) = self.size(now)
         {
             let batch = self.waiting.drain(..size).map(|(id, since)| {
-                tell(Said::Reading(WAIT, now.since(since).as_nanos()));
+                emit(ServerOutput::Reading(WAIT, now.since(since).as_nanos()));
                 id
             });
             let batch: Vec<u64> = batch.collect();
-            tell(Said::Reading(BATCHES, 1));
+            emit(ServerOutput::Reading(BATCHES, 1));
             self.running.push((now + look_up(&self.settings.time, size as u32).scale(1.0 / self.speed), batch));
         }
     }
@@ -254,15 +254,15 @@ mod tests {
     use super::*;
 
     /// Sends requests at the given times in milliseconds. Returns the start time and size of each batch.
-    fn batches(settings: &str, came: &[u64]) -> Vec<(u64, usize)> {
+    fn batches(settings: &str, arrivals: &[u64]) -> Vec<(u64, usize)> {
         let settings: Batcher = crate::support::settings::read(settings).unwrap();
         assert_eq!(settings.check(), Ok(()));
         let mut server = Batches::new(&settings);
         let (mut now, mut begun) = (Time::ZERO, Vec::new());
-        let mut came = came.iter().map(|at| Time::ZERO + SimDuration::from_millis(*at)).peekable();
+        let mut arrivals = arrivals.iter().map(|at| Time::ZERO + SimDuration::from_millis(*at)).peekable();
         loop {
             let next = server.next(now);
-            if let Some(at) = came.next_if(|at| next.is_none_or(|next| *at <= next)) {
+            if let Some(at) = arrivals.next_if(|at| next.is_none_or(|next| *at <= next)) {
                 now = at;
                 server.add(now, 0);
                 continue;
@@ -270,7 +270,9 @@ mod tests {
             let Some(next) = next else { return begun };
             now = next;
             let mut size = 0;
-            server.pass(now, Speed::USUAL, &mut |said| size += usize::from(matches!(said, Said::Reading(WAIT, _))));
+            server.advance(now, Speed::USUAL, &mut |output| {
+                size += usize::from(matches!(output, ServerOutput::Reading(WAIT, _)))
+            });
             if size > 0 {
                 begun.push((now.as_nanos() / 1_000_000, size));
             }
@@ -278,26 +280,26 @@ mod tests {
     }
 
     #[test]
-    fn without_a_delay_an_instance_takes_what_is_there() {
+    fn without_a_delay_a_free_instance_batches_the_queued_requests() {
         let settings = "(time: [(1, \"10ms\"), (4, \"10ms\")])";
         assert_eq!(batches(settings, &[0, 1, 2, 3, 4, 5]), [(0, 1), (10, 4), (20, 1)]);
     }
 
     #[test]
-    fn a_request_waits_for_others_until_the_batch_is_full_or_it_has_waited_too_long() {
+    fn batch_starts_when_full_or_after_max_queue_delay() {
         let settings = "(time: [(1, \"1ms\"), (4, \"1ms\")], max_queue_delay: \"5ms\")";
         assert_eq!(batches(settings, &[0, 1, 2, 3, 10, 11]), [(3, 4), (15, 2)]);
     }
 
     #[test]
-    fn a_preferred_batch_is_not_waited_beyond_and_those_who_are_late_go_together() {
+    fn preferred_size_starts_at_once_and_overdue_requests_share_a_batch() {
         let settings = "(time: [(1, \"20ms\"), (8, \"20ms\")], preferred_batch_size: [2, 4], max_queue_delay: \"5ms\")";
         assert_eq!(batches(settings, &[0, 1, 18, 19, 20]), [(1, 2), (21, 2), (41, 1)]);
         assert_eq!(batches(settings, &[0, 1, 2, 3, 4]), [(1, 2), (21, 3)]);
     }
 
     #[test]
-    fn a_fixed_batch_is_always_full() {
+    fn very_long_queue_delay_waits_for_full_batches() {
         let settings = "(time: [(1, \"1ms\"), (2, \"1ms\")], max_queue_delay: \"1h\")";
         assert_eq!(batches(settings, &[0, 500, 900]), [(500, 2), (3_600_900, 1)]);
     }

@@ -19,7 +19,7 @@ const NULL: BlockId = 0;
 
 /// Identifies the contents of a full block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Piece {
+pub(super) struct BlockKey {
     /// Whether the text is shared by several requests, and the text's id.
     pub text: (bool, u64),
     /// The index of the block within the text.
@@ -29,12 +29,12 @@ pub(super) struct Piece {
 #[derive(Clone, Copy, Debug, Default)]
 struct Block {
     /// The block's neighbours in the free list, if it is free.
-    before: BlockId,
-    behind: BlockId,
+    prev: BlockId,
+    next: BlockId,
     /// The number of requests that use the block.
-    users: u32,
+    ref_count: u32,
     /// The cached contents, and the sequence number at which they were cached.
-    holds: Option<(Piece, u64)>,
+    holds: Option<(BlockKey, u64)>,
 }
 
 /// All blocks of a server.
@@ -45,16 +45,22 @@ pub(super) struct Blocks {
     count: usize,
     free: usize,
     /// The cached blocks, ordered by contents and then by age. Several blocks may have the same contents.
-    cached: BTreeSet<(Piece, u64, BlockId)>,
-    came: u64,
+    cached: BTreeSet<(BlockKey, u64, BlockId)>,
+    cache_counter: u64,
 }
 
 impl Blocks {
     pub(super) fn new(count: u32) -> Blocks {
         let made = count.min(2);
-        let beside = |id: u32| Block { before: (id + made - 1) % made, behind: (id + 1) % made, ..Block::default() };
+        let beside = |id: u32| Block { prev: (id + made - 1) % made, next: (id + 1) % made, ..Block::default() };
         let count = count as usize;
-        Blocks { all: (0..made).map(beside).collect(), count, free: count - 1, cached: BTreeSet::new(), came: 0 }
+        Blocks {
+            all: (0..made).map(beside).collect(),
+            count,
+            free: count - 1,
+            cached: BTreeSet::new(),
+            cache_counter: 0,
+        }
     }
 
     fn at(&mut self, id: BlockId) -> &mut Block {
@@ -71,81 +77,81 @@ impl Blocks {
         self.count - 1 - self.free
     }
 
-    fn leave_line(&mut self, id: BlockId) {
-        let Block { before, behind, .. } = *self.at(id);
-        self.at(before).behind = behind;
-        self.at(behind).before = before;
+    fn unlink_free(&mut self, id: BlockId) {
+        let Block { prev, next, .. } = *self.at(id);
+        self.at(prev).next = next;
+        self.at(next).prev = prev;
         self.free -= 1;
     }
 
-    fn join_line(&mut self, id: BlockId, before: BlockId) {
-        let behind = self.at(before).behind;
-        (self.at(id).before, self.at(id).behind) = (before, behind);
-        self.at(before).behind = id;
-        self.at(behind).before = id;
+    fn link_free(&mut self, id: BlockId, prev: BlockId) {
+        let next = self.at(prev).next;
+        (self.at(id).prev, self.at(id).next) = (prev, next);
+        self.at(prev).next = id;
+        self.at(next).prev = id;
         self.free += 1;
     }
 
     /// Allocates the first block of the free list, evicting its cached contents.
     pub(super) fn take(&mut self) -> BlockId {
-        let id = self.at(NULL).behind;
+        let id = self.at(NULL).next;
         assert!(id != NULL, "who takes a block has seen to it that one is free");
         if id as usize + 1 == self.all.len() && self.all.len() < self.count {
             self.all.push(Block::default());
-            self.join_line(id + 1, id);
+            self.link_free(id + 1, id);
             // The new block was already counted as free before it was created.
             self.free -= 1;
         }
-        self.leave_line(id);
-        self.at(id).users = 1;
-        if let Some((piece, since)) = self.at(id).holds.take() {
-            self.cached.remove(&(piece, since, id));
+        self.unlink_free(id);
+        self.at(id).ref_count = 1;
+        if let Some((key, since)) = self.at(id).holds.take() {
+            self.cached.remove(&(key, since, id));
         }
         id
     }
 
     /// Returns the oldest block that caches `key`, if any, and whether that block is free.
-    pub(super) fn find(&self, piece: Piece) -> Option<(BlockId, bool)> {
-        let (found, _, id) = self.cached.range((piece, 0, 0)..).next()?;
-        (*found == piece).then(|| (*id, self.all[*id as usize].users == 0))
+    pub(super) fn find(&self, key: BlockKey) -> Option<(BlockId, bool)> {
+        let (found, _, id) = self.cached.range((key, 0, 0)..).next()?;
+        (*found == key).then(|| (*id, self.all[*id as usize].ref_count == 0))
     }
 
     /// Adds a reference to a block returned by [`Blocks::find`].
     pub(super) fn share(&mut self, id: BlockId) {
-        if self.at(id).users == 0 {
-            self.leave_line(id);
+        if self.at(id).ref_count == 0 {
+            self.unlink_free(id);
         }
-        self.at(id).users += 1;
+        self.at(id).ref_count += 1;
     }
 
     /// Adds a full block to the prefix cache under `key`.
-    pub(super) fn keep(&mut self, id: BlockId, piece: Piece) {
-        self.came += 1;
-        let since = self.came;
-        self.at(id).holds = Some((piece, since));
-        self.cached.insert((piece, since, id));
+    pub(super) fn cache(&mut self, id: BlockId, key: BlockKey) {
+        self.cache_counter += 1;
+        let since = self.cache_counter;
+        self.at(id).holds = Some((key, since));
+        self.cached.insert((key, since, id));
     }
 
     /// Empties the prefix cache.
-    pub(super) fn forget(&mut self) {
+    pub(super) fn clear_cache(&mut self) {
         self.cached.clear();
         self.all.iter_mut().for_each(|block| block.holds = None);
     }
 
     /// Releases a request's blocks, which are given in token order.
-    pub(super) fn give_back(&mut self, blocks: &[BlockId]) {
+    pub(super) fn release(&mut self, blocks: &[BlockId]) {
         let mut first = NULL;
         for &id in blocks.iter().rev() {
             let block = self.at(id);
-            block.users -= 1;
+            block.ref_count -= 1;
             match *block {
-                Block { users: 0, holds: None, .. } => {
-                    self.join_line(id, first);
+                Block { ref_count: 0, holds: None, .. } => {
+                    self.link_free(id, first);
                     first = id;
                 }
-                Block { users: 0, .. } => {
-                    let last = self.at(NULL).before;
-                    self.join_line(id, last);
+                Block { ref_count: 0, .. } => {
+                    let last = self.at(NULL).prev;
+                    self.link_free(id, last);
                 }
                 _ => {}
             }

@@ -14,11 +14,11 @@ use super::hardware::{Hardware, Speed, preparation};
 use super::scheduler::{Limits, Request, Scheduler, Step};
 
 /// The interval after which planned steps are cut short, so that progress is reported.
-const TOLD_EVERY: SimDuration = SimDuration::from_secs(1);
+const REPORT_INTERVAL: SimDuration = SimDuration::from_secs(1);
 
 /// An event that the engine reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum News {
+pub enum EngineEvent {
     /// A request produced its first token: the request id and the time to first token.
     First(u64, SimDuration),
     /// A request finished: the request id and the mean time per token after the first, or `None` if there was only one
@@ -34,7 +34,7 @@ pub enum News {
 
 /// Consecutive steps of the same kind, planned together.
 #[derive(Clone, Copy, Debug)]
-struct Run {
+struct StepPlan {
     step: Step,
     steps: u32,
     began: Time,
@@ -42,7 +42,7 @@ struct Run {
     /// The duration of each step, excluding attention over earlier tokens.
     time: SimDuration,
     /// The attention time per context token, in picoseconds.
-    look: u64,
+    attention_ps: u64,
     /// The speed of the steps, as a multiple of the normal speed.
     speed: f64,
     /// The factor by which the CPU can slow down before the GPUs have to wait for it.
@@ -51,13 +51,13 @@ struct Run {
     is_last: bool,
 }
 
-impl Run {
+impl StepPlan {
     /// Returns the end times of the successive steps.
     fn ends(&self) -> impl Iterator<Item = Time> + use<> {
-        let Run { step, time, look, mut began, .. } = *self;
+        let StepPlan { step, time, attention_ps, mut began, .. } = *self;
         (0..).map(move |index| {
             let context = step.context + index * u64::from(step.decoding);
-            began = began + time + SimDuration::from_nanos(context * look / 1_000);
+            began = began + time + SimDuration::from_nanos(context * attention_ps / 1_000);
             began
         })
     }
@@ -83,20 +83,20 @@ impl Run {
 pub struct Engine {
     scheduler: Scheduler,
     hardware: Hardware,
-    run: Option<Run>,
+    plan: Option<StepPlan>,
     /// When an idle engine next checks for work.
-    looks: Option<Time>,
+    wake_at: Option<Time>,
     /// The arrival time and first-token time of each request.
-    asked: BTreeMap<u64, (Time, Time)>,
+    requests: BTreeMap<u64, (Time, Time)>,
     /// The cancelled requests, which are removed when the current step ends.
-    gone: Vec<u64>,
+    cancelled: Vec<u64>,
 }
 
 impl Engine {
     /// Creates an idle engine.
     pub fn new(limits: Limits, hardware: Hardware) -> Engine {
         let scheduler = Scheduler::new(limits);
-        Engine { scheduler, hardware, run: None, looks: None, asked: BTreeMap::new(), gone: Vec::new() }
+        Engine { scheduler, hardware, plan: None, wake_at: None, requests: BTreeMap::new(), cancelled: Vec::new() }
     }
 
     /// Returns the engine's scheduler.
@@ -111,7 +111,7 @@ impl Engine {
 
     /// Adds a request.
     pub fn add(&mut self, now: Time, request: Request) {
-        self.asked.insert(request.id, (now, now));
+        self.requests.insert(request.id, (now, now));
         if self.scheduler.add(request) {
             self.cut(now);
         }
@@ -119,90 +119,95 @@ impl Engine {
 
     /// Cancels a request.
     pub fn remove(&mut self, now: Time, id: u64) {
-        if self.asked.remove(&id).is_some() {
-            self.gone.push(id);
+        if self.requests.remove(&id).is_some() {
+            self.cancelled.push(id);
             self.cut(now);
         }
     }
 
     /// Changes the engine's speed, including for the remainder of the current step.
     pub fn replan(&mut self, now: Time, speed: Speed) {
-        let Some(run) = &mut self.run else { return };
-        let speed = speed.with(run.slack);
-        if run.speed != speed {
-            run.cut(now);
-            run.ends = now + run.ends.since(now).scale(run.speed / speed);
-            (run.speed, run.is_last) = (speed, true);
+        let Some(plan) = &mut self.plan else { return };
+        let speed = speed.with(plan.slack);
+        if plan.speed != speed {
+            plan.cut(now);
+            plan.ends = now + plan.ends.since(now).scale(plan.speed / speed);
+            (plan.speed, plan.is_last) = (speed, true);
         }
     }
 
     /// Returns the ids of the running and waiting requests.
     pub fn asked(&self) -> impl Iterator<Item = u64> {
-        self.asked.keys().copied()
+        self.requests.keys().copied()
     }
 
     fn cut(&mut self, now: Time) {
-        match &mut self.run {
-            Some(run) => run.cut(now),
-            None => self.looks = Some(now),
+        match &mut self.plan {
+            Some(plan) => plan.cut(now),
+            None => self.wake_at = Some(now),
         }
     }
 
     /// Returns when [`Engine::pass`] must be called next.
     pub fn next(&self) -> Option<Time> {
-        self.run.map(|run| run.ends).or(self.looks)
+        self.plan.map(|plan| plan.ends).or(self.wake_at)
     }
 
     /// Finishes the current step and starts the next one at `speed`.
-    pub fn pass(&mut self, now: Time, speed: Speed, mut tell: impl FnMut(News)) {
-        self.looks = None;
-        if let Some(run) = self.run.take() {
-            self.finish(now, &run, &mut tell);
+    pub fn pass(&mut self, now: Time, speed: Speed, mut emit: impl FnMut(EngineEvent)) {
+        self.wake_at = None;
+        if let Some(plan) = self.plan.take() {
+            self.finish(now, &plan, &mut emit);
         }
-        for id in mem::take(&mut self.gone) {
+        for id in mem::take(&mut self.cancelled) {
             self.scheduler.remove(id);
         }
         let mut step = self.scheduler.schedule();
         while step.is_empty() && step.preempted > 0 {
-            tell(News::Preempted(step.preempted));
+            emit(EngineEvent::Preempted(step.preempted));
             step = self.scheduler.schedule();
         }
         if step.is_empty() {
             return;
         }
         if step.preempted > 0 {
-            tell(News::Preempted(step.preempted));
+            emit(EngineEvent::Preempted(step.preempted));
         }
         if step.found > 0 {
-            tell(News::Found(step.found));
+            emit(EngineEvent::Found(step.found));
         }
-        let (time, look) = self.hardware.time(&step);
+        let (time, attention_ps) = self.hardware.time(&step);
         let slack = (time.as_secs_f64() / preparation(&step).as_secs_f64()).max(1.0);
         let speed = speed.with(slack);
-        let (time, look) =
-            if speed == 1.0 { (time, look) } else { (time.scale(1.0 / speed), (look as f64 / speed) as u64) };
+        let (time, attention_ps) = if speed == 1.0 {
+            (time, attention_ps)
+        } else {
+            (time.scale(1.0 / speed), (attention_ps as f64 / speed) as u64)
+        };
         let steps = self.scheduler.alike(&step);
-        let mut run = Run { step, steps, began: now, ends: Time::MAX, time, look, speed, slack, is_last: false };
-        run.cut(now + TOLD_EVERY);
-        self.run = Some(run);
+        let mut plan =
+            StepPlan { step, steps, began: now, ends: Time::MAX, time, attention_ps, speed, slack, is_last: false };
+        plan.cut(now + REPORT_INTERVAL);
+        self.plan = Some(plan);
     }
 
-    fn finish(&mut self, now: Time, run: &Run, tell: &mut impl FnMut(News)) {
-        let Engine { scheduler, asked, .. } = self;
+    fn finish(&mut self, now: Time, plan: &StepPlan, emit: &mut impl FnMut(EngineEvent)) {
+        let Engine { scheduler, requests: asked, .. } = self;
         let made = scheduler.made();
-        let ended = scheduler.finish(run.steps, |request| {
-            if let Some((came, first)) = asked.get_mut(&request.id) {
+        let ended = scheduler.finish(plan.steps, |request| {
+            if let Some((arrived, first)) = asked.get_mut(&request.id) {
                 *first = now;
-                tell(News::First(request.id, now.since(*came)));
+                emit(EngineEvent::First(request.id, now.since(*arrived)));
             }
         });
-        tell(News::Computed(scheduler.made() - made));
+        emit(EngineEvent::Computed(scheduler.made() - made));
         for sequence in ended {
             let id = sequence.request.id;
             if let Some((_, first)) = asked.remove(&id) {
                 let others = u64::from(sequence.made - 1);
-                let each = (others > 0).then(|| SimDuration::from_nanos(now.since(first).as_nanos() / others));
-                tell(News::Last(id, each));
+                let time_per_token =
+                    (others > 0).then(|| SimDuration::from_nanos(now.since(first).as_nanos() / others));
+                emit(EngineEvent::Last(id, time_per_token));
             }
         }
     }

@@ -13,11 +13,11 @@ use std::collections::BTreeMap;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
-use super::runners::{Asked, MEMORY, Needs, News, Runners};
+use super::runners::{AcquireResult, LoadEvent, MEMORY, ModelRequirements, Runners};
 use crate::component::timer::Timer;
 use crate::component::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, Guest, Kind, ProcessEvent, Reading, Settings, Use,
@@ -122,20 +122,20 @@ impl Settings for Gpus {
         ]
     }
 
-    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
-        let needs = surroundings.guests.iter().map(|Guest { footprint, .. }| {
+    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
+        let needs = context.guests.iter().map(|Guest { footprint, .. }| {
             let (memory, load_time) =
                 footprint.memory.zip(footprint.load_time).expect("the settings have been checked");
-            Needs {
+            ModelRequirements {
                 memory: (memory.fraction() * f64::from(MEMORY)).round() as u32,
                 load_time,
                 keep_alive: footprint.keep_alive.unwrap_or(self.keep_alive),
             }
         });
-        Box::new(Shared {
-            new: Runners::new(needs.collect(), self.max_loaded_models, self.max_queue),
-            loaded: vec![0; surroundings.guests.len()],
-            models: surroundings.guests,
+        Box::new(SharedGpus {
+            template: Runners::new(needs.collect(), self.max_loaded_models, self.max_queue),
+            loaded: vec![0; context.guests.len()],
+            models: context.guests,
             servers: BTreeMap::new(),
             waiting: 0,
         })
@@ -154,34 +154,34 @@ struct Server {
 
 /// The GPUs of all servers.
 #[derive(Clone)]
-struct Shared {
+struct SharedGpus {
     models: Vec<Guest>,
     /// The number of replicas on which each model is loaded.
     loaded: Vec<u64>,
     /// The initial state, which is cloned for each new replica.
-    new: Runners,
+    template: Runners,
     servers: BTreeMap<ReplicaId, Server>,
     /// The total number of waiting requests on all replicas.
     waiting: u64,
 }
 
-impl Shared {
+impl SharedGpus {
     /// Processes a replica's due loads and unloads, updates the metrics, and notifies the affected tasks and models.
-    fn go_on(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
-        let Shared { models, loaded, servers, .. } = self;
+    fn advance(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
+        let SharedGpus { models, loaded, servers, .. } = self;
         let Some(server) = servers.get_mut(&replica) else { return };
-        server.runners.pass(env.now, |news| match news {
-            News::Loading(model) => env.tell_of(&models[model], LOADS, 1),
-            News::Loaded(model) => {
+        server.runners.advance(env.now, |event| match event {
+            LoadEvent::Loading(model) => env.emit_for_guest(&models[model], LOADS, 1),
+            LoadEvent::Loaded(model) => {
                 loaded[model] += 1;
-                env.tell_of(&models[model], LOADED, loaded[model]);
+                env.emit_for_guest(&models[model], LOADED, loaded[model]);
             }
-            News::Unloaded(model) => {
+            LoadEvent::Unloaded(model) => {
                 loaded[model] -= 1;
-                env.tell_of(&models[model], LOADED, loaded[model]);
+                env.emit_for_guest(&models[model], LOADED, loaded[model]);
                 env.take_turns(&models[model], replica, 0);
             }
-            News::Ready(id, waited) => {
+            LoadEvent::Ready(id, waited) => {
                 env.emit(WAIT, waited.as_nanos());
                 env.resume(TaskId::from_word(id), Admission::GoIn);
             }
@@ -202,19 +202,19 @@ impl Shared {
     }
 }
 
-impl ComponentModel for Shared {
+impl ComponentModel for SharedGpus {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
-        let new = || Server { runners: self.new.clone(), timer: Timer::default(), computing: 0, waiting: 0 };
+        let new = || Server { runners: self.template.clone(), timer: Timer::default(), computing: 0, waiting: 0 };
         let server = self.servers.entry(user.replica).or_insert_with(new);
-        let answer = match server.runners.ask(env.now, user.task.word(), usize::from(user.does)) {
-            Asked::Ready => {
+        let answer = match server.runners.acquire(env.now, user.task.word(), usize::from(user.does)) {
+            AcquireResult::Ready => {
                 env.emit(WAIT, 0);
                 Admission::GoIn
             }
-            Asked::Waits => Admission::Wait,
-            Asked::Refused => Admission::Fail(Outcome::QueueFull),
+            AcquireResult::Waits => Admission::Wait,
+            AcquireResult::Refused => Admission::Fail(Outcome::QueueFull),
         };
-        self.go_on(env, user.replica);
+        self.advance(env, user.replica);
         answer
     }
 
@@ -227,25 +227,25 @@ impl ComponentModel for Shared {
         if let Some(server) = self.servers.get_mut(&user.replica) {
             assert!(!waited, "who waits for a model ends only with the program");
             server.runners.leave(env.now, usize::from(user.does));
-            self.go_on(env, user.replica);
+            self.advance(env, user.replica);
         }
     }
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
         let replica = ReplicaId(number as u32);
-        self.servers.get_mut(&replica).expect("a server that is gone wakes nobody").timer.has_rung();
-        self.go_on(env, replica);
+        self.servers.get_mut(&replica).expect("a server that is gone wakes nobody").timer.mark_fired();
+        self.advance(env, replica);
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
-        if program != ProcessEvent::Ended {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, event: ProcessEvent) {
+        if event != ProcessEvent::Ended {
             return;
         }
         let Some(mut server) = self.servers.remove(&replica) else { return };
         server.timer.stop(env);
         for model in server.runners.loaded() {
             self.loaded[model] -= 1;
-            env.tell_of(&self.models[model], LOADED, self.loaded[model]);
+            env.emit_for_guest(&self.models[model], LOADED, self.loaded[model]);
         }
         self.waiting -= server.waiting;
         env.emit(WAITING, self.waiting);

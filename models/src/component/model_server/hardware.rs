@@ -35,7 +35,7 @@ pub enum Gpu {
 }
 
 /// The performance parameters of a GPU type.
-struct Abilities {
+struct GpuSpec {
     /// The memory size in GiB.
     memory: f64,
     /// The fixed kernel launch overhead per layer, in microseconds.
@@ -49,23 +49,23 @@ struct Abilities {
     /// The time for normalisation and additions, in microseconds per token and hidden dimension.
     norms: f64,
     /// The fixed time of one all-reduce, in microseconds.
-    meets: f64,
+    all_reduce_latency: f64,
     /// The all-reduce time per byte transferred between two GPUs, in microseconds.
-    passes: f64,
+    all_reduce_per_byte: f64,
 }
 
 impl Gpu {
-    fn abilities(self) -> Abilities {
-        let [memory, launch, reads, computes, corner, norms, meets, passes] = match self {
+    fn spec(self) -> GpuSpec {
+        let [memory, launch, reads, computes, corner, norms, all_reduce_latency, all_reduce_per_byte] = match self {
             Gpu::A40 => [45.0, 29.3, 0.503e6, 117.3e6, 2.42, 6.18e-5, 55.0, 18e-6],
             Gpu::A100 => [79.2, 44.5, 1.804e6, 237.8e6, 1.82, 2.28e-5, 55.0, 5.3e-6],
             Gpu::H100 => [79.6, 45.9, 3.449e6, 634.5e6, 2.79, 0.98e-5, 35.0, 2.8e-6],
         };
-        Abilities { memory, launch, reads, computes, corner, norms, meets, passes }
+        GpuSpec { memory, launch, reads, computes, corner, norms, all_reduce_latency, all_reduce_per_byte }
     }
 
     /// Returns vLLM's defaults for the maximum tokens per step and the maximum number of running requests.
-    pub(super) fn usual_limits(self) -> (u32, usize) {
+    pub(super) fn default_limits(self) -> (u32, usize) {
         if self == Gpu::H100 { (8_192, 1_024) } else { (2_048, 256) }
     }
 }
@@ -143,13 +143,14 @@ impl ModelConfig {
     /// Returns the architecture of a built-in model, given its Hugging Face name.
     pub fn of(name: &str) -> Option<ModelConfig> {
         let (_, shape) = MODELS.iter().find(|(known, _)| *known == name)?;
-        let [layers, hidden, intermediate, heads, asked, dim, vocabulary, longest, experts, per_token, bytes] = *shape;
+        let [layers, hidden, intermediate, heads, kv_heads, dim, vocabulary, longest, experts, per_token, bytes] =
+            *shape;
         Some(ModelConfig {
             num_hidden_layers: layers,
             hidden_size: hidden,
             intermediate_size: intermediate,
             num_attention_heads: heads,
-            num_key_value_heads: asked,
+            num_key_value_heads: kv_heads,
             head_dim: Some(dim),
             vocab_size: vocabulary,
             max_position_embeddings: longest,
@@ -220,7 +221,7 @@ impl ModelConfig {
     }
 
     /// The KV cache size per token, in bytes.
-    fn kept(&self) -> f64 {
+    fn kv_bytes_per_token(&self) -> f64 {
         4.0 * f64::from(self.num_hidden_layers)
             * f64::from(self.num_key_value_heads)
             * f64::from(self.dimensions_of_head())
@@ -263,7 +264,7 @@ impl StepTime {
 pub(super) fn check_table(points: &[(u32, SimDuration)]) -> Result<(), SettingsError> {
     refuse!(points.is_empty(), "", "must have at least one entry");
     refuse!(points.iter().any(|(_, time)| *time == SimDuration::ZERO), "", "every time must be greater than 0s");
-    let ascend = points.is_sorted_by(|one, next| one.0 < next.0 && one.1 <= next.1);
+    let ascend = points.is_sorted_by(|previous, next| previous.0 < next.0 && previous.1 <= next.1);
     refuse!(!ascend, "", "entries must be in ascending order of both size and time");
     Ok(())
 }
@@ -318,35 +319,35 @@ impl Hardware {
     /// Returns how many KV cache blocks of `block_size` tokens fit beside the weights in the fraction `share` of GPU
     /// memory.
     pub(super) fn blocks(&self, share: f64, block_size: u32) -> u32 {
-        let memory = self.gpu.abilities().memory * f64::from(1 << 30) * f64::from(self.gpus);
+        let memory = self.gpu.spec().memory * f64::from(1 << 30) * f64::from(self.gpus);
         let room = memory * share - self.model.weights();
-        (room / (self.model.kept() * f64::from(block_size))).clamp(0.0, f64::from(1 << 24)) as u32
+        (room / (self.model.kv_bytes_per_token() * f64::from(block_size))).clamp(0.0, f64::from(1 << 24)) as u32
     }
 
     /// Returns the time that one layer takes for `tokens` tokens, excluding attention, in microseconds.
     pub fn layer(&self, tokens: u32) -> f64 {
-        let Abilities { launch, reads, computes, corner, norms, .. } = self.gpu.abilities();
+        let GpuSpec { launch, reads, computes, corner, norms, .. } = self.gpu.spec();
         let (model, tokens, gpus) = (&self.model, f64::from(tokens), f64::from(self.gpus));
-        let (all, asked) = (f64::from(model.num_local_experts), f64::from(model.num_experts_per_tok));
+        let (all, active) = (f64::from(model.num_local_experts), f64::from(model.num_experts_per_tok));
         // The expected number of distinct experts used, which approaches all of them as the batch grows.
-        let met = all * (1.0 - libm::pow(1.0 - asked / all, tokens));
-        let bytes = (model.attention() + model.expert() * met) * f64::from(model.bytes_per_weight);
-        let steps = 2.0 * tokens * (model.attention() + model.expert() * asked);
+        let experts_read = all * (1.0 - libm::pow(1.0 - active / all, tokens));
+        let bytes = (model.attention() + model.expert() * experts_read) * f64::from(model.bytes_per_weight);
+        let steps = 2.0 * tokens * (model.attention() + model.expert() * active);
         let (reading, computing) = (bytes / gpus / reads, steps / gpus / computes);
         let both = libm::pow(libm::pow(reading, corner) + libm::pow(computing, corner), 1.0 / corner);
         launch + both + norms * tokens * f64::from(model.hidden_size)
     }
 
     /// Returns the time of a layer's two all-reduce operations for `tokens` tokens, in microseconds.
-    fn sums(&self, tokens: u32) -> f64 {
+    fn all_reduce_time(&self, tokens: u32) -> f64 {
         if self.gpus == 1 {
             return 0.0;
         }
-        let Abilities { meets, passes, .. } = self.gpu.abilities();
+        let GpuSpec { all_reduce_latency, all_reduce_per_byte, .. } = self.gpu.spec();
         let gpus = f64::from(self.gpus);
         // Each GPU sends its part to all the others and receives theirs.
         let bytes = 2.0 * (gpus - 1.0) / gpus * 2.0 * f64::from(tokens) * f64::from(self.model.hidden_size);
-        2.0 * (meets + passes * bytes)
+        2.0 * (all_reduce_latency + all_reduce_per_byte * bytes)
     }
 
     /// Returns the duration of a step without KV cache reads, and the read time per context token in picoseconds.
@@ -361,14 +362,15 @@ impl Hardware {
             }
             Some(StepTime::Table(points)) => (look_up(points, tokens), 0),
             None => {
-                let Abilities { reads, computes, .. } = self.gpu.abilities();
+                let GpuSpec { reads, computes, .. } = self.gpu.spec();
                 let (model, gpus) = (&self.model, f64::from(self.gpus));
                 let heads = f64::from(model.num_attention_heads) * f64::from(model.dimensions_of_head());
-                let looking = 4.0 * heads * step.looks as f64 / gpus / computes;
+                let attention_time = 4.0 * heads * step.looks as f64 / gpus / computes;
                 let last = model.vocabulary() * f64::from(model.bytes_per_weight) / gpus / reads;
-                let micros =
-                    (self.layer(tokens) + self.sums(tokens) + looking) * f64::from(model.num_hidden_layers) + last;
-                (SimDuration::from_nanos_f64(micros * 1e3), (model.kept() / gpus / reads * 1e6) as u64)
+                let micros = (self.layer(tokens) + self.all_reduce_time(tokens) + attention_time)
+                    * f64::from(model.num_hidden_layers)
+                    + last;
+                (SimDuration::from_nanos_f64(micros * 1e3), (model.kv_bytes_per_token() / gpus / reads * 1e6) as u64)
             }
         }
     }
@@ -384,7 +386,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_has_room_beside_the_weights_is_about_what_a_server_reports() {
+    fn estimated_kv_cache_size_matches_real_servers() {
         // inference-sim's measured servers, all at 90 %: model, GPUs, blocks.
         for (model, gpus, reported) in [
             ("meta-llama/Llama-2-7b-hf", 1, 7_463.0),
@@ -398,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_goes_on_in_straight_lines() {
+    fn time_table_is_interpolated_and_extrapolated_linearly() {
         let millis = SimDuration::from_millis;
         let table = [(2, millis(10)), (4, millis(20)), (8, millis(20))];
         assert_eq!(

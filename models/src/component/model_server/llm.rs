@@ -2,15 +2,15 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
-use super::engine::{Engine, News};
+use super::engine::{Engine, EngineEvent};
 use super::gpus::{check_guest, load_time};
 use super::hardware::{Gpu, Hardware, ModelConfig, Speed, StepTime};
 use super::scheduler::{Limits, Policy, Request, Step};
-use super::servers::{Machine, Said, Servers};
+use super::servers::{InferenceServer, ServerOutput, Servers};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
 use crate::support::refuse::refuse;
 
@@ -99,10 +99,10 @@ pub const OUTPUT_TOKENS: &str = "output_tokens";
 /// The number of tokens per KV cache block.
 const BLOCK_SIZE: u32 = 16;
 
-const FIRST: u8 = 3;
-const EACH: u8 = 4;
+const TIME_TO_FIRST_TOKEN: u8 = 3;
+const TIME_PER_OUTPUT_TOKEN: u8 = 4;
 const PROMPT: u8 = 5;
-const FOUND: u8 = 6;
+const CACHED: u8 = 6;
 const OUTPUT: u8 = 7;
 const PREEMPTIONS: u8 = 8;
 
@@ -118,9 +118,9 @@ impl Llm {
         let blocks = self.num_gpu_blocks.unwrap_or_else(room);
         // One block is never used.
         let room = blocks.saturating_sub(1).saturating_mul(BLOCK_SIZE);
-        let longest = self.max_model_len.unwrap_or(model.max_position_embeddings.min(room));
-        let (tokens, requests) = self.gpu.usual_limits();
-        let tokens = if self.enable_chunked_prefill { tokens } else { tokens.max(longest) };
+        let max_context = self.max_model_len.unwrap_or(model.max_position_embeddings.min(room));
+        let (tokens, requests) = self.gpu.default_limits();
+        let tokens = if self.enable_chunked_prefill { tokens } else { tokens.max(max_context) };
         let limits = Limits {
             blocks,
             block_size: BLOCK_SIZE,
@@ -132,7 +132,7 @@ impl Llm {
             reserve_full_prompt: true,
             policy: self.scheduling_policy,
         };
-        (hardware, longest, limits)
+        (hardware, max_context, limits)
     }
 }
 
@@ -166,7 +166,7 @@ impl Settings for Llm {
             self.tensor_parallel_size
         );
         refuse!(self.num_gpu_blocks.is_some_and(|blocks| blocks < 2), "num_gpu_blocks", "must be at least 2");
-        let (_, longest, limits) = self.server(model);
+        let (_, max_context, limits) = self.server(model);
         let blocks = limits.blocks;
         refuse!(blocks > BLOCKS_MAX, "num_gpu_blocks", "must be at most {BLOCKS_MAX}, got {blocks}");
         refuse!(
@@ -177,18 +177,18 @@ impl Settings for Llm {
             self.gpu
         );
         let room = (blocks - 1) * BLOCK_SIZE;
-        refuse!(longest < 2, "max_model_len", "must be at least 2");
+        refuse!(max_context < 2, "max_model_len", "must be at least 2");
         refuse!(
-            longest > room,
+            max_context > room,
             "max_model_len",
             "must not exceed the KV cache size of {room} tokens; lower it or use more GPUs"
         );
         refuse!(limits.max_num_seqs == 0, "max_num_seqs", "must be at least 1");
         refuse!(limits.max_num_batched_tokens == 0, "max_num_batched_tokens", "must be at least 1");
         refuse!(
-            !self.enable_chunked_prefill && limits.max_num_batched_tokens < longest,
+            !self.enable_chunked_prefill && limits.max_num_batched_tokens < max_context,
             "max_num_batched_tokens",
-            "must be at least the maximum context length of {longest} tokens when chunked prefill is disabled"
+            "must be at least the maximum context length of {max_context} tokens when chunked prefill is disabled"
         );
         check_guest(self.on(), self.load_time, self.keep_alive)
     }
@@ -196,20 +196,20 @@ impl Settings for Llm {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let tokens = self.max_num_batched_tokens.unwrap_or(self.gpu.usual_limits().0);
-        let mut levers =
+        let tokens = self.max_num_batched_tokens.unwrap_or(self.gpu.default_limits().0);
+        let mut changes =
             vec![CandidateChange::new("max_num_batched_tokens", tokens * 2, "twice the token budget per step")];
         if self.enable_chunked_prefill && tokens > 256 {
-            levers.push(CandidateChange::new("max_num_batched_tokens", tokens / 2, "half the token budget per step"));
+            changes.push(CandidateChange::new("max_num_batched_tokens", tokens / 2, "half the token budget per step"));
         }
         if self.enable_chunked_prefill && self.long_prefill_token_threshold == 0 {
             let about = "a per-prompt limit of 25% of the token budget";
-            levers.push(CandidateChange::new("long_prefill_token_threshold", tokens / 4, about));
+            changes.push(CandidateChange::new("long_prefill_token_threshold", tokens / 4, about));
         }
         if !self.enable_prefix_caching && self.prefix > 0 {
-            levers.push(CandidateChange::new("enable_prefix_caching", true, "prefix caching"));
+            changes.push(CandidateChange::new("enable_prefix_caching", true, "prefix caching"));
         }
-        levers
+        changes
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -261,22 +261,22 @@ impl Settings for Llm {
         let room = f64::from(limits.blocks * BLOCK_SIZE) / each;
         let running = (limits.max_num_seqs as f64).min(room).max(1.0) as u32;
         let context = (f64::from(running) * each) as u64;
-        let of = |prefill: u32, decoding: u32, context: u64| {
+        let step_seconds = |prefill: u32, decoding: u32, context: u64| {
             let (time, look) = hardware.time(&Step { prefill, decoding, context, ..Step::default() });
             (time + SimDuration::from_nanos(context * look / 1_000)).as_secs_f64()
         };
         let tokens = limits.max_num_batched_tokens;
         // The shared prefix is computed only once, so it is left out.
         let read = (prompt - f64::from(self.prefix)).max(1.0);
-        let reading = read * of(tokens, 0, 0) / f64::from(tokens);
-        let writing = output * of(0, running, context) / f64::from(running);
-        Some((1.0 / (reading + writing), reading + output * of(0, 1, each as u64)))
+        let reading = read * step_seconds(tokens, 0, 0) / f64::from(tokens);
+        let writing = output * step_seconds(0, running, context) / f64::from(running);
+        Some((1.0 / (reading + writing), reading + output * step_seconds(0, 1, each as u64)))
     }
 
     fn build(&self, _: BuildContext) -> Box<dyn ComponentModel> {
-        let (hardware, longest, limits) = self.server(self.shape().expect("the settings have been checked"));
+        let (hardware, max_context, limits) = self.server(self.shape().expect("the settings have been checked"));
         let engine = Engine::new(limits, hardware);
-        Box::new(Servers::new(Server { engine, prefix: self.prefix, longest, asked: 0 }))
+        Box::new(Servers::new(Server { engine, prefix: self.prefix, max_context, unreported_prompt_tokens: 0 }))
     }
 }
 
@@ -285,17 +285,17 @@ impl Settings for Llm {
 struct Server {
     engine: Engine,
     prefix: u32,
-    longest: u32,
+    max_context: u32,
     /// The number of prompt tokens received since the metric was last emitted.
-    asked: u64,
+    unreported_prompt_tokens: u64,
 }
 
-impl Machine for Server {
-    fn come(&mut self, now: Time, user: &AccessContext, (prompt, output): (u32, u32)) -> bool {
-        if prompt >= self.longest {
+impl InferenceServer for Server {
+    fn submit(&mut self, now: Time, user: &AccessContext, (prompt, output): (u32, u32)) -> bool {
+        if prompt >= self.max_context {
             return false;
         }
-        self.asked += u64::from(prompt);
+        self.unreported_prompt_tokens += u64::from(prompt);
         self.engine.add(
             now,
             Request {
@@ -303,8 +303,8 @@ impl Machine for Server {
                 text: user.key,
                 shared: self.prefix.min(prompt),
                 prompt,
-                output: output.min(self.longest - prompt),
-                rank: u8::MAX - user.customer.priority,
+                output: output.min(self.max_context - prompt),
+                rank: u8::MAX - user.client.priority,
             },
         );
         true
@@ -318,21 +318,21 @@ impl Machine for Server {
         self.engine.next()
     }
 
-    fn pass(&mut self, now: Time, speed: Speed, tell: &mut dyn FnMut(Said)) {
-        if self.asked > 0 {
-            tell(Said::Reading(PROMPT, std::mem::take(&mut self.asked)));
+    fn advance(&mut self, now: Time, speed: Speed, emit: &mut dyn FnMut(ServerOutput)) {
+        if self.unreported_prompt_tokens > 0 {
+            emit(ServerOutput::Reading(PROMPT, std::mem::take(&mut self.unreported_prompt_tokens)));
         }
-        self.engine.pass(now, speed, |news| match news {
-            News::First(_, after) => tell(Said::Reading(FIRST, after.as_nanos())),
-            News::Last(id, each) => {
+        self.engine.pass(now, speed, |event| match event {
+            EngineEvent::First(_, after) => emit(ServerOutput::Reading(TIME_TO_FIRST_TOKEN, after.as_nanos())),
+            EngineEvent::Last(id, each) => {
                 if let Some(each) = each {
-                    tell(Said::Reading(EACH, each.as_nanos()));
+                    emit(ServerOutput::Reading(TIME_PER_OUTPUT_TOKEN, each.as_nanos()));
                 }
-                tell(Said::Answer(id));
+                emit(ServerOutput::Response(id));
             }
-            News::Computed(tokens) => tell(Said::Reading(OUTPUT, tokens)),
-            News::Found(tokens) => tell(Said::Reading(FOUND, u64::from(tokens))),
-            News::Preempted(requests) => tell(Said::Reading(PREEMPTIONS, u64::from(requests))),
+            EngineEvent::Computed(tokens) => emit(ServerOutput::Reading(OUTPUT, tokens)),
+            EngineEvent::Found(tokens) => emit(ServerOutput::Reading(CACHED, u64::from(tokens))),
+            EngineEvent::Preempted(requests) => emit(ServerOutput::Reading(PREEMPTIONS, u64::from(requests))),
         });
     }
 
@@ -340,7 +340,7 @@ impl Machine for Server {
         self.engine.replan(now, speed);
     }
 
-    fn asked(&self) -> Vec<u64> {
+    fn cancellable_requests(&self) -> Vec<u64> {
         self.engine.asked().collect()
     }
 
@@ -349,7 +349,7 @@ impl Machine for Server {
         [scheduler.running().len() as u64, scheduler.waiting() as u64, scheduler.used_tokens()]
     }
 
-    fn forget(&mut self) {
+    fn clear_cache(&mut self) {
         self.engine.forget();
     }
 }

@@ -22,8 +22,11 @@ mod scheduler;
 mod servers;
 
 pub use batcher::{Batcher, Batches};
-pub use engine::{Engine, News};
+pub use engine::{Engine, EngineEvent};
 pub use gpus::Gpus;
 pub use hardware::{Gpu, Hardware, ModelConfig, Speed, StepTime};
 pub use llm::{Llm, OUTPUT_TOKENS};
 pub use scheduler::{Limits, Policy, Request, Scheduler, Sequence, Step};
+
+#[doc(hidden)]
+pub use self::EngineEvent as News;

@@ -16,7 +16,7 @@ use sim_core::{SimDuration, Time};
 
 /// The memory and timing parameters of a model.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Needs {
+pub(super) struct ModelRequirements {
     /// The model's memory use, in millionths of the GPUs' memory.
     pub(super) memory: u32,
     /// The time to load the model.
@@ -27,7 +27,7 @@ pub(super) struct Needs {
 
 /// The result of requesting a model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Asked {
+pub(super) enum AcquireResult {
     /// The model is already loaded.
     Ready,
     /// The request is queued.
@@ -38,7 +38,7 @@ pub(super) enum Asked {
 
 /// An event in the loading and unloading of models.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum News {
+pub(super) enum LoadEvent {
     /// A model begins to load.
     Loading(usize),
     /// A model has finished loading.
@@ -71,7 +71,7 @@ struct Pending {
 #[derive(Clone, Debug)]
 pub(super) struct Runners {
     /// The models, sorted by name.
-    models: Vec<Needs>,
+    models: Vec<ModelRequirements>,
     max_loaded: usize,
     max_queue: usize,
     loaded: Vec<Runner>,
@@ -79,28 +79,28 @@ pub(super) struct Runners {
     /// When the model for the request at the head of the queue finishes loading.
     loading: Option<Time>,
     /// Whether the queue is blocked until a model that is in use can be unloaded.
-    is_held_up: bool,
+    is_blocked: bool,
 }
 
 impl Runners {
     /// Creates the state of a replica with no model loaded.
-    pub(super) fn new(models: Vec<Needs>, max_loaded: usize, max_queue: usize) -> Runners {
+    pub(super) fn new(models: Vec<ModelRequirements>, max_loaded: usize, max_queue: usize) -> Runners {
         let (loaded, pending) = (Vec::new(), VecDeque::new());
-        Runners { models, max_loaded, max_queue, loaded, pending, loading: None, is_held_up: false }
+        Runners { models, max_loaded, max_queue, loaded, pending, loading: None, is_blocked: false }
     }
 
     /// Requests a model. A queued request is reported as ready by a later call of [`Runners::advance`].
-    pub(super) fn ask(&mut self, now: Time, id: u64, model: usize) -> Asked {
+    pub(super) fn acquire(&mut self, now: Time, id: u64, model: usize) -> AcquireResult {
         if let Some(runner) = self.runner(model) {
             runner.users += 1;
-            return Asked::Ready;
+            return AcquireResult::Ready;
         }
         // The request at the head is already being served, so it does not count towards the queue limit.
         if self.pending.len() > self.max_queue {
-            return Asked::Refused;
+            return AcquireResult::Refused;
         }
         self.pending.push_back(Pending { id, model, since: now });
-        Asked::Waits
+        AcquireResult::Waits
     }
 
     /// Releases a model after a request has used it.
@@ -117,11 +117,11 @@ impl Runners {
     }
 
     /// Unloads expired models, completes loads and serves the queue.
-    pub(super) fn pass(&mut self, now: Time, mut tell: impl FnMut(News)) {
+    pub(super) fn advance(&mut self, now: Time, mut emit: impl FnMut(LoadEvent)) {
         while let Some(index) = self.loaded.iter().position(|runner| runner.users == 0 && runner.expires <= now) {
-            self.unload(index, &mut tell);
+            self.unload(index, &mut emit);
         }
-        while !self.is_held_up
+        while !self.is_blocked
             && let Some(&Pending { id, model, since }) = self.pending.front()
         {
             if let Some(ends) = self.loading {
@@ -131,17 +131,17 @@ impl Runners {
                 self.loading = None;
                 let keep_alive = self.models[model].keep_alive;
                 self.loaded.push(Runner { model, users: 0, keep_alive, expires: now });
-                tell(News::Loaded(model));
+                emit(LoadEvent::Loaded(model));
             }
             if let Some(runner) = self.runner(model) {
                 runner.users += 1;
                 self.pending.pop_front();
-                tell(News::Ready(id, now.since(since)));
+                emit(LoadEvent::Ready(id, now.since(since)));
             } else if self.has_room(model) {
                 self.loading = Some(now + self.models[model].load_time);
-                tell(News::Loading(model));
+                emit(LoadEvent::Loading(model));
             } else {
-                self.make_room(&mut tell);
+                self.make_room(&mut emit);
             }
         }
     }
@@ -158,7 +158,7 @@ impl Runners {
 
     /// Returns the arrival time of each queued request.
     pub(super) fn waiting(&self) -> impl ExactSizeIterator<Item = Time> {
-        self.pending.iter().map(|one| one.since)
+        self.pending.iter().map(|request| request.since)
     }
 
     fn runner(&mut self, model: usize) -> Option<&mut Runner> {
@@ -170,21 +170,21 @@ impl Runners {
         self.loaded.len() < self.max_loaded && taken + self.models[model].memory <= MEMORY
     }
 
-    fn make_room(&mut self, tell: &mut impl FnMut(News)) {
+    fn make_room(&mut self, emit: &mut impl FnMut(LoadEvent)) {
         let least = |(_, runner): &(usize, &mut Runner)| (runner.users > 0, runner.keep_alive, runner.model);
         let found = self.loaded.iter_mut().enumerate().min_by_key(least);
         let (index, runner) = found.expect("each model has room where there is no other");
         runner.keep_alive = SimDuration::ZERO;
         if runner.users == 0 {
-            self.unload(index, tell);
+            self.unload(index, emit);
         } else {
-            self.is_held_up = true;
+            self.is_blocked = true;
         }
     }
 
-    fn unload(&mut self, index: usize, tell: &mut impl FnMut(News)) {
-        self.is_held_up = false;
-        tell(News::Unloaded(self.loaded.remove(index).model));
+    fn unload(&mut self, index: usize, emit: &mut impl FnMut(LoadEvent)) {
+        self.is_blocked = false;
+        emit(LoadEvent::Unloaded(self.loaded.remove(index).model));
     }
 }
 
@@ -202,48 +202,48 @@ mod tests {
     /// model.
     fn transcript(script: &[(u64, &str)]) -> String {
         const NAMES: [&str; 3] = ["large", "middle", "small"];
-        let needs = [(800_000, 40), (300_000, 20), (60_000, 10)].map(|(memory, load)| Needs {
+        let needs = [(800_000, 40), (300_000, 20), (60_000, 10)].map(|(memory, load)| ModelRequirements {
             memory,
             load_time: SimDuration::from_secs(load),
             keep_alive: SimDuration::from_secs(300),
         });
         let mut runners = Runners::new(needs.to_vec(), 3, 2);
-        let (mut told, mut script) = (String::new(), script.iter().peekable());
+        let (mut output, mut script) = (String::new(), script.iter().peekable());
         loop {
             let next = runners.next();
-            let said =
+            let entry =
                 script.next_if(|(at, _)| next.is_none_or(|next| Time::ZERO + SimDuration::from_secs(*at) <= next));
-            let now = match (said, next) {
-                (Some((at, what)), _) => {
+            let now = match (entry, next) {
+                (Some((at, action)), _) => {
                     let now = Time::ZERO + SimDuration::from_secs(*at);
-                    write!(told, "{at:>4} {what}").unwrap();
-                    let model = NAMES.iter().position(|name| *name == &what[1..]).unwrap();
-                    if what.starts_with('+') {
-                        write!(told, " {:?}", runners.ask(now, *at, model)).unwrap();
+                    write!(output, "{at:>4} {action}").unwrap();
+                    let model = NAMES.iter().position(|name| *name == &action[1..]).unwrap();
+                    if action.starts_with('+') {
+                        write!(output, " {:?}", runners.acquire(now, *at, model)).unwrap();
                     } else {
                         runners.leave(now, model);
                     }
-                    told.push('\n');
+                    output.push('\n');
                     now
                 }
                 (None, Some(next)) => next,
-                (None, None) => return told,
+                (None, None) => return output,
             };
             let second = now.as_nanos() / 1_000_000_000;
-            runners.pass(now, |news| {
-                let news = match news {
-                    News::Loading(model) => format!("{} loads", NAMES[model]),
-                    News::Loaded(model) => format!("{} is there", NAMES[model]),
-                    News::Unloaded(model) => format!("{} goes", NAMES[model]),
-                    News::Ready(id, waited) => format!("who came at {id} goes on after {waited}"),
+            runners.advance(now, |event| {
+                let event = match event {
+                    LoadEvent::Loading(model) => format!("{} loads", NAMES[model]),
+                    LoadEvent::Loaded(model) => format!("{} is there", NAMES[model]),
+                    LoadEvent::Unloaded(model) => format!("{} goes", NAMES[model]),
+                    LoadEvent::Ready(id, waited) => format!("who came at {id} goes on after {waited}"),
                 };
-                writeln!(told, "{second:>4}   {news}").unwrap();
+                writeln!(output, "{second:>4}   {event}").unwrap();
             });
         }
     }
 
     #[test]
-    fn who_is_asked_for_is_loaded_and_who_is_not_goes() {
+    fn models_load_on_demand_and_unload_when_idle() {
         let script = [(0, "+small"), (5, "+middle"), (12, "-small"), (40, "-middle"), (200, "+small"), (201, "-small")];
         insta::assert_snapshot!(transcript(&script), @"
           0 +small Waits
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn where_there_is_no_room_an_idle_model_goes() {
+    fn idle_model_is_evicted_when_memory_is_full() {
         let script = [(0, "+small"), (1, "+middle"), (40, "-middle"), (60, "+large"), (61, "+small"), (62, "+middle")];
         let script = [&script[..], &[(63, "+middle"), (64, "+middle"), (110, "-large")]].concat();
         insta::assert_snapshot!(transcript(&script), @"
@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_model_in_use_keeps_out_all_who_wait_until_nobody_uses_it() {
+    fn busy_model_blocks_the_queue_until_it_is_idle() {
         let script =
             [(0, "+middle"), (25, "+large"), (26, "+small"), (27, "+middle"), (30, "-middle"), (90, "-middle")];
         insta::assert_snapshot!(transcript(&script), @"

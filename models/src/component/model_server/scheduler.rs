@@ -16,7 +16,7 @@ use std::mem;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::blocks::{BlockId, Blocks, Piece};
+use super::blocks::{BlockId, BlockKey, Blocks};
 
 /// LLM scheduling policy: which requests are admitted first and preempted last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -86,7 +86,7 @@ pub struct Sequence {
     pub found: u32,
     blocks: Vec<BlockId>,
     /// The number of `blocks` that are in the prefix cache.
-    kept: u32,
+    cached_blocks: u32,
 }
 
 impl Sequence {
@@ -99,9 +99,9 @@ impl Sequence {
         self.made > 0 && self.computed + 1 == self.tokens()
     }
 
-    fn piece(&self, index: u32, block_size: u32) -> Piece {
+    fn block_key(&self, index: u32, block_size: u32) -> BlockKey {
         let is_shared = (index + 1) * block_size <= self.request.shared;
-        Piece { text: if is_shared { (true, self.request.text) } else { (false, self.number) }, index }
+        BlockKey { text: if is_shared { (true, self.request.text) } else { (false, self.number) }, index }
     }
 
     fn order(&self) -> (u8, u64) {
@@ -140,7 +140,7 @@ pub struct Scheduler {
     running: Vec<Sequence>,
     waiting: VecDeque<Sequence>,
     blocks: Blocks,
-    came: u64,
+    arrivals: u64,
     made: u64,
 }
 
@@ -148,7 +148,7 @@ impl Scheduler {
     /// Creates a scheduler with no requests.
     pub fn new(limits: Limits) -> Scheduler {
         let blocks = Blocks::new(limits.blocks);
-        Scheduler { limits, running: Vec::new(), waiting: VecDeque::new(), blocks, came: 0, made: 0 }
+        Scheduler { limits, running: Vec::new(), waiting: VecDeque::new(), blocks, arrivals: 0, made: 0 }
     }
 
     /// Returns the running requests, in order of admission.
@@ -178,7 +178,7 @@ impl Scheduler {
 
     /// Empties the prefix cache.
     pub fn forget(&mut self) {
-        self.blocks.forget();
+        self.blocks.clear_cache();
     }
 
     /// Queues a request. Returns false if it cannot affect the schedule until another request ends, because an earlier
@@ -186,15 +186,15 @@ impl Scheduler {
     pub fn add(&mut self, request: Request) -> bool {
         let sequence = Sequence {
             request,
-            number: self.came,
+            number: self.arrivals,
             made: 0,
             computed: 0,
             scheduled: 0,
             found: 0,
             blocks: Vec::new(),
-            kept: 0,
+            cached_blocks: 0,
         };
-        self.came += 1;
+        self.arrivals += 1;
         let is_first = self.waiting.is_empty() || self.limits.policy == Policy::Priority;
         self.wait(sequence, false);
         is_first
@@ -211,10 +211,10 @@ impl Scheduler {
 
     /// Cancels a request. Call this only between two steps.
     pub fn remove(&mut self, id: u64) {
-        let is_it = |sequence: &Sequence| sequence.request.id == id;
-        if let Some(at) = self.running.iter().position(is_it) {
-            self.blocks.give_back(&self.running.remove(at).blocks);
-        } else if let Some(at) = self.waiting.iter().position(is_it) {
+        let has_id = |sequence: &Sequence| sequence.request.id == id;
+        if let Some(at) = self.running.iter().position(has_id) {
+            self.blocks.release(&self.running.remove(at).blocks);
+        } else if let Some(at) = self.waiting.iter().position(has_id) {
             self.waiting.remove(at);
         }
     }
@@ -233,9 +233,9 @@ impl Scheduler {
             let sequence = &self.running[at];
             let wanted = (sequence.tokens() - sequence.computed).min(longest).min(budget);
             while !extend(&mut self.blocks, &self.limits, &mut self.running[at], wanted) {
-                let last = self.last_to_run();
+                let last = self.next_victim();
                 step.preempted += 1;
-                budget += self.throw_out(last);
+                budget += self.preempt_sequence(last);
                 match last.cmp(&at) {
                     Ordering::Less => at -= 1,
                     Ordering::Equal => break 'running,
@@ -246,7 +246,7 @@ impl Scheduler {
             at += 1;
         }
         if step.preempted == 0 {
-            self.let_in(budget, longest);
+            self.admit_waiting(budget, longest);
         }
         for sequence in &self.running {
             let (new, before) = (u64::from(sequence.scheduled), u64::from(sequence.computed));
@@ -267,16 +267,16 @@ impl Scheduler {
 
     /// Frees the blocks of a running request and queues it again. Returns the number of tokens that this removes from
     /// the step.
-    fn throw_out(&mut self, at: usize) -> u32 {
-        let thrown_out = self.running.remove(at);
-        self.blocks.give_back(&thrown_out.blocks);
-        let scheduled = thrown_out.scheduled;
-        self.wait(Sequence { computed: 0, scheduled: 0, kept: 0, blocks: Vec::new(), ..thrown_out }, true);
+    fn preempt_sequence(&mut self, at: usize) -> u32 {
+        let victim = self.running.remove(at);
+        self.blocks.release(&victim.blocks);
+        let scheduled = victim.scheduled;
+        self.wait(Sequence { computed: 0, scheduled: 0, cached_blocks: 0, blocks: Vec::new(), ..victim }, true);
         scheduled
     }
 
     /// Returns the index of the running request to preempt next.
-    fn last_to_run(&self) -> usize {
+    fn next_victim(&self) -> usize {
         let last = self.running.len() - 1;
         match self.limits.policy {
             Policy::Fcfs => last,
@@ -285,14 +285,14 @@ impl Scheduler {
     }
 
     /// Admits waiting requests in order, while the token budget and the KV cache allow it.
-    fn let_in(&mut self, mut budget: u32, longest: u32) {
+    fn admit_waiting(&mut self, mut budget: u32, longest: u32) {
         let Limits { block_size, max_num_seqs, enable_chunked_prefill, reserve_full_prompt, .. } = self.limits;
         while budget > 0 && self.running.len() < max_num_seqs {
             let Some(sequence) = self.waiting.front_mut() else { break };
             let tokens = sequence.tokens();
             // The last token is always computed, because the next token is sampled from its output.
             let cached = (0..(tokens - 1) / block_size).map_while(|index| {
-                self.limits.enable_prefix_caching.then(|| self.blocks.find(sequence.piece(index, block_size)))?
+                self.limits.enable_prefix_caching.then(|| self.blocks.find(sequence.block_key(index, block_size)))?
             });
             let cached: Vec<(BlockId, bool)> = cached.collect();
             let found = cached.len() as u32 * block_size;
@@ -309,7 +309,7 @@ impl Scheduler {
             let mut sequence = self.waiting.pop_front().expect("somebody waits");
             cached.iter().for_each(|(id, _)| self.blocks.share(*id));
             sequence.blocks = cached.into_iter().map(|(id, _)| id).collect();
-            sequence.kept = sequence.blocks.len() as u32;
+            sequence.cached_blocks = sequence.blocks.len() as u32;
             (sequence.computed, sequence.found) = (found, found);
             let has_room = extend(&mut self.blocks, &self.limits, &mut sequence, wanted);
             assert!(has_room, "there was room a moment ago");
@@ -369,7 +369,7 @@ impl Scheduler {
             mem::take(&mut self.running).into_iter().partition(|sequence| sequence.made == sequence.request.output);
         self.running = others;
         let ended: Vec<Sequence> = ended;
-        ended.iter().for_each(|sequence| self.blocks.give_back(&sequence.blocks));
+        ended.iter().for_each(|sequence| self.blocks.release(&sequence.blocks));
         ended
     }
 }
@@ -384,10 +384,10 @@ fn extend(blocks: &mut Blocks, limits: &Limits, sequence: &mut Sequence, wanted:
     }
     (0..missing).for_each(|_| sequence.blocks.push(blocks.take()));
     // A block is cached as soon as it is scheduled to be filled, so other requests in the same step can share it.
-    while limits.enable_prefix_caching && (sequence.kept + 1) * limits.block_size <= computed {
-        let piece = sequence.piece(sequence.kept, limits.block_size);
-        blocks.keep(sequence.blocks[sequence.kept as usize], piece);
-        sequence.kept += 1;
+    while limits.enable_prefix_caching && (sequence.cached_blocks + 1) * limits.block_size <= computed {
+        let block_key = sequence.block_key(sequence.cached_blocks, limits.block_size);
+        blocks.cache(sequence.blocks[sequence.cached_blocks as usize], block_key);
+        sequence.cached_blocks += 1;
     }
     sequence.scheduled = wanted;
     true
@@ -400,7 +400,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_steps_at_once_are_the_same_as_one_by_one() {
+    fn batched_decode_steps_match_single_steps() {
         let mut rng = Seed::new(1).stream("requests");
         let mut at_once = 0;
         for _ in 0..200 {
@@ -415,24 +415,24 @@ mod tests {
                 reserve_full_prompt: true,
                 policy: if rng.chance(0.5) { Policy::Fcfs } else { Policy::Priority },
             };
-            let mut one = Scheduler::new(limits);
+            let mut stepwise = Scheduler::new(limits);
             for id in 0..12 {
                 let (prompt, output) = (1 + rng.below(100) as u32, 1 + rng.below(100) as u32);
                 let text = rng.below(3) as u64;
-                one.add(Request { id, text, shared: prompt / 2, prompt, output, rank: rng.below(3) as u8 });
+                stepwise.add(Request { id, text, shared: prompt / 2, prompt, output, rank: rng.below(3) as u8 });
             }
-            let mut many = one.clone();
-            while !many.running().is_empty() || many.waiting() > 0 {
-                let step = many.schedule();
-                let steps = many.alike(&step);
-                let ended = many.finish(steps, |_| ());
+            let mut batched = stepwise.clone();
+            while !batched.running().is_empty() || batched.waiting() > 0 {
+                let step = batched.schedule();
+                let steps = batched.alike(&step);
+                let ended = batched.finish(steps, |_| ());
                 for _ in 1..steps {
-                    one.schedule();
-                    assert!(one.finish(1, |_| ()).is_empty(), "somebody ends with the last step only");
+                    stepwise.schedule();
+                    assert!(stepwise.finish(1, |_| ()).is_empty(), "somebody ends with the last step only");
                 }
-                one.schedule();
-                assert_eq!(format!("{:?}", one.finish(1, |_| ())), format!("{ended:?}"));
-                assert!(format!("{one:?}") == format!("{many:?}"), "after {steps} steps at once");
+                stepwise.schedule();
+                assert_eq!(format!("{:?}", stepwise.finish(1, |_| ())), format!("{ended:?}"));
+                assert!(format!("{stepwise:?}") == format!("{batched:?}"), "after {steps} steps at once");
                 at_once = at_once.max(steps);
             }
         }

@@ -13,21 +13,21 @@ use crate::outcome::Outcome;
 
 /// The speed of a paused process: slow enough that no work finishes, but not zero, so that the remaining work can be
 /// rescaled later.
-const STILL: Speed = Speed { cpu: 1e-8, gpus: 1e-8 };
+const PAUSED: Speed = Speed { cpu: 1e-8, gpus: 1e-8 };
 
 /// An output of an inference server.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Said {
+pub(super) enum ServerOutput {
     /// A metric's index and a value for it.
     Reading(u8, u64),
     /// The request with this id has completed.
-    Answer(u64),
+    Response(u64),
 }
 
 /// The inference server of one replica, as a pure state machine that is given the current time.
-pub(super) trait Machine: Clone {
+pub(super) trait InferenceServer: Clone {
     /// Submits a request with the given prompt and output token counts. Returns false if it is rejected.
-    fn come(&mut self, now: Time, user: &AccessContext, tokens: (u32, u32)) -> bool;
+    fn submit(&mut self, now: Time, user: &AccessContext, tokens: (u32, u32)) -> bool;
 
     /// Cancels a request.
     fn remove(&mut self, now: Time, id: u64);
@@ -36,13 +36,13 @@ pub(super) trait Machine: Clone {
     fn next(&self, now: Time) -> Option<Time>;
 
     /// Advances the server to `now`, and starts new work at `speed`.
-    fn pass(&mut self, now: Time, speed: Speed, tell: &mut dyn FnMut(Said));
+    fn advance(&mut self, now: Time, speed: Speed, emit: &mut dyn FnMut(ServerOutput));
 
     /// Changes the speed of the work in progress.
     fn replan(&mut self, now: Time, speed: Speed);
 
     /// Returns the requests to cancel if their callers give up. Empty if the server always finishes its work.
-    fn asked(&self) -> Vec<u64> {
+    fn cancellable_requests(&self) -> Vec<u64> {
         Vec::new()
     }
 
@@ -51,12 +51,12 @@ pub(super) trait Machine: Clone {
     fn levels(&self) -> [u64; 3];
 
     /// Empties the server's cache.
-    fn forget(&mut self) {}
+    fn clear_cache(&mut self) {}
 }
 
 #[derive(Clone)]
 struct Server<M> {
-    machine: M,
+    inference: M,
     levels: [u64; 3],
     timer: Timer,
     /// The number of models that time-share the replica's GPUs.
@@ -75,28 +75,32 @@ impl<M> Server<M> {
 #[derive(Clone)]
 pub(super) struct Servers<M> {
     /// The initial state, which is cloned for each new replica.
-    new: M,
+    template: M,
     all: BTreeMap<ReplicaId, Server<M>>,
     /// The gauge values, summed over all replicas.
     levels: [u64; 3],
 }
 
-impl<M: Machine> Servers<M> {
+impl<M: InferenceServer> Servers<M> {
     pub(super) fn new(new: M) -> Servers<M> {
-        Servers { new, all: BTreeMap::new(), levels: [0; 3] }
+        Servers { template: new, all: BTreeMap::new(), levels: [0; 3] }
     }
 
     fn server(&mut self, replica: ReplicaId) -> &mut Server<M> {
-        let new =
-            || Server { machine: self.new.clone(), levels: self.new.levels(), timer: Timer::default(), models: 1 };
+        let new = || Server {
+            inference: self.template.clone(),
+            levels: self.template.levels(),
+            timer: Timer::default(),
+            models: 1,
+        };
         self.all.entry(replica).or_insert_with(new)
     }
 
     /// Applies a replica's current speed to its inference server.
     fn replan(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let server = self.server(replica);
-        let speed = if env.is_paused(replica) { STILL } else { server.speed(env, replica) };
-        server.machine.replan(env.now, speed);
+        let speed = if env.is_paused(replica) { PAUSED } else { server.speed(env, replica) };
+        server.inference.replan(env.now, speed);
         self.settle(env, replica);
     }
 
@@ -104,15 +108,15 @@ impl<M: Machine> Servers<M> {
     fn settle(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let Some(server) = self.all.get_mut(&replica) else { return };
         // A paused process has no timer. The timer is set again when the process resumes.
-        let next = server.machine.next(env.now).filter(|_| !env.is_paused(replica)).map(|at| at.max(env.now));
+        let next = server.inference.next(env.now).filter(|_| !env.is_paused(replica)).map(|at| at.max(env.now));
         server.timer.set(env, next, u64::from(replica.0));
-        let levels = server.machine.levels();
-        tell_levels(env, &mut self.levels, server.levels, levels);
+        let levels = server.inference.levels();
+        emit_levels(env, &mut self.levels, server.levels, levels);
         server.levels = levels;
     }
 }
 
-fn tell_levels(env: &mut Env<'_, '_>, all: &mut [u64; 3], last: [u64; 3], now: [u64; 3]) {
+fn emit_levels(env: &mut Env<'_, '_>, all: &mut [u64; 3], last: [u64; 3], now: [u64; 3]) {
     for ((reading, all), (last, now)) in (0..).zip(all).zip(last.into_iter().zip(now)) {
         if last != now {
             *all = *all + now - last;
@@ -121,10 +125,10 @@ fn tell_levels(env: &mut Env<'_, '_>, all: &mut [u64; 3], last: [u64; 3], now: [
     }
 }
 
-impl<M: Machine> ComponentModel for Servers<M> {
+impl<M: InferenceServer> ComponentModel for Servers<M> {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let tokens = env.tokens(user);
-        if !self.server(user.replica).machine.come(env.now, user, tokens) {
+        if !self.server(user.replica).inference.submit(env.now, user, tokens) {
             // The prompt exceeds the maximum context length.
             return Admission::Fail(Outcome::Invalid);
         }
@@ -134,7 +138,7 @@ impl<M: Machine> ComponentModel for Servers<M> {
 
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _waited: bool) {
         if let Some(server) = self.all.get_mut(&user.replica) {
-            server.machine.remove(env.now, user.task.word());
+            server.inference.remove(env.now, user.task.word());
             self.settle(env, user.replica);
         }
     }
@@ -142,30 +146,30 @@ impl<M: Machine> ComponentModel for Servers<M> {
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
         let replica = ReplicaId(number as u32);
         let server = self.all.get_mut(&replica).expect("a machine that is gone wakes nobody");
-        server.timer.has_rung();
+        server.timer.mark_fired();
         // A caller that has given up has closed its connection, which cancels the request.
-        for id in server.machine.asked() {
+        for id in server.inference.cancellable_requests() {
             let task = TaskId::from_word(id);
             if !env.is_awaited(task) {
-                server.machine.remove(env.now, id);
+                server.inference.remove(env.now, id);
                 env.resume(task, Admission::Fail(Outcome::Cancelled));
             }
         }
         let speed = server.speed(env, replica);
-        server.machine.pass(env.now, speed, &mut |said| match said {
-            Said::Reading(reading, value) => env.emit(reading, value),
-            Said::Answer(id) => env.resume(TaskId::from_word(id), Admission::PassOver),
+        server.inference.advance(env.now, speed, &mut |output| match output {
+            ServerOutput::Reading(reading, value) => env.emit(reading, value),
+            ServerOutput::Response(id) => env.resume(TaskId::from_word(id), Admission::PassOver),
         });
         self.settle(env, replica);
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
-        if program != ProcessEvent::Ended {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, event: ProcessEvent) {
+        if event != ProcessEvent::Ended {
             return;
         }
         if let Some(mut server) = self.all.remove(&replica) {
             server.timer.stop(env);
-            tell_levels(env, &mut self.levels, server.levels, [0; 3]);
+            emit_levels(env, &mut self.levels, server.levels, [0; 3]);
         }
     }
 
@@ -183,6 +187,6 @@ impl<M: Machine> ComponentModel for Servers<M> {
     }
 
     fn flush(&mut self, _env: &mut Env<'_, '_>) {
-        self.all.values_mut().for_each(|server| server.machine.forget());
+        self.all.values_mut().for_each(|server| server.inference.clear_cache());
     }
 }

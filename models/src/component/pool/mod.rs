@@ -11,23 +11,23 @@
 //! Not modelled: chained pools, prepared statements, DNS lookups when connecting, and a database's delay in detecting
 //! dead clients.
 
-mod bracket;
 mod hikari;
 mod pgbouncer;
-mod shelf;
+mod runtime;
+mod state;
 #[cfg(test)]
 mod tests;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
-use self::bracket::{Plan, Pools};
 pub use self::hikari::HikariCp;
 pub use self::pgbouncer::{Bouncer, Mode};
-pub use self::shelf::{Act, PoolState};
+use self::runtime::{PoolConfig, Pools};
+pub use self::state::{Act, PoolState};
 use super::{BuildContext, ComponentModel, Kind, Reading, Settings, Use};
 use crate::support::refuse::refuse;
 
@@ -286,11 +286,11 @@ impl Settings for Pool {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let mut levers = other_sizes(self.max);
+        let mut changes = other_sizes(self.max);
         if self.timeout > TIMEOUT_MIN {
-            levers.push(CandidateChange::new("timeout", format!("\"{TIMEOUT_MIN}\""), "a shorter connection timeout"));
+            changes.push(CandidateChange::new("timeout", format!("\"{TIMEOUT_MIN}\""), "a shorter connection timeout"));
         }
-        levers
+        changes
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -309,8 +309,8 @@ impl Settings for Pool {
         READINGS
     }
 
-    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
-        let plan = Plan::new(surroundings, self.round_trips, self.timeout, self.least(), self.shared);
+    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
+        let plan = PoolConfig::new(context, self.round_trips, self.timeout, self.least(), self.shared);
         Box::new(Pools::new(plan.validating(), HikariCp::new(self, HOUSEKEEPING)))
     }
 }
@@ -361,19 +361,19 @@ impl Settings for PgBouncer {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let mut levers = other_sizes(self.max);
+        let mut changes = other_sizes(self.max);
         let most = self.with_reserve();
         if self.capped(most) < most {
-            levers.push(CandidateChange::new(
+            changes.push(CandidateChange::new(
                 "max_db_connections",
                 most,
                 format!("a database connection limit of {most}"),
             ));
         }
         if self.mode == Mode::Session {
-            levers.push(CandidateChange::new("mode", "Transaction", "transaction pooling"));
+            changes.push(CandidateChange::new("mode", "Transaction", "transaction pooling"));
         }
-        levers
+        changes
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -392,8 +392,8 @@ impl Settings for PgBouncer {
         READINGS
     }
 
-    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
-        let plan = Plan::new(surroundings, self.round_trips, CONNECT_TIMEOUT, self.min, self.shared);
+    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
+        let plan = PoolConfig::new(context, self.round_trips, CONNECT_TIMEOUT, self.min, self.shared);
         Box::new(Pools::new(plan, Bouncer::new(self)))
     }
 }

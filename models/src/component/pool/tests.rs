@@ -12,7 +12,7 @@ fn at(millis: u64) -> Time {
 }
 
 /// A pool under test, its actions with their times in ms, and the state that those actions imply.
-struct Played<R> {
+struct Harness<R> {
     rules: R,
     max: usize,
     acts: Vec<(u64, Act)>,
@@ -20,32 +20,32 @@ struct Played<R> {
     is_opening: bool,
     idle: BTreeSet<u32>,
     lent: BTreeMap<u64, u32>,
-    line: VecDeque<u64>,
+    queue: VecDeque<u64>,
 }
 
-impl<R: Rules> Played<R> {
-    fn new(rules: R, max: u32) -> Played<R> {
-        let (idle, lent, line) = (BTreeSet::new(), BTreeMap::new(), VecDeque::new());
+impl<R: Rules> Harness<R> {
+    fn new(rules: R, max: u32) -> Harness<R> {
+        let (idle, lent, queue) = (BTreeSet::new(), BTreeMap::new(), VecDeque::new());
         let max = max as usize;
-        let mut played = Played { rules, max, acts: Vec::new(), opened: 0, is_opening: false, idle, lent, line };
-        played.happen(Time::ZERO, Event::Begins);
-        played
+        let mut harness = Harness { rules, max, acts: Vec::new(), opened: 0, is_opening: false, idle, lent, queue };
+        harness.handle(Time::ZERO, Event::Begins);
+        harness
     }
 
     /// Advances to `millis` and sends an event. Returns the pool's actions since the previous call.
-    fn tell(&mut self, millis: u64, event: Event) -> Vec<(u64, Act)> {
-        self.pass(millis);
-        self.happen(at(millis), event);
+    fn send(&mut self, millis: u64, event: Event) -> Vec<(u64, Act)> {
+        self.advance(millis);
+        self.handle(at(millis), event);
         std::mem::take(&mut self.acts)
     }
 
-    fn pass(&mut self, until: u64) {
+    fn advance(&mut self, until: u64) {
         while let Some(next) = self.rules.next().filter(|next| *next < at(until)) {
-            self.happen(next, Event::Passes);
+            self.handle(next, Event::Passes);
         }
     }
 
-    fn happen(&mut self, now: Time, event: Event) {
+    fn handle(&mut self, now: Time, event: Event) {
         match event {
             Event::Opened { .. } => {
                 self.opened += 1;
@@ -53,10 +53,10 @@ impl<R: Rules> Played<R> {
                 self.idle.insert(self.opened);
             }
             Event::Failed => self.is_opening = false,
-            Event::Asks { client, .. } => self.line.push_back(client),
+            Event::Asks { client, .. } => self.queue.push_back(client),
             Event::GivesBack { client, .. } | Event::Leaves { client, .. } => {
                 self.idle.extend(self.lent.remove(&client));
-                self.line.retain(|waiting| *waiting != client);
+                self.queue.retain(|waiting| *waiting != client);
             }
             _ => {}
         }
@@ -67,14 +67,14 @@ impl<R: Rules> Played<R> {
                 Act::Close(connection) => assert!(self.idle.remove(&connection), "nobody has what is closed"),
                 Act::Lend { client, connection } => {
                     assert!(self.idle.remove(&connection), "nobody has what is lent");
-                    assert_eq!(self.line.pop_front(), Some(client), "each in turn");
+                    assert_eq!(self.queue.pop_front(), Some(client), "each in turn");
                     self.lent.insert(client, connection);
                 }
                 Act::TurnAway(client) => {
                     // While logins are failing, the newest client may be rejected out of order.
-                    let is_new = self.line.back() == Some(&client);
-                    let turned_away = if is_new { self.line.pop_back() } else { self.line.pop_front() };
-                    assert_eq!(turned_away, Some(client), "who came first waits longest");
+                    let is_new = self.queue.back() == Some(&client);
+                    let rejected = if is_new { self.queue.pop_back() } else { self.queue.pop_front() };
+                    assert_eq!(rejected, Some(client), "who came first waits longest");
                 }
             }
             self.acts.push((now.since(Time::ZERO).as_nanos() / 1_000_000, act));
@@ -84,17 +84,17 @@ impl<R: Rules> Played<R> {
     }
 }
 
-fn hikari(settings: &str) -> Played<HikariCp> {
+fn hikari(settings: &str) -> Harness<HikariCp> {
     let settings: Pool = crate::support::settings::read(&format!("(to: \"database\", {settings})")).unwrap();
-    Played::new(HikariCp::new(&settings, SimDuration::from_secs(30)), settings.max)
+    Harness::new(HikariCp::new(&settings, SimDuration::from_secs(30)), settings.max)
 }
 
-fn bouncer(settings: &str) -> Played<Bouncer> {
+fn bouncer(settings: &str) -> Harness<Bouncer> {
     let settings: PgBouncer = crate::support::settings::read(&format!("(to: \"database\", {settings})")).unwrap();
     let reserve = settings.reserve.map_or(0, |reserve| reserve.size);
-    let mut played = Played::new(Bouncer::new(&settings), settings.max + reserve);
-    (1..=9).for_each(|client| _ = played.tell(0, Event::Comes(client)));
-    played
+    let mut harness = Harness::new(Bouncer::new(&settings), settings.max + reserve);
+    (1..=9).for_each(|client| _ = harness.send(0, Event::Comes(client)));
+    harness
 }
 
 fn ask(client: u64) -> Event {
@@ -109,78 +109,78 @@ const OPENED: Event = Event::Opened { luck: 0.0 };
 
 /// "Server login has been failing, try again later": recorded from PgBouncer 1.18 with its database down.
 #[test]
-fn who_comes_while_nobody_is_let_in_is_refused_at_once() {
+fn pgbouncer_rejects_new_clients_while_logins_fail() {
     let mut pool = bouncer("max: 2");
-    assert_eq!(pool.tell(1_000, ask(1)), [(1_000, Act::Open)]);
-    assert_eq!(pool.tell(1_001, Event::Failed), []);
-    assert_eq!(pool.tell(2_000, ask(2)), [(2_000, Act::TurnAway(2))]);
-    pool.pass(17_000);
+    assert_eq!(pool.send(1_000, ask(1)), [(1_000, Act::Open)]);
+    assert_eq!(pool.send(1_001, Event::Failed), []);
+    assert_eq!(pool.send(2_000, ask(2)), [(2_000, Act::TurnAway(2))]);
+    pool.advance(17_000);
     assert!(matches!(
-        pool.tell(17_000, OPENED)[..],
+        pool.send(17_000, OPENED)[..],
         [(16_000..17_000, Act::Open), (17_000, Act::Lend { client: 1, .. })]
     ));
 }
 
 #[test]
-fn what_cannot_be_opened_is_tried_again_while_somebody_wants_it() {
+fn failed_connection_is_retried_while_a_client_waits() {
     let mut pool = hikari("max: 2, min: 0");
-    assert_eq!(pool.tell(1_000, ask(1)), [(1_000, Act::Open)]);
+    assert_eq!(pool.send(1_000, ask(1)), [(1_000, Act::Open)]);
     let mut now = 1_000;
     for wait in [10, 20, 40, 80, 160] {
-        pool.tell(now, Event::Failed);
+        pool.send(now, Event::Failed);
         now += wait;
-        assert_eq!(pool.tell(now + 1, Event::Comes(0)), [(now, Act::Open)]);
+        assert_eq!(pool.send(now + 1, Event::Comes(0)), [(now, Act::Open)]);
     }
-    pool.tell(now + 1, Event::Leaves { client: 1, is_sound: true });
-    pool.tell(now + 2, Event::Failed);
-    assert_eq!(pool.tell(60_000, Event::Passes), [], "nobody wants it any more");
+    pool.send(now + 1, Event::Leaves { client: 1, is_sound: true });
+    pool.send(now + 2, Event::Failed);
+    assert_eq!(pool.send(60_000, Event::Passes), [], "nobody wants it any more");
 
     let mut pool = bouncer("");
-    assert_eq!(pool.tell(1_000, ask(1)), [(1_000, Act::Open)]);
-    assert_eq!(pool.tell(1_001, Event::Failed), []);
-    assert_eq!(pool.tell(30_000, Event::Passes), [(16_333, Act::Open)]);
+    assert_eq!(pool.send(1_000, ask(1)), [(1_000, Act::Open)]);
+    assert_eq!(pool.send(1_001, Event::Failed), []);
+    assert_eq!(pool.send(30_000, Event::Passes), [(16_333, Act::Open)]);
 }
 
 #[test]
-fn a_lost_connection_is_found_by_who_wants_it_or_who_has_it() {
+fn lost_connection_is_detected_on_borrow_or_use() {
     let mut pool = hikari("max: 1");
-    pool.tell(1, OPENED);
-    pool.tell(1_000, ask(1));
-    pool.tell(2_000, give_back(1, true));
-    pool.tell(2_100, Event::Lost(1));
+    pool.send(1, OPENED);
+    pool.send(1_000, ask(1));
+    pool.send(2_000, give_back(1, true));
+    pool.send(2_100, Event::Lost(1));
     // The connection was used less than 500 ms ago, so it is not validated.
-    assert_eq!(pool.tell(2_200, ask(2)), [(2_200, Act::Lend { client: 2, connection: 1 })]);
-    assert_eq!(pool.tell(2_300, give_back(2, false)), [(2_300, Act::Close(1)), (2_300, Act::Open)]);
-    pool.tell(2_400, OPENED);
-    pool.tell(2_500, Event::Lost(2));
-    assert_eq!(pool.tell(9_000, ask(3)), [(9_000, Act::Close(2)), (9_000, Act::Open)]);
+    assert_eq!(pool.send(2_200, ask(2)), [(2_200, Act::Lend { client: 2, connection: 1 })]);
+    assert_eq!(pool.send(2_300, give_back(2, false)), [(2_300, Act::Close(1)), (2_300, Act::Open)]);
+    pool.send(2_400, OPENED);
+    pool.send(2_500, Event::Lost(2));
+    assert_eq!(pool.send(9_000, ask(3)), [(9_000, Act::Close(2)), (9_000, Act::Open)]);
 
     let mut pool = bouncer("");
-    pool.tell(1, OPENED);
-    assert_eq!(pool.tell(2_000, Event::Lost(1)), [(2_000, Act::Close(1))], "it hears of it at once");
+    pool.send(1, OPENED);
+    assert_eq!(pool.send(2_000, Event::Lost(1)), [(2_000, Act::Close(1))], "it hears of it at once");
 }
 
 #[test]
-fn old_connections_go_one_by_one() {
+fn expired_connections_are_closed_one_at_a_time() {
     let mut pool = bouncer("max: 4, lifetime: \"40s\"");
-    (1..=4).for_each(|time| _ = pool.tell(time, OPENED));
-    let closed: Vec<u64> = pool.tell(100_000, Event::Passes).into_iter().map(|(time, _)| time / 1_000).collect();
+    (1..=4).for_each(|time| _ = pool.send(time, OPENED));
+    let closed: Vec<u64> = pool.send(100_000, Event::Passes).into_iter().map(|(time, _)| time / 1_000).collect();
     assert_eq!(closed, [40, 50, 60, 71]);
     let mut pool = hikari("max: 2, lifetime: \"40s\"");
-    pool.tell(1, Event::Opened { luck: 0.0 });
-    pool.tell(100, Event::Opened { luck: 1.0 });
-    let first = pool.tell(100_000, Event::Passes);
+    pool.send(1, Event::Opened { luck: 0.0 });
+    pool.send(100, Event::Opened { luck: 1.0 });
+    let first = pool.send(100_000, Event::Passes);
     assert_eq!(first[..2], [(39_100, Act::Close(2)), (39_100, Act::Open)], "up to 2.5 % earlier");
 }
 
 /// Sends random events. The harness's invariants must hold throughout, and every client must eventually be served or
 /// rejected.
-fn lives(mut pool: Played<impl Rules>, seed: u64) {
+fn run_random_events(mut pool: Harness<impl Rules>, seed: u64) {
     let mut rng = Seed::new(seed).stream("pool");
     let (mut client, mut time) = (10, 1);
     for _ in 0..3_000 {
         time += rng.below(300) as u64;
-        pool.pass(time);
+        pool.advance(time);
         let [idle, lent] = [pool.idle.iter().collect::<Vec<_>>(), pool.lent.values().collect()];
         let event = match rng.below(6) {
             0 | 1 if pool.is_opening && rng.chance(0.9) => Event::Opened { luck: rng.unit() },
@@ -193,22 +193,25 @@ fn lives(mut pool: Played<impl Rules>, seed: u64) {
             }
             _ => {
                 client += 1;
-                pool.tell(time, Event::Comes(client));
+                pool.send(time, Event::Comes(client));
                 ask(client)
             }
         };
-        pool.tell(time, event);
+        pool.send(time, event);
     }
-    pool.pass(time + 200_000);
-    assert!(pool.line.is_empty(), "nobody waits for ever");
+    pool.advance(time + 200_000);
+    assert!(pool.queue.is_empty(), "nobody waits for ever");
 }
 
 #[test]
-fn a_pool_keeps_its_promises_whatever_happens() {
+fn pool_invariants_hold_under_random_events() {
     for seed in 0..50 {
-        lives(hikari(r#"max: 3, min: 1, idle_timeout: "10s", lifetime: "30s", timeout: "2s""#), seed);
-        lives(hikari("max: 5"), seed);
-        lives(bouncer(r#"max: 3, min: 1, reserve: (size: 2, after: "1s"), idle_timeout: "3s", clients: 9999"#), seed);
-        lives(bouncer(r#"lifetime: "9s", timeout: "2s", mode: Transaction, clients: 9999"#), seed);
+        run_random_events(hikari(r#"max: 3, min: 1, idle_timeout: "10s", lifetime: "30s", timeout: "2s""#), seed);
+        run_random_events(hikari("max: 5"), seed);
+        run_random_events(
+            bouncer(r#"max: 3, min: 1, reserve: (size: 2, after: "1s"), idle_timeout: "3s", clients: 9999"#),
+            seed,
+        );
+        run_random_events(bouncer(r#"lifetime: "9s", timeout: "2s", mode: Transaction, clients: 9999"#), seed);
     }
 }

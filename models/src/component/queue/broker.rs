@@ -40,13 +40,13 @@ pub enum Act {
         /// The number of the message.
         message: u32,
         /// The reason for dead-lettering the message.
-        why: Why,
+        why: DeadLetterReason,
     },
 }
 
 /// The reason why a message is dead-lettered. Real brokers can route such messages to another queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Why {
+pub enum DeadLetterReason {
     /// The consumer rejected the message without requeueing it.
     Rejected,
     /// The message's TTL expired.
@@ -59,13 +59,13 @@ pub enum Why {
 
 /// The sort key of a ready message: messages returned to a quorum queue come first, then higher priorities, then older
 /// messages.
-type Place = (bool, Reverse<u8>, u64);
+type Position = (bool, Reverse<u8>, u64);
 
 #[derive(Clone)]
 struct Message {
-    place: Place,
+    position: Position,
     group: u64,
-    good_until: Option<Time>,
+    expires_at: Option<Time>,
     deliveries: u32,
     /// The delivery tag, while a consumer holds the message.
     held: Option<u32>,
@@ -79,7 +79,7 @@ struct Consumer {
     /// Consumers with a higher priority receive messages first, until they reach their prefetch limit.
     priority: i32,
     /// The number of unacknowledged messages that the consumer holds.
-    has: u32,
+    unacknowledged: u32,
     /// The consumer's position in the round-robin order, while it is below its prefetch limit.
     turn: Option<u64>,
 }
@@ -90,7 +90,7 @@ pub struct Broker {
     settings: Queue,
     published: u32,
     messages: BTreeMap<u32, Message>,
-    waiting: BTreeMap<Place, u32>,
+    waiting: BTreeMap<Position, u32>,
     hidden: BTreeSet<(Time, u32)>,
     /// Empty unless the queue is `fifo`.
     groups: Groups,
@@ -100,11 +100,11 @@ pub struct Broker {
     /// The consumers below their prefetch limit, by priority and then in round-robin order.
     free: BTreeMap<(Reverse<i32>, u64), u32>,
     /// The last sequence number assigned to a message position or a consumer's turn.
-    given: u64,
+    sequence: u64,
     delivered: u32,
     /// The message and consumer of each unacknowledged delivery, by tag.
     deliveries: BTreeMap<u32, (u32, u32)>,
-    acts: VecDeque<Act>,
+    actions: VecDeque<Act>,
 }
 
 impl Broker {
@@ -120,10 +120,10 @@ impl Broker {
             cycle: 0,
             consumers: BTreeMap::new(),
             free: BTreeMap::new(),
-            given: 0,
+            sequence: 0,
             delivered: 0,
             deliveries: BTreeMap::new(),
-            acts: VecDeque::new(),
+            actions: VecDeque::new(),
         }
     }
 
@@ -145,9 +145,9 @@ impl Broker {
             QueueType::Classic => priority.min(self.settings.max_priority.unwrap_or(0)),
             QueueType::Quorum => u8::from(priority > NORMAL_PRIORITY_MAX),
         };
-        let place = (true, Reverse(priority), self.give());
-        let good_until = ttl.map(|ttl| now + ttl);
-        let message = Message { place, group, good_until, deliveries: 0, held: None, hidden_until: None };
+        let position = (true, Reverse(priority), self.next_sequence());
+        let expires_at = ttl.map(|ttl| now + ttl);
+        let message = Message { position, group, expires_at, deliveries: 0, held: None, hidden_until: None };
         self.messages.insert(self.published, message);
         if self.settings.fifo {
             self.groups.add(group, self.published);
@@ -158,14 +158,14 @@ impl Broker {
             self.hide(self.published, now + self.settings.delivery_delay);
         }
         self.deliver(now);
-        self.shorten();
+        self.enforce_max_length();
         Some(self.published)
     }
 
     /// Subscribes a consumer. Consumer numbers must increase in the order of subscription.
     pub fn listen(&mut self, now: Time, consumer: u32, prefetch: u32, priority: i32) {
-        self.consumers.insert(consumer, Consumer { prefetch, priority, has: 0, turn: None });
-        self.line_up(consumer);
+        self.consumers.insert(consumer, Consumer { prefetch, priority, unacknowledged: 0, turn: None });
+        self.mark_available(consumer);
         self.deliver(now);
     }
 
@@ -180,7 +180,7 @@ impl Broker {
     /// Acknowledges a delivery and deletes its message, even if that has since been redelivered to another consumer.
     /// Returns the message's number.
     pub fn done(&mut self, now: Time, tag: u32) -> u32 {
-        let message = self.answered(tag);
+        let message = self.settle_delivery(tag);
         self.remove(message);
         self.deliver(now);
         message
@@ -188,7 +188,7 @@ impl Broker {
 
     /// Ends a delivery that failed, or whose consumer was `lost`.
     pub fn fail(&mut self, now: Time, tag: u32, lost: bool) {
-        let number = self.answered(tag);
+        let number = self.settle_delivery(tag);
         if let Some(message) = self.messages.get_mut(&number).filter(|message| message.held == Some(tag)) {
             message.held = None;
             // SQS learns of a failure only if the consumer changes the message's visibility.
@@ -196,10 +196,10 @@ impl Broker {
             if visibility_timeout.is_some_and(|timeout| lost || timeout == redelivery_delay) {
                 return self.deliver(now);
             }
-            if self.is_spent(&self.messages[&number]) {
-                self.give_up(number, Why::Deliveries);
+            if self.is_at_delivery_limit(&self.messages[&number]) {
+                self.dead_letter(number, DeadLetterReason::Deliveries);
             } else {
-                self.take_back(now, number, lost);
+                self.requeue_failed(now, number, lost);
             }
         }
         self.deliver(now);
@@ -220,8 +220,8 @@ impl Broker {
 
     /// Rejects a delivery without requeueing it, which dead-letters the message.
     pub fn reject(&mut self, now: Time, tag: u32) {
-        let message = self.answered(tag);
-        self.give_up(message, Why::Rejected);
+        let message = self.settle_delivery(tag);
+        self.dead_letter(message, DeadLetterReason::Rejected);
         self.deliver(now);
     }
 
@@ -233,16 +233,16 @@ impl Broker {
 
     /// Hides a message for `by` from now, even if it has already become visible again.
     pub fn extend(&mut self, now: Time, message: u32, by: SimDuration) {
-        if let Some(Message { place, .. }) = self.messages.get(&message) {
-            self.waiting.remove(place);
+        if let Some(Message { position, .. }) = self.messages.get(&message) {
+            self.waiting.remove(position);
             self.hide(message, now + by);
         }
     }
 
     /// Deletes a message in any state, which unblocks the next one of its group.
     pub fn remove(&mut self, message: u32) {
-        if let Some(Message { place, group, hidden_until, .. }) = self.messages.remove(&message) {
-            self.waiting.remove(&place);
+        if let Some(Message { position, group, hidden_until, .. }) = self.messages.remove(&message) {
+            self.waiting.remove(&position);
             hidden_until.map(|until| self.hidden.remove(&(until, message)));
             if self.settings.fifo
                 && let Some(next) = self.groups.remove(group, message)
@@ -254,9 +254,9 @@ impl Broker {
 
     /// When [`Broker::pass`] is due, if nothing else happens before.
     pub fn next(&self) -> Option<Time> {
-        let head = self.waiting.first_key_value().and_then(|(_, message)| self.messages[message].good_until);
-        let rested = self.hidden.first().map(|(until, _)| *until);
-        head.into_iter().chain(rested).min()
+        let head = self.waiting.first_key_value().and_then(|(_, message)| self.messages[message].expires_at);
+        let visible_at = self.hidden.first().map(|(until, _)| *until);
+        head.into_iter().chain(visible_at).min()
     }
 
     /// Advances to `now`: requeues hidden messages that are due, expires old messages and makes deliveries.
@@ -269,14 +269,14 @@ impl Broker {
             (message.held, message.hidden_until) = (None, None);
             self.enqueue(number);
         }
-        self.shorten();
+        self.enforce_max_length();
         self.expire(now);
         self.deliver(now);
     }
 
     /// Removes and returns the next pending action.
     pub fn next_act(&mut self) -> Option<Act> {
-        self.acts.pop_front()
+        self.actions.pop_front()
     }
 
     /// Deletes all messages except those held by consumers.
@@ -307,16 +307,16 @@ impl Broker {
         self.messages.is_empty()
     }
 
-    fn give(&mut self) -> u64 {
-        self.given += 1;
-        self.given
+    fn next_sequence(&mut self) -> u64 {
+        self.sequence += 1;
+        self.sequence
     }
 
     /// Makes a message ready for delivery, unless an older one of its group blocks it.
     fn enqueue(&mut self, number: u32) {
-        let Message { place, group, .. } = self.messages[&number];
+        let Message { position, group, .. } = self.messages[&number];
         if !(self.settings.fifo && self.groups.block(group, number)) {
-            self.waiting.insert(place, number);
+            self.waiting.insert(position, number);
         }
     }
 
@@ -329,10 +329,10 @@ impl Broker {
     }
 
     /// Adds a consumer to the end of the round-robin order, if it is below its prefetch limit.
-    fn line_up(&mut self, id: u32) {
-        let turn = self.give();
+    fn mark_available(&mut self, id: u32) {
+        let turn = self.next_sequence();
         if let Some(consumer) = self.consumers.get_mut(&id)
-            && consumer.has < consumer.prefetch
+            && consumer.unacknowledged < consumer.prefetch
             && consumer.turn.is_none()
         {
             consumer.turn = Some(turn);
@@ -341,23 +341,24 @@ impl Broker {
     }
 
     /// Ends a delivery and frees its consumer's prefetch slot. Returns the message's number.
-    fn answered(&mut self, tag: u32) -> u32 {
+    fn settle_delivery(&mut self, tag: u32) -> u32 {
         let (message, id) = self.deliveries.remove(&tag).expect("what is answered was delivered");
         if let Some(consumer) = self.consumers.get_mut(&id) {
-            consumer.has -= 1;
-            self.line_up(id);
+            consumer.unacknowledged -= 1;
+            self.mark_available(id);
         }
         message
     }
 
     /// Requeues a failed message after the redelivery delay.
-    fn take_back(&mut self, now: Time, number: u32, lost: bool) {
+    fn requeue_failed(&mut self, now: Time, number: u32, lost: bool) {
         let comes_first = lost || self.settings.max_deliveries.is_some();
-        let priority = if comes_first { Reverse(0) } else { self.messages[&number].place.1 };
-        let place = (self.settings.queue_type == QueueType::Quorum).then(|| (!comes_first, priority, self.give()));
+        let priority = if comes_first { Reverse(0) } else { self.messages[&number].position.1 };
+        let position =
+            (self.settings.queue_type == QueueType::Quorum).then(|| (!comes_first, priority, self.next_sequence()));
         let message = self.messages.get_mut(&number).expect("what comes back is there");
-        message.place = place.unwrap_or(message.place);
-        let back = message.place;
+        message.position = position.unwrap_or(message.position);
+        let back = message.position;
         if self.settings.redelivery_delay > SimDuration::ZERO {
             self.hide(number, now + self.settings.redelivery_delay);
             return;
@@ -366,61 +367,65 @@ impl Broker {
             self.hidden.remove(&(until, number));
         }
         self.waiting.insert(back, number);
-        self.shorten();
+        self.enforce_max_length();
     }
 
-    fn is_spent(&self, message: &Message) -> bool {
+    fn is_at_delivery_limit(&self, message: &Message) -> bool {
         self.settings.max_deliveries.is_some_and(|max| message.deliveries >= max)
     }
 
-    fn give_up(&mut self, message: u32, why: Why) {
+    fn dead_letter(&mut self, message: u32, why: DeadLetterReason) {
         if self.has(message) {
             self.remove(message);
-            self.acts.push_back(Act::GiveUp { message, why });
+            self.actions.push_back(Act::GiveUp { message, why });
         }
     }
 
     /// Drops messages from the head while the queue exceeds its maximum length.
-    fn shorten(&mut self) {
+    fn enforce_max_length(&mut self) {
         while self.settings.max_length.is_some_and(|max| self.waiting.len() > max as usize)
             && let Some((_, &head)) = self.waiting.first_key_value()
         {
-            self.give_up(head, Why::Overflow);
+            self.dead_letter(head, DeadLetterReason::Overflow);
         }
     }
 
     fn expire(&mut self, now: Time) {
         while let Some((_, head)) = self.waiting.first_key_value()
-            && self.messages[head].good_until.is_some_and(|until| until <= now)
+            && self.messages[head].expires_at.is_some_and(|until| until <= now)
         {
-            self.give_up(*head, Why::Expired);
+            self.dead_letter(*head, DeadLetterReason::Expired);
         }
     }
 
     /// The message to deliver next. In every third delivery, a quorum queue prefers an older normal message to one of
     /// high priority.
-    fn head(&self) -> Option<(Place, u32)> {
+    fn head(&self) -> Option<(Position, u32)> {
         let (&first, &number) = self.waiting.first_key_value()?;
         let yields = self.cycle == HIGH_PRIORITY_WEIGHT && first.0 && first.1 != Reverse(0);
         let normal = if yields { self.waiting.range((true, Reverse(0), 0)..).next() } else { None };
-        Some(normal.filter(|(place, _)| place.2 < first.2).map_or((first, number), |(place, number)| (*place, *number)))
+        Some(
+            normal
+                .filter(|(position, _)| position.2 < first.2)
+                .map_or((first, number), |(position, number)| (*position, *number)),
+        )
     }
 
     /// Takes the next message for delivery, and discards those that have expired or reached the delivery limit.
     fn take(&mut self, now: Time) -> Option<u32> {
         loop {
             self.expire(now);
-            let (place, number) = self.head()?;
-            if self.messages[&number].good_until.is_some_and(|until| until <= now) {
-                self.give_up(number, Why::Expired);
+            let (position, number) = self.head()?;
+            if self.messages[&number].expires_at.is_some_and(|until| until <= now) {
+                self.dead_letter(number, DeadLetterReason::Expired);
                 continue;
             }
-            if self.is_spent(&self.messages[&number]) {
-                self.give_up(number, Why::Deliveries);
+            if self.is_at_delivery_limit(&self.messages[&number]) {
+                self.dead_letter(number, DeadLetterReason::Deliveries);
                 continue;
             }
-            self.waiting.remove(&place);
-            if self.settings.queue_type == QueueType::Quorum && place.0 {
+            self.waiting.remove(&position);
+            if self.settings.queue_type == QueueType::Quorum && position.0 {
                 self.cycle = (self.cycle + 1) % (HIGH_PRIORITY_WEIGHT + 1);
             }
             self.delivered += 1;
@@ -449,13 +454,13 @@ impl Broker {
             && let Some(message) = self.take(now)
         {
             let consumer = self.consumers.get_mut(&id).expect("who is free listens");
-            consumer.has += 1;
+            consumer.unacknowledged += 1;
             let turn = consumer.turn.take().expect("who is free has a turn");
             self.free.remove(&(Reverse(consumer.priority), turn));
-            self.line_up(id);
+            self.mark_available(id);
             let (tag, deliveries) = (self.delivered, self.messages[&message].deliveries);
             self.deliveries.insert(tag, (message, id));
-            self.acts.push_back(Act::Deliver { tag, message, consumer: id, deliveries });
+            self.actions.push_back(Act::Deliver { tag, message, consumer: id, deliveries });
         }
     }
 }

@@ -11,8 +11,8 @@ use sim_core::{SimDuration, Time};
 
 use super::publisher::{Outbox, published_at};
 use super::{
-    Act, BUFFERED, Broker, DELAY, DELIVERED, DROPPED, EXPIRED, FLUSHED, GIVEN_UP, PUBLISHED, Queue, REDELIVERED,
-    REFUSED, UNACKNOWLEDGED, WAITING, Why,
+    Act, BUFFERED, Broker, DELAY, DELIVERED, DROPPED, DeadLetterReason, EXPIRED, FLUSHED, GIVEN_UP, PUBLISHED, Queue,
+    REDELIVERED, REFUSED, UNACKNOWLEDGED, WAITING,
 };
 use crate::component::timer::Timer;
 use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
@@ -62,7 +62,7 @@ impl Messages {
 
     /// Hands a message to the broker. Returns false if the queue rejects it.
     fn publish(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, since: Time) -> bool {
-        let message = self.broker.publish_to_group(env.now, user.key, user.customer.priority, None);
+        let message = self.broker.publish_to_group(env.now, user.key, user.client.priority, None);
         if let Some(message) = message {
             self.messages.insert(message, (*user, since));
         }
@@ -127,9 +127,9 @@ impl Messages {
                 Act::GiveUp { message, why } => {
                     self.messages.remove(&message);
                     let reading = match why {
-                        Why::Deliveries | Why::Rejected => GIVEN_UP,
-                        Why::Expired => EXPIRED,
-                        Why::Overflow => DROPPED,
+                        DeadLetterReason::Deliveries | DeadLetterReason::Rejected => GIVEN_UP,
+                        DeadLetterReason::Expired => EXPIRED,
+                        DeadLetterReason::Overflow => DROPPED,
                     };
                     env.emit(reading, 1);
                 }
@@ -178,23 +178,23 @@ impl ComponentModel for Messages {
             }
             return;
         }
-        self.timer.has_rung();
+        self.timer.mark_fired();
         self.close_silent(env.now);
         self.broker.pass(env.now);
         self.act(env);
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
-        if program == ProcessEvent::Ended {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, event: ProcessEvent) {
+        if event == ProcessEvent::Ended {
             self.outbox.lose(env, replica);
         }
-        if matches!(program, ProcessEvent::Leaves | ProcessEvent::Ended) {
+        if matches!(event, ProcessEvent::Leaves | ProcessEvent::Ended) {
             match self.running.remove(&replica).flatten() {
-                Some(consumer) if program == ProcessEvent::Ended => self.disconnect(env, replica, consumer),
+                Some(consumer) if event == ProcessEvent::Ended => self.disconnect(env, replica, consumer),
                 Some(consumer) => self.unsubscribe(consumer),
                 None => {}
             }
-        } else if program == ProcessEvent::Listens && env.is_behind(replica, self.site) {
+        } else if event == ProcessEvent::Listens && env.is_behind(replica, self.site) {
             self.running.insert(replica, None);
             if env.is_reachable(replica) {
                 self.connect(env.now, replica);

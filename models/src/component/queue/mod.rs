@@ -18,12 +18,12 @@ mod tests;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
 use sim_core::harm::Harm;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, forward_check, metric};
 
-pub use self::broker::{Act, Broker, Why};
+pub use self::broker::{Act, Broker, DeadLetterReason};
 use self::messages::Messages;
 pub use self::publisher::Publisher;
 use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, Settings, Use};
@@ -168,7 +168,7 @@ impl Queue {
     }
 
     /// Whether the queue can discard a message without processing it.
-    fn gives_up(&self) -> bool {
+    fn can_discard(&self) -> bool {
         self.max_deliveries.is_some() || self.max_length.is_some() || self.message_ttl.is_some()
     }
 }
@@ -208,16 +208,16 @@ impl Settings for Queue {
 
     fn levers(&self) -> Vec<CandidateChange> {
         let prefetch = self.prefetch.saturating_mul(4);
-        let mut levers = Vec::new();
+        let mut changes = Vec::new();
         if prefetch > 0 {
-            levers.push(CandidateChange::new("prefetch", prefetch, format!("a prefetch count of {prefetch}")));
+            changes.push(CandidateChange::new("prefetch", prefetch, format!("a prefetch count of {prefetch}")));
         }
         if self.visibility_timeout == Some(self.redelivery_delay) && self.redelivery_delay > a_second() {
             let description = "making a failed message visible again after 1s";
-            levers.push(CandidateChange::new("redelivery_delay", "\"1s\"", description));
+            changes.push(CandidateChange::new("redelivery_delay", "\"1s\"", description));
         }
-        levers.extend(self.publisher.levers());
-        levers
+        changes.extend(self.publisher.candidate_changes());
+        changes
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -230,7 +230,7 @@ impl Settings for Queue {
 
     /// Omits the counters of events that the settings rule out.
     fn readings(&self) -> &'static [Reading] {
-        let last = if self.gives_up() { REFUSED } else { FLUSHED };
+        let last = if self.can_discard() { REFUSED } else { FLUSHED };
         if self.publisher.buffer > 0 { READINGS } else { &READINGS[..=usize::from(last)] }
     }
 
@@ -265,7 +265,10 @@ impl Settings for Queue {
         true
     }
 
-    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
-        Box::new(Messages::new(self, surroundings.sites[0]))
+    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
+        Box::new(Messages::new(self, context.sites[0]))
     }
 }
+
+#[doc(hidden)]
+pub use self::DeadLetterReason as Why;

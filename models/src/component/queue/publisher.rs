@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, Time};
 
@@ -71,17 +71,17 @@ impl Publisher {
     }
 
     /// Returns the changes that stop requests from waiting during a broker outage: failing fast, and buffering.
-    pub(in crate::component) fn levers(&self) -> Vec<CandidateChange> {
+    pub(in crate::component) fn candidate_changes(&self) -> Vec<CandidateChange> {
         let buffer = self.buffer.saturating_mul(4).max(10_000);
         let ttl = SimDuration::from_nanos(self.buffer_ttl.as_nanos().saturating_mul(4));
         let timeout = self.timeout.unwrap_or(SimDuration::MAX).min(SimDuration::from_millis(10));
         let value = format!(r#"(timeout: "{timeout}", buffer: {buffer}, buffer_ttl: "{ttl}")"#);
-        let mut levers =
+        let mut changes =
             vec![CandidateChange::new("publisher", value, format!("a buffer of {buffer} messages in each publisher"))];
         if self.timeout.is_none() {
-            levers.push(CandidateChange::new("publisher", r#"(timeout: "500ms")"#, "a publish timeout of 500ms"));
+            changes.push(CandidateChange::new("publisher", r#"(timeout: "500ms")"#, "a publish timeout of 500ms"));
         }
-        levers
+        changes
     }
 }
 
@@ -147,7 +147,7 @@ impl Outbox {
 
     /// Discards the expired messages. Returns those that have reached the broker, each with its time of publication.
     pub(in crate::component) fn take_arrived(&mut self, env: &mut Env<'_, '_>) -> Vec<(AccessContext, Time)> {
-        self.timer.has_rung();
+        self.timer.mark_fired();
         let mut arrived = Vec::new();
         while let Some(entry) = self.messages.first_entry().filter(|entry| entry.key().0 <= env.now) {
             let (key, message) = entry.remove_entry();

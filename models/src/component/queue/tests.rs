@@ -14,10 +14,10 @@ fn queue(change: impl FnOnce(&mut Queue)) -> Queue {
 
 /// Lets consumers join, leave, fail and acknowledge at random, and then drains the queue. Returns the numbers of
 /// published and dead-lettered messages, and how often each message was acknowledged.
-fn play(settings: &Queue, seed: u64) -> (u32, u32, BTreeMap<u32, u32>) {
+fn run_random_consumers(settings: &Queue, seed: u64) -> (u32, u32, BTreeMap<u32, u32>) {
     let mut rng = Seed::new(seed).stream("consumers");
     let mut broker = Broker::new(settings);
-    let (mut published, mut given_up, mut consumers) = (0, 0, 0);
+    let (mut published, mut dead_lettered, mut consumers) = (0, 0, 0);
     let mut done: BTreeMap<u32, u32> = BTreeMap::new();
     let mut held: Vec<(u32, u32)> = Vec::new();
     for second in 0..2_000 {
@@ -59,24 +59,24 @@ fn play(settings: &Queue, seed: u64) -> (u32, u32, BTreeMap<u32, u32>) {
                     assert!((1..=published + 1).contains(&message), "nothing is consumed that was not published");
                     held.push((tag, message));
                 }
-                Act::GiveUp { .. } => given_up += 1,
+                Act::GiveUp { .. } => dead_lettered += 1,
             }
         }
     }
     assert!(broker.is_empty(), "{} are left", broker.len());
-    (published, given_up, done)
+    (published, dead_lettered, done)
 }
 
 #[test]
-fn each_message_is_done_or_given_up() {
+fn every_message_is_acknowledged_or_dead_lettered() {
     for seed in 0..30 {
-        let (published, given_up, done) = play(&queue(|_| {}), seed);
-        assert_eq!((given_up, done.len() as u32), (0, published));
+        let (published, dead_lettered, done) = run_random_consumers(&queue(|_| {}), seed);
+        assert_eq!((dead_lettered, done.len() as u32), (0, published));
         assert!(done.values().all(|times| *times == 1));
 
-        let (published, given_up, done) =
-            play(&queue(|queue| queue.visibility_timeout = Some(SimDuration::from_secs(9))), seed);
-        assert_eq!((given_up, done.len() as u32), (0, published));
+        let (published, dead_lettered, done) =
+            run_random_consumers(&queue(|queue| queue.visibility_timeout = Some(SimDuration::from_secs(9))), seed);
+        assert_eq!((dead_lettered, done.len() as u32), (0, published));
 
         let limited = queue(|queue| {
             queue.max_deliveries = Some(2);
@@ -85,8 +85,8 @@ fn each_message_is_done_or_given_up() {
             queue.redelivery_delay = SimDuration::ZERO;
             queue.queue_type = QueueType::Quorum;
         });
-        let (published, given_up, done) = play(&limited, seed);
-        assert_eq!(given_up + done.len() as u32, published);
+        let (published, dead_lettered, done) = run_random_consumers(&limited, seed);
+        assert_eq!(dead_lettered + done.len() as u32, published);
 
         let refusing = queue(|queue| {
             queue.max_length = Some(3);
@@ -94,13 +94,13 @@ fn each_message_is_done_or_given_up() {
             queue.max_priority = Some(3);
             queue.delivery_delay = SimDuration::from_secs(3);
         });
-        let (published, _, done) = play(&refusing, seed);
+        let (published, _, done) = run_random_consumers(&refusing, seed);
         assert!(done.len() as u32 <= published);
     }
 }
 
 #[test]
-fn settings_that_would_do_nothing_are_refused() {
+fn invalid_queue_settings_are_rejected() {
     for (field, settings) in [
         ("fifo", "fifo: true, queue_type: Quorum"),
         ("redelivery_delay", r#"redelivery_delay: "0s""#),
@@ -113,7 +113,7 @@ fn settings_that_would_do_nothing_are_refused() {
         ("max_priority", "max_priority: Some(3), queue_type: Quorum"),
     ] {
         let queue: Queue = crate::support::settings::read(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
-        let complaint = queue.check().expect_err(settings);
-        assert!(complaint.starts_with(&format!("{field}: ")), "{settings}: {complaint}");
+        let error = queue.check().expect_err(settings);
+        assert!(error.starts_with(&format!("{field}: ")), "{settings}: {error}");
     }
 }

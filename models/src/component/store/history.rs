@@ -11,11 +11,11 @@ use crate::raft::Index;
 
 /// The maximum number of writes per key to remember while no client has observed them. Dropping older ones can only
 /// hide a violation, and never reports a false one.
-const UNHEARD_MAX: usize = 10_000;
+const UNOBSERVED_MAX: usize = 10_000;
 
 /// What an operation did: the entry of a write, or the state that a read has seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Did {
+pub(super) enum OperationResult {
     Write(Index),
     Read(Index),
 }
@@ -32,7 +32,7 @@ struct History {
     /// The newest write that was acknowledged or seen.
     newest: Index,
     /// The later writes, which no client has observed yet, in log order.
-    unheard: VecDeque<Index>,
+    unobserved: VecDeque<Index>,
 }
 
 impl Histories {
@@ -44,9 +44,9 @@ impl Histories {
     /// Records that a write has taken effect.
     pub(super) fn written(&mut self, key: u64, entry: Index) {
         let history = self.keys.entry(key).or_default();
-        history.unheard.push_back(entry);
-        if history.unheard.len() > UNHEARD_MAX {
-            history.unheard.pop_front();
+        history.unobserved.push_back(entry);
+        if history.unobserved.len() > UNOBSERVED_MAX {
+            history.unobserved.pop_front();
         }
     }
 
@@ -57,15 +57,15 @@ impl Histories {
 
     /// Records a response. Returns false if it is inconsistent with a write that was observed before the operation
     /// started.
-    pub(super) fn answered(&mut self, id: u64, key: u64, did: Did) -> bool {
+    pub(super) fn answered(&mut self, id: u64, key: u64, result: OperationResult) -> bool {
         let known = self.open.remove(&id).expect("who is answered has asked");
-        let (Did::Write(state) | Did::Read(state)) = did;
+        let (OperationResult::Write(state) | OperationResult::Read(state)) = result;
         let history = self.keys.entry(key).or_default();
-        let heard = history.unheard.partition_point(|entry| *entry <= state);
-        history.newest = history.unheard.drain(..heard).next_back().unwrap_or(history.newest);
-        match did {
-            Did::Write(entry) => entry > known,
-            Did::Read(state) => state >= known,
+        let observed = history.unobserved.partition_point(|entry| *entry <= state);
+        history.newest = history.unobserved.drain(..observed).next_back().unwrap_or(history.newest);
+        match result {
+            OperationResult::Write(entry) => entry > known,
+            OperationResult::Read(state) => state >= known,
         }
     }
 }
@@ -75,31 +75,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stale_read_is_found_though_the_key_is_never_at_rest() {
+    fn stale_read_is_detected_while_other_operations_are_pending() {
         let mut histories = Histories::default();
         histories.called(0, 7);
         for entry in 1..=5_000 {
             histories.called(entry, 7);
             histories.written(7, entry);
-            assert!(histories.answered(entry, 7, Did::Write(entry)));
+            assert!(histories.answered(entry, 7, OperationResult::Write(entry)));
         }
         for id in 5_001..5_004 {
             histories.called(id, 7);
-            assert!(!histories.answered(id, 7, Did::Read(4_999)), "each is counted");
+            assert!(!histories.answered(id, 7, OperationResult::Read(4_999)), "each is counted");
         }
-        assert!(histories.answered(0, 7, Did::Read(0)), "who asked before all writes may have seen none");
+        assert!(histories.answered(0, 7, OperationResult::Read(0)), "who asked before all writes may have seen none");
     }
 
     #[test]
-    fn what_one_has_read_the_next_must_see() {
+    fn later_reads_must_see_what_an_earlier_read_saw() {
         let mut histories = Histories::default();
         (1..=2).for_each(|id| histories.called(id, 7));
         histories.written(7, 10);
-        assert!(histories.answered(1, 7, Did::Read(12)));
+        assert!(histories.answered(1, 7, OperationResult::Read(12)));
         histories.called(3, 7);
-        assert!(histories.answered(2, 7, Did::Read(9)), "it was asked for before");
-        assert!(!histories.answered(3, 7, Did::Read(9)));
+        assert!(histories.answered(2, 7, OperationResult::Read(9)), "it was asked for before");
+        assert!(!histories.answered(3, 7, OperationResult::Read(9)));
         histories.called(4, 7);
-        assert!(histories.answered(4, 7, Did::Read(10)), "the same value in an older state");
+        assert!(histories.answered(4, 7, OperationResult::Read(10)), "the same value in an older state");
     }
 }

@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, VecDeque};
 use sim_core::rng::{Draw, hash_words};
 use sim_core::{EventHandle, Time};
 
-use super::{CAMPAIGN, Client, EXPIRED, KINDS, LEASE, LEAVES, LOCK, Members, OVERRUN, Stage};
+use super::{CAMPAIGN, Client, EXPIRED, KINDS, LEASE, LEAVES, LOCK, OVERRUN, Stage, StoreState};
 use crate::component::{AccessContext, Env};
 use crate::ids::{ReplicaId, TaskId};
 use crate::raft::{Input, MemberId};
@@ -36,7 +36,7 @@ const MISSED_MAX: u32 = 2;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Locks {
     /// The queue of claim ids for each lock key.
-    lines: BTreeMap<u64, VecDeque<u64>>,
+    queues: BTreeMap<u64, VecDeque<u64>>,
     claims: BTreeMap<u64, Claim>,
     /// The claim of each task that is running the nested steps.
     inside: BTreeMap<TaskId, u64>,
@@ -56,12 +56,12 @@ struct Claim {
     /// Whether its holder declined to lead, and campaigns again once the claim has ended.
     has_declined: bool,
     /// The timer for the next lease check.
-    looks: Option<EventHandle>,
+    lease_timer: Option<EventHandle>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Holder {
-    Lives,
+    Alive,
     /// The holder has released the lock, but the release is not committed yet.
     Left,
     /// The holder died at this time, and its lease is no longer renewed.
@@ -70,19 +70,19 @@ enum Holder {
 
 impl Locks {
     pub(super) fn is_first(&self, id: u64) -> bool {
-        self.claims.get(&id).is_some_and(|claim| self.lines[&claim.client.key].front() == Some(&id))
+        self.claims.get(&id).is_some_and(|claim| self.queues[&claim.client.key].front() == Some(&id))
     }
 
     /// Records that a task has started the nested steps under claim `id`.
-    pub(super) fn go_in(&mut self, id: u64, task: TaskId) {
+    pub(super) fn mark_inside(&mut self, id: u64, task: TaskId) {
         self.inside.insert(task, id);
     }
 }
 
-impl Members {
+impl StoreState {
     /// Appends a client's claim to the queue of its lock.
     pub(super) fn join(&mut self, env: &mut Env<'_, '_>, id: u64, client: Client, has_left: bool) {
-        let holder = if has_left { Holder::Left } else { Holder::Lives };
+        let holder = if has_left { Holder::Left } else { Holder::Alive };
         let claim = Claim {
             client,
             holder,
@@ -90,17 +90,17 @@ impl Members {
             missed: 0,
             has_stepped_down: false,
             has_declined: false,
-            looks: None,
+            lease_timer: None,
         };
         self.locks.claims.insert(id, claim);
-        self.locks.lines.entry(client.key).or_default().push_back(id);
+        self.locks.queues.entry(client.key).or_default().push_back(id);
         self.grant(env, client.key);
     }
 
     /// Grants the lock to the first claim in its queue, unless that claim already holds it.
     fn grant(&mut self, env: &mut Env<'_, '_>, key: u64) {
-        let Some(&id) = self.locks.lines[&key].front() else {
-            self.locks.lines.remove(&key);
+        let Some(&id) = self.locks.queues[&key].front() else {
+            self.locks.queues.remove(&key);
             return;
         };
         let claim = self.locks.claims.get_mut(&id).expect("who is in a line has a claim");
@@ -116,37 +116,37 @@ impl Members {
             let since = next.scale(self.phases.branch(env.identity(claim.client.replica)).unit());
             (claim.until, next) = (env.now + (self.settings.lease - since), next - since);
         }
-        claim.looks = Some(env.after(next, id * KINDS + LEASE));
+        claim.lease_timer = Some(env.after(next, id * KINDS + LEASE));
         if claim.holder == Holder::Left {
             self.end_claim(id);
         }
         let has_applied = |member: MemberId, entry| entry <= self.reached[member.index()];
-        let operation = self.operations.get(&id).filter(|operation| operation.stage == Stage::Waits);
-        let told = operation.and_then(|operation| operation.member.zip(operation.entry));
-        if told.is_some_and(|(member, entry)| has_applied(member, entry)) {
-            self.answer(env, id);
+        let operation = self.operations.get(&id).filter(|operation| operation.stage == Stage::Processing);
+        let contacted = operation.and_then(|operation| operation.member.zip(operation.entry));
+        if contacted.is_some_and(|(member, entry)| has_applied(member, entry)) {
+            self.respond(env, id);
         }
     }
 
     /// Proposes the removal of a claim to the Raft group.
     pub(super) fn end_claim(&mut self, id: u64) {
-        if let Some(leader) = self.council.leader() {
-            self.council.step(leader, Input::Propose(&[2 * id + 1]));
+        if let Some(leader) = self.group.leader() {
+            self.group.step(leader, Input::Propose(&[2 * id + 1]));
         }
     }
 
     /// Applies the committed removal of a claim.
     pub(super) fn ended(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Some(claim) = self.locks.claims.remove(&id) else { return };
-        if let Some(ticket) = claim.looks {
-            env.cancel(ticket);
+        if let Some(timer) = claim.lease_timer {
+            env.cancel(timer);
         }
         env.emit(EXPIRED, u64::from(claim.holder != Holder::Left));
         let Claim { client, holder, has_declined, .. } = claim;
-        self.locks.lines.get_mut(&client.key).expect("a claim has a line").retain(|other| *other != id);
+        self.locks.queues.get_mut(&client.key).expect("a claim has a line").retain(|other| *other != id);
         if client.does == CAMPAIGN {
             env.depose(client.replica);
-            if holder == Holder::Lives {
+            if holder == Holder::Alive {
                 self.call(env, client);
             } else if has_declined {
                 self.call_after(env, client, self.settings.lease / 3);
@@ -156,13 +156,13 @@ impl Members {
     }
 
     /// Renews a lease if its holder can do so, and ends the claim if the lease has expired.
-    pub(super) fn look_at_lease(&mut self, env: &mut Env<'_, '_>, id: u64) {
+    pub(super) fn check_lease(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let Claim { client, holder, .. } = self.locks.claims[&id];
-        let is_awake = holder == Holder::Lives && !env.is_paused(client.replica);
+        let is_awake = holder == Holder::Alive && !env.is_paused(client.replica);
         let is_renewed = is_awake && self.reaches_leader(env, client.replica);
         let lease = self.settings.lease;
         let claim = self.locks.claims.get_mut(&id).expect("a claim that is over is not looked at");
-        if is_renewed || self.council.leader().is_none() {
+        if is_renewed || self.group.leader().is_none() {
             claim.until = env.now + lease;
         }
         if is_renewed {
@@ -177,7 +177,7 @@ impl Members {
         }
         let left = claim.until.since(env.now);
         let next = if left.as_nanos() > 0 { left.min(lease / 3) } else { lease / 3 };
-        claim.looks = Some(env.after(next, id * KINDS + LEASE));
+        claim.lease_timer = Some(env.after(next, id * KINDS + LEASE));
         if left.as_nanos() == 0 || claim.holder == Holder::Left {
             self.end_claim(id);
         }
@@ -185,29 +185,29 @@ impl Members {
 
     /// Whether a replica can reach the Raft leader, directly or through a member that forwards its requests.
     fn reaches_leader(&self, env: &Env<'_, '_>, replica: ReplicaId) -> bool {
-        let council = &self.council;
-        let Some(leader) = council.leader() else { return false };
-        let passes_on = |id: MemberId| id == leader || (council.reaches(id, leader) && council.reaches(leader, id));
-        let reaches = |id: MemberId| council.is_up(id) && env.reaches(replica, id, council.place(id));
-        council.ids().any(|id| passes_on(id) && reaches(id))
+        let group = &self.group;
+        let Some(leader) = group.leader() else { return false };
+        let forwards = |id: MemberId| id == leader || (group.reaches(id, leader) && group.reaches(leader, id));
+        let reaches = |id: MemberId| group.is_up(id) && env.reaches(replica, id, group.place(id));
+        group.ids().any(|id| forwards(id) && reaches(id))
     }
 
     /// Releases the lock of a task that has finished or abandoned the nested steps.
-    pub(super) fn give_back(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
+    pub(super) fn unlock(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
         let id = self.locks.inside.remove(&user.task).expect("who leaves has been inside");
         match self.locks.claims.contains_key(&id) {
-            true => self.let_go(env, id),
+            true => self.send_release(env, id),
             false => env.emit(OVERRUN, 1),
         }
     }
 
     /// Sends the release of a claim to the store, if its client is still alive.
-    pub(super) fn let_go(&mut self, env: &mut Env<'_, '_>, id: u64) {
-        let Some(claim) = self.locks.claims.get_mut(&id).filter(|claim| claim.holder == Holder::Lives) else { return };
+    pub(super) fn send_release(&mut self, env: &mut Env<'_, '_>, id: u64) {
+        let Some(claim) = self.locks.claims.get_mut(&id).filter(|claim| claim.holder == Holder::Alive) else { return };
         claim.holder = Holder::Left;
-        let leader = self.council.leader().unwrap_or(MemberId(0));
-        let way = env.travel(env.place(claim.client.replica), self.council.place(leader));
-        env.after(way, id * KINDS + LEAVES);
+        let leader = self.group.leader().unwrap_or(MemberId(0));
+        let delay = env.travel(env.place(claim.client.replica), self.group.place(leader));
+        env.after(delay, id * KINDS + LEAVES);
     }
 
     /// Enters a replica that has started to listen into its service's leader election, if there is one.
@@ -218,22 +218,22 @@ impl Members {
         }
         let key = hash_words(&[ELECTION, u64::from(service.0), u64::from(upstream)]);
         let client = Client { task: None, does: CAMPAIGN, replica, key };
-        if env.now > Time::ZERO || self.locks.lines.contains_key(&key) {
+        if env.now > Time::ZERO || self.locks.queues.contains_key(&key) {
             return self.call(env, client);
         }
         // The first candidate is treated as elected before the run starts.
-        self.called += 1;
-        self.join(env, self.called, client, false);
+        self.last_id += 1;
+        self.join(env, self.last_id, client, false);
         env.elect(replica);
     }
 
     /// Releases the lock of a replica that no longer leads, unless this store deposed it.
     pub(super) fn decline(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let is_own = |claim: &Claim| claim.client.does == CAMPAIGN && claim.client.replica == replica;
-        let holds = |claim: &Claim| claim.holder == Holder::Lives && claim.until < Time::MAX && !claim.has_stepped_down;
+        let holds = |claim: &Claim| claim.holder == Holder::Alive && claim.until < Time::MAX && !claim.has_stepped_down;
         if let Some((&id, claim)) = self.locks.claims.iter_mut().find(|(_, claim)| is_own(claim) && holds(claim)) {
             claim.has_declined = true;
-            self.let_go(env, id);
+            self.send_release(env, id);
         }
     }
 
@@ -242,14 +242,14 @@ impl Members {
         let is_own = |claim: &Claim| claim.client.does == CAMPAIGN && claim.client.replica == replica;
         let own = self.locks.claims.iter().filter(|(_, claim)| is_own(claim));
         let own: Vec<u64> = own.map(|(id, _)| *id).collect();
-        own.into_iter().for_each(|id| self.let_go(env, id));
+        own.into_iter().for_each(|id| self.send_release(env, id));
         self.stop_campaigning(env, replica);
     }
 
     /// Called when a replica's process has ended: its leases are no longer renewed, and it no longer leads.
     pub(super) fn die(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
         let own = self.locks.claims.values_mut().filter(|claim| claim.client.replica == replica);
-        own.filter(|claim| claim.holder == Holder::Lives).for_each(|claim| claim.holder = Holder::Dead(env.now));
+        own.filter(|claim| claim.holder == Holder::Alive).for_each(|claim| claim.holder = Holder::Dead(env.now));
         if self.electorates.contains(&env.upstream(replica).0) {
             env.depose(replica);
             self.stop_campaigning(env, replica);
@@ -261,7 +261,10 @@ impl Members {
         let is_own = |client: &Client| client.task.is_none() && client.replica == replica;
         let claims = self.locks.claims.values_mut().filter(|claim| is_own(&claim.client));
         claims.for_each(|claim| claim.has_declined = false);
-        let campaigns = self.operations.iter().filter(|(_, one)| is_own(&one.client) && one.stage != Stage::Abandoned);
+        let campaigns = self
+            .operations
+            .iter()
+            .filter(|(_, operation)| is_own(&operation.client) && operation.stage != Stage::Abandoned);
         let campaigns: Vec<u64> = campaigns.map(|(id, _)| *id).collect();
         campaigns.into_iter().for_each(|id| self.give_up(env, id));
     }

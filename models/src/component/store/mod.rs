@@ -27,19 +27,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
 use sim_core::harm::Harm;
+use sim_core::metric_value::Better;
 use sim_core::rng::{Draw, RequestRng};
 use sim_core::strategy::CandidateChange;
 use sim_core::{EventHandle, SimDuration, Time};
 use sim_core::{SettingsError, forward_check, metric};
 
-use self::history::{Did, Histories};
+use self::history::{Histories, OperationResult};
 use self::lock::Locks;
 use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, ProcessEvent, Reading, Settings, Use,
 };
-use crate::council::{ConsensusGroup, RaftGroup};
+use crate::consensus::{ConsensusGroup, RaftGroup};
 use crate::ids::{ReplicaId, ServiceId, TaskId};
 use crate::outcome::Outcome;
 use crate::raft::check::Rule;
@@ -136,7 +136,7 @@ impl Settings for Store {
         let more = self.group.members.saturating_add(2);
         let soon = SimDuration::from_secs(1).min(self.timeout / 2);
         let lease = self.lease / 3;
-        let mut levers = vec![
+        let mut changes = vec![
             CandidateChange::new("group.members", more, format!("{more} members")),
             CandidateChange::new("timeout", format!("\"{soon}\""), format!("a timeout of {soon}")),
             CandidateChange::new("lease", format!("\"{lease}\""), format!("a lease of {lease}")),
@@ -145,13 +145,13 @@ impl Settings for Store {
         let (least, most) = (self.group.raft.heartbeat * 3, self.group.raft.heartbeat * 6);
         if least < self.group.raft.election_timeout.0 {
             let about = format!("an election timeout of {least} to {most}");
-            levers.push(CandidateChange::new(
+            changes.push(CandidateChange::new(
                 "group.raft.election_timeout",
                 format!("(\"{least}\", \"{most}\")"),
                 about,
             ));
         }
-        levers
+        changes
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -171,40 +171,40 @@ impl Settings for Store {
         Some(&self.group)
     }
 
-    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
-        let mut council = surroundings.council.expect("a store has members");
-        council.checked = self.check;
-        let mut council = ConsensusGroup::new(&council, surroundings.seed);
+    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
+        let mut group_settings = context.council.expect("a store has members");
+        group_settings.checked = self.check;
+        let mut group = ConsensusGroup::new(&group_settings, context.seed);
         if self.blocking_sync {
-            council.block_on_sync();
+            group.block_on_sync();
         }
-        let reached: Vec<Index> = council.ids().map(|id| council.member(id).applied()).collect();
-        Box::new(Members {
+        let reached: Vec<Index> = group.ids().map(|id| group.member(id).applied()).collect();
+        Box::new(StoreState {
             settings: self.clone(),
             known: vec![(None, 0); reached.len()],
             applied: reached.iter().copied().max().unwrap_or(0),
             reached,
-            council,
+            group,
             operations: BTreeMap::new(),
             waiting: BTreeMap::new(),
             abandoned: BTreeSet::new(),
-            called: 0,
+            last_id: 0,
             acknowledged: BTreeMap::new(),
             locks: Locks::default(),
-            phases: RequestRng::new(surroundings.seed.stream("leases").next_u64()),
-            electorates: surroundings.electorates,
+            phases: RequestRng::new(context.seed.stream("leases").next_u64()),
+            electorates: context.electorates,
             histories: self.check.then(Histories::default),
             is_broken: false,
-            healed: None,
+            liveness_deadline: None,
         })
     }
 }
 
 /// A running store: its Raft group and the operations of its clients.
 #[derive(Clone)]
-struct Members {
+struct StoreState {
     settings: Store,
-    council: ConsensusGroup,
+    group: ConsensusGroup,
     /// The leader and term that each member knew at the last check.
     known: Vec<(Option<MemberId>, Term)>,
     /// The last entry that each member has applied. This is persisted on its disk.
@@ -217,7 +217,7 @@ struct Members {
     waiting: BTreeMap<TaskId, u64>,
     /// The abandoned writes, ordered by the last log index that may hold them.
     abandoned: BTreeSet<(Index, u64)>,
-    called: u64,
+    last_id: u64,
     /// The last acknowledged write to each key.
     acknowledged: BTreeMap<u64, Index>,
     locks: Locks,
@@ -228,7 +228,7 @@ struct Members {
     histories: Option<Histories>,
     is_broken: bool,
     /// The time by which there must be a leader, now that all faults have ended. Set only if `check` is enabled.
-    healed: Option<Time>,
+    liveness_deadline: Option<Time>,
 }
 
 /// The sender of an operation: a task, or a replica that campaigns for leadership.
@@ -245,14 +245,14 @@ struct Client {
 struct Operation {
     client: Client,
     since: Time,
-    gives_up: EventHandle,
+    timeout_timer: EventHandle,
     /// The member that the client has contacted, if it can reach one.
     member: Option<MemberId>,
     stage: Stage,
     /// The timer of the message in flight: the request, the command forwarded to the leader, or the response.
     message: Option<EventHandle>,
     /// The highest log index at which a leader has appended the command; 0 if none has.
-    place: Index,
+    log_index: Index,
     /// The leader that last accepted the command.
     accepted_by: Option<MemberId>,
     /// The log index at which the command took effect, once it has.
@@ -266,9 +266,9 @@ struct Operation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// The request is in flight to the member, or no member is reachable.
-    Asks,
+    Sending,
     /// The member is processing the request.
-    Waits,
+    Processing,
     /// The response is in flight.
     Answered,
     /// The client has stopped waiting.
@@ -280,10 +280,10 @@ const MEMBERS: u64 = 0;
 const ARRIVES: u64 = 1;
 const FORWARDED: u64 = 2;
 const RETURNS: u64 = 3;
-const GIVES_UP: u64 = 4;
+const TIMES_OUT: u64 = 4;
 const LEASE: u64 = 5;
 const LEAVES: u64 = 6;
-const HEALED: u64 = 7;
+const LIVENESS_CHECK: u64 = 7;
 const KINDS: u64 = 8;
 
 /// How long a client waits before it asks another member, where one did not answer (etcd's `backoffWaitBetween`).
@@ -299,12 +299,12 @@ const CAMPAIGN_MIN: SimDuration = SimDuration::from_secs(1);
 const LEASE_MIN: SimDuration = SimDuration::from_secs(1);
 
 /// The number of election timeouts after the last fault ends within which there must be a leader.
-const PATIENCE: u64 = 20;
+const LIVENESS_TIMEOUTS: u64 = 20;
 
 /// How many entries are applied before members take a snapshot, as etcd does it.
 const SNAPSHOT_EVERY: Index = 10_000;
 
-impl Members {
+impl StoreState {
     /// Starts an operation now.
     fn call(&mut self, env: &mut Env<'_, '_>, client: Client) {
         self.call_after(env, client, SimDuration::ZERO);
@@ -312,8 +312,8 @@ impl Members {
 
     /// Starts an operation whose first message is sent after `delay`.
     fn call_after(&mut self, env: &mut Env<'_, '_>, client: Client, delay: SimDuration) {
-        self.called += 1;
-        let id = self.called;
+        self.last_id += 1;
+        let id = self.last_id;
         let timeout = match client.task {
             Some(_) => self.settings.timeout,
             None => self.settings.timeout.max(CAMPAIGN_MIN),
@@ -321,11 +321,11 @@ impl Members {
         let operation = Operation {
             client,
             since: env.now,
-            gives_up: env.after(delay + timeout, id * KINDS + GIVES_UP),
+            timeout_timer: env.after(delay + timeout, id * KINDS + TIMES_OUT),
             member: None,
-            stage: Stage::Asks,
+            stage: Stage::Sending,
             message: None,
-            place: 0,
+            log_index: 0,
             accepted_by: None,
             entry: None,
             due: self.acknowledged.get(&client.key).copied().unwrap_or(0),
@@ -338,31 +338,31 @@ impl Members {
         if let Some(histories) = self.histories.as_mut().filter(|_| matches!(client.does, GET | PUT)) {
             histories.called(id, client.key);
         }
-        self.ask(env, id, delay);
+        self.send_to_nearest(env, id, delay);
     }
 
     /// Sends an operation to the nearest reachable member after a delay. Among equally near members, one that is
     /// stalled on its disk is chosen last.
-    fn ask(&mut self, env: &mut Env<'_, '_>, id: u64, after: SimDuration) {
+    fn send_to_nearest(&mut self, env: &mut Env<'_, '_>, id: u64, after: SimDuration) {
         let replica = self.operations[&id].client.replica;
-        let (from, council) = (env.place(replica), &self.council);
-        let is_there =
-            |member: &MemberId| council.is_up(*member) && env.reaches(replica, *member, council.place(*member));
-        let rank = |member: &MemberId| (env.travel(from, council.place(*member)), council.is_stalled(*member));
-        let nearest = council.ids().filter(is_there).min_by_key(rank);
-        self.turn_to(env, id, nearest, after);
+        let (from, group) = (env.place(replica), &self.group);
+        let is_available =
+            |member: &MemberId| group.is_up(*member) && env.reaches(replica, *member, group.place(*member));
+        let rank = |member: &MemberId| (env.travel(from, group.place(*member)), group.is_stalled(*member));
+        let nearest = group.ids().filter(is_available).min_by_key(rank);
+        self.send_to(env, id, nearest, after);
     }
 
     /// Sends an operation to `member` after a delay.
-    fn turn_to(&mut self, env: &mut Env<'_, '_>, id: u64, member: Option<MemberId>, after: SimDuration) {
+    fn send_to(&mut self, env: &mut Env<'_, '_>, id: u64, member: Option<MemberId>, after: SimDuration) {
         let operation = self.operations.get_mut(&id).expect("who asks is there");
-        if let Some(ticket) = operation.message.take() {
-            env.cancel(ticket);
+        if let Some(timer) = operation.message.take() {
+            env.cancel(timer);
         }
-        (operation.member, operation.stage) = (member, Stage::Asks);
+        (operation.member, operation.stage) = (member, Stage::Sending);
         operation.message = member.map(|member| {
-            let way = env.travel(env.place(operation.client.replica), self.council.place(member));
-            env.after(after + way, id * KINDS + ARRIVES)
+            let delay = env.travel(env.place(operation.client.replica), self.group.place(member));
+            env.after(after + delay, id * KINDS + ARRIVES)
         });
     }
 
@@ -370,10 +370,10 @@ impl Members {
     fn arrive(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let operation = self.operations.get_mut(&id).expect("what is over sends nothing");
         let member = operation.member.expect("a member was asked");
-        if !self.council.is_up(member) {
-            return self.ask(env, id, PAUSE);
+        if !self.group.is_up(member) {
+            return self.send_to_nearest(env, id, PAUSE);
         }
-        operation.stage = Stage::Waits;
+        operation.stage = Stage::Processing;
         self.start_operation(env, id);
     }
 
@@ -382,50 +382,50 @@ impl Members {
         let operation = &self.operations[&id];
         let Operation { entry, member, client, accepted_by, .. } = *operation;
         let member = member.expect("a member was asked");
-        let leader = self.council.member(member).leader();
+        let leader = self.group.member(member).leader();
         match client.does {
-            PEEK => self.answer(env, id),
-            GET => self.council.step(member, Input::Read(id)),
-            _ if entry.is_some_and(|entry| entry <= self.reached[member.index()]) => self.answer(env, id),
+            PEEK => self.respond(env, id),
+            GET => self.group.step(member, Input::Read(id)),
+            _ if entry.is_some_and(|entry| entry <= self.reached[member.index()]) => self.respond(env, id),
             // The stalled leader is still connected, so nothing signals that the write needs a retry.
-            _ if accepted_by.is_some_and(|by| self.council.is_stalled(by) && self.council.reaches(member, by)) => {}
+            _ if accepted_by.is_some_and(|by| self.group.is_stalled(by) && self.group.reaches(member, by)) => {}
             _ if self.leads(member) => self.propose(member, id),
             // Without a leader, the write waits until one is elected.
-            _ => leader.into_iter().for_each(|leader| self.pass_on(env, id, member, leader)),
+            _ => leader.into_iter().for_each(|leader| self.forward_or_redirect(env, id, member, leader)),
         }
     }
 
     /// Appends a write to the leader's log.
     fn propose(&mut self, leader: MemberId, id: u64) {
-        self.council.step(leader, Input::Propose(&[2 * id]));
-        let last = self.council.member(leader).log().last_index();
+        self.group.step(leader, Input::Propose(&[2 * id]));
+        let last = self.group.member(leader).log().last_index();
         let operation = self.operations.get_mut(&id).expect("who asks is there");
-        operation.place = last.max(operation.place);
+        operation.log_index = last.max(operation.log_index);
         operation.accepted_by = Some(leader);
     }
 
     fn leads(&self, member: MemberId) -> bool {
-        self.council.member(member).role() == Role::Leader
+        self.group.member(member).role() == Role::Leader
     }
 
     /// Forwards or redirects a write that has arrived at a follower.
-    fn pass_on(&mut self, env: &mut Env<'_, '_>, id: u64, member: MemberId, leader: MemberId) {
-        let (here, there) = (self.council.place(member), self.council.place(leader));
+    fn forward_or_redirect(&mut self, env: &mut Env<'_, '_>, id: u64, member: MemberId, leader: MemberId) {
+        let (here, there) = (self.group.place(member), self.group.place(leader));
         let operation = self.operations.get_mut(&id).expect("who asks is there");
         let home = env.place(operation.client.replica);
         let is_reached = env.reaches(operation.client.replica, leader, there);
         match self.settings.at_follower {
             AtFollower::Forward => {
-                if let Some(ticket) =
+                if let Some(timer) =
                     operation.message.replace(env.after(env.travel(here, there), id * KINDS + FORWARDED))
                 {
-                    env.cancel(ticket);
+                    env.cancel(timer);
                 }
             }
             AtFollower::Refuse if is_reached => {
                 // A client that is redirected to a stale leader backs off first.
                 let pause = if self.leads(leader) { SimDuration::ZERO } else { PAUSE };
-                self.turn_to(env, id, Some(leader), env.travel(here, home) + pause);
+                self.send_to(env, id, Some(leader), env.travel(here, home) + pause);
             }
             AtFollower::Refuse => {}
         }
@@ -434,15 +434,16 @@ impl Members {
     /// Handles the arrival of a forwarded write at the member that the follower believes to be the leader.
     fn forwarded(&mut self, id: u64) {
         let member = self.operations[&id].member.expect("a member was asked");
-        let leader = self.council.member(member).leader();
-        if let Some(leader) = leader.filter(|leader| self.leads(*leader) && self.council.reaches(member, *leader)) {
+        let leader = self.group.member(member).leader();
+        if let Some(leader) = leader.filter(|leader| self.leads(*leader) && self.group.reaches(member, *leader)) {
             self.propose(leader, id);
         }
     }
 
     /// Sends the response from the contacted member.
-    fn answer(&mut self, env: &mut Env<'_, '_>, id: u64) {
-        let Some(operation) = self.operations.get_mut(&id).filter(|operation| operation.stage == Stage::Waits) else {
+    fn respond(&mut self, env: &mut Env<'_, '_>, id: u64) {
+        let Some(operation) = self.operations.get_mut(&id).filter(|operation| operation.stage == Stage::Processing)
+        else {
             return;
         };
         if matches!(operation.client.does, LOCK | CAMPAIGN) && !self.locks.is_first(id) {
@@ -455,27 +456,27 @@ impl Members {
             env.emit(STALE, u64::from(state < operation.due));
             operation.seen = state;
         }
-        let way = env.travel(self.council.place(member), env.place(operation.client.replica));
-        if let Some(ticket) = operation.message.replace(env.after(way, id * KINDS + RETURNS)) {
-            env.cancel(ticket);
+        let delay = env.travel(self.group.place(member), env.place(operation.client.replica));
+        if let Some(timer) = operation.message.replace(env.after(delay, id * KINDS + RETURNS)) {
+            env.cancel(timer);
         }
     }
 
     /// Delivers a response to its client, which retries if it can no longer reach the member.
-    fn returns(&mut self, env: &mut Env<'_, '_>, id: u64) {
-        let Operation { client, since, gives_up, member, entry, seen, .. } = self.operations[&id];
+    fn deliver_response(&mut self, env: &mut Env<'_, '_>, id: u64) {
+        let Operation { client, since, timeout_timer, member, entry, seen, .. } = self.operations[&id];
         let member = member.expect("a member has answered");
-        if !env.reaches(client.replica, member, self.council.place(member)) {
-            return self.ask(env, id, PAUSE);
+        if !env.reaches(client.replica, member, self.group.place(member)) {
+            return self.send_to_nearest(env, id, PAUSE);
         }
         let now = env.now;
-        env.cancel(gives_up);
+        env.cancel(timeout_timer);
         self.operations.remove(&id);
         let Some(task) = client.task else { return env.elect(client.replica) };
         self.waiting.remove(&task);
         env.emit(client.does, now.since(since).as_nanos());
         if client.does == LOCK {
-            self.locks.go_in(id, task);
+            self.locks.mark_inside(id, task);
             return env.resume(task, Admission::GoIn);
         }
         if let Some(entry) = entry {
@@ -483,9 +484,9 @@ impl Members {
             *last = entry.max(*last);
         }
         if let Some(histories) = &mut self.histories {
-            let did = entry.map_or(Did::Read(seen), Did::Write);
-            let is_consistent = client.does == PEEK || histories.answered(id, client.key, did);
-            let checks = self.council.checks().expect("a store with histories is watched");
+            let result = entry.map_or(OperationResult::Read(seen), OperationResult::Write);
+            let is_consistent = client.does == PEEK || histories.answered(id, client.key, result);
+            let checks = self.group.checks().expect("a store with histories is watched");
             if let Some(entry) = entry {
                 checks.acknowledged(now, entry, 2 * id);
             }
@@ -500,16 +501,16 @@ impl Members {
     /// Abandons an operation. An abandoned write may still take effect.
     fn give_up(&mut self, env: &mut Env<'_, '_>, id: u64) {
         let operation = self.operations.get_mut(&id).expect("who gives up has asked");
-        env.cancel(operation.gives_up);
-        if let Some(ticket) = operation.message.take() {
-            env.cancel(ticket);
+        env.cancel(operation.timeout_timer);
+        if let Some(timer) = operation.message.take() {
+            env.cancel(timer);
         }
-        let was_sent = operation.stage != Stage::Asks;
+        let was_sent = operation.stage != Stage::Sending;
         operation.stage = Stage::Abandoned;
-        let (task, place) = (operation.client.task, operation.place);
+        let (task, log_index) = (operation.client.task, operation.log_index);
         // Once another entry has been applied at the write's index, the write can never take effect.
-        if was_sent && operation.entry.is_none() && place > self.applied {
-            self.abandoned.insert((place, id));
+        if was_sent && operation.entry.is_none() && log_index > self.applied {
+            self.abandoned.insert((log_index, id));
         } else {
             self.operations.remove(&id);
         }
@@ -519,12 +520,12 @@ impl Members {
         if let Some(histories) = &mut self.histories {
             histories.abandoned(id);
         }
-        self.let_go(env, id);
+        self.send_release(env, id);
     }
 
     /// Applies a member's committed entries up to `index`.
     fn apply(&mut self, env: &mut Env<'_, '_>, member: MemberId, index: Index) {
-        let log = self.council.member(member).log();
+        let log = self.group.member(member).log();
         let command = |entry: Index| match log.get(entry)?.payload {
             Payload::Command(command) => Some((entry, command)),
             _ => None,
@@ -538,17 +539,17 @@ impl Members {
             }
             let operation = self.operations.get(&id).filter(|_| !is_end);
             if operation.is_some_and(|operation| operation.member == Some(member)) {
-                self.answer(env, id);
+                self.respond(env, id);
             }
         }
         self.applied = index.max(self.applied);
-        while let Some((_, id)) = self.abandoned.first().copied().filter(|(place, _)| *place <= self.applied) {
+        while let Some((_, id)) = self.abandoned.first().copied().filter(|(log_index, _)| *log_index <= self.applied) {
             self.abandoned.pop_first();
             self.operations.remove(&id);
         }
-        self.council.step(member, Input::Applied(index));
-        if index / SNAPSHOT_EVERY > self.council.member(member).log().snapshot().last.index / SNAPSHOT_EVERY {
-            self.council.step(member, Input::Compact { index, state: index, bytes: 1 });
+        self.group.step(member, Input::Applied(index));
+        if index / SNAPSHOT_EVERY > self.group.member(member).log().snapshot().last.index / SNAPSHOT_EVERY {
+            self.group.step(member, Input::Compact { index, state: index, bytes: 1 });
         }
     }
 
@@ -558,15 +559,15 @@ impl Members {
             return;
         };
         operation.entry = Some(entry);
-        let (client, gives_up, is_abandoned) =
-            (operation.client, operation.gives_up, operation.stage == Stage::Abandoned);
+        let (client, timeout_timer, is_abandoned) =
+            (operation.client, operation.timeout_timer, operation.stage == Stage::Abandoned);
         env.emit(COMMITTED, 1);
         if is_abandoned {
             self.operations.remove(&id);
         }
         if let LOCK | CAMPAIGN = client.does {
             // A client that is queued for a lock waits without a timeout.
-            env.cancel(gives_up);
+            env.cancel(timeout_timer);
             self.join(env, id, client, is_abandoned);
         } else if let Some(histories) = &mut self.histories {
             histories.written(client.key, entry);
@@ -577,36 +578,33 @@ impl Members {
     /// leader.
     fn catch_up(&mut self, env: &mut Env<'_, '_>) {
         loop {
-            while let Some((member, output)) = self.council.next(env.now) {
+            while let Some((member, output)) = self.group.next(env.now) {
                 match output {
                     Output::Apply(index) => self.apply(env, member, index),
                     Output::Restore(snapshot) => {
                         // An empty log means that the member started with an empty disk, so it has no state either.
-                        let is_new = self.council.member(member).log().last_index() == 0;
+                        let is_new = self.group.member(member).log().last_index() == 0;
                         let reached = &mut self.reached[member.index()];
                         *reached = if is_new { 0 } else { snapshot.last.index.max(*reached) };
                     }
                     Output::Readable(id) => {
                         let asked = self.operations.get(&id).and_then(|operation| operation.member);
                         if asked == Some(member) {
-                            self.answer(env, id);
+                            self.respond(env, id);
                         }
                     }
                     _ => {}
                 }
             }
-            let knows = |id: MemberId| (self.council.member(id).leader(), self.council.member(id).term());
-            let informed: Vec<MemberId> = self
-                .council
-                .ids()
-                .filter(|id| knows(*id) != self.known[id.index()] && knows(*id).0.is_some())
-                .collect();
-            self.known = self.council.ids().map(knows).collect();
+            let knows = |id: MemberId| (self.group.member(id).leader(), self.group.member(id).term());
+            let informed: Vec<MemberId> =
+                self.group.ids().filter(|id| knows(*id) != self.known[id.index()] && knows(*id).0.is_some()).collect();
+            self.known = self.group.ids().map(knows).collect();
             if informed.is_empty() {
                 return;
             }
             let is_informed = |operation: &Operation| {
-                operation.stage == Stage::Waits && operation.member.is_some_and(|id| informed.contains(&id))
+                operation.stage == Stage::Processing && operation.member.is_some_and(|id| informed.contains(&id))
             };
             let waiting = self.operations.iter().filter(|(_, operation)| is_informed(operation)).map(|(id, _)| *id);
             let waiting: Vec<u64> = waiting.collect();
@@ -615,47 +613,46 @@ impl Members {
     }
 
     /// Reports a liveness violation if there is still no leader by `liveness_deadline`.
-    fn is_lively(&mut self, now: Time) {
-        let is_due = self.healed.is_some_and(|due| due <= now);
-        if is_due && self.council.leader().is_none() {
-            let checks = self.council.checks().expect("only who is watched is asked");
+    fn check_liveness(&mut self, now: Time) {
+        let is_due = self.liveness_deadline.is_some_and(|due| due <= now);
+        if is_due && self.group.leader().is_none() {
+            let checks = self.group.checks().expect("only who is watched is asked");
             checks.report(now, Rule::Liveness, || "no leader although no fault is active".to_owned());
         }
     }
 
     /// Resends to another member the operations whose clients cannot reach their current member.
-    fn ask_others(&mut self, env: &mut Env<'_, '_>) {
-        let council = &self.council;
+    fn fail_over_clients(&mut self, env: &mut Env<'_, '_>) {
+        let group = &self.group;
         let is_cut_off = |operation: &Operation| {
-            let reaches =
-                |id: MemberId| council.is_up(id) && env.reaches(operation.client.replica, id, council.place(id));
-            let asks = matches!(operation.stage, Stage::Asks | Stage::Waits);
+            let reaches = |id: MemberId| group.is_up(id) && env.reaches(operation.client.replica, id, group.place(id));
+            let asks = matches!(operation.stage, Stage::Sending | Stage::Processing);
             asks && !operation.member.is_some_and(reaches)
         };
         let cut_off = self.operations.iter().filter(|(_, operation)| is_cut_off(operation)).map(|(id, _)| *id);
         let cut_off: Vec<u64> = cut_off.collect();
-        cut_off.into_iter().for_each(|id| self.ask(env, id, SimDuration::ZERO));
+        cut_off.into_iter().for_each(|id| self.send_to_nearest(env, id, SimDuration::ZERO));
     }
 
     /// Processes the Raft group's pending work, reports leader changes and violations, and schedules its next event.
     fn schedule_next_step(&mut self, env: &mut Env<'_, '_>) {
         self.catch_up(env);
-        if self.council.has_news() {
-            env.tell_leader(self.council.leader());
+        if self.group.refresh_leader() {
+            env.emit_leader(self.group.leader());
         }
-        if let Some(rule) = self.council.broken().filter(|_| !self.is_broken) {
+        if let Some(rule) = self.group.violation().filter(|_| !self.is_broken) {
             self.is_broken = true;
             // Linearizability violations have already been counted per response.
             env.emit(VIOLATIONS, u64::from(rule != Rule::Linearizable));
-            env.tell_broken(rule);
+            env.emit_violation(rule);
         }
-        if env.schedule_next_step(&mut self.council, MEMBERS) {
-            self.ask_others(env);
+        if env.schedule_next_step(&mut self.group, MEMBERS) {
+            self.fail_over_clients(env);
         }
     }
 }
 
-impl ComponentModel for Members {
+impl ComponentModel for StoreState {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
         let AccessContext { task, does, replica, key, .. } = *user;
         self.call(env, Client { task: Some(task), does, replica, key });
@@ -663,11 +660,11 @@ impl ComponentModel for Members {
     }
 
     fn leave(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) {
-        self.give_back(env, user);
+        self.unlock(env, user);
     }
 
-    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, program: ProcessEvent) {
-        match program {
+    fn changed(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId, event: ProcessEvent) {
+        match event {
             ProcessEvent::Listens => self.campaign(env, replica),
             ProcessEvent::Leaves => self.resign(env, replica),
             ProcessEvent::Ended => self.die(env, replica),
@@ -678,7 +675,7 @@ impl ComponentModel for Members {
 
     fn abandon(&mut self, env: &mut Env<'_, '_>, user: &AccessContext, _: bool) {
         if self.is_inside(user) {
-            return self.give_back(env, user);
+            return self.unlock(env, user);
         }
         let id = *self.waiting.get(&user.task).expect("who waits has asked");
         self.give_up(env, id);
@@ -687,7 +684,7 @@ impl ComponentModel for Members {
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
         let (id, kind) = (number / KINDS, number % KINDS);
         if number == MEMBERS {
-            self.council.woken();
+            self.group.woken();
         } else if (ARRIVES..=RETURNS).contains(&kind) {
             self.operations.get_mut(&id).expect("what is over sends nothing").message = None;
         }
@@ -695,8 +692,8 @@ impl ComponentModel for Members {
         match kind {
             ARRIVES => self.arrive(env, id),
             FORWARDED => self.forwarded(id),
-            RETURNS => self.returns(env, id),
-            GIVES_UP => {
+            RETURNS => self.deliver_response(env, id),
+            TIMES_OUT => {
                 let client = self.operations[&id].client;
                 self.give_up(env, id);
                 match client.task {
@@ -707,30 +704,30 @@ impl ComponentModel for Members {
                     None => self.call(env, client),
                 }
             }
-            LEASE => self.look_at_lease(env, id),
+            LEASE => self.check_lease(env, id),
             LEAVES => self.end_claim(id),
-            HEALED => self.is_lively(env.now),
+            LIVENESS_CHECK => self.check_liveness(env.now),
             _ => {}
         }
         self.schedule_next_step(env);
     }
 
     fn council(&self) -> Option<&ConsensusGroup> {
-        Some(&self.council)
+        Some(&self.group)
     }
 
     fn council_mut(&mut self) -> Option<&mut ConsensusGroup> {
-        Some(&mut self.council)
+        Some(&mut self.group)
     }
 
     fn convene(&mut self, env: &mut Env<'_, '_>) {
         self.catch_up(env);
-        self.ask_others(env);
+        self.fail_over_clients(env);
         self.schedule_next_step(env);
-        if self.settings.check && self.council.is_well() != self.healed.is_some() {
-            let patience = self.settings.group.raft.election_timeout.1 * PATIENCE;
-            self.healed = self.council.is_well().then_some(env.now + patience);
-            env.after(patience, HEALED);
+        if self.settings.check && self.group.is_healthy() != self.liveness_deadline.is_some() {
+            let grace_period = self.settings.group.raft.election_timeout.1 * LIVENESS_TIMEOUTS;
+            self.liveness_deadline = self.group.is_healthy().then_some(env.now + grace_period);
+            env.after(grace_period, LIVENESS_CHECK);
         }
     }
 }
@@ -740,9 +737,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_timeout_in_which_nothing_is_answered_is_refused() {
+    fn timeout_below_one_millisecond_is_rejected() {
         let check = |timeout| Store { timeout, ..Store::default() }.check();
-        assert!(check(SimDuration::from_nanos(1)).is_err_and(|why| why.contains("must be at least 1ms")));
+        assert!(check(SimDuration::from_nanos(1)).is_err_and(|error| error.contains("must be at least 1ms")));
         assert_eq!(check(TIMEOUT_MIN), Ok(()));
     }
 }

@@ -105,14 +105,14 @@ fn round_robin(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
 
 fn sticky(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     if members.iter().all(|member| member.topics == members[0].topics) {
-        sticky_alike(topics, members)
+        sticky_same_topics(topics, members)
     } else {
-        sticky_unlike(topics, members)
+        sticky_mixed_topics(topics, members)
     }
 }
 
 /// Sticky assignment for members with identical subscriptions. Their partition counts differ by at most one.
-fn sticky_alike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
+fn sticky_same_topics(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     let mut left: BTreeSet<Partition> =
         partitions(topics).filter(|(topic, _)| members[0].topics.contains(topic)).collect();
     let least = left.len() / members.len();
@@ -149,7 +149,7 @@ fn sticky_alike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
 }
 
 /// Members with different subscriptions: topics with few subscribers are assigned first, to the least loaded member.
-fn sticky_unlike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
+fn sticky_mixed_topics(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
     let readers = |partition: &Partition| {
         let topic = partition.0;
         (0..members.len()).filter(move |&index| members[index].topics.contains(&topic))
@@ -165,7 +165,8 @@ fn sticky_unlike(topics: &[u32], members: &[Member]) -> Vec<Vec<Partition>> {
             counts[owner] += 1;
         }
     }
-    let unowned: Vec<Partition> = by_readers.iter().filter(|one| !owners.contains_key(one)).copied().collect();
+    let unowned: Vec<Partition> =
+        by_readers.iter().filter(|partition| !owners.contains_key(partition)).copied().collect();
     for partition in &unowned {
         let least = readers(partition).min_by_key(|&index| counts[index]).expect("the topic has a subscriber");
         owners.insert(*partition, least);

@@ -311,7 +311,8 @@ impl ComponentModel for Consumers {
         if !env.is_behind(replica, self.site) {
             return;
         }
-        let member = self.consumers.iter().rfind(|(_, one)| one.replica == replica).map(|(member, _)| *member);
+        let member =
+            self.consumers.iter().rfind(|(_, consumer)| consumer.replica == replica).map(|(member, _)| *member);
         match (event, member) {
             (ProcessEvent::Listens, None) => {
                 self.last_member += 1;

@@ -41,11 +41,11 @@ pub struct Rules {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     /// The member is consuming.
-    Reads,
+    Consuming,
     /// The member is consuming, and learns of a rebalance at this time.
-    Learns(Time),
+    NotifiedAt(Time),
     /// The member knows of the rebalance, and rejoins at its next poll.
-    Finishes,
+    Finishing,
     /// The member has rejoined and is waiting for the other members.
     Joined,
 }
@@ -58,7 +58,7 @@ struct Member {
     /// The deadline for the next poll, while the member is processing a batch.
     polls_by: Option<Time>,
     /// The time from which the next poll commits the member's offsets.
-    saves_at: Time,
+    commits_at: Time,
     silent_since: Option<Time>,
 }
 
@@ -70,7 +70,7 @@ pub struct Group {
     /// The owner of each partition, which may have stopped sending heartbeats.
     owners: Vec<Option<u32>>,
     /// The partitions with an offset commit that [`Group::next_saved`] has not returned yet.
-    saved: Vec<usize>,
+    committed: Vec<usize>,
     /// The start time and earliest end of the rebalance in progress, if any.
     rebalances: Option<(Time, Time)>,
     /// The number of completed rebalances.
@@ -81,14 +81,14 @@ impl Group {
     /// Creates a group with no members.
     pub fn new(rules: Rules, partitions: u32) -> Group {
         let owners = vec![None; partitions as usize];
-        Group { rules, members: BTreeMap::new(), owners, saved: Vec::new(), rebalances: None, generation: 0 }
+        Group { rules, members: BTreeMap::new(), owners, committed: Vec::new(), rebalances: None, generation: 0 }
     }
 
     /// Adds a member, which starts a rebalance.
     pub fn join(&mut self, now: Time, member: u32) {
         let until = if self.members.is_empty() { now + INITIAL_DELAY } else { now };
         let joined =
-            Member { since: now, state: State::Joined, polls_by: None, saves_at: Time::MAX, silent_since: None };
+            Member { since: now, state: State::Joined, polls_by: None, commits_at: Time::MAX, silent_since: None };
         self.members.insert(member, joined);
         self.rebalance(now, until);
         self.proceed(now);
@@ -107,7 +107,7 @@ impl Group {
         let Some(known) = self.members.get_mut(&member).filter(|known| known.silent_since.is_none()) else { return };
         known.silent_since = Some(now);
         if known.polls_by.is_none() {
-            self.save_in_time(now, member);
+            self.auto_commit(now, member);
         }
     }
 
@@ -120,14 +120,14 @@ impl Group {
 
     /// Records that a member starts to process a batch.
     pub fn begin(&mut self, now: Time, member: u32) {
-        self.save_in_time(now, member);
+        self.auto_commit(now, member);
         let polls_by = now + self.rules.max_poll_interval;
         self.members.get_mut(&member).expect("only members get records").polls_by = Some(polls_by);
     }
 
     /// Records that a consumer has finished its batch and polls again. If it was expelled, it rejoins.
     pub fn poll(&mut self, now: Time, member: u32) {
-        self.save_in_time(now, member);
+        self.auto_commit(now, member);
         let Some(known) = self.members.get_mut(&member) else { return self.join(now, member) };
         known.polls_by = None;
         if self.rebalances.is_some() {
@@ -136,34 +136,34 @@ impl Group {
     }
 
     /// Commits a polling member's offsets if its auto-commit interval has passed.
-    fn save_in_time(&mut self, now: Time, member: u32) {
+    fn auto_commit(&mut self, now: Time, member: u32) {
         let (Some(interval), Some(known)) = (self.rules.auto_commit_interval, self.members.get_mut(&member)) else {
             return;
         };
-        if known.saves_at <= now && matches!(known.state, State::Reads | State::Learns(_)) {
+        if known.commits_at <= now && matches!(known.state, State::Consuming | State::NotifiedAt(_)) {
             // An idle member polls continuously, so its commits have stayed on schedule.
-            let late = if known.polls_by.is_none() { now.since(known.saves_at).as_nanos() } else { 0 };
-            known.saves_at = now + (interval - SimDuration::from_nanos(late % interval.as_nanos()));
-            self.save(member);
+            let late = if known.polls_by.is_none() { now.since(known.commits_at).as_nanos() } else { 0 };
+            known.commits_at = now + (interval - SimDuration::from_nanos(late % interval.as_nanos()));
+            self.commit(member);
         }
     }
 
     /// Commits the offsets of a member's partitions.
-    fn save(&mut self, member: u32) {
+    fn commit(&mut self, member: u32) {
         let owned = self.owners.iter().enumerate().filter(|(_, owner)| **owner == Some(member));
-        self.saved.extend(owned.map(|(partition, _)| partition));
+        self.committed.extend(owned.map(|(partition, _)| partition));
     }
 
     /// Removes and returns the next partition whose offset has been committed.
     pub fn next_saved(&mut self) -> Option<usize> {
-        self.saved.pop()
+        self.committed.pop()
     }
 
     /// Returns the member that may currently poll a partition.
     pub fn reader(&self, partition: usize) -> Option<u32> {
         let owner = self.owners[partition]?;
         let Member { state, silent_since, .. } = self.members[&owner];
-        let reads = matches!(state, State::Reads | State::Learns(_));
+        let reads = matches!(state, State::Consuming | State::NotifiedAt(_));
         let may_read = reads || self.rules.assignor == Assignor::CooperativeSticky;
         (may_read && silent_since.is_none()).then_some(owner)
     }
@@ -203,7 +203,7 @@ impl Group {
             self.rebalance(now, now);
         }
         for member in self.members.values_mut().filter(|member| member.learns_at().is_some_and(|at| at <= now)) {
-            member.state = State::Finishes;
+            member.state = State::Finishing;
         }
         self.proceed(now);
         expelled
@@ -212,9 +212,9 @@ impl Group {
     /// Starts or extends a rebalance. Members learn of it at their next heartbeat.
     fn rebalance(&mut self, now: Time, until: Time) {
         let interval = self.rules.heartbeat_interval;
-        for member in self.members.values_mut().filter(|member| member.state == State::Reads) {
+        for member in self.members.values_mut().filter(|member| member.state == State::Consuming) {
             let beats = now.since(member.since).as_nanos() / interval.as_nanos() + 1;
-            member.state = State::Learns(member.since + interval * beats);
+            member.state = State::NotifiedAt(member.since + interval * beats);
         }
         let (since, before) = self.rebalances.unwrap_or((now, until));
         self.rebalances = (!self.members.is_empty()).then_some((since, before.max(until)));
@@ -227,11 +227,11 @@ impl Group {
     /// Rejoins the members that are ready to poll, and assigns the partitions once all members have rejoined.
     fn proceed(&mut self, now: Time) {
         let joins = |member: &Member| {
-            member.state == State::Finishes && member.polls_by.is_none() && member.silent_since.is_none()
+            member.state == State::Finishing && member.polls_by.is_none() && member.silent_since.is_none()
         };
         while let Some((&id, member)) = self.members.iter_mut().find(|(_, member)| joins(member)) {
             member.state = State::Joined;
-            self.save(id);
+            self.commit(id);
         }
         let is_ready = self.members.values().all(|member| member.state == State::Joined);
         if is_ready && self.rebalances.is_some_and(|(_, until)| until <= now) {
@@ -251,8 +251,8 @@ impl Group {
         let assigned = assign::assign(self.rules.assignor, &[self.owners.len() as u32], &members);
         let before: Vec<Option<u32>> = self.owners.iter_mut().map(Option::take).collect();
         for ((id, member), partitions) in self.members.iter_mut().zip(assigned) {
-            member.state = State::Reads;
-            member.saves_at = now + self.rules.auto_commit_interval.unwrap_or(SimDuration::MAX);
+            member.state = State::Consuming;
+            member.commits_at = now + self.rules.auto_commit_interval.unwrap_or(SimDuration::MAX);
             for (_, partition) in partitions {
                 self.owners[partition as usize] = Some(*id);
             }
@@ -263,7 +263,7 @@ impl Group {
             self.owners.iter().zip(before).filter_map(|(owner, before)| before.filter(|_| owner.is_none())).collect();
         if !taken.is_empty() {
             for id in &taken {
-                self.members.get_mut(id).expect("who had it is there").state = State::Finishes;
+                self.members.get_mut(id).expect("who had it is there").state = State::Finishing;
             }
             self.rebalance(now, now);
             self.proceed(now);
@@ -274,6 +274,6 @@ impl Group {
 impl Member {
     /// Returns when the member learns of the pending rebalance.
     fn learns_at(&self) -> Option<Time> {
-        if let State::Learns(at) = self.state { Some(at).filter(|_| self.silent_since.is_none()) } else { None }
+        if let State::NotifiedAt(at) = self.state { Some(at).filter(|_| self.silent_since.is_none()) } else { None }
     }
 }

@@ -64,9 +64,9 @@ impl<R> Log<R> {
 
     /// Records that the partition's consumer, or an expelled one, has processed a record. Returns whether it had been
     /// processed before.
-    pub fn finish(&mut self, number: u64, is_reader: bool) -> bool {
-        let advances = is_reader && number == self.position;
-        let is_again = self.finish_without_commit(number, is_reader);
+    pub fn finish(&mut self, offset: u64, is_reader: bool) -> bool {
+        let advances = is_reader && offset == self.position;
+        let is_again = self.finish_without_commit(offset, is_reader);
         if let Commit::Records(count) = self.commit
             && advances
             && self.position >= self.committed + u64::from(count)
@@ -77,12 +77,12 @@ impl<R> Log<R> {
     }
 
     /// As [`Log::finish`], for a consumer that cannot reach the brokers.
-    pub(super) fn finish_without_commit(&mut self, number: u64, is_reader: bool) -> bool {
-        let is_again = number < self.done && self.commit != Commit::Before;
-        self.done = self.done.max(number + 1);
-        if is_reader && number == self.position {
+    pub(super) fn finish_without_commit(&mut self, offset: u64, is_reader: bool) -> bool {
+        let is_again = offset < self.done && self.commit != Commit::Before;
+        self.done = self.done.max(offset + 1);
+        if is_reader && offset == self.position {
             self.position += 1;
-            self.forget();
+            self.trim();
         }
         is_again
     }
@@ -90,13 +90,13 @@ impl<R> Log<R> {
     /// Commits the consumer's position.
     pub fn save(&mut self) {
         self.committed = self.position;
-        self.forget();
+        self.trim();
     }
 
     /// Resets the position to the committed offset, for the next consumer.
     pub fn rewind(&mut self) {
         self.position = self.committed;
-        self.forget();
+        self.trim();
     }
 
     /// Deletes all records.
@@ -110,7 +110,7 @@ impl<R> Log<R> {
         self.records.range(self.done.saturating_sub(self.first) as usize..)
     }
 
-    fn forget(&mut self) {
+    fn trim(&mut self) {
         let needed = self.committed.min(self.position);
         self.records.drain(..(needed - self.first) as usize);
         self.first = needed;

@@ -25,8 +25,8 @@ mod topic;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
 use sim_core::harm::Harm;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{SettingsError, SimDuration, forward_check, metric};
 
@@ -156,16 +156,20 @@ impl Settings for Stream {
 
     fn levers(&self) -> Vec<CandidateChange> {
         let partitions = self.partitions.saturating_mul(4).min(PARTITIONS_MAX);
-        let mut levers = vec![CandidateChange::new("partitions", partitions, format!("{partitions} partitions"))];
+        let mut changes = vec![CandidateChange::new("partitions", partitions, format!("{partitions} partitions"))];
         if self.assignor != Assignor::CooperativeSticky {
-            levers.push(CandidateChange::new("assignor", "CooperativeSticky", "cooperative rebalancing"));
+            changes.push(CandidateChange::new("assignor", "CooperativeSticky", "cooperative rebalancing"));
         }
-        let missed = SimDuration::from_secs(10);
-        if self.session_timeout > missed && missed > self.heartbeat_interval {
-            levers.push(CandidateChange::new("session_timeout", format!("\"{missed}\""), "a shorter session timeout"));
+        let shorter = SimDuration::from_secs(10);
+        if self.session_timeout > shorter && shorter > self.heartbeat_interval {
+            changes.push(CandidateChange::new(
+                "session_timeout",
+                format!("\"{shorter}\""),
+                "a shorter session timeout",
+            ));
         }
-        levers.extend(self.publisher.levers());
-        levers
+        changes.extend(self.publisher.candidate_changes());
+        changes
     }
 
     fn uses(&self) -> &'static [Use] {
@@ -230,7 +234,7 @@ impl Settings for Stream {
         true
     }
 
-    fn build(&self, surroundings: BuildContext) -> Box<dyn ComponentModel> {
-        Box::new(Consumers::new(self, surroundings.sites[0]))
+    fn build(&self, context: BuildContext) -> Box<dyn ComponentModel> {
+        Box::new(Consumers::new(self, context.sites[0]))
     }
 }

@@ -16,16 +16,16 @@ fn at(millis: u64) -> Time {
 
 /// A group with twelve partitions whose members take about 90 ms per batch. It records how long each partition stalls,
 /// in ms.
-struct Day {
+struct Harness {
     group: Group,
     now: u64,
-    stood: [u64; 12],
+    stalled: [u64; 12],
     /// When each member finishes its current batch.
     polled: BTreeMap<u32, u64>,
 }
 
-impl Day {
-    fn new(assignor: Assignor, members: u32) -> Day {
+impl Harness {
+    fn new(assignor: Assignor, members: u32) -> Harness {
         let rules = Rules {
             assignor,
             heartbeat_interval: SimDuration::from_secs(3),
@@ -33,17 +33,17 @@ impl Day {
             max_poll_interval: SimDuration::from_secs(60),
             auto_commit_interval: Some(SimDuration::from_secs(5)),
         };
-        let mut day = Day { group: Group::new(rules, 12), now: 0, stood: [0; 12], polled: BTreeMap::new() };
+        let mut harness = Harness { group: Group::new(rules, 12), now: 0, stalled: [0; 12], polled: BTreeMap::new() };
         for member in 1..=members {
-            day.group.join(Time::ZERO, member);
+            harness.group.join(Time::ZERO, member);
         }
-        day.pass(10_000);
-        day.stood = [0; 12];
-        day
+        harness.advance(10_000);
+        harness.stalled = [0; 12];
+        harness
     }
 
     /// Advances to `until`, and returns the members expelled meanwhile.
-    fn pass(&mut self, until: u64) -> Vec<u32> {
+    fn advance(&mut self, until: u64) -> Vec<u32> {
         let mut expelled = Vec::new();
         while self.now < until {
             self.now += 1;
@@ -63,7 +63,7 @@ impl Day {
                     Some(_) => {}
                     None => {
                         let is_read = self.group.owner(partition).is_some_and(|owner| self.polled.contains_key(&owner));
-                        self.stood[partition] += u64::from(!is_read);
+                        self.stalled[partition] += u64::from(!is_read);
                     }
                 }
             }
@@ -77,19 +77,22 @@ impl Day {
     }
 
     /// Returns the number of partitions that have stalled, and the longest stall.
-    fn stood(&self) -> (usize, u64) {
-        (self.stood.iter().filter(|stood| **stood > 0).count(), self.stood.into_iter().max().expect("there are some"))
+    fn stalled(&self) -> (usize, u64) {
+        (
+            self.stalled.iter().filter(|stalled| **stalled > 0).count(),
+            self.stalled.into_iter().max().expect("there are some"),
+        )
     }
 }
 
 #[test]
-fn who_comes_stops_everybody_unless_they_cooperate() {
+fn joining_member_pauses_the_group_unless_rebalancing_is_cooperative() {
     for assignor in ASSIGNORS {
-        let mut day = Day::new(assignor, 3);
+        let mut harness = Harness::new(assignor, 3);
         // The other members learn of the rebalance at their next heartbeat, two seconds later.
-        day.group.join(at(day.now), 4);
-        day.pass(30_000);
-        let (partitions, longest) = day.stood();
+        harness.group.join(at(harness.now), 4);
+        harness.advance(30_000);
+        let (partitions, longest) = harness.stalled();
         if assignor == Assignor::CooperativeSticky {
             assert_eq!(partitions, 3, "only what moves stands still");
             assert!((900..=1_100).contains(&longest), "until the newcomer hears of the second rebalance: {longest}");
@@ -101,88 +104,89 @@ fn who_comes_stops_everybody_unless_they_cooperate() {
 }
 
 #[test]
-fn a_dead_member_is_missed_late_and_whoever_comes_meanwhile_waits_for_it() {
+fn dead_member_blocks_rebalancing_until_its_session_times_out() {
     for assignor in ASSIGNORS {
-        let mut day = Day::new(assignor, 4);
-        day.die(4);
-        day.pass(90_000);
-        let (partitions, longest) = day.stood();
+        let mut harness = Harness::new(assignor, 4);
+        harness.die(4);
+        harness.advance(90_000);
+        let (partitions, longest) = harness.stalled();
         assert!((45_000..=48_200).contains(&longest), "{assignor:?}: {longest}");
         assert_eq!(partitions == 3, assignor == Assignor::CooperativeSticky, "only its own, if they cooperate");
 
         // The process restarts at once and joins as a new member. With an eager assignor, all consumption stops until
         // the old session times out.
-        let mut day = Day::new(assignor, 4);
-        day.die(4);
-        day.group.join(at(day.now), 5);
-        day.pass(90_000);
-        let still = day.stood.iter().filter(|stood| **stood > 40_000).count();
+        let mut harness = Harness::new(assignor, 4);
+        harness.die(4);
+        harness.group.join(at(harness.now), 5);
+        harness.advance(90_000);
+        let still = harness.stalled.iter().filter(|stalled| **stalled > 40_000).count();
         assert_eq!(still, if assignor == Assignor::CooperativeSticky { 3 } else { 12 }, "{assignor:?}");
     }
 }
 
 #[test]
-fn who_is_at_its_records_for_too_long_is_expelled_and_comes_back() {
+fn member_exceeding_max_poll_interval_is_expelled_and_rejoins() {
     for assignor in ASSIGNORS {
-        let mut day = Day::new(assignor, 3);
-        day.group.begin(at(day.now), 3);
-        day.polled.insert(3, day.now + 70_000);
-        assert!(day.pass(69_999).is_empty());
-        assert_eq!(day.pass(70_001), [3], "a minute after it polled");
-        day.pass(79_000);
-        let owners = |day: &Day| -> BTreeSet<_> { (0..12).map(|partition| day.group.owner(partition)).collect() };
-        assert_eq!(owners(&day), [Some(1), Some(2)].into(), "{assignor:?}: the others have its partitions");
-        day.pass(95_000);
-        assert_eq!(owners(&day), [Some(1), Some(2), Some(3)].into(), "{assignor:?}: it has polled, and is back");
+        let mut harness = Harness::new(assignor, 3);
+        harness.group.begin(at(harness.now), 3);
+        harness.polled.insert(3, harness.now + 70_000);
+        assert!(harness.advance(69_999).is_empty());
+        assert_eq!(harness.advance(70_001), [3], "a minute after it polled");
+        harness.advance(79_000);
+        let owners =
+            |harness: &Harness| -> BTreeSet<_> { (0..12).map(|partition| harness.group.owner(partition)).collect() };
+        assert_eq!(owners(&harness), [Some(1), Some(2)].into(), "{assignor:?}: the others have its partitions");
+        harness.advance(95_000);
+        assert_eq!(owners(&harness), [Some(1), Some(2), Some(3)].into(), "{assignor:?}: it has polled, and is back");
     }
 }
 
 #[test]
-fn who_stands_still_is_missed_and_comes_back_when_it_polls() {
+fn paused_member_times_out_and_rejoins_when_it_polls() {
     for assignor in ASSIGNORS {
-        let mut day = Day::new(assignor, 3);
-        let has_partitions = |day: &Day| (0..12).any(|partition| day.group.owner(partition) == Some(3));
-        day.group.fall_silent(at(day.now), 3);
-        assert!(day.pass(54_999).is_empty());
-        day.group.go_on(3);
-        assert!(day.pass(60_000).is_empty() && has_partitions(&day), "nobody has noticed");
-        day.group.fall_silent(at(day.now), 3);
-        assert_eq!(day.pass(110_000), [3]);
-        day.group.go_on(3);
-        day.pass(120_000);
-        assert!(!has_partitions(&day), "{assignor:?}: it has not polled yet");
-        day.group.poll(at(day.now), 3);
-        day.pass(130_000);
-        assert!(has_partitions(&day), "{assignor:?}");
+        let mut harness = Harness::new(assignor, 3);
+        let has_partitions = |harness: &Harness| (0..12).any(|partition| harness.group.owner(partition) == Some(3));
+        harness.group.fall_silent(at(harness.now), 3);
+        assert!(harness.advance(54_999).is_empty());
+        harness.group.go_on(3);
+        assert!(harness.advance(60_000).is_empty() && has_partitions(&harness), "nobody has noticed");
+        harness.group.fall_silent(at(harness.now), 3);
+        assert_eq!(harness.advance(110_000), [3]);
+        harness.group.go_on(3);
+        harness.advance(120_000);
+        assert!(!has_partitions(&harness), "{assignor:?}: it has not polled yet");
+        harness.group.poll(at(harness.now), 3);
+        harness.advance(130_000);
+        assert!(has_partitions(&harness), "{assignor:?}");
     }
 }
 
 #[test]
-fn positions_are_saved_between_two_batches() {
-    let mut day = Day::new(Assignor::Range, 1);
-    let saved = |day: &mut Day| std::iter::from_fn(|| day.group.next_saved()).count();
+fn offsets_are_committed_between_batches() {
+    let mut harness = Harness::new(Assignor::Range, 1);
+    let committed = |harness: &mut Harness| std::iter::from_fn(|| harness.group.next_saved()).count();
     // The member has consumed since 3 s and committed at 8 s. Its next commit is due at 13 s, but its batch lasts until
     // 15 s.
-    assert_eq!(saved(&mut day), 12);
-    day.group.begin(at(10_000), 1);
-    assert_eq!(saved(&mut day), 0);
-    day.group.poll(at(15_000), 1);
-    assert_eq!(saved(&mut day), 12);
+    assert_eq!(committed(&mut harness), 12);
+    harness.group.begin(at(10_000), 1);
+    assert_eq!(committed(&mut harness), 0);
+    harness.group.poll(at(15_000), 1);
+    assert_eq!(committed(&mut harness), 12);
     // The member is now idle, and commits at 20 s and 25 s.
-    day.group.begin(at(26_000), 1);
-    assert_eq!(saved(&mut day), 12);
-    day.group.poll(at(29_000), 1);
-    assert_eq!(saved(&mut day), 0);
-    day.group.poll(at(30_000), 1);
-    assert_eq!(saved(&mut day), 12);
+    harness.group.begin(at(26_000), 1);
+    assert_eq!(committed(&mut harness), 12);
+    harness.group.poll(at(29_000), 1);
+    assert_eq!(committed(&mut harness), 0);
+    harness.group.poll(at(30_000), 1);
+    assert_eq!(committed(&mut harness), 12);
     // A member that dies during a batch commits nothing.
-    day.group.begin(at(31_000), 1);
-    day.group.fall_silent(at(40_000), 1);
-    assert_eq!(saved(&mut day), 0);
+    harness.group.begin(at(31_000), 1);
+    harness.group.fall_silent(at(40_000), 1);
+    assert_eq!(committed(&mut harness), 0);
 }
 
 #[test]
-fn every_partition_has_one_reader_and_all_have_as_many() {
+fn assignors_assign_every_partition_once_and_evenly() {
     let mut rng = Seed::new(1).stream("groups");
     for _ in 0..2_000 {
         let assignor = ASSIGNORS[rng.below(4)];
@@ -206,7 +210,7 @@ fn every_partition_has_one_reader_and_all_have_as_many() {
 }
 
 #[test]
-fn settings_that_make_no_sense_are_refused() {
+fn invalid_stream_settings_are_rejected() {
     for (field, settings) in [
         ("partitions", "partitions: 0"),
         ("partitions", "partitions: 10001"),
@@ -219,7 +223,7 @@ fn settings_that_make_no_sense_are_refused() {
     ] {
         let stream: Stream =
             crate::support::settings::read(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
-        let complaint = stream.check().expect_err(settings);
-        assert!(complaint.starts_with(&format!("{field}: ")), "{settings}: {complaint}");
+        let error = stream.check().expect_err(settings);
+        assert!(error.starts_with(&format!("{field}: ")), "{settings}: {error}");
     }
 }

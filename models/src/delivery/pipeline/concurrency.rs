@@ -83,23 +83,24 @@ impl<T> Default for Group<T> {
 impl<T: Copy + PartialEq> Group<T> {
     /// Adds a run or job, and returns those to cancel as a result. One that is cancelled while in progress must still
     /// [leave](Group::leave).
-    pub fn enter(&mut self, who: T, how: &Concurrency) -> Vec<T> {
+    pub fn enter(&mut self, entry: T, settings: &Concurrency) -> Vec<T> {
         let Some(busy) = self.in_progress else {
-            self.in_progress = Some(who);
+            self.in_progress = Some(entry);
             return Vec::new();
         };
-        if how.queue == Queue::Max && self.pending.len() >= PENDING_MAX {
-            return vec![who];
+        if settings.queue == Queue::Max && self.pending.len() >= PENDING_MAX {
+            return vec![entry];
         }
-        let replaced = if how.queue == Queue::Single { std::mem::take(&mut self.pending) } else { VecDeque::new() };
-        self.pending.push_back(who);
-        replaced.into_iter().chain(how.cancel_in_progress.then_some(busy)).collect()
+        let replaced =
+            if settings.queue == Queue::Single { std::mem::take(&mut self.pending) } else { VecDeque::new() };
+        self.pending.push_back(entry);
+        replaced.into_iter().chain(settings.cancel_in_progress.then_some(busy)).collect()
     }
 
     /// Removes a finished or cancelled run or job. Returns the one that starts in its place, if any.
-    pub fn leave(&mut self, who: T) -> Option<T> {
-        self.pending.retain(|other| *other != who);
-        if self.in_progress != Some(who) {
+    pub fn leave(&mut self, entry: T) -> Option<T> {
+        self.pending.retain(|other| *other != entry);
+        if self.in_progress != Some(entry) {
             return None;
         }
         self.in_progress = self.pending.pop_front();
@@ -107,8 +108,8 @@ impl<T: Copy + PartialEq> Group<T> {
     }
 
     /// Whether this run or job is the one in progress.
-    pub fn is_in_progress(&self, who: T) -> bool {
-        self.in_progress == Some(who)
+    pub fn is_in_progress(&self, entry: T) -> bool {
+        self.in_progress == Some(entry)
     }
 }
 
@@ -116,30 +117,30 @@ impl<T: Copy + PartialEq> Group<T> {
 mod tests {
     use super::*;
 
-    fn how(cancel_in_progress: bool, queue: Queue) -> Concurrency {
+    fn settings(cancel_in_progress: bool, queue: Queue) -> Concurrency {
         Concurrency { group: "production".to_owned(), cancel_in_progress, queue }
     }
 
     #[test]
-    fn the_newest_takes_the_place_of_who_waits() {
-        let (mut group, how) = (Group::default(), how(false, Queue::Single));
-        let cancelled: Vec<Vec<u32>> = (1..=4).map(|run| group.enter(run, &how)).collect();
+    fn newest_run_replaces_the_pending_run() {
+        let (mut group, settings) = (Group::default(), settings(false, Queue::Single));
+        let cancelled: Vec<Vec<u32>> = (1..=4).map(|run| group.enter(run, &settings)).collect();
         assert_eq!(cancelled, [vec![], vec![], vec![2], vec![3]]);
         assert_eq!((group.leave(1), group.leave(4)), (Some(4), None));
     }
 
     #[test]
-    fn who_is_cancelled_still_has_to_end() {
-        let (mut group, how) = (Group::default(), how(true, Queue::Single));
-        assert_eq!((group.enter(1, &how), group.enter(2, &how)), (vec![], vec![1]));
+    fn cancelled_run_blocks_the_group_until_it_ends() {
+        let (mut group, settings) = (Group::default(), settings(true, Queue::Single));
+        assert_eq!((group.enter(1, &settings), group.enter(2, &settings)), (vec![], vec![1]));
         assert!(!group.is_in_progress(2));
         assert_eq!(group.leave(1), Some(2));
     }
 
     #[test]
-    fn a_long_queue_is_full_at_a_hundred() {
-        let (mut group, how) = (Group::default(), how(false, Queue::Max));
-        assert!((0..=100).all(|run| group.enter(run, &how).is_empty()));
-        assert_eq!((group.enter(101, &how), group.leave(0)), (vec![101], Some(1)));
+    fn max_queue_holds_at_most_100_runs() {
+        let (mut group, settings) = (Group::default(), settings(false, Queue::Max));
+        assert!((0..=100).all(|run| group.enter(run, &settings).is_empty()));
+        assert_eq!((group.enter(101, &settings), group.leave(0)), (vec![101], Some(1)));
     }
 }

@@ -72,7 +72,7 @@ const OPERATORS: [&[(&str, Operator)]; 4] = [
 const PARTS_MAX: usize = 200;
 
 /// The context in which a condition is evaluated.
-pub(super) struct Facts<'a> {
+pub(super) struct EvalContext<'a> {
     /// The results of all the job's direct and indirect dependencies.
     pub(super) ancestors: &'a [Conclusion],
     /// The results of the jobs listed in `needs`.
@@ -107,7 +107,7 @@ impl Condition {
     }
 
     /// Returns a job that the condition refers to but that is missing from `needs`.
-    pub(super) fn stranger(&self, needs: &[String]) -> Option<&str> {
+    pub(super) fn undeclared_job(&self, needs: &[String]) -> Option<&str> {
         let mut found = None;
         self.0.walk(&mut |part| match part {
             Expression::Result(Some(job)) if !needs.iter().any(|need| is_same(need, job)) => found = Some(job.as_str()),
@@ -116,8 +116,8 @@ impl Condition {
         found
     }
 
-    pub(super) fn holds(&self, facts: &Facts<'_>) -> bool {
-        self.0.evaluate(facts).is_true()
+    pub(super) fn holds(&self, context: &EvalContext<'_>) -> bool {
+        self.0.evaluate(context).is_true()
     }
 }
 
@@ -133,46 +133,48 @@ impl Expression {
         }
     }
 
-    fn any(&self, is_it: &dyn Fn(&Expression) -> bool) -> bool {
+    fn any(&self, predicate: &dyn Fn(&Expression) -> bool) -> bool {
         let mut found = false;
-        self.walk(&mut |part| found |= is_it(part));
+        self.walk(&mut |part| found |= predicate(part));
         found
     }
 
-    fn evaluate(&self, facts: &Facts<'_>) -> Value {
+    fn evaluate(&self, context: &EvalContext<'_>) -> Value {
         match self {
             Expression::Value(value) => value.clone(),
-            Expression::Status(status) => Value::Bool(status.holds(facts)),
+            Expression::Status(status) => Value::Bool(status.holds(context)),
             Expression::Result(None) => {
-                Value::List(facts.needs.iter().map(|(_, result)| result.label().to_owned()).collect())
+                Value::List(context.needs.iter().map(|(_, result)| result.label().to_owned()).collect())
             }
             Expression::Result(Some(job)) => {
-                let found = facts.needs.iter().find(|(name, _)| is_same(name, job));
+                let found = context.needs.iter().find(|(name, _)| is_same(name, job));
                 found.map_or(Value::Null, |(_, result)| Value::Text(result.label().to_owned()))
             }
-            Expression::Not(inner) => Value::Bool(!inner.evaluate(facts).is_true()),
+            Expression::Not(inner) => Value::Bool(!inner.evaluate(context).is_true()),
             Expression::Binary(operator, parts) => {
-                let one = parts[0].evaluate(facts);
-                match (operator, one.is_true()) {
-                    (Operator::Or, true) | (Operator::And, false) => one,
-                    (Operator::Or | Operator::And, _) => parts[1].evaluate(facts),
-                    _ => Value::Bool(operator.compares(&one, &parts[1].evaluate(facts))),
+                let left = parts[0].evaluate(context);
+                match (operator, left.is_true()) {
+                    (Operator::Or, true) | (Operator::And, false) => left,
+                    (Operator::Or | Operator::And, _) => parts[1].evaluate(context),
+                    _ => Value::Bool(operator.compares(&left, &parts[1].evaluate(context))),
                 }
             }
             Expression::Text(search, parts) => {
-                let [inside, what] = [parts[0].evaluate(facts), parts[1].evaluate(facts)];
-                Value::Bool(search.finds(&inside, &what))
+                let [haystack, needle] = [parts[0].evaluate(context), parts[1].evaluate(context)];
+                Value::Bool(search.finds(&haystack, &needle))
             }
         }
     }
 }
 
 impl Status {
-    fn holds(self, facts: &Facts<'_>) -> bool {
-        let cancelled = facts.cancelled || facts.ancestors.contains(&Conclusion::Cancelled);
+    fn holds(self, context: &EvalContext<'_>) -> bool {
+        let cancelled = context.cancelled || context.ancestors.contains(&Conclusion::Cancelled);
         match self {
-            Status::Success => !facts.cancelled && facts.ancestors.iter().all(|one| *one == Conclusion::Success),
-            Status::Failure => !facts.cancelled && facts.ancestors.contains(&Conclusion::Failure),
+            Status::Success => {
+                !context.cancelled && context.ancestors.iter().all(|result| *result == Conclusion::Success)
+            }
+            Status::Failure => !context.cancelled && context.ancestors.contains(&Conclusion::Failure),
             Status::Cancelled => cancelled,
             Status::Always => true,
         }
@@ -180,10 +182,10 @@ impl Status {
 }
 
 impl Operator {
-    fn compares(self, one: &Value, other: &Value) -> bool {
-        let order = match (one, other) {
-            (Value::Text(one), Value::Text(other)) => one.to_lowercase().partial_cmp(&other.to_lowercase()),
-            _ => one.number().partial_cmp(&other.number()),
+    fn compares(self, left: &Value, right: &Value) -> bool {
+        let order = match (left, right) {
+            (Value::Text(left), Value::Text(right)) => left.to_lowercase().partial_cmp(&right.to_lowercase()),
+            _ => left.number().partial_cmp(&right.number()),
         };
         match self {
             Operator::Equal => order.is_some_and(|order| order.is_eq()),
@@ -198,13 +200,13 @@ impl Operator {
 }
 
 impl Search {
-    fn finds(self, inside: &Value, what: &Value) -> bool {
-        let what = what.text().to_lowercase();
-        match (self, inside) {
-            (Search::Contains, Value::List(list)) => list.iter().any(|one| one.to_lowercase() == what),
-            (Search::Contains, inside) => inside.text().to_lowercase().contains(&what),
-            (Search::StartsWith, inside) => inside.text().to_lowercase().starts_with(&what),
-            (Search::EndsWith, inside) => inside.text().to_lowercase().ends_with(&what),
+    fn finds(self, haystack: &Value, needle: &Value) -> bool {
+        let needle = needle.text().to_lowercase();
+        match (self, haystack) {
+            (Search::Contains, Value::List(list)) => list.iter().any(|item| item.to_lowercase() == needle),
+            (Search::Contains, haystack) => haystack.text().to_lowercase().contains(&needle),
+            (Search::StartsWith, haystack) => haystack.text().to_lowercase().starts_with(&needle),
+            (Search::EndsWith, haystack) => haystack.text().to_lowercase().ends_with(&needle),
         }
     }
 }
@@ -252,36 +254,36 @@ struct Parser<'a> {
 }
 
 impl Parser<'_> {
-    fn takes(&mut self, sign: &str) -> bool {
-        let found = self.rest.strip_prefix(sign);
+    fn consume(&mut self, token: &str) -> bool {
+        let found = self.rest.strip_prefix(token);
         self.rest = found.unwrap_or(self.rest).trim_start();
         found.is_some()
     }
 
-    fn expects(&mut self, sign: &str) -> Result<(), String> {
-        match self.takes(sign) {
+    fn expect(&mut self, token: &str) -> Result<(), String> {
+        match self.consume(token) {
             true => Ok(()),
-            false if self.rest.is_empty() => Err(format!("expected {sign:?} at the end")),
-            false => Err(format!("expected {sign:?} before {:?}", self.rest)),
+            false if self.rest.is_empty() => Err(format!("expected {token:?} at the end")),
+            false => Err(format!("expected {token:?} before {:?}", self.rest)),
         }
     }
 
     fn binary(&mut self, level: usize) -> Result<Expression, String> {
         let Some(operators) = OPERATORS.get(level) else { return self.unary() };
-        let mut one = self.binary(level + 1)?;
-        while let Some((_, operator)) = operators.iter().find(|(sign, _)| self.takes(sign)) {
-            one = Expression::Binary(*operator, Box::new([one, self.binary(level + 1)?]));
+        let mut left = self.binary(level + 1)?;
+        while let Some((_, operator)) = operators.iter().find(|(token, _)| self.consume(token)) {
+            left = Expression::Binary(*operator, Box::new([left, self.binary(level + 1)?]));
         }
-        Ok(one)
+        Ok(left)
     }
 
     fn unary(&mut self) -> Result<Expression, String> {
-        if self.takes("!") {
+        if self.consume("!") {
             return Ok(Expression::Not(Box::new(self.unary()?)));
         }
-        if self.takes("(") {
+        if self.consume("(") {
             let inner = self.binary(0)?;
-            return self.expects(")").map(|()| inner);
+            return self.expect(")").map(|()| inner);
         }
         if let Some(rest) = self.rest.strip_prefix('\'') {
             return self.quoted(rest);
@@ -293,7 +295,7 @@ impl Parser<'_> {
             return Err(format!("expected an expression {}", if self.rest.is_empty() { "at the end" } else { "here" }));
         }
         self.rest = self.rest[end..].trim_start();
-        if self.takes("(") { self.function(&word) } else { named(&word) }
+        if self.consume("(") { self.function(&word) } else { named(&word) }
     }
 
     /// Parses a single-quoted string, in which `''` stands for one quote.
@@ -329,13 +331,13 @@ impl Parser<'_> {
                         return Err(format!("unknown function {name}(); supported functions: {known}"));
                     }
                 };
-                let inside = self.binary(0)?;
-                self.expects(",")?;
-                let what = self.binary(0)?;
-                return self.expects(")").map(|()| Expression::Text(search, Box::new([inside, what])));
+                let haystack = self.binary(0)?;
+                self.expect(",")?;
+                let needle = self.binary(0)?;
+                return self.expect(")").map(|()| Expression::Text(search, Box::new([haystack, needle])));
             }
         };
-        self.expects(")").map(|()| Expression::Status(status))
+        self.expect(")").map(|()| Expression::Status(status))
     }
 }
 
@@ -362,11 +364,11 @@ mod tests {
     fn holds(text: &str, needs: &[(&str, Conclusion)]) -> bool {
         let ancestors: Vec<Conclusion> = needs.iter().map(|(_, result)| *result).collect();
         let condition = Condition::parse(text).unwrap_or_else(|error| panic!("{text}: {error}"));
-        condition.holds(&Facts { ancestors: &ancestors, needs, cancelled: false })
+        condition.holds(&EvalContext { ancestors: &ancestors, needs, cancelled: false })
     }
 
     #[test]
-    fn a_condition_without_a_status_wants_success_too() {
+    fn condition_without_a_status_function_implies_success() {
         let needs = [("build", Conclusion::Success), ("test", Conclusion::Failure)];
         for (text, expected) in [
             ("true", false),
@@ -384,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_is_refused() {
+    fn malformed_or_unsupported_conditions_are_rejected() {
         for (text, error) in [
             ("github.ref == 'refs/heads/main'", "unknown name \"github.ref\""),
             ("hashFiles('a')", "unknown function hashFiles()"),
@@ -393,8 +395,8 @@ mod tests {
             ("always() &&", "expected an expression at the end"),
             ("'open", "unterminated string"),
         ] {
-            let told = Condition::parse(text).unwrap_err();
-            assert!(told.starts_with(error), "{text}: {told}");
+            let message = Condition::parse(text).unwrap_err();
+            assert!(message.starts_with(error), "{text}: {message}");
         }
         assert!(Condition::parse(&format!("{}always()", "!".repeat(100_000))).is_err());
     }

@@ -29,7 +29,7 @@ const APPROVAL: u64 = 2;
 
 /// An event of a pipeline run. A run has the number of the push that started it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum News {
+pub enum PipelineEvent {
     /// The team with this index has pushed. The release is deployed if the run succeeds.
     Pushed(u16, ReleaseId),
     /// A job has ended with this result.
@@ -58,9 +58,9 @@ pub struct Pipeline {
     /// The number of free runners, or `None` if runners are unlimited.
     runners: Option<u32>,
     /// The jobs that are waiting for a runner, each with its run number.
-    line: VecDeque<(u32, JobId)>,
+    runner_queue: VecDeque<(u32, JobId)>,
     /// The runs in progress, by number.
-    runs: BTreeMap<u32, UnderWay>,
+    runs: BTreeMap<u32, ActiveRun>,
     pushes: u32,
     /// The undetected defects in the branch, newest last. A run has the behaviour of the newest.
     faults: Vec<ReleaseId>,
@@ -106,14 +106,14 @@ pub struct Change {
 
 /// A run in progress.
 #[derive(Clone)]
-struct UnderWay {
+struct ActiveRun {
     run: Run,
     release: ReleaseId,
     /// Whether the release has a defect.
     faulty: bool,
     /// Whether the run has started, rather than waiting for its concurrency group.
     begun: bool,
-    draws: RequestRng,
+    rng: RequestRng,
     jobs: Vec<Stage>,
 }
 
@@ -182,7 +182,7 @@ impl Pipeline {
             concurrency,
             teams,
             runners,
-            line: VecDeque::new(),
+            runner_queue: VecDeque::new(),
             runs: BTreeMap::new(),
             pushes: 0,
             faults: Vec::new(),
@@ -217,10 +217,10 @@ impl Pipelines {
         }
     }
 
-    fn schedule_push(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, of: u16, last: Option<Time>) {
-        let team = &mut self.all[id].teams[usize::from(of)];
+    fn schedule_push(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, team_index: u16, last: Option<Time>) {
+        let team = &mut self.all[id].teams[usize::from(team_index)];
         if let Some(next) = team.schedule.next(last, &mut team.times) {
-            cx.at(next, Event::Push { pipeline: id, team: of });
+            cx.at(next, Event::Push { pipeline: id, team: team_index });
         }
     }
 }
@@ -234,12 +234,12 @@ impl World {
     }
 
     /// Handles a team's scheduled push.
-    pub(crate) fn push(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, of: u16) {
-        self.pipelines.schedule_push(cx, id, of, Some(cx.now));
-        let team = &mut self.pipelines.all[id].teams[usize::from(of)];
-        let draws = RequestRng::new(team.rng.next_u64());
-        let change = team.changes.pick(&mut draws.branch(CHANGE));
-        self.start_run(cx, (id, of), (change, draws), None);
+    pub(crate) fn push(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, team_index: u16) {
+        self.pipelines.schedule_push(cx, id, team_index, Some(cx.now));
+        let team = &mut self.pipelines.all[id].teams[usize::from(team_index)];
+        let rng = RequestRng::new(team.rng.next_u64());
+        let change = team.changes.pick(&mut rng.branch(CHANGE));
+        self.start_run(cx, (id, team_index), (change, rng), None);
     }
 
     /// The pushes so far that corrected an earlier one.
@@ -260,8 +260,8 @@ impl World {
     fn start_run(
         &mut self,
         cx: &mut Cx<'_, World>,
-        (id, of): (PipelineId, u16),
-        (change, draws): (Change, RequestRng),
+        (id, team_index): (PipelineId, u16),
+        (change, rng): (Change, RequestRng),
         original: Option<u32>,
     ) {
         let pipeline = &mut self.pipelines.all[id];
@@ -270,74 +270,74 @@ impl World {
         if change.faulty {
             pipeline.faults.retain(|other| *other != change.release);
             pipeline.faults.push(change.release);
-            pipeline.rework.pushed_defect(of, original.unwrap_or(number), change.release);
+            pipeline.rework.pushed_defect(team_index, original.unwrap_or(number), change.release);
         }
         pipeline.undelivered.push((number, change.release));
         let release = pipeline.faults.last().copied().unwrap_or(change.release);
         let (run, jobs) = (pipeline.graph.begin(), vec![Stage::Idle; pipeline.jobs.len()]);
         let faulty = !pipeline.faults.is_empty();
-        pipeline.runs.insert(number, UnderWay { run, release, faulty, begun: false, draws, jobs });
+        pipeline.runs.insert(number, ActiveRun { run, release, faulty, begun: false, rng, jobs });
         let concurrency = pipeline.concurrency.clone();
-        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: News::Pushed(of, release) });
+        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: PipelineEvent::Pushed(team_index, release) });
         self.contend(cx, Contender { pipeline: id, run: number, job: None }, concurrency.as_ref());
     }
 
     /// Starts a run or job as soon as its concurrency group, if it has one, is free.
-    fn contend(&mut self, cx: &mut Cx<'_, World>, who: Contender, how: Option<&Concurrency>) {
-        let Some(how) = how else { return self.admit_contender(cx, who) };
-        let group = self.pipelines.groups.entry(how.key()).or_default();
-        let cancelled = group.enter(who, how);
-        if group.is_in_progress(who) {
-            self.admit_contender(cx, who);
+    fn contend(&mut self, cx: &mut Cx<'_, World>, contender: Contender, concurrency: Option<&Concurrency>) {
+        let Some(concurrency) = concurrency else { return self.admit_contender(cx, contender) };
+        let group = self.pipelines.groups.entry(concurrency.key()).or_default();
+        let cancelled = group.enter(contender, concurrency);
+        if group.is_in_progress(contender) {
+            self.admit_contender(cx, contender);
         }
         cancelled.into_iter().for_each(|other| self.cancel_contender(cx, other));
     }
 
-    fn admit_contender(&mut self, cx: &mut Cx<'_, World>, who: Contender) {
-        match who.job {
-            Some(job) => self.ask_for_approval(cx, who.pipeline, who.run, job),
+    fn admit_contender(&mut self, cx: &mut Cx<'_, World>, contender: Contender) {
+        match contender.job {
+            Some(job) => self.request_approval(cx, contender.pipeline, contender.run, job),
             None => {
-                if let Some(run) = self.pipelines.all[who.pipeline].runs.get_mut(&who.run) {
+                if let Some(run) = self.pipelines.all[contender.pipeline].runs.get_mut(&contender.run) {
                     run.begun = true;
                 }
-                self.go_on_with_run(cx, who.pipeline, who.run);
+                self.advance_run(cx, contender.pipeline, contender.run);
             }
         }
     }
 
-    fn cancel_contender(&mut self, cx: &mut Cx<'_, World>, who: Contender) {
-        if let Some(job) = who.job {
-            return self.end_job(cx, who.pipeline, who.run, job, Conclusion::Cancelled);
+    fn cancel_contender(&mut self, cx: &mut Cx<'_, World>, contender: Contender) {
+        if let Some(job) = contender.job {
+            return self.end_job(cx, contender.pipeline, contender.run, job, Conclusion::Cancelled);
         }
-        let pipeline = &mut self.pipelines.all[who.pipeline];
-        let Some(run) = pipeline.runs.get_mut(&who.run) else { return };
+        let pipeline = &mut self.pipelines.all[contender.pipeline];
+        let Some(run) = pipeline.runs.get_mut(&contender.run) else { return };
         if !run.begun {
             // If the run never started, none of its jobs runs, whatever their conditions.
-            return self.end_run(cx, who.pipeline, who.run, Conclusion::Cancelled);
+            return self.end_run(cx, contender.pipeline, contender.run, Conclusion::Cancelled);
         }
         let stopped = run.run.cancel(&pipeline.graph);
         for job in stopped {
-            self.end_job(cx, who.pipeline, who.run, JobId(job as u16), Conclusion::Cancelled);
+            self.end_job(cx, contender.pipeline, contender.run, JobId(job as u16), Conclusion::Cancelled);
         }
-        self.go_on_with_run(cx, who.pipeline, who.run);
+        self.advance_run(cx, contender.pipeline, contender.run);
     }
 
     /// Removes a run or job from its concurrency group, and starts the next pending one.
-    fn leave_group(&mut self, cx: &mut Cx<'_, World>, who: Contender, how: Option<&Concurrency>) {
-        let group = how.and_then(|how| self.pipelines.groups.get_mut(&how.key()));
-        if let Some(next) = group.and_then(|group| group.leave(who)) {
+    fn leave_group(&mut self, cx: &mut Cx<'_, World>, contender: Contender, concurrency: Option<&Concurrency>) {
+        let group = concurrency.and_then(|concurrency| self.pipelines.groups.get_mut(&concurrency.key()));
+        if let Some(next) = group.and_then(|group| group.leave(contender)) {
             self.admit_contender(cx, next);
         }
     }
 
     /// Starts the jobs whose dependencies have finished, and ends the run once all its jobs have.
-    fn go_on_with_run(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32) {
+    fn advance_run(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32) {
         let pipeline = &mut self.pipelines.all[id];
         let Some(run) = pipeline.runs.get_mut(&number) else { return };
         for job in run.run.next(&pipeline.graph) {
             let concurrency = self.pipelines.all[id].jobs[job].settings.concurrency.clone();
-            let who = Contender { pipeline: id, run: number, job: Some(JobId(job as u16)) };
-            self.contend(cx, who, concurrency.as_ref());
+            let contender = Contender { pipeline: id, run: number, job: Some(JobId(job as u16)) };
+            self.contend(cx, contender, concurrency.as_ref());
         }
         let run = self.pipelines.all[id].runs.get(&number);
         if let Some(conclusion) = run.and_then(|run| run.run.conclusion()) {
@@ -347,42 +347,42 @@ impl World {
 
     fn end_run(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, conclusion: Conclusion) {
         self.pipelines.all[id].runs.remove(&number);
-        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: News::Finished(conclusion) });
+        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: PipelineEvent::Finished(conclusion) });
         let concurrency = self.pipelines.all[id].concurrency.clone();
         self.leave_group(cx, Contender { pipeline: id, run: number, job: None }, concurrency.as_ref());
     }
 
-    fn ask_for_approval(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
+    fn request_approval(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
         let pipeline = &mut self.pipelines.all[id];
         let Some(run) = pipeline.runs.get_mut(&number) else { return };
         let step = &pipeline.jobs[usize::from(job.0)];
         match &step.approval {
             Some(approval) => {
-                let takes = approval.draw(&mut run.draws.branch(step.identity).branch(APPROVAL));
-                let ticket = cx.after(takes.min(APPROVAL_MAX), Event::Job { pipeline: id, run: number, job });
-                run.jobs[usize::from(job.0)] = Stage::Approval(ticket, takes <= APPROVAL_MAX);
+                let takes = approval.draw(&mut run.rng.branch(step.identity).branch(APPROVAL));
+                let timer = cx.after(takes.min(APPROVAL_MAX), Event::Job { pipeline: id, run: number, job });
+                run.jobs[usize::from(job.0)] = Stage::Approval(timer, takes <= APPROVAL_MAX);
             }
-            None => self.ask_for_runner(cx, id, number, job),
+            None => self.request_runner(cx, id, number, job),
         }
     }
 
-    fn ask_for_runner(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
+    fn request_runner(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
         let pipeline = &mut self.pipelines.all[id];
         if pipeline.runners == Some(0) {
             let run = pipeline.runs.get_mut(&number).expect("a job that waits has a run");
             run.jobs[usize::from(job.0)] = Stage::Queued;
-            return pipeline.line.push_back((number, job));
+            return pipeline.runner_queue.push_back((number, job));
         }
         pipeline.runners = pipeline.runners.map(|free| free - 1);
         pipeline.work(cx, id, number, job);
     }
 
     /// Handles a job's timer: its approval, completion or timeout.
-    pub(crate) fn go_on_with_job(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
+    pub(crate) fn advance_job(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
         let pipeline = &mut self.pipelines.all[id];
         let run = pipeline.runs.get_mut(&number).expect("the events of a run end with it");
         match std::mem::take(&mut run.jobs[usize::from(job.0)]) {
-            Stage::Approval(_, true) => self.ask_for_runner(cx, id, number, job),
+            Stage::Approval(_, true) => self.request_runner(cx, id, number, job),
             Stage::Approval(_, false) => self.end_job(cx, id, number, job, Conclusion::Failure),
             stage @ Stage::Working(_, done, timeout) => {
                 run.jobs[usize::from(job.0)] = stage;
@@ -407,23 +407,29 @@ impl World {
         if let Some(before) = before {
             self.end_deployment(cx, id, before, Conclusion::Cancelled);
         }
-        let ticket = cx.at(timeout, Event::Job { pipeline: id, run: number, job });
+        let timer = cx.at(timeout, Event::Job { pipeline: id, run: number, job });
         let pipeline = &mut self.pipelines.all[id];
         let run = pipeline.runs.get_mut(&number).expect("a job that works has a run");
-        run.jobs[usize::from(job.0)] = Stage::Deploying(ticket);
-        let UnderWay { release, faulty, .. } = *run;
+        run.jobs[usize::from(job.0)] = Stage::Deploying(timer);
+        let ActiveRun { release, faulty, .. } = *run;
         let same = before.filter(|before| faulty && !before.failed && before.release == release);
         let culprit = same.map_or(number, |before| before.culprit);
         pipeline.production = Some(Deployment { run: number, job, release, faulty, culprit, failed: false });
-        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: News::Deploying });
+        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: PipelineEvent::Deploying });
         self.publish_release(cx, release);
     }
 
     /// Ends the job of a deployment, if it is still waiting for the rollout.
-    fn end_deployment(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, of: Deployment, conclusion: Conclusion) {
-        let run = self.pipelines.all[id].runs.get(&of.run);
-        if run.is_some_and(|run| matches!(run.jobs[usize::from(of.job.0)], Stage::Deploying(_))) {
-            self.end_job(cx, id, of.run, of.job, conclusion);
+    fn end_deployment(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: PipelineId,
+        deployment: Deployment,
+        conclusion: Conclusion,
+    ) {
+        let run = self.pipelines.all[id].runs.get(&deployment.run);
+        if run.is_some_and(|run| matches!(run.jobs[usize::from(deployment.job.0)], Stage::Deploying(_))) {
+            self.end_job(cx, id, deployment.run, deployment.job, conclusion);
         }
     }
 
@@ -431,35 +437,35 @@ impl World {
         let pipeline = &mut self.pipelines.all[id];
         let Some(run) = pipeline.runs.get_mut(&number) else { return };
         let has_runner = match std::mem::take(&mut run.jobs[usize::from(job.0)]) {
-            Stage::Working(ticket, ..) | Stage::Deploying(ticket) => {
-                cx.cancel(ticket);
+            Stage::Working(timer, ..) | Stage::Deploying(timer) => {
+                cx.cancel(timer);
                 true
             }
-            Stage::Approval(ticket, _) => {
-                cx.cancel(ticket);
+            Stage::Approval(timer, _) => {
+                cx.cancel(timer);
                 false
             }
             Stage::Queued => {
-                pipeline.line.retain(|waiting| *waiting != (number, job));
+                pipeline.runner_queue.retain(|waiting| *waiting != (number, job));
                 false
             }
             Stage::Idle => false,
         };
         run.run.end(&pipeline.graph, usize::from(job.0), outcome);
-        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: News::Ended(job, outcome) });
+        cx.emit(Fact::Pipeline { pipeline: id, run: number, news: PipelineEvent::Ended(job, outcome) });
         if has_runner {
-            match pipeline.line.pop_front() {
+            match pipeline.runner_queue.pop_front() {
                 Some((next, job)) => pipeline.work(cx, id, next, job),
                 None => pipeline.runners = pipeline.runners.map(|free| free + 1),
             }
         }
         let concurrency = pipeline.jobs[usize::from(job.0)].settings.concurrency.clone();
         self.leave_group(cx, Contender { pipeline: id, run: number, job: Some(job) }, concurrency.as_ref());
-        self.go_on_with_run(cx, id, number);
+        self.advance_run(cx, id, number);
     }
 
     /// Notifies the pipelines that a release has entered a new phase.
-    pub(crate) fn tell_pipelines(
+    pub(crate) fn notify_pipelines(
         &mut self,
         cx: &mut Cx<'_, World>,
         release: ReleaseId,
@@ -505,18 +511,18 @@ impl Pipeline {
     fn work(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) {
         let run = self.runs.get_mut(&number).expect("a job that waits has a run");
         let step = &self.jobs[usize::from(job.0)];
-        let done = cx.now + step.takes.draw(&mut run.draws.branch(step.identity));
+        let done = cx.now + step.takes.draw(&mut run.rng.branch(step.identity));
         let timeout = cx.now + step.settings.timeout;
-        let ticket = cx.at(done.min(timeout), Event::Job { pipeline: id, run: number, job });
-        run.jobs[usize::from(job.0)] = Stage::Working(ticket, done, timeout);
+        let timer = cx.at(done.min(timeout), Event::Job { pipeline: id, run: number, job });
+        run.jobs[usize::from(job.0)] = Stage::Working(timer, done, timeout);
     }
 
     /// Samples the result of a job that ran to completion.
     fn outcome(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) -> Conclusion {
         let (run, step) = (&self.runs[&number], &self.jobs[usize::from(job.0)]);
-        let mut draws = run.draws.branch(step.identity).branch(CHANGE);
-        let is_flaky = draws.chance(step.settings.flaky.fraction());
-        let is_caught = run.faulty && draws.chance(step.settings.catches.fraction());
+        let mut rng = run.rng.branch(step.identity).branch(CHANGE);
+        let is_flaky = rng.chance(step.settings.flaky.fraction());
+        let is_caught = run.faulty && rng.chance(step.settings.catches.fraction());
         if is_caught {
             let release = run.release;
             self.repair(cx, id, release);
@@ -526,9 +532,9 @@ impl Pipeline {
 
     /// Records a completed deployment, which delivers the run's change and all earlier pushes.
     fn deliver(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, by: Deployment) {
-        cx.emit(Fact::Pipeline { pipeline: id, run: by.run, news: News::Deployed });
+        cx.emit(Fact::Pipeline { pipeline: id, run: by.run, news: PipelineEvent::Deployed });
         let delivered = self.undelivered.extract_if(.., |(push, _)| *push <= by.run);
-        delivered.for_each(|(run, _)| cx.emit(Fact::Pipeline { pipeline: id, run, news: News::Delivered }));
+        delivered.for_each(|(run, _)| cx.emit(Fact::Pipeline { pipeline: id, run, news: PipelineEvent::Delivered }));
         if !by.faulty {
             self.restore(cx, id);
         }
@@ -541,12 +547,12 @@ impl Pipeline {
             let release = production.release;
             self.broken.push(run);
             self.repair(cx, id, release);
-            cx.emit(Fact::Pipeline { pipeline: id, run, news: News::Failed });
+            cx.emit(Fact::Pipeline { pipeline: id, run, news: PipelineEvent::Failed });
         }
     }
 
     fn restore(&mut self, cx: &mut Cx<'_, World>, id: PipelineId) {
         let restored = std::mem::take(&mut self.broken).into_iter();
-        restored.for_each(|run| cx.emit(Fact::Pipeline { pipeline: id, run, news: News::Restored }));
+        restored.for_each(|run| cx.emit(Fact::Pipeline { pipeline: id, run, news: PipelineEvent::Restored }));
     }
 }

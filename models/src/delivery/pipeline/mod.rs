@@ -29,7 +29,7 @@ use sim_core::{Distribution, Ratio, SettingsError, SimDuration, forward_check};
 pub use concurrency::{Concurrency, Group};
 pub use condition::Condition;
 pub(crate) use delivery::Pipelines;
-pub use delivery::{Change, News, Pipeline, Team};
+pub use delivery::{Change, Pipeline, PipelineEvent, Team};
 pub use rework::Reworked;
 pub use run::{Conclusion, Graph, Run};
 
@@ -95,8 +95,13 @@ impl Job {
         for (field, share) in [("flaky", self.flaky), ("catches", self.catches)] {
             refuse!(share > Ratio::ONE, field, "must be at most 100%, found {share}");
         }
-        self.concurrency.as_ref().map_or(Ok(()), |how| how.validate().map_err(|error| error.under("concurrency")))
+        self.concurrency
+            .as_ref()
+            .map_or(Ok(()), |concurrency| concurrency.validate().map_err(|error| error.under("concurrency")))
     }
 
     forward_check!(pub fn check(&self));
 }
+
+#[doc(hidden)]
+pub use self::PipelineEvent as News;

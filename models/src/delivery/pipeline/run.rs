@@ -7,7 +7,7 @@ use sim_core::SettingsError;
 
 use sim_core::order::Order;
 
-use super::condition::Facts;
+use super::condition::EvalContext;
 use super::{Condition, Job};
 use crate::support::labelled::labelled;
 
@@ -57,10 +57,10 @@ impl Graph {
             let parsed = job.r#if.as_deref().map(Condition::parse).transpose();
             let condition =
                 parsed.map_err(|error| SettingsError::at(&format!("{name}.if"), format_args!("{error}")))?;
-            if let Some(stranger) = condition.as_ref().and_then(|condition| condition.stranger(&job.needs)) {
+            if let Some(undeclared) = condition.as_ref().and_then(|condition| condition.undeclared_job(&job.needs)) {
                 return Err(SettingsError::at(
                     &format!("{name}.if"),
-                    format_args!("job {stranger:?} must be listed in `needs`"),
+                    format_args!("job {undeclared:?} must be listed in `needs`"),
                 ));
             }
             let (name, continue_on_error) = (name.clone(), job.continue_on_error);
@@ -131,7 +131,7 @@ impl Run {
         let ancestors: Vec<Conclusion> = ancestors.iter().map(ended).collect();
         let needs: Vec<(&str, Conclusion)> =
             needs.iter().map(|need| (graph.0[*need].name.as_str(), ended(need))).collect();
-        let facts = Facts { ancestors: &ancestors, needs: &needs, cancelled: self.cancelled };
+        let facts = EvalContext { ancestors: &ancestors, needs: &needs, cancelled: self.cancelled };
         match condition {
             Some(condition) => condition.holds(&facts),
             None => !self.cancelled && ancestors.iter().all(|ancestor| *ancestor == Conclusion::Success),
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_cancelled_goes_on_only_where_its_condition_says_so() {
+    fn cancelled_run_continues_only_jobs_whose_condition_allows_it() {
         let graph = graph(&[
             ("test", &[], None),
             ("clean", &[], Some("always()")),
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_condition_names_jobs_with_any_capitals() {
+    fn job_names_in_conditions_are_case_insensitive() {
         let graph =
             graph(&[("build", &[], None), ("deploy", &["build"], Some("needs.Build.result == 'success'"))]).unwrap();
         let mut run = graph.begin();
@@ -212,15 +212,15 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_is_refused() {
-        let told = |jobs| graph(jobs).unwrap_err();
-        assert_eq!(told(&[("a", &["b"], None)]), "a.needs: unknown job \"b\"");
+    fn invalid_job_dependencies_are_rejected() {
+        let error_for = |jobs| graph(jobs).unwrap_err();
+        assert_eq!(error_for(&[("a", &["b"], None)]), "a.needs: unknown job \"b\"");
         assert_eq!(
-            told(&[("a", &["b"], None), ("b", &["a"], None)]),
+            error_for(&[("a", &["b"], None), ("b", &["a"], None)]),
             "a.needs: job dependencies must not form a cycle"
         );
         assert_eq!(
-            told(&[("a", &[], None), ("b", &[], Some("needs.a.result == ''"))]),
+            error_for(&[("a", &[], None), ("b", &[], Some("needs.a.result == ''"))]),
             "b.if: job \"a\" must be listed in `needs`"
         );
     }

@@ -42,7 +42,7 @@ use crate::support::refuse::refuse;
 const MISMATCH: f64 = 0.001;
 
 /// The minimum number of requests to the new version per interval for a check to be conclusive.
-const LEAST: u64 = 20;
+const MIN_REQUESTS: u64 = 20;
 
 /// An A/B test: both versions serve traffic until one has a significantly higher percentage of good requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -221,12 +221,12 @@ impl RollOut for Testing {
             self.next = Some(now + self.settings.interval);
         }
         let promoted = self.phase == Phase::Promoted;
-        let back = self.phase == Phase::RolledBack;
-        let over = (promoted && view.stable.pods == 0) || (back && view.canary.pods == 0);
+        let rolled_back = self.phase == Phase::RolledBack;
+        let over = (promoted && view.stable.pods == 0) || (rolled_back && view.canary.pods == 0);
         Plan {
             stable: if promoted { 0 } else { view.replicas },
             // The new version keeps its pods for as long as it may still receive requests.
-            canary: match back {
+            canary: match rolled_back {
                 true if view.weight > 0 => view.canary.spec,
                 true => 0,
                 false => view.replicas,
@@ -236,7 +236,7 @@ impl RollOut for Testing {
             phase: self.phase,
             reason: self.reason,
             judged: self.all[1].requests,
-            again: self.next.filter(|_| !promoted && !back),
+            again: self.next.filter(|_| !promoted && !rolled_back),
             done: over && view.older.iter().all(|set| set.pods == 0),
         }
     }
@@ -273,7 +273,7 @@ impl Testing {
                 }
                 self.intervals.push(self.arms(&window));
                 let measured = self.settings.checks.iter().zip(&mut self.states);
-                let measured = measured.map(|(check, state)| check.measure(&window, &self.all, LEAST, state));
+                let measured = measured.map(|(check, state)| check.measure(&window, &self.all, MIN_REQUESTS, state));
                 let broken = measured.into_iter().find_map(|measured| match measured {
                     Measured::Failed(reason) => Some(reason),
                     _ => None,
@@ -301,16 +301,16 @@ impl Testing {
     fn arms(&self, seen: &[Observed; 2]) -> [[u64; 2]; 2] {
         seen.each_ref().map(|seen| {
             let late = self.settings.within.map_or(0.0, |within| seen.latency.fraction_above(within.as_nanos()));
-            let answers = seen.latency.count();
-            [answers - (late * answers as f64).round() as u64, seen.requests]
+            let responses = seen.latency.count();
+            [responses - (late * responses as f64).round() as u64, seen.requests]
         })
     }
 
     /// Whether each version has completed its planned share of the requests. Always true with sticky users or a bandit.
     fn has_sample_ratio(&self) -> bool {
-        let customers = self.all.each_ref().map(|seen| seen.requests - seen.retries);
+        let first_attempts = self.all.each_ref().map(|seen| seen.requests - seen.retries);
         let planned = [f64::from(100 - self.share), f64::from(self.share)];
-        self.settings.sticky || self.settings.bandit.is_some() || sample_ratio(&customers, &planned) >= MISMATCH
+        self.settings.sticky || self.settings.bandit.is_some() || sample_ratio(&first_attempts, &planned) >= MISMATCH
     }
 
     fn seems_better(&self) -> Result<(), Reason> {
@@ -328,15 +328,15 @@ impl Testing {
         if let Some(bandit) = &self.settings.bandit {
             let arms = [control, variant].map(|[wins, plays]| Arm { plays, wins });
             // The new percentage is how many of 100 sample requests the bandit sends to the new version.
-            let mut draws = RequestRng::new(sizes[0] ^ sizes[1].rotate_left(32));
-            self.share = (0..100).map(|_| bandit.pick(&arms, &mut draws) as u32).sum();
+            let mut rng = RequestRng::new(sizes[0] ^ sizes[1].rotate_left(32));
+            self.share = (0..100).map(|_| bandit.pick(&arms, &mut rng) as u32).sum();
             let is_over = (sizes[0] + sizes[1]) as f64 >= 2.0 * self.needed;
             return is_over.then(|| self.seems_better());
         }
         // Make no decision until the dependence between requests can be estimated.
-        let alike = dependence(&self.intervals)?;
+        let design_effect = dependence(&self.intervals)?;
         let mut difference = Difference::of_shares(control, variant);
-        difference.error *= alike.sqrt();
+        difference.error *= design_effect.sqrt();
         let worse_by = |count: fn(&Observed) -> u64| {
             let [old, new] = self.all.each_ref().map(|all| count(all) as f64 / all.requests.max(1) as f64);
             new - old
@@ -355,12 +355,12 @@ impl Testing {
             return (self.p_value < self.settings.alpha()).then_some(verdict);
         }
         let equal = 2.0 / (1.0 / sizes[0] as f64 + 1.0 / sizes[1] as f64);
-        let due = ((equal / alike / self.needed * self.bounds.len() as f64) as usize).min(self.bounds.len());
+        let due = ((equal / design_effect / self.needed * self.bounds.len() as f64) as usize).min(self.bounds.len());
         if due <= self.looks {
             return None;
         }
         self.looks = due;
-        match pooled_z(control, variant).abs() / alike.sqrt() >= self.bounds[due - 1] {
+        match pooled_z(control, variant).abs() / design_effect.sqrt() >= self.bounds[due - 1] {
             true => Some(verdict),
             false => (due == self.bounds.len()).then_some(Err(Reason::NoGain)),
         }
@@ -368,34 +368,34 @@ impl Testing {
 }
 
 /// The number of batches into which the intervals are grouped to estimate the variance of the good-request ratio.
-const STRETCHES: usize = 10;
+const BATCHES: usize = 10;
 
 /// Returns the design effect: how many correlated requests carry the information of one independent request. It is the
 /// variance of the good-request ratio between batches, divided by the binomial variance. `None` if there are too few
 /// intervals.
 fn dependence(intervals: &[[[u64; 2]; 2]]) -> Option<f64> {
-    if intervals.len() < STRETCHES / 2 {
+    if intervals.len() < BATCHES / 2 {
         return None;
     }
-    let stretches = intervals.chunks(intervals.len().div_ceil(STRETCHES));
-    let (mut excess, mut free) = (0.0, 0.0);
+    let batches = intervals.chunks(intervals.len().div_ceil(BATCHES));
+    let (mut excess, mut degrees_of_freedom) = (0.0, 0.0);
     for arm in 0..2 {
         let sum = |intervals: &[[[u64; 2]; 2]]| {
             intervals.iter().fold([0.0; 2], |sum, arms| [sum[0] + arms[arm][0] as f64, sum[1] + arms[arm][1] as f64])
         };
         let [good, all] = sum(intervals);
         let share = good / all;
-        let of_coin = share * (1.0 - share);
-        if of_coin.is_nan() || of_coin == 0.0 {
+        let binomial_variance = share * (1.0 - share);
+        if binomial_variance.is_nan() || binomial_variance == 0.0 {
             continue;
         }
-        let apart = stretches.clone().map(sum).filter(|[_, all]| *all > 0.0);
-        let excess_of = |[good, all]: [f64; 2]| (good - share * all) * (good - share * all) / (all * of_coin);
-        excess += apart.clone().map(excess_of).sum::<f64>();
-        free += apart.count() as f64 - 1.0;
+        let batch_totals = batches.clone().map(sum).filter(|[_, all]| *all > 0.0);
+        let excess_of = |[good, all]: [f64; 2]| (good - share * all) * (good - share * all) / (all * binomial_variance);
+        excess += batch_totals.clone().map(excess_of).sum::<f64>();
+        degrees_of_freedom += batch_totals.count() as f64 - 1.0;
     }
-    let found = excess / free;
+    let found = excess / degrees_of_freedom;
     // Sampling noise alone moves the estimate around 1, so only a clear excess counts.
-    let is_sure = free > 0.0 && found > 1.0 + 1.5 * (2.0 / free).sqrt();
-    Some(if is_sure { found } else { 1.0 })
+    let is_significant = degrees_of_freedom > 0.0 && found > 1.0 + 1.5 * (2.0 / degrees_of_freedom).sqrt();
+    Some(if is_significant { found } else { 1.0 })
 }

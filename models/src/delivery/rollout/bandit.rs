@@ -42,7 +42,7 @@ pub trait Play {
     ///
     /// `arms` is not empty, but an arm may have no plays yet. Take all randomness from `rng`, so that runs stay
     /// deterministic.
-    fn pick(&self, arms: &[Arm], draws: &mut RequestRng) -> usize;
+    fn pick(&self, arms: &[Arm], rng: &mut RequestRng) -> usize;
 
     /// Validates the settings and returns the first error as `"field: message"`. The default accepts all settings.
     fn check(&self) -> Result<(), String> {
@@ -73,8 +73,8 @@ strategies! {
 pub struct Thompson {}
 
 impl Play for Thompson {
-    fn pick(&self, arms: &[Arm], draws: &mut RequestRng) -> usize {
-        first_greatest(arms, |arm| beta((arm.wins + 1) as f64, (arm.plays - arm.wins + 1) as f64, draws))
+    fn pick(&self, arms: &[Arm], rng: &mut RequestRng) -> usize {
+        argmax(arms, |arm| beta((arm.wins + 1) as f64, (arm.plays - arm.wins + 1) as f64, rng))
     }
 }
 
@@ -86,8 +86,8 @@ pub struct Ucb1 {}
 impl Play for Ucb1 {
     fn pick(&self, arms: &[Arm], _: &mut RequestRng) -> usize {
         let plays: u64 = arms.iter().map(|arm| arm.plays).sum();
-        let hope = 2.0 * libm::log(plays as f64);
-        untried(arms).unwrap_or_else(|| first_greatest(arms, |arm| arm.mean() + (hope / arm.plays as f64).sqrt()))
+        let exploration = 2.0 * libm::log(plays as f64);
+        untried(arms).unwrap_or_else(|| argmax(arms, |arm| arm.mean() + (exploration / arm.plays as f64).sqrt()))
     }
 }
 
@@ -106,11 +106,11 @@ impl Default for EpsilonGreedy {
 }
 
 impl Play for EpsilonGreedy {
-    fn pick(&self, arms: &[Arm], draws: &mut RequestRng) -> usize {
+    fn pick(&self, arms: &[Arm], rng: &mut RequestRng) -> usize {
         if let Some(arm) = untried(arms) {
             return arm;
         }
-        if draws.chance(self.epsilon.fraction()) { draws.below(arms.len()) } else { first_greatest(arms, Arm::mean) }
+        if rng.chance(self.epsilon.fraction()) { rng.below(arms.len()) } else { argmax(arms, Arm::mean) }
     }
 
     fn validate(&self) -> Result<(), SettingsError> {
@@ -125,12 +125,12 @@ fn untried(arms: &[Arm]) -> Option<usize> {
     arms.iter().position(|arm| arm.plays == 0)
 }
 
-fn first_greatest(arms: &[Arm], mut worth: impl FnMut(Arm) -> f64) -> usize {
+fn argmax(arms: &[Arm], mut score: impl FnMut(Arm) -> f64) -> usize {
     let mut best = (0, f64::NEG_INFINITY);
     for (index, arm) in arms.iter().enumerate() {
-        let worth = worth(*arm);
-        if worth > best.1 {
-            best = (index, worth);
+        let score = score(*arm);
+        if score > best.1 {
+            best = (index, score);
         }
     }
     best.0

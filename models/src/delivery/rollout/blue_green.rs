@@ -102,11 +102,19 @@ impl Settings for BlueGreen {
 
     fn demands(&self) -> Vec<Demand> {
         let analyses = [("before", &self.before), ("after", &self.after)];
-        analyses.into_iter().filter_map(|(place, of)| Demand::of(place, WEIGHT_MAX, of.as_ref()?)).collect()
+        analyses
+            .into_iter()
+            .filter_map(|(place, analysis)| Demand::for_analysis(place, WEIGHT_MAX, analysis.as_ref()?))
+            .collect()
     }
 
     fn build(&self) -> Box<dyn RollOut> {
-        Box::new(Switching { settings: self.clone(), stage: Stage::Preview, progress: Progress::default(), judged: 0 })
+        Box::new(BlueGreenRollout {
+            settings: self.clone(),
+            stage: Stage::Preview,
+            progress: Progress::default(),
+            judged: 0,
+        })
     }
 }
 
@@ -131,14 +139,14 @@ enum Stage {
 
 /// The state of a running blue-green deployment.
 #[derive(Clone)]
-struct Switching {
+struct BlueGreenRollout {
     settings: BlueGreen,
     stage: Stage,
     progress: Progress,
     judged: u64,
 }
 
-impl RollOut for Switching {
+impl RollOut for BlueGreenRollout {
     fn look(&mut self, now: Time, view: &View<'_>) -> Plan {
         let late = self.is_late(now, view);
         if late && self.settings.progress_deadline_abort {
@@ -173,11 +181,11 @@ impl RollOut for Switching {
             }
             Stage::Promoted(since) => {
                 traffic.canary = WEIGHT_MAX;
-                self.leave(now, *since + self.settings.scale_down_delay, view, &mut plan);
+                self.retire_stable(now, *since + self.settings.scale_down_delay, view, &mut plan);
             }
             Stage::Aborted(since, reason) => {
                 plan.reason = Some(*reason);
-                self.give_up(now, *since + self.settings.abort_scale_down_delay, view, &mut plan);
+                self.retire_canary(now, *since + self.settings.abort_scale_down_delay, view, &mut plan);
             }
             Stage::Stalled(switched) => {
                 traffic.canary = if *switched { WEIGHT_MAX } else { 0 };
@@ -194,7 +202,7 @@ impl RollOut for Switching {
     }
 }
 
-impl Switching {
+impl BlueGreenRollout {
     /// Whether the new set has missed the progress deadline.
     fn is_late(&mut self, now: Time, view: &View<'_>) -> bool {
         match self.stage {
@@ -246,11 +254,11 @@ impl Switching {
     }
 
     /// Scales the old set down once traffic has switched and `scale_down_at` has passed.
-    fn leave(&self, now: Time, gone: Time, view: &View<'_>, plan: &mut Plan) {
+    fn retire_stable(&self, now: Time, scale_down_at: Time, view: &View<'_>, plan: &mut Plan) {
         let switched = view.weight == WEIGHT_MAX;
         plan.phase = if switched { Phase::Promoted } else { Phase::Promoting };
-        if now < gone || !switched {
-            plan.again = Some(gone).filter(|gone| now < *gone);
+        if now < scale_down_at || !switched {
+            plan.again = Some(scale_down_at).filter(|scale_down_at| now < *scale_down_at);
         } else {
             plan.stable = 0;
             plan.done = view.stable.pods == 0 && view.older.iter().all(|set| set.pods == 0);
@@ -258,12 +266,12 @@ impl Switching {
     }
 
     /// Scales the new set down once traffic has switched back and `scale_down_at` has passed.
-    fn give_up(&self, now: Time, gone: Time, view: &View<'_>, plan: &mut Plan) {
-        let back = view.weight == 0;
-        plan.phase = if back { Phase::RolledBack } else { Phase::Aborting };
-        if now < gone || !back {
+    fn retire_canary(&self, now: Time, scale_down_at: Time, view: &View<'_>, plan: &mut Plan) {
+        let switched_back = view.weight == 0;
+        plan.phase = if switched_back { Phase::RolledBack } else { Phase::Aborting };
+        if now < scale_down_at || !switched_back {
             plan.canary = view.canary.spec;
-            plan.again = Some(gone).filter(|gone| now < *gone);
+            plan.again = Some(scale_down_at).filter(|scale_down_at| now < *scale_down_at);
         } else {
             plan.canary = 0;
             plan.done = view.canary.pods == 0;

@@ -45,7 +45,7 @@ impl Settings for DeployScript {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        super::careful_ways()
+        super::safer_rollouts()
     }
 
     fn min_ready(&self) -> SimDuration {
@@ -88,25 +88,25 @@ impl RollOut for Running {
             self.checked += 1;
             self.healthy = view.canary.available >= view.replicas;
         }
-        let goes_back = !self.healthy && self.checked == checks;
-        let (new, old) = if goes_back { (&view.stable, &view.canary) } else { (&view.canary, &view.stable) };
+        let rolls_back = !self.healthy && self.checked == checks;
+        let (new, old) = if rolls_back { (&view.stable, &view.canary) } else { (&view.canary, &view.stable) };
         // New containers need the ports of the old ones, so they start only after those have stopped.
         let is_free = view.older.iter().chain([old]).all(|set| set.pods + set.ending == 0);
         let size = if is_free { view.replicas } else { new.spec };
-        let done = is_free && if goes_back { new.available >= view.replicas } else { self.healthy };
-        let (stable, canary) = if goes_back { (size, 0) } else { (0, size) };
+        let done = is_free && if rolls_back { new.available >= view.replicas } else { self.healthy };
+        let (stable, canary) = if rolls_back { (size, 0) } else { (0, size) };
         Plan {
             stable,
             canary,
             older: vec![0; older.len()],
-            phase: match (goes_back, done) {
+            phase: match (rolls_back, done) {
                 (false, false) => Phase::Progressing,
                 (false, true) => Phase::Promoted,
                 (true, false) => Phase::Aborting,
                 (true, true) => Phase::RolledBack,
             },
-            reason: goes_back.then_some(Reason::ProgressDeadline),
-            again: (!self.healthy && !goes_back).then(|| next(self.checked)),
+            reason: rolls_back.then_some(Reason::ProgressDeadline),
+            again: (!self.healthy && !rolls_back).then(|| next(self.checked)),
             done,
             ..Plan::default()
         }
@@ -120,7 +120,7 @@ mod tests {
 
     /// Runs the script in ten-second steps and returns its changes of state. Replicas take one step to stop or start,
     /// and new ones become ready only if `healthy`.
-    fn told(well: bool) -> Vec<String> {
+    fn transcript(healthy: bool) -> Vec<String> {
         let mut script = DeployScript { checks: 3, ..DeployScript::default() }.build();
         let (mut stable, mut canary) = (2, 0);
         let (seen, mut lines) = (Observed::default(), Vec::new());
@@ -133,7 +133,7 @@ mod tests {
                 replicas: 2,
                 replicas_before: 2,
                 stable: set(stable, true),
-                canary: set(canary, well),
+                canary: set(canary, healthy),
                 older: &[],
                 weight: 0,
                 stable_seen: &seen,
@@ -153,9 +153,9 @@ mod tests {
     }
 
     #[test]
-    fn it_replaces_all_and_goes_back_when_nothing_becomes_healthy() {
+    fn script_replaces_all_replicas_and_rolls_back_if_they_stay_unhealthy() {
         assert_eq!(
-            told(true),
+            transcript(true),
             [
                 "0 s: 2 old, 0 new, progressing",
                 "90 s: 0 old, 0 new, progressing",
@@ -165,7 +165,7 @@ mod tests {
             .map(str::to_owned)
         );
         assert_eq!(
-            told(false)[2..],
+            transcript(false)[2..],
             [
                 "100 s: 0 old, 2 new, progressing",
                 "150 s: 0 old, 0 new, aborting",

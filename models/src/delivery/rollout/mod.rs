@@ -130,16 +130,16 @@ impl Rollout {
     /// The checks of all its analyses.
     pub fn checks(&self) -> Vec<&Check> {
         let analyses: Vec<&Analysis> = match self {
-            Rollout::Progressive(own) => return own.checks.iter().collect(),
-            Rollout::AbTest(own) => return own.checks.iter().collect(),
-            Rollout::Rolling(own) => own.analysis.iter().collect(),
-            Rollout::BlueGreen(own) => own.before.iter().chain(&own.after).collect(),
-            Rollout::Canary(own) => {
-                let of_steps = own.steps.iter().filter_map(|step| match step {
+            Rollout::Progressive(settings) => return settings.checks.iter().collect(),
+            Rollout::AbTest(settings) => return settings.checks.iter().collect(),
+            Rollout::Rolling(settings) => settings.analysis.iter().collect(),
+            Rollout::BlueGreen(settings) => settings.before.iter().chain(&settings.after).collect(),
+            Rollout::Canary(settings) => {
+                let of_steps = settings.steps.iter().filter_map(|step| match step {
                     canary::Step::Analysis(analysis) => Some(analysis),
                     _ => None,
                 });
-                of_steps.chain(&own.analysis).collect()
+                of_steps.chain(&settings.analysis).collect()
             }
             Rollout::Recreate(_) | Rollout::DeployScript(_) | Rollout::Custom(_) => Vec::new(),
         };
@@ -154,7 +154,7 @@ impl Default for Rollout {
 }
 
 /// Candidate changes that replace a rollout with a safer one.
-fn careful_ways() -> Vec<CandidateChange> {
+fn safer_rollouts() -> Vec<CandidateChange> {
     let canary =
         r#"Canary(steps: [SetWeight(1), Analysis(checks: [ErrorRate(max: "2%")], interval: "30s", count: 2)])"#;
     // A 1% canary gets too few requests for its analysis unless traffic is high, so larger ones are offered too.
@@ -239,8 +239,8 @@ impl Observed {
     /// The fraction of responses that were correct, from 0 to 1, excluding failed requests. `None` if there were no
     /// responses.
     pub fn accuracy(&self) -> Option<f64> {
-        let answers = self.requests - self.errors;
-        (answers > 0).then(|| 1.0 - self.wrong as f64 / answers as f64)
+        let responses = self.requests - self.errors;
+        (responses > 0).then(|| 1.0 - self.wrong as f64 / responses as f64)
     }
 }
 
@@ -362,8 +362,8 @@ pub struct Plan {
 }
 
 /// Returns the earlier of two optional times.
-pub(crate) fn earlier(one: Option<Time>, other: Option<Time>) -> Option<Time> {
-    one.into_iter().chain(other).min()
+pub(crate) fn earlier(first: Option<Time>, second: Option<Time>) -> Option<Time> {
+    first.into_iter().chain(second).min()
 }
 
 #[cfg(test)]

@@ -11,13 +11,13 @@ pub(super) struct Progress(Option<(Status, Time)>);
 
 impl Progress {
     /// Records the current status. Returns true if there has been no progress for longer than `deadline`.
-    pub(super) fn is_late(&mut self, now: Time, status: Status, deadline: SimDuration, through: bool) -> bool {
+    pub(super) fn is_late(&mut self, now: Time, status: Status, deadline: SimDuration, is_complete: bool) -> bool {
         let (before, at) = self.0.get_or_insert((status, now));
         if status.is_progress(before) {
             *at = now;
         }
         *before = status;
-        sync::is_late(Some(deadline), now.since(*at), through)
+        sync::is_late(Some(deadline), now.since(*at), is_complete)
     }
 
     /// Restarts the deadline, after a pause or at the start of a rollback.
@@ -34,7 +34,7 @@ impl Progress {
 
 /// The status of a deployment whose new set is `new`.
 pub(super) fn status<'a>(new: &SetView, old: impl IntoIterator<Item = &'a SetView> + Clone) -> Status {
-    let sum = |of: fn(&SetView) -> u32| of(new) + old.clone().into_iter().map(of).sum::<u32>();
+    let sum = |count: fn(&SetView) -> u32| count(new) + old.clone().into_iter().map(count).sum::<u32>();
     Status {
         replicas: sum(|set| set.pods),
         updated: new.pods,

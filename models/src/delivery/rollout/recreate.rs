@@ -37,7 +37,7 @@ impl Settings for Recreate {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        super::careful_ways()
+        super::safer_rollouts()
     }
 
     fn min_ready(&self) -> SimDuration {

@@ -116,7 +116,7 @@ impl Settings for Rolling {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        super::careful_ways()
+        super::safer_rollouts()
     }
 
     fn min_ready(&self) -> SimDuration {
@@ -132,7 +132,7 @@ impl Settings for Rolling {
     }
 
     fn demands(&self) -> Vec<Demand> {
-        self.analysis.iter().filter_map(|analysis| Demand::of("analysis", WEIGHT_MAX, analysis)).collect()
+        self.analysis.iter().filter_map(|analysis| Demand::for_analysis("analysis", WEIGHT_MAX, analysis)).collect()
     }
 
     fn build(&self) -> Box<dyn RollOut> {

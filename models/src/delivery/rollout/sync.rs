@@ -111,9 +111,9 @@ pub fn shrunk(replicas: u32, unavailable: u32, new: &SetView, old: &[SetView]) -
 pub fn clean_up(old: &[SetView], sizes: &mut [u32], most: u32) -> u32 {
     let mut cleaned = 0;
     for (set, size) in old.iter().zip(sizes).rev() {
-        let useless = size.saturating_sub(set.available).min(most - cleaned);
-        *size -= useless;
-        cleaned += useless;
+        let unhealthy = size.saturating_sub(set.available).min(most - cleaned);
+        *size -= unhealthy;
+        cleaned += unhealthy;
     }
     cleaned
 }
@@ -174,8 +174,8 @@ pub fn proportional(sets: &[Scaled], replicas: u32, surge: u32, pods: u32) -> Ve
     });
     let mut left = change;
     for &index in &active {
-        let wish = fraction(sets[index], replicas, surge, pods);
-        let part = if change > 0 { wish.min(left) } else { wish.max(left) };
+        let target = fraction(sets[index], replicas, surge, pods);
+        let part = if change > 0 { target.min(left) } else { target.max(left) };
         let part = if left == 0 { 0 } else { part };
         sizes[index] = (i64::from(sizes[index]) + part) as u32;
         left -= part;
@@ -215,8 +215,8 @@ impl Status {
 }
 
 /// Whether an update whose last progress was `since` ago has missed its deadline. A complete update never has.
-pub fn is_late(deadline: Option<SimDuration>, since: SimDuration, through: bool) -> bool {
-    deadline.is_some_and(|deadline| !through && since > deadline)
+pub fn is_late(deadline: Option<SimDuration>, since: SimDuration, is_complete: bool) -> bool {
+    deadline.is_some_and(|deadline| !is_complete && since > deadline)
 }
 
 /// Returns the indices of the old sets to delete: the empty ones beyond the revision history `limit`. `old` holds each

@@ -9,7 +9,7 @@ use super::*;
 use crate::kubernetes::amount::Amount;
 
 /// A minimal cluster whose pods start at once and become available one sync later.
-struct Toy {
+struct FakeCluster {
     rollout: Box<dyn RollOut>,
     now: Time,
     replicas: u32,
@@ -20,15 +20,15 @@ struct Toy {
     /// Whether pods of the new version ever become available.
     starts: bool,
     /// The number of pods of the old version that are unavailable.
-    away: u32,
+    stable_down: u32,
     plans: Vec<Plan>,
 }
 
-impl Toy {
-    fn new(rollout: &dyn Settings, replicas: u32) -> Toy {
+impl FakeCluster {
+    fn new(rollout: &dyn Settings, replicas: u32) -> FakeCluster {
         let full = SetView { spec: replicas, pods: replicas, ready: replicas, available: replicas, ending: 0 };
         let sets = [full, SetView::default()];
-        Toy {
+        FakeCluster {
             rollout: rollout.build(),
             now: Time::ZERO,
             replicas,
@@ -37,18 +37,21 @@ impl Toy {
             weight: 0,
             error_rate: 0,
             starts: true,
-            away: 0,
+            stable_down: 0,
             plans: Vec::new(),
         }
     }
 
     /// Runs `syncs` syncs, five seconds apart, with 100 requests to each version per sync.
-    fn run(&mut self, looks: usize) -> &Plan {
-        for _ in 0..looks {
+    fn run(&mut self, syncs: usize) -> &Plan {
+        for _ in 0..syncs {
             let seen = |requests: u64, errors: u64| {
                 let mut seen = Observed::default();
-                (0..requests).for_each(|one| {
-                    seen.record(if one >= errors { Outcome::Ok } else { Outcome::Error }, SimDuration::from_millis(10))
+                (0..requests).for_each(|index| {
+                    seen.record(
+                        if index >= errors { Outcome::Ok } else { Outcome::Error },
+                        SimDuration::from_millis(10),
+                    )
                 });
                 seen
             };
@@ -67,7 +70,7 @@ impl Toy {
             let plan = self.rollout.look(self.now, &view);
             for (index, (set, spec)) in self.sets.iter_mut().zip([plan.stable, plan.canary]).enumerate() {
                 let available = match index {
-                    0 => set.pods.min(spec).saturating_sub(self.away),
+                    0 => set.pods.min(spec).saturating_sub(self.stable_down),
                     _ if self.starts => set.pods.min(spec),
                     _ => 0,
                 };
@@ -93,15 +96,15 @@ fn errors(max: f64) -> Vec<Check> {
 }
 
 #[test]
-fn a_rolling_update_keeps_its_bounds_and_gets_through() {
+fn rolling_update_completes_within_surge_and_unavailability_limits() {
     for (replicas, surge, unavailable) in [(10, 1, 0), (10, 0, 3), (7, 3, 2), (1, 0, 0), (40, 10, 10)] {
         let (max_surge, max_unavailable) = (Amount::Count(surge), Amount::Count(unavailable));
         let settings = Rolling { max_surge, max_unavailable, ..Rolling::default() };
-        let mut toy = Toy::new(&settings, replicas);
-        toy.run(200);
-        assert_eq!(toy.phases().last(), Some(&Phase::Promoted), "{replicas} {surge} {unavailable}");
+        let mut cluster = FakeCluster::new(&settings, replicas);
+        cluster.run(200);
+        assert_eq!(cluster.phases().last(), Some(&Phase::Promoted), "{replicas} {surge} {unavailable}");
         let (surge, unavailable) = sync::fenceposts(max_surge, max_unavailable, replicas);
-        for plan in &toy.plans {
+        for plan in &cluster.plans {
             assert!(plan.stable + plan.canary <= replicas + surge, "{plan:?}");
             assert!(plan.stable + plan.canary + unavailable >= replicas, "{plan:?}");
         }
@@ -110,14 +113,14 @@ fn a_rolling_update_keeps_its_bounds_and_gets_through() {
 
 #[test]
 fn scaling_in_the_middle_of_a_rolling_update_keeps_both_versions_in_proportion() {
-    let mut toy = Toy::new(&Rolling::default(), 10);
-    while toy.sets[1].available < 5 {
-        toy.run(1);
+    let mut cluster = FakeCluster::new(&Rolling::default(), 10);
+    while cluster.sets[1].available < 5 {
+        cluster.run(1);
     }
     // Scale down to the number of pods that the new version already has, before the update is complete.
-    toy.replicas = toy.sets[1].available;
-    let [stable, canary] = toy.sets.map(|set| set.spec);
-    let plan = toy.run(1).clone();
+    cluster.replicas = cluster.sets[1].available;
+    let [stable, canary] = cluster.sets.map(|set| set.spec);
+    let plan = cluster.run(1).clone();
     let share = |stable: u32, canary: u32| f64::from(canary) / f64::from(stable + canary);
     assert!((share(plan.stable, plan.canary) - share(stable, canary)).abs() < 0.1, "{plan:?}");
 }
@@ -126,19 +129,19 @@ fn scaling_in_the_middle_of_a_rolling_update_keeps_both_versions_in_proportion()
 fn a_version_that_never_starts_stalls_a_rolling_update_or_is_undone() {
     let deadline = SimDuration::from_secs(60);
     let settings = Rolling { progress_deadline: deadline, ..Rolling::default() };
-    let mut toy = Toy::new(&settings, 8);
-    toy.starts = false;
-    let plan = toy.run(60).clone();
+    let mut cluster = FakeCluster::new(&settings, 8);
+    cluster.starts = false;
+    let plan = cluster.run(60).clone();
     assert_eq!((plan.phase, plan.reason), (Phase::Stalled, Some(Reason::ProgressDeadline)));
     assert!(plan.stable >= 6, "a quarter may be missing: {plan:?}");
-    let mut toy = Toy::new(&Rolling { undo: true, ..settings }, 8);
-    toy.starts = false;
-    let plan = toy.run(120).clone();
+    let mut cluster = FakeCluster::new(&Rolling { undo: true, ..settings }, 8);
+    cluster.starts = false;
+    let plan = cluster.run(120).clone();
     assert_eq!((plan.phase, plan.stable, plan.canary), (Phase::RolledBack, 8, 0));
 }
 
 #[test]
-fn a_canary_goes_up_its_steps_or_back() {
+fn good_canary_is_promoted_and_bad_canary_is_rolled_back() {
     let analysis = Analysis { checks: errors(0.02), interval: SimDuration::from_secs(10), ..Analysis::default() };
     let steps = vec![
         canary::Step::SetWeight(20),
@@ -148,10 +151,10 @@ fn a_canary_goes_up_its_steps_or_back() {
     ];
     for dynamic_stable_scale in [false, true] {
         let settings = Canary { steps: steps.clone(), dynamic_stable_scale, ..Canary::default() };
-        let mut good = Toy::new(&settings, 10);
+        let mut good = FakeCluster::new(&settings, 10);
         let plan = good.run(60).clone();
         assert!(plan.done && plan.phase == Phase::Promoted && (plan.stable, plan.canary) == (0, 10), "{plan:?}");
-        let mut bad = Toy::new(&settings, 10);
+        let mut bad = FakeCluster::new(&settings, 10);
         bad.error_rate = 5;
         let plan = bad.run(60).clone();
         assert_eq!((plan.phase, plan.reason), (Phase::RolledBack, Some(Reason::ErrorRate)));
@@ -161,40 +164,40 @@ fn a_canary_goes_up_its_steps_or_back() {
 }
 
 #[test]
-fn a_bad_canary_loses_its_traffic_at_once_though_old_pods_are_away() {
+fn bad_canary_loses_traffic_at_once_even_if_stable_pods_are_down() {
     let analysis = Analysis { checks: errors(0.02), interval: SimDuration::from_secs(10), ..Analysis::default() };
     let steps = vec![canary::Step::SetWeight(50), canary::Step::Pause(SimDuration::from_secs(600))];
     let settings = Canary { steps, analysis: Some(analysis), ..Canary::default() };
-    let mut toy = Toy::new(&settings, 10);
-    (toy.error_rate, toy.away) = (50, 2);
-    while toy.run(1).reason != Some(Reason::ErrorRate) {
-        assert!(toy.plans.len() < 20, "{:?}", toy.phases());
+    let mut cluster = FakeCluster::new(&settings, 10);
+    (cluster.error_rate, cluster.stable_down) = (50, 2);
+    while cluster.run(1).reason != Some(Reason::ErrorRate) {
+        assert!(cluster.plans.len() < 20, "{:?}", cluster.phases());
     }
-    assert!(toy.plans.iter().any(|plan| plan.traffic.is_some_and(|traffic| traffic.canary == 50)));
-    assert_eq!(toy.run(1).traffic, Some(Traffic::default()));
+    assert!(cluster.plans.iter().any(|plan| plan.traffic.is_some_and(|traffic| traffic.canary == 50)));
+    assert_eq!(cluster.run(1).traffic, Some(Traffic::default()));
     // A canary whose pods have all died gets no traffic either.
-    let mut toy = Toy::new(&settings, 10);
-    toy.run(4);
-    (toy.starts, toy.away) = (false, 2);
-    toy.run(1);
-    assert_eq!(toy.run(1).traffic, Some(Traffic::default()));
+    let mut cluster = FakeCluster::new(&settings, 10);
+    cluster.run(4);
+    (cluster.starts, cluster.stable_down) = (false, 2);
+    cluster.run(1);
+    assert_eq!(cluster.run(1).traffic, Some(Traffic::default()));
 }
 
 #[test]
-fn blue_green_switches_at_once_and_back_at_once() {
+fn blue_green_switches_all_traffic_at_once_in_both_directions() {
     let after = Analysis { checks: errors(0.02), interval: SimDuration::from_secs(10), ..Analysis::default() };
     let settings = BlueGreen { after: Some(after), ..BlueGreen::default() };
     for (error_rate, end) in [(0, Phase::Promoted), (10, Phase::RolledBack)] {
-        let mut toy = Toy::new(&settings, 4);
-        toy.error_rate = error_rate;
-        assert_eq!(toy.run(60).phase, end);
-        let weights = toy.plans.iter().filter_map(|plan| plan.traffic).map(|traffic| traffic.canary);
+        let mut cluster = FakeCluster::new(&settings, 4);
+        cluster.error_rate = error_rate;
+        assert_eq!(cluster.run(60).phase, end);
+        let weights = cluster.plans.iter().filter_map(|plan| plan.traffic).map(|traffic| traffic.canary);
         assert!(weights.clone().all(|weight| weight == 0 || weight == 100) && weights.max() == Some(100));
     }
 }
 
 #[test]
-fn progressive_climbs_while_its_checks_hold() {
+fn progressive_rollout_advances_only_while_checks_pass() {
     let settings = Progressive {
         checks: errors(0.02),
         step_weight: Some(20),
@@ -202,19 +205,19 @@ fn progressive_climbs_while_its_checks_hold() {
         interval: SimDuration::from_secs(10),
         ..Progressive::default()
     };
-    let mut toy = Toy::new(&settings, 6);
-    toy.run(60);
-    assert_eq!(toy.phases(), [Phase::Progressing, Phase::Promoting, Phase::Finalising, Phase::Promoted]);
-    let mut bad = Toy::new(&settings, 6);
+    let mut cluster = FakeCluster::new(&settings, 6);
+    cluster.run(60);
+    assert_eq!(cluster.phases(), [Phase::Progressing, Phase::Promoting, Phase::Finalising, Phase::Promoted]);
+    let mut bad = FakeCluster::new(&settings, 6);
     bad.error_rate = 5;
     assert_eq!((bad.run(60).phase, bad.phases()), (Phase::RolledBack, vec![Phase::Progressing, Phase::RolledBack]));
 }
 
 #[test]
-fn the_test_finds_a_shift_and_nothing_where_there_is_none() {
+fn mann_whitney_detects_only_a_real_shift() {
     let sample = |shift: u64, count: u64| {
         let mut sample = Histogram::default();
-        (0..count).for_each(|one| sample.record(10_000 + 37 * (one * 7_919 % 101) + shift));
+        (0..count).for_each(|index| sample.record(10_000 + 37 * (index * 7_919 % 101) + shift));
         sample
     };
     let none = mann_whitney::shift(&sample(0, 300), &sample(0, 300), 0.98);
@@ -228,16 +231,16 @@ fn the_test_finds_a_shift_and_nothing_where_there_is_none() {
 /// Runs an A/B test in which `good` of every 1,000 responses of each version are good, and `lost` of every 1,000
 /// requests to the new version never complete. Returns the final phase, its reason and the number of requests to the
 /// new version.
-fn tested(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (Phase, Option<Reason>, u64) {
-    let mut draws = RequestRng::new(seed);
+fn run_ab_test(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (Phase, Option<Reason>, u64) {
+    let mut rng = RequestRng::new(seed);
     let full = SetView { spec: 4, pods: 4, ready: 4, available: 4, ending: 0 };
     let (mut rollout, mut now, mut traffic) = (dyn_clone::clone_box(rollout), Time::ZERO, Traffic::default());
     loop {
         let mut seen = [Observed::default(), Observed::default()];
         for _ in 0..200 {
-            let version = usize::from(draws.below(100) < traffic.canary as usize);
-            if version == 0 || draws.below(1_000) >= lost as usize {
-                let is_good = draws.below(1_000) < good[version] as usize;
+            let version = usize::from(rng.below(100) < traffic.canary as usize);
+            if version == 0 || rng.below(1_000) >= lost as usize {
+                let is_good = rng.below(1_000) < good[version] as usize;
                 seen[version].record(if is_good { Outcome::Ok } else { Outcome::Error }, SimDuration::from_millis(10));
             }
         }
@@ -266,25 +269,25 @@ fn five_points() -> AbTest {
 }
 
 #[test]
-fn an_ab_test_errs_as_rarely_as_it_says() {
+fn ab_test_meets_its_false_positive_rate_and_power() {
     let found = |settings: &AbTest, good: [u64; 2]| {
         settings.check().unwrap();
         let rollout = settings.build();
-        let ends = (0..400).map(|seed| tested(&*rollout, good, 0, seed).1);
+        let ends = (0..400).map(|seed| run_ab_test(&*rollout, good, 0, seed).1);
         ends.filter(|reason| !matches!(reason, Some(Reason::NoGain | Reason::Inconclusive))).count()
     };
     // The ranges allow for four standard errors.
-    let alike = found(&five_points(), [900, 900]);
-    assert!((3..=37).contains(&alike), "5 % of the tests without a difference: {alike}");
+    let false_positives = found(&five_points(), [900, 900]);
+    assert!((3..=37).contains(&false_positives), "5 % of the tests without a difference: {false_positives}");
     let worse = found(&five_points(), [900, 850]);
     assert!((288..=352).contains(&worse), "80 % of those with one of five points: {worse}");
-    let alike = found(&AbTest { looks: None, ..five_points() }, [900, 900]);
-    assert!(alike <= 20, "at most 5 %, though it looked 60 times: {alike}");
+    let false_positives = found(&AbTest { looks: None, ..five_points() }, [900, 900]);
+    assert!(false_positives <= 20, "at most 5 %, though it looked 60 times: {false_positives}");
 }
 
 #[test]
 fn an_ab_test_picks_the_winner() {
-    let end = |settings: &AbTest, good: [u64; 2], lost: u64| tested(&*settings.build(), good, lost, 1);
+    let end = |settings: &AbTest, good: [u64; 2], lost: u64| run_ab_test(&*settings.build(), good, lost, 1);
     let test = five_points();
     assert_eq!(end(&test, [850, 950], 0).0, Phase::Promoted);
     assert_eq!(end(&test, [950, 850], 0).1, Some(Reason::ErrorRate));

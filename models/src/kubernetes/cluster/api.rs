@@ -26,11 +26,11 @@ use crate::kubernetes::node::lifecycle::LEASE_RENEW_INTERVAL;
 use crate::world::{Event, Fact, World};
 
 /// The interval at which the load on the API servers is recomputed.
-const ROUND: SimDuration = SimDuration::from_secs(1);
+const LOAD_INTERVAL: SimDuration = SimDuration::from_secs(1);
 /// The API timeout of kubelets (`nodeStatusUpdateFrequency`) and of controllers (`--leader-elect-renew-deadline`).
-const LEASE_PATIENCE: SimDuration = SimDuration::from_secs(10);
+const LEASE_TIMEOUT: SimDuration = SimDuration::from_secs(10);
 /// The timeout of a DNS lookup (`resolv.conf`).
-const NAME_PATIENCE: SimDuration = SimDuration::from_secs(5);
+const DNS_TIMEOUT: SimDuration = SimDuration::from_secs(5);
 /// The API requests needed to start a pod: creating it, binding it, fetching its secrets and reporting its status.
 const REQUESTS_PER_POD: f64 = 10.0;
 /// The initial and maximum backoff after a rejected request (`DefaultTypedControllerRateLimiter`).
@@ -40,7 +40,7 @@ const BACKOFF: (SimDuration, SimDuration) = (SimDuration::from_millis(5), SimDur
 #[derive(Clone)]
 pub(crate) struct Api {
     servers: ApiServers,
-    chance: Rng,
+    rng: Rng,
     /// The node agents that load the API, each with the fault injection that added it.
     agents: Vec<(InjectionId, GreedyAgents)>,
     /// The total numbers of nodes and pods at the last count.
@@ -49,40 +49,40 @@ pub(crate) struct Api {
     /// The rejected commands that are waiting for a retry.
     refused: Vec<IssuedId>,
     /// The start and end of the latest period in which kubelets could not renew their leases.
-    deaf: (Time, Time),
+    lease_outage: (Time, Time),
     /// Whether controllers are cut off from the API. `is_dns_cut_off` is the same for cluster DNS.
     are_controllers_cut_off: bool,
-    is_nameless: bool,
+    is_dns_cut_off: bool,
 }
 
 impl Api {
     pub(super) fn new(settings: &ApiSettings, seed: Seed) -> Api {
         Api {
             servers: ApiServers::new(settings.clone()),
-            chance: seed.stream("api"),
+            rng: seed.stream("api"),
             agents: Vec::new(),
             nodes: 0.0,
             pods: 0.0,
             refused: Vec::new(),
-            deaf: (Time::ZERO, Time::ZERO),
+            lease_outage: (Time::ZERO, Time::ZERO),
             are_controllers_cut_off: false,
-            is_nameless: false,
+            is_dns_cut_off: false,
         }
     }
 
     /// Whether the queueing delay of a level is too long for a client with this timeout.
-    fn is_silent(&self, level: Level, patience: SimDuration) -> bool {
-        self.servers.wait(level) >= patience.min(self.servers.settings().patience)
+    fn times_out(&self, level: Level, timeout: SimDuration) -> bool {
+        self.servers.wait(level) >= timeout.min(self.servers.settings().patience)
     }
 
     /// Recomputes the steady load from kubelets and agents.
-    fn add_up(&mut self, now: Time) {
+    fn update_load(&mut self, now: Time) {
         self.servers.clear(now);
         let settings = self.servers.settings().clone();
         let mut add = |level, requests: f64, cost: f64| {
             self.servers.add(level, Load { requests, seats: requests * cost });
         };
-        add(Level::Nodes, self.nodes / LEASE_RENEW_INTERVAL.as_secs_f64(), settings.tell(0.0));
+        add(Level::Nodes, self.nodes / LEASE_RENEW_INTERVAL.as_secs_f64(), settings.write_cost(0.0));
         for (_, agents) in &self.agents {
             let nodes = self.nodes * agents.nodes.fraction();
             let listed = if agents.own_node { self.pods / self.nodes.max(1.0) } else { self.pods };
@@ -91,9 +91,9 @@ impl Api {
     }
 
     /// Starts or ends the period in which kubelets cannot renew their leases.
-    fn listen_to_kubelets(&mut self, now: Time) {
-        let (since, until) = self.deaf;
-        self.deaf = match self.is_silent(Level::Nodes, LEASE_PATIENCE) {
+    fn update_lease_outage(&mut self, now: Time) {
+        let (since, until) = self.lease_outage;
+        self.lease_outage = match self.times_out(Level::Nodes, LEASE_TIMEOUT) {
             true if until == Time::MAX => (since, until),
             true => (now, Time::MAX),
             false => (since, until.min(now)),
@@ -104,9 +104,11 @@ impl Api {
     fn cost_of(&self, command: Command) -> f64 {
         let settings = self.servers.settings();
         match command {
-            Command::Create { .. } => settings.tell(self.nodes) + (REQUESTS_PER_POD - 1.0) * settings.tell(0.0),
-            Command::Delete { .. } => settings.tell(self.nodes),
-            _ => settings.tell(0.0),
+            Command::Create { .. } => {
+                settings.write_cost(self.nodes) + (REQUESTS_PER_POD - 1.0) * settings.write_cost(0.0)
+            }
+            Command::Delete { .. } => settings.write_cost(self.nodes),
+            _ => settings.write_cost(0.0),
         }
     }
 }
@@ -116,31 +118,31 @@ impl World {
     pub(crate) fn serve_api(&mut self, cx: &mut Cx<'_, World>) {
         let Cluster { api: Some(api), nodes, replica_sets, lifecycles, .. } = &mut self.cluster else { return };
         let settings = api.servers.settings().clone();
-        let there = nodes.iter().filter(|node| node.alive && !node.removed).count() as f64;
+        let live_nodes = nodes.iter().filter(|node| node.alive && !node.removed).count() as f64;
         let pods: u32 = replica_sets.iter().map(|set| set.active).sum();
-        api.nodes = there + f64::from(settings.other_nodes);
+        api.nodes = live_nodes + f64::from(settings.other_nodes);
         api.pods = f64::from(pods) + f64::from(settings.other_pods);
-        api.add_up(cx.now);
-        api.listen_to_kubelets(cx.now);
-        let are_controllers_cut_off = api.is_silent(Level::System, LEASE_PATIENCE);
+        api.update_load(cx.now);
+        api.update_lease_outage(cx.now);
+        let are_controllers_cut_off = api.times_out(Level::System, LEASE_TIMEOUT);
         if std::mem::replace(&mut api.are_controllers_cut_off, are_controllers_cut_off) && !are_controllers_cut_off {
-            lifecycles.iter_mut().for_each(|lifecycle| lifecycle.begin_anew(cx.now));
+            lifecycles.iter_mut().for_each(|lifecycle| lifecycle.reset_grace_periods(cx.now));
         }
         if let Some(cache) = settings.dns {
-            let is_nameless = api.is_silent(Level::System, NAME_PATIENCE);
-            if std::mem::replace(&mut api.is_nameless, is_nameless) != is_nameless {
-                match is_nameless {
-                    true => self.chaos.lose_names(cx.now, cache),
-                    false => self.chaos.find_names(),
+            let is_dns_cut_off = api.times_out(Level::System, DNS_TIMEOUT);
+            if std::mem::replace(&mut api.is_dns_cut_off, is_dns_cut_off) != is_dns_cut_off {
+                match is_dns_cut_off {
+                    true => self.chaos.start_dns_outage(cx.now, cache),
+                    false => self.chaos.end_dns_outage(),
                 }
-                cx.emit(Fact::NamesRenewed(!is_nameless));
+                cx.emit(Fact::NamesRenewed(!is_dns_cut_off));
             }
         }
-        cx.after(ROUND, Event::ServeApi);
+        cx.after(LOAD_INTERVAL, Event::ServeApi);
     }
 
     /// Sends a new command to the API, and drops the pending retries of commands that it supersedes.
-    pub(super) fn ask_api_first(&mut self, cx: &mut Cx<'_, World>, id: IssuedId) {
+    pub(super) fn submit_to_api(&mut self, cx: &mut Cx<'_, World>, id: IssuedId) {
         let command = self.cluster.commands[id].command;
         let Some(api) = &mut self.cluster.api else { return };
         let commands = &self.cluster.commands;
@@ -151,23 +153,23 @@ impl World {
             self.cluster.commands.remove(id);
             cx.emit(Fact::Applied { command: issued.command, effective: false, after: cx.now.since(issued.at) });
         }
-        self.ask_api(cx, id, 0);
+        self.send_to_api(cx, id, 0);
     }
 
     /// Sends a command to the API, as a first attempt or a retry.
-    pub(crate) fn ask_api(&mut self, cx: &mut Cx<'_, World>, id: IssuedId, refusals: u8) {
+    pub(crate) fn send_to_api(&mut self, cx: &mut Cx<'_, World>, id: IssuedId, refusals: u8) {
         // A newer command may have superseded this one in the meantime.
         let (Some(issued), Some(api)) = (self.cluster.commands.get(id), &mut self.cluster.api) else { return };
         let cost = api.cost_of(issued.command);
         api.refused.retain(|other| *other != id);
-        match api.servers.ask(cx.now, Level::System, cost, &mut api.chance) {
+        match api.servers.ask(cx.now, Level::System, cost, &mut api.rng) {
             Answer::Done(after) => _ = cx.after(after, Event::HandIn(id)),
             Answer::Refused(after) => {
                 api.refused.push(id);
                 // An operator retries without exponential backoff. More than 18 doublings would exceed the maximum
                 // anyway.
-                let is_person = matches!(issued.command, Command::Act { .. } | Command::Undo { .. });
-                let doublings = if is_person { 0 } else { refusals.min(18) };
+                let is_operator = matches!(issued.command, Command::Act { .. } | Command::Undo { .. });
+                let doublings = if is_operator { 0 } else { refusals.min(18) };
                 let wait = (BACKOFF.0 * (1 << doublings)).min(BACKOFF.1);
                 cx.after(after + wait, Event::AskApi { command: id, refusals: refusals.saturating_add(1) });
             }
@@ -204,7 +206,7 @@ impl Cluster {
     pub(super) fn renewed(&self, now: Time, node: &Node) -> Time {
         let renewed = node.heartbeat(now);
         match &self.api {
-            Some(Api { deaf: (from, until), .. }) if *from <= renewed && renewed < *until => {
+            Some(Api { lease_outage: (from, until), .. }) if *from <= renewed && renewed < *until => {
                 node.heartbeat(*from).min(*from)
             }
             _ => renewed,
@@ -212,7 +214,7 @@ impl Cluster {
     }
 
     /// Records the API servers' metrics since the previous sample.
-    pub(super) fn survey_api(&mut self, cx: &mut Cx<'_, World>) {
+    pub(super) fn emit_api_metrics(&mut self, cx: &mut Cx<'_, World>) {
         if let Some(api) = &mut self.api {
             cx.emit(Fact::ApiRead(api.servers.read(cx.now)));
         }
@@ -222,9 +224,11 @@ impl Cluster {
 /// Whether the command `newer` supersedes `older`.
 fn is_replaced(older: Command, newer: Command) -> bool {
     match (older, newer) {
-        (Command::Scale { replica_set: one, .. }, Command::Scale { replica_set: other, .. })
-        | (Command::Resize { replica_set: one, .. }, Command::Resize { replica_set: other, .. }) => one == other,
-        (Command::Route { release: one, .. }, Command::Route { release: other, .. }) => one == other,
+        (Command::Scale { replica_set: earlier, .. }, Command::Scale { replica_set: other, .. })
+        | (Command::Resize { replica_set: earlier, .. }, Command::Resize { replica_set: other, .. }) => {
+            earlier == other
+        }
+        (Command::Route { release: earlier, .. }, Command::Route { release: other, .. }) => earlier == other,
         _ => false,
     }
 }

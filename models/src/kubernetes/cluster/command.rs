@@ -6,7 +6,7 @@ use sim_core::{SimDuration, Time};
 use super::ControlPlane;
 use crate::delivery::rollout::Traffic;
 use crate::ids::{FaultId, InjectionId, PodId, PoolId, ReleaseId, ReplicaSetId};
-use crate::kubernetes::incident::Cause;
+use crate::kubernetes::self_healing::Cause;
 use crate::place::NodeId;
 use crate::support::slots::SlotId;
 use crate::world::{Due, Event, Fact, World};
@@ -58,11 +58,11 @@ impl World {
             return self.agenda.push_back(Due::Apply(command, cx.now));
         }
         let id = self.cluster.commands.insert_with(|| Issued { command, at: cx.now });
-        if has_api { self.ask_api_first(cx, id) } else { self.hand_in(cx, id) }
+        if has_api { self.submit_to_api(cx, id) } else { self.submit_to_control_plane(cx, id) }
     }
 
     /// Passes a command to the control plane, after the API servers, if any, have accepted it.
-    pub(crate) fn hand_in(&mut self, cx: &mut Cx<'_, World>, id: IssuedId) {
+    pub(crate) fn submit_to_control_plane(&mut self, cx: &mut Cx<'_, World>, id: IssuedId) {
         match self.cluster.settings.control_plane {
             ControlPlane::After(delay) => _ = cx.after(delay, Event::Apply(id)),
             ControlPlane::Agreed(_) => self.propose(cx, id, None),
@@ -87,9 +87,9 @@ impl World {
             Command::Create { replica_set } => self.create_pod(cx, replica_set),
             Command::Bind { pod, node } => self.bind(cx, pod, node),
             Command::AddNodes { pool, count } => self.cluster.order_nodes(cx, pool, count),
-            Command::RemoveNode { node } => self.give_back(cx, node),
+            Command::RemoveNode { node } => self.scale_down_node(cx, node),
             Command::Act { action } => {
-                let is_done = self.strike(cx, action);
+                let is_done = self.apply_fault(cx, action);
                 self.note_action(cx, action, is_done);
                 is_done
             }

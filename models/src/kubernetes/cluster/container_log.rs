@@ -8,8 +8,8 @@ use sim_core::{Bytes, Cores, Time};
 use super::containers::MAIN;
 use crate::cpu::CpuUsage;
 use crate::ids::{FaultId, ReplicaSetId, ServiceId};
-use crate::kubernetes::incident::Cause;
 use crate::kubernetes::pod::container::ContainerTemplate;
+use crate::kubernetes::self_healing::Cause;
 
 /// The statistics of one container of a service's pods, over one sampling interval.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

@@ -19,16 +19,16 @@ use super::PodEvent;
 use super::metrics::MetricSeries;
 use super::sidecar::Sidecar;
 use crate::ids::ServiceId;
-use crate::kubernetes::incident::Cause;
 use crate::kubernetes::pod::backoff::{CrashLoop, CrashLoopSettings};
 use crate::kubernetes::pod::container::{ContainerKind, ContainerTemplate};
 use crate::kubernetes::pod::termination::{Ending, GRACE_PERIOD_MIN};
+use crate::kubernetes::self_healing::Cause;
 use crate::world::{Event, World};
 
 /// The index of the main container, whose process is the pod's replica.
 pub(crate) const MAIN: u8 = 0;
 /// Keeps the random draws of each container independent of the pod's.
-pub(super) const DRAWS: u64 = 1 << 42;
+pub(super) const CONTAINER_RNG_BRANCH: u64 = 1 << 42;
 
 /// The state of a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -230,7 +230,7 @@ impl Containers {
         now: Time,
         others: &[Arc<ContainerTemplate>],
         backoff: &CrashLoopSettings,
-        draws: RequestRng,
+        rng: RequestRng,
     ) -> Containers {
         let record = |kind, sidecar| ContainerRecord {
             kind,
@@ -250,7 +250,8 @@ impl Containers {
             sidecar,
         };
         let others = others.iter().zip(1..).map(|(template, index)| {
-            let sidecar = Sidecar::new(Arc::clone(template), index, draws.branch(DRAWS | u64::from(index)));
+            let sidecar =
+                Sidecar::new(Arc::clone(template), index, rng.branch(CONTAINER_RNG_BRANCH | u64::from(index)));
             record(template.kind, Some(Box::new(sidecar)))
         });
         Containers(std::iter::once(record(ContainerKind::Sidecar, None)).chain(others).collect())
@@ -352,8 +353,9 @@ impl Containers {
             return assert!(!self.any_runs(), "a container runs on a dead node");
         }
         assert!(!is_deleted || self.any_runs(), "a deleted pod outlives its containers");
-        let is_initialising =
-            self.iter().any(|one| one.kind != ContainerKind::Sidecar && one.is_launched && !one.is_passed);
+        let is_initialising = self
+            .iter()
+            .any(|container| container.kind != ContainerKind::Sidecar && container.is_launched && !container.is_passed);
         for container in self.iter() {
             match container.state {
                 Container::Waiting if container.is_launched => assert!(container.timer.is_some(), "no restart timer"),

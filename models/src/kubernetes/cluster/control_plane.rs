@@ -15,7 +15,7 @@ use sim_core::{Seed, SimDuration};
 
 use super::Cluster;
 use super::command::IssuedId;
-use crate::council::{ConsensusGroup, CouncilSettings};
+use crate::consensus::{ConsensusGroup, ConsensusGroupSettings};
 use crate::ids::{ConsensusGroupId, ReplicaId};
 use crate::raft::{Index, Input, MemberId, Output, Payload};
 use crate::world::{Due, Event, Fact, Subsystem, World};
@@ -26,17 +26,17 @@ pub enum ControlPlane {
     /// After a fixed delay, or immediately if the delay is zero.
     After(SimDuration),
     /// Once a Raft group has committed them.
-    Agreed(Box<CouncilSettings>),
+    Agreed(Box<ConsensusGroupSettings>),
 }
 
 /// The Raft group of a control plane, and the commands that wait for it.
 #[derive(Clone)]
 pub(super) struct Decisions {
     id: ConsensusGroupId,
-    council: ConsensusGroup,
+    group: ConsensusGroup,
     /// The commands that have not been applied yet, by their number in the log.
     pending: BTreeMap<u64, IssuedId>,
-    asked: u64,
+    last_number: u64,
     /// The replicas whose endpoints are updated once there is a leader.
     pub(super) stale_endpoints: Vec<ReplicaId>,
     /// The last entry that has taken effect.
@@ -52,14 +52,14 @@ impl Decisions {
         vec![Decisions::new(ConsensusGroupId::ControlPlane, settings, seed)]
     }
 
-    pub(super) fn new(id: ConsensusGroupId, settings: &CouncilSettings, seed: Seed) -> Decisions {
-        let council = ConsensusGroup::new(settings, seed);
-        let applied = council.ids().map(|id| council.member(id).applied()).max().unwrap_or(0);
+    pub(super) fn new(id: ConsensusGroupId, settings: &ConsensusGroupSettings, seed: Seed) -> Decisions {
+        let group = ConsensusGroup::new(settings, seed);
+        let applied = group.ids().map(|id| group.member(id).applied()).max().unwrap_or(0);
         Decisions {
             id,
-            council,
+            group,
             pending: BTreeMap::new(),
-            asked: 0,
+            last_number: 0,
             stale_endpoints: Vec::new(),
             applied,
             is_broken: false,
@@ -71,19 +71,19 @@ impl Decisions {
             ConsensusGroupId::RegionalControlPlane(region) => Subsystem::ControlPlane.timer(region.0.into()),
             _ => Event::Convene,
         };
-        self.council.schedule_next_step(cx, self.id, event);
+        self.group.schedule_next_step(cx, self.id, event);
     }
 
     /// Proposes commands to the leader. Without a leader, they stay pending until one is elected.
     fn propose(&mut self, commands: &[u64]) {
-        if let Some(leader) = self.council.leader().filter(|_| !commands.is_empty()) {
-            self.council.step(leader, Input::Propose(commands));
+        if let Some(leader) = self.group.leader().filter(|_| !commands.is_empty()) {
+            self.group.step(leader, Input::Propose(commands));
         }
     }
 
     /// Removes and returns the pending commands in the log up to `index`, skipping those already applied.
     fn take_up_to(&mut self, member: MemberId, index: Index) -> Vec<IssuedId> {
-        let log = self.council.member(member).log();
+        let log = self.group.member(member).log();
         let entries = (self.applied + 1..=index).filter_map(|index| log.get(index));
         let commands = entries.filter_map(|entry| match entry.payload {
             Payload::Command(number) => self.pending.remove(&number),
@@ -97,18 +97,18 @@ impl Decisions {
 
 impl Cluster {
     /// The Raft groups of the control planes.
-    pub(crate) fn councils(&self) -> impl Iterator<Item = (ConsensusGroupId, &ConsensusGroup)> {
-        self.decisions.iter().map(|decisions| (decisions.id, &decisions.council))
+    pub(crate) fn consensus_groups(&self) -> impl Iterator<Item = (ConsensusGroupId, &ConsensusGroup)> {
+        self.decisions.iter().map(|decisions| (decisions.id, &decisions.group))
     }
 
     /// Whether the control plane with this index has a Raft group without a leader.
     pub(super) fn is_leaderless(&self, index: usize) -> bool {
-        self.decisions.get(index).is_some_and(|decisions| decisions.council.leader().is_none())
+        self.decisions.get(index).is_some_and(|decisions| decisions.group.leader().is_none())
     }
 
     /// The Raft group with this index in [`Cluster::consensus_groups`].
-    pub(crate) fn council_mut(&mut self, index: usize) -> Option<&mut ConsensusGroup> {
-        self.decisions.get_mut(index).map(|decisions| &mut decisions.council)
+    pub(crate) fn consensus_group_mut(&mut self, index: usize) -> Option<&mut ConsensusGroup> {
+        self.decisions.get_mut(index).map(|decisions| &mut decisions.group)
     }
 }
 
@@ -120,43 +120,43 @@ impl World {
             self.cluster.commands.remove(id);
             return self.agenda.push_back(Due::Apply(issued.command, issued.at));
         };
-        self.convene_control_plane(cx, index);
+        self.advance_control_plane(cx, index);
         let decisions = &mut self.cluster.decisions[index];
-        decisions.asked += 1;
-        decisions.pending.insert(decisions.asked, id);
-        decisions.propose(&[decisions.asked]);
+        decisions.last_number += 1;
+        decisions.pending.insert(decisions.last_number, id);
+        decisions.propose(&[decisions.last_number]);
         decisions.schedule_next_step(cx);
     }
 
     /// Handles the timer of a control plane's Raft group.
     pub(crate) fn wake_members(&mut self, cx: &mut Cx<'_, World>, index: usize) {
-        if let Some(council) = self.cluster.council_mut(index) {
-            council.woken();
+        if let Some(group) = self.cluster.consensus_group_mut(index) {
+            group.woken();
         }
-        self.convene_control_plane(cx, index);
+        self.advance_control_plane(cx, index);
     }
 
     /// Advances the Raft group of a control plane to the present, and passes on the commands that it has committed.
-    pub(crate) fn convene_control_plane(&mut self, cx: &mut Cx<'_, World>, index: usize) {
+    pub(crate) fn advance_control_plane(&mut self, cx: &mut Cx<'_, World>, index: usize) {
         let Some(decisions) = self.cluster.decisions.get_mut(index) else { return };
         let mut committed = Vec::new();
-        while let Some((member, output)) = decisions.council.next(cx.now) {
+        while let Some((member, output)) = decisions.group.next(cx.now) {
             if let Output::Apply(entry) = output {
                 committed.extend(decisions.take_up_to(member, entry));
-                decisions.council.step(member, Input::Applied(entry));
+                decisions.group.step(member, Input::Applied(entry));
             }
         }
-        if decisions.council.has_news() {
-            cx.emit(Fact::Led { of: decisions.id, leader: decisions.council.leader() });
+        if decisions.group.refresh_leader() {
+            cx.emit(Fact::Led { of: decisions.id, leader: decisions.group.leader() });
             let waiting: Vec<u64> = decisions.pending.keys().copied().collect();
             decisions.propose(&waiting);
         }
-        if let Some(rule) = decisions.council.broken().filter(|_| !decisions.is_broken) {
+        if let Some(rule) = decisions.group.violation().filter(|_| !decisions.is_broken) {
             decisions.is_broken = true;
             cx.emit(Fact::Broken { of: decisions.id, rule });
         }
         decisions.schedule_next_step(cx);
-        if decisions.council.leader().is_some() {
+        if decisions.group.leader().is_some() {
             std::mem::take(&mut decisions.stale_endpoints).into_iter().for_each(|id| self.update_endpoint(cx.now, id));
         }
         committed.into_iter().for_each(|id| self.propose(cx, id, Some(index)));

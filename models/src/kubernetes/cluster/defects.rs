@@ -13,7 +13,7 @@ use sim_core::{Bytes, Draw, Ratio, SimDuration, Time};
 
 use super::{MAIN, PodEvent};
 use crate::ids::{DefectsId, EndpointId, PodId, ReplicaId, TaskId};
-use crate::kubernetes::incident::Cause;
+use crate::kubernetes::self_healing::Cause;
 use crate::outcome::Outcome;
 use crate::world::World;
 
@@ -89,11 +89,11 @@ impl World {
         let replica = record.replica.expect("a pod that runs has a replica");
         let (replica, service) = self.servers.with_service(replica);
         replica.leaked = 0;
-        replica.refit(&service.settings);
+        replica.update_request_limit(&service.settings);
         let record = &mut self.cluster.pods[pod];
         record.served_before = replica.taken;
         if let Some(after) = &self.cluster.defects[defects].crash_after {
-            let after = after.draw(&mut record.draws);
+            let after = after.draw(&mut record.rng);
             self.cluster.schedule_container(cx, pod, MAIN, after, PodEvent::Crash);
         }
     }
@@ -106,25 +106,25 @@ impl World {
         let defects = &self.cluster.defects[defects];
         let load = defects.under_load.filter(|load| replica.held() > load.above);
         let error_rate = defects.error_rate.max(load.map_or(0.0, |load| load.error_rate.fraction()));
-        let by_chance = task.draws.chance(error_rate.max(replica.settings.error_rate));
+        let by_chance = task.rng.chance(error_rate.max(replica.settings.error_rate));
         let by_key = hash_words(&[task.key, KEYS]) as f64 / u64::MAX as f64;
         let fails = by_chance || by_key < defects.bad_keys;
-        let (leaks, of) = (defects.leak.is_some(), task.replica);
-        if leaks && self.leak(cx, of) {
+        let (leaks, replica_id) = (defects.leak.is_some(), task.replica);
+        if leaks && self.leak(cx, replica_id) {
             return None;
         }
         Some(if fails { Outcome::Error } else { Outcome::Ok })
     }
 
     /// Updates a replica's leaked memory. Returns true if it exceeded its limit and was OOM-killed.
-    fn leak(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) -> bool {
-        let replica = &self.servers[of];
+    fn leak(&mut self, cx: &mut Cx<'_, World>, replica_id: ReplicaId) -> bool {
+        let replica = &self.servers[replica_id];
         let memory = self.servers[replica.service].settings.memory;
         let (Some(memory), Some(pod)) = (memory, replica.pod) else { return false };
         let leaked = self.leaked(pod, cx.now);
-        let (replica, service) = self.servers.with_service(of);
+        let (replica, service) = self.servers.with_service(replica_id);
         replica.leaked = leaked.count();
-        replica.refit(&service.settings);
+        replica.update_request_limit(&service.settings);
         let taken = replica.leaked.saturating_add(replica.memory_taken());
         let is_full = memory.used(0).count().saturating_add(taken) > memory.limit.count();
         if is_full {

@@ -8,8 +8,8 @@ use sim_core::{SimDuration, Time};
 use super::{Cluster, RefusedEvictions, ReplicaSet, Unready};
 use crate::ids::{PodId, ReplicaSetId};
 use crate::kubernetes::cluster_autoscaler::LONG_TERMINATING_EXTRA;
-use crate::kubernetes::incident::{Action, Affected, Cause, Incident, Recovery};
 use crate::kubernetes::pod::budget::{BudgetStatus, Guarded};
+use crate::kubernetes::self_healing::{Action, Affected, Cause, Incident, Recovery};
 use crate::place::NodeId;
 use crate::service::ServiceId;
 use crate::world::{Event, Fact, World};
@@ -38,16 +38,16 @@ impl World {
     /// Cordons a node and starts to evict its pods.
     pub(crate) fn drain(&mut self, cx: &mut Cx<'_, World>, id: NodeId, cause: Cause) {
         let node = self.cluster.node(id);
-        (node.cordoned, node.is_struck) = (true, true);
+        (node.cordoned, node.was_disrupted) = (true, true);
         self.cluster.cordon(cx, id, true);
         let node = self.cluster.node(id);
         let incident = Incident { affected: Affected::Node(id), cause, action: Action::Drain, since: cx.now };
         node.drain.get_or_insert(incident);
-        self.drain_on(cx, id);
+        self.continue_drain(cx, id);
     }
 
     /// Requests the eviction of the pods that remain on a draining node.
-    pub(crate) fn drain_on(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+    pub(crate) fn continue_drain(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let Some(incident) = self.cluster.node(id).drain else { return };
         let mut refused = false;
         for pod in self.cluster.node(id).pods.clone() {
@@ -77,21 +77,21 @@ impl World {
 
     /// Completes the drain of a node if it has no pods left to wait for.
     pub(crate) fn drain_done(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
-        let is_forsaken = self.cluster.is_forsaken(cx.now, id);
+        let has_only_stuck_pods = self.cluster.has_only_stuck_pods(cx.now, id);
         let node = self.cluster.node(id);
-        if (node.pods.is_empty() || is_forsaken)
+        if (node.pods.is_empty() || has_only_stuck_pods)
             && let Some(incident) = node.drain.take()
         {
             cx.emit(Fact::Recovered(Recovery { incident, success: true, took: cx.now.since(incident.since) }));
-            self.leave(cx, id);
+            self.remove_if_scaled_down(cx, id);
         }
     }
 
     /// Makes a node schedulable again.
     pub(crate) fn uncordon(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let node = self.cluster.node(id);
-        let goes = node.leaving.is_some() || node.drain.is_some_and(|drain| drain.cause == Cause::Reclaimed);
-        if node.removed || goes {
+        let is_leaving = node.leaving.is_some() || node.drain.is_some_and(|drain| drain.cause == Cause::Reclaimed);
+        if node.removed || is_leaving {
             return;
         }
         let node = self.cluster.node(id);
@@ -144,7 +144,7 @@ impl World {
 impl Cluster {
     /// Whether all pods on a node that is being removed are so far past their grace period that the removal stops
     /// waiting. This happens if the kubelet is dead.
-    fn is_forsaken(&self, now: Time, id: NodeId) -> bool {
+    fn has_only_stuck_pods(&self, now: Time, id: NodeId) -> bool {
         let is_over = |pod: &PodId| {
             let record = &self.pods[*pod];
             let grace = self.replica_sets[record.replica_set].template.termination.grace_period;
@@ -171,8 +171,8 @@ impl Cluster {
             let record = &self.pods[**pod];
             record.ready && record.deleting.is_none() && !record.marked
         };
-        let healthy = all().flat_map(|one| &one.pods).filter(healthy).count() as u32;
-        let scales: Vec<u32> = all().map(|one| one.desired).collect();
-        Some(budget.status(&Guarded { pods: all().map(|one| one.active).sum(), healthy, scales: &scales }))
+        let healthy = all().flat_map(|set| &set.pods).filter(healthy).count() as u32;
+        let scales: Vec<u32> = all().map(|set| set.desired).collect();
+        Some(budget.status(&Guarded { pods: all().map(|set| set.active).sum(), healthy, scales: &scales }))
     }
 }

@@ -51,8 +51,8 @@ impl World {
         let Some(replica) = record.replica else { return };
         if self.servers.checks_of(replica).is_some() {
             // A pending health check result covers this change too.
-            return if self.servers[replica].finds_out.is_none() {
-                self.find_out(cx, replica)
+            return if self.servers[replica].detection_timer.is_none() {
+                self.schedule_health_detection(cx, replica)
             };
         }
         let service = self.servers[replica].service;
@@ -61,7 +61,7 @@ impl World {
             return self.update_endpoint(cx.now, replica);
         }
         let lag =
-            own_lag.unwrap_or(&self.cluster.settings.endpoint_lag).draw(&mut record.draws) + self.cluster.api_wait();
+            own_lag.unwrap_or(&self.cluster.settings.endpoint_lag).draw(&mut record.rng) + self.cluster.api_wait();
         if lag == SimDuration::ZERO {
             self.publish_endpoint(cx.now, replica)
         } else {
@@ -87,18 +87,18 @@ impl World {
             self.connections(cx).process_started(replica);
         }
         if before != now && self.servers.checks_of(replica).is_some() {
-            self.find_out(cx, replica);
+            self.schedule_health_detection(cx, replica);
         }
     }
 
     /// Schedules the time at which a proxy's health checks detect whether a replica is listening.
-    fn find_out(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId) {
+    fn schedule_health_detection(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId) {
         let Replica { reachability, pod, .. } = self.servers[replica];
         let (Some(checks), Some(pod)) = (self.servers.checks_of(replica), pod) else { return };
         let silent = reachability == Reachability::Unreachable;
-        let lag = checks.lag(reachability == Reachability::Listening, silent, &mut self.cluster.pods[pod].draws);
-        let ticket = cx.after(lag, Event::Endpoint(replica));
-        if let Some(before) = self.servers[replica].finds_out.replace(ticket) {
+        let lag = checks.lag(reachability == Reachability::Listening, silent, &mut self.cluster.pods[pod].rng);
+        let timer = cx.after(lag, Event::Endpoint(replica));
+        if let Some(before) = self.servers[replica].detection_timer.replace(timer) {
             cx.cancel(before);
         }
     }
@@ -113,7 +113,7 @@ impl World {
     /// Registers or deregisters a replica according to the current state of its pod. Slow start begins at `now`, unless
     /// that is the start of the run.
     pub(crate) fn update_endpoint(&mut self, now: Time, id: ReplicaId) {
-        self.servers[id].finds_out = None;
+        self.servers[id].detection_timer = None;
         let conditions = self.conditions(id);
         let ready = conditions.is_some_and(|conditions| conditions.ready);
         let replica = &mut self.servers[id];
@@ -144,8 +144,8 @@ impl World {
         let up = self.conditions(id).is_some_and(|conditions| conditions.gets_traffic(any_ready));
         let Replica { backend, pod, .. } = self.servers[id];
         self.servers.pool_of(id).set_up(backend, up);
-        if self.servers.has_line(id) {
-            if up { self.agenda.push_back(Due::ServeLine(id)) } else { self.disperse_line(id) }
+        if self.servers.has_pending_queue(id) {
+            if up { self.agenda.push_back(Due::ServeQueue(id)) } else { self.reassign_queued(id) }
         }
         if let Some(pod) = pod.filter(|_| up) {
             // A rollout may have waited until the balancer knows this pod.
@@ -173,7 +173,7 @@ impl World {
     /// The kubelet's probes bypass the proxies.
     #[inline(never)]
     pub(crate) fn pass_proxies(&mut self, cx: &mut Cx<'_, World>, task: TaskId, after: u8) {
-        let (id, draws) = (self.requests[task].replica, self.requests[task].draws);
+        let (id, rng) = (self.requests[task].replica, self.requests[task].rng);
         let Replica { pod, reachability, service, .. } = self.servers[id];
         let Some(pod) = pod.filter(|_| reachability != Reachability::Unreachable) else {
             return self.accept(cx, task, reachability);
@@ -198,7 +198,7 @@ impl World {
         }
         let age = cx.now.since(own.started());
         let sidecar = record.containers.sidecar(proxy);
-        let work = sidecar.accept(cx, &mut self.servers, task, draws);
+        let work = sidecar.accept(cx, &mut self.servers, task, rng);
         let is_full = sidecar.time_to_limit(age, self.servers[id].held()) == Some(SimDuration::ZERO);
         self.hold_in_proxy(task, cx.now + work);
         if is_full {
@@ -208,8 +208,14 @@ impl World {
     }
 
     /// Continues with what a thread of a sidecar or init container has finished.
-    pub(crate) fn sidecar_job_done(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId, container: u8, job: SidecarJob) {
-        let pod = self.servers[of].pod.expect("the threads of a pod end with the pod");
+    pub(crate) fn sidecar_job_done(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        replica: ReplicaId,
+        container: u8,
+        job: SidecarJob,
+    ) {
+        let pod = self.servers[replica].pod.expect("the threads of a pod end with the pod");
         let containers = &mut self.cluster.pods[pod].containers;
         match job {
             // A container that is being stopped never listens.
@@ -220,7 +226,7 @@ impl World {
             SidecarJob::Background => containers.sidecar(container).run_background(cx, &mut self.servers),
             SidecarJob::Request(task) => {
                 containers.sidecar(container).finish(cx, &mut self.servers, task);
-                if !self.requests.drop_called_off(task) {
+                if !self.requests.drop_cancelled(task) {
                     self.pass_proxies(cx, task, container);
                 }
                 self.drained(cx, pod);

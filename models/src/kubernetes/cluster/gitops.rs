@@ -75,8 +75,8 @@ impl Application {
 impl Controllers {
     /// The commits that wait behind a committed action, or for a suspended controller, and since when.
     pub(super) fn waiting_commits(&self, is_suspended: bool) -> impl Iterator<Item = (Command, Time)> {
-        let applications = self.applications.values().filter(move |own| own.is_suspended == is_suspended);
-        applications.flat_map(|own| &own.polled).map(|(commit, at)| (commit.command(), *at))
+        let applications = self.applications.values().filter(move |app| app.is_suspended == is_suspended);
+        applications.flat_map(|app| &app.polled).map(|(commit, at)| (commit.command(), *at))
     }
 
     /// The committed actions that have not been sent to the control plane.
@@ -130,7 +130,7 @@ impl World {
     /// The services whose GitOps controller is about to revert a change.
     pub fn pending_gitops_reverts(&self) -> impl Iterator<Item = ServiceId> {
         let applications = self.cluster.gitops.applications.iter();
-        applications.filter(|(_, own)| own.is_heal_scheduled && !own.is_suspended).map(|(service, _)| *service)
+        applications.filter(|(_, app)| app.is_heal_scheduled && !app.is_suspended).map(|(service, _)| *service)
     }
 
     /// The commits that a suspended GitOps controller does not apply, each with the time at which it would have.
@@ -162,7 +162,7 @@ impl World {
     /// Whether a release is committed, but not applied yet.
     pub(crate) fn awaits_poll(&self, release: ReleaseId) -> bool {
         let application = self.cluster.gitops.applications.get(&self.service_of_release(release));
-        application.is_some_and(|own| own.unapplied().any(|one| one == Commit::Release(release)))
+        application.is_some_and(|app| app.unapplied().any(|commit| commit == Commit::Release(release)))
     }
 
     /// Starts a release of a managed service, and records whether that is the version in Git.

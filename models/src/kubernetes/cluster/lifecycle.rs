@@ -12,14 +12,14 @@ use sim_core::{Bytes, Cores, SimDuration, Time};
 
 use super::container_log::PodLayout;
 use super::containers::MAIN;
-use super::needs::LOOKS_EVERY;
+use super::startup_dependencies::DEPENDENCY_POLL_INTERVAL;
 use super::{Cluster, PodEvent};
 use crate::component::ProcessEvent;
 use crate::ids::{PodId, ReplicaId, ServiceId};
-use crate::kubernetes::incident::{Cause, Recovery};
 use crate::kubernetes::pod::Phase;
 use crate::kubernetes::pod::container::{CONTAINERS_MAX, ContainerKind, ContainerTemplate};
 use crate::kubernetes::pod::probe::ProbeKind;
+use crate::kubernetes::self_healing::{Cause, Recovery};
 use crate::place::{NodeId, Place, Reachability};
 use crate::service::{PodCpu, Replica, ReplicaSettings, Servers};
 use crate::world::{Event, Fact, Subsystem, World};
@@ -104,7 +104,7 @@ impl World {
         let id = self.new_replica(cx.now, (service, subset), weight, settings);
         let shared = self.cluster.node(node);
         let node = shared.pool.map(|_| (node, shared.allocatable.cpu));
-        let phase = self.cluster.pods[pod].draws.branch(CFS_PHASE).number();
+        let phase = self.cluster.pods[pod].rng.branch(CFS_PHASE).number();
         self.servers.attach_cpu(cx.now, id, PodCpu { node, request, share, phase });
         let record = &mut self.cluster.pods[pod];
         (record.node, record.replica) = (Some(place.node), Some(id));
@@ -114,7 +114,7 @@ impl World {
         (replica.pod, replica.reachability, replica.version) = (Some(pod), Reachability::Refusing, version);
         let backend = replica.backend;
         self.servers.pool_of(id).set_reached(backend, Reachability::Refusing);
-        self.apply_to_newcomer(cx, pod);
+        self.apply_faults_to_new_pod(cx, pod);
     }
 
     /// Returns a replica that gets no traffic yet: a vacant one if possible, and otherwise a new one.
@@ -197,7 +197,7 @@ impl World {
         }
         self.replica_of(pod).warming_since = None;
         self.resume_probing(cx, pod);
-        self.judge(cx, pod);
+        self.update_readiness(cx, pod);
         self.route_now(pod);
     }
 
@@ -208,15 +208,15 @@ impl World {
         }
     }
 
-    fn lacks(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) -> bool {
-        self.cluster.lacks(cx, (&self.servers, self.chaos.links()), pod, container)
+    fn lacks_dependency(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) -> bool {
+        self.cluster.lacks_dependency(cx, (&self.servers, self.chaos.links()), pod, container)
     }
 
     /// Starts or restarts a container, unless it waits for its dependencies.
     fn start_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
         let waits = self.cluster.replica_sets[self.cluster.pods[pod].replica_set].template.needs.waits;
-        if container == MAIN && waits && self.lacks(cx, pod, MAIN) {
-            return self.cluster.schedule_container(cx, pod, MAIN, LOOKS_EVERY, PodEvent::Start);
+        if container == MAIN && waits && self.lacks_dependency(cx, pod, MAIN) {
+            return self.cluster.schedule_container(cx, pod, MAIN, DEPENDENCY_POLL_INTERVAL, PodEvent::Start);
         }
         self.run_container(cx, pod, container);
         let record = &mut self.cluster.pods[pod];
@@ -229,14 +229,14 @@ impl World {
                 }
             }
             (None, Some(startup)) => {
-                let startup = startup.draw(&mut record.draws);
+                let startup = startup.draw(&mut record.rng);
                 self.start_up(cx, pod, startup);
             }
             (None, None) if template.needs.services.is_empty() => self.listen(cx, pod, MAIN),
             (None, None) => self.cluster.schedule_container(cx, pod, MAIN, SimDuration::ZERO, PodEvent::Listen),
         }
         self.begin_probing(cx, pod, container);
-        self.judge(cx, pod);
+        self.update_readiness(cx, pod);
     }
 
     fn run_container(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8) {
@@ -268,7 +268,7 @@ impl World {
         if container == MAIN {
             self.end_startup_load(cx.now, pod);
         }
-        if self.lacks(cx, pod, container) {
+        if self.lacks_dependency(cx, pod, container) {
             return self.crash_container(cx, pod, container, Cause::MissingDependency);
         }
         let own = &mut self.cluster.pods[pod].containers[container];
@@ -333,7 +333,7 @@ impl World {
             self.set_reachability(cx, id, Reachability::Listening);
         }
         if container == MAIN {
-            self.tell_components(cx, id, ProcessEvent::Listens);
+            self.notify_components(cx, id, ProcessEvent::Listens);
         } else if is_proxy && cx.now > Time::ZERO {
             self.disturb_components(cx);
         }
@@ -394,17 +394,17 @@ impl Cluster {
     }
 
     /// Pulls a pod's image, unless its node has it, and then launches its containers.
-    pub(crate) fn fetch(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+    pub(crate) fn pull_image(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &mut self.pods[pod];
         let template = &self.replica_sets[record.replica_set].template;
-        let pull = template.pull.as_ref().map_or(SimDuration::ZERO, |pull| pull.draw(&mut record.draws));
+        let pull = template.pull.as_ref().map_or(SimDuration::ZERO, |pull| pull.draw(&mut record.rng));
         let (node, replica_set) = (record.node.expect("a pod that is started has a node"), record.replica_set);
         let images = &mut self.node(node).images;
-        let is_there = images.contains(&replica_set);
-        if !is_there {
+        let is_cached = images.contains(&replica_set);
+        if !is_cached {
             images.push(replica_set);
         }
-        self.schedule_launch(cx, pod, if is_there { SimDuration::ZERO } else { pull });
+        self.schedule_launch(cx, pod, if is_cached { SimDuration::ZERO } else { pull });
     }
 
     /// Closes a pod's incident, and records whether the pod recovered.

@@ -20,10 +20,10 @@ mod defects;
 mod delays;
 mod drain;
 mod endpoint;
+mod gauges;
 mod gitops;
 mod lifecycle;
 mod metrics;
-mod needs;
 mod node;
 mod objects;
 mod obstacles;
@@ -37,10 +37,10 @@ mod release;
 mod replica_set;
 mod scaling;
 mod scheduling;
-mod scraped;
+mod scrape_targets;
 mod sidecar;
+mod startup_dependencies;
 mod stateful;
-mod survey;
 mod targets;
 mod termination;
 
@@ -62,7 +62,7 @@ pub use control_plane::ControlPlane;
 use control_plane::Decisions;
 pub use defects::{Defects, Leak, UnderLoad};
 pub use delays::DelayedCommand;
-pub use needs::Needs;
+pub use gauges::{ClusterGauge, PodState};
 pub(crate) use node::Node;
 pub use objects::{ContainerObject, ContainerState, NodeObject, PodObject, ReplicaSetObject, WorkloadObject};
 pub use obstacles::{RefusedEvictions, Unready};
@@ -74,15 +74,15 @@ pub(crate) use provider::Provider;
 pub use provider::ProviderSettings;
 pub(crate) use provisioning::NodeScaling;
 pub use provisioning::Provision;
-pub(crate) use release::{Deployment, Releasing};
+pub(crate) use release::{Deployment, ReleaseRecord};
 pub use release::{Release, ReleaseStatus, Version, VersionStatus};
 pub(crate) use replica_set::ReplicaSet;
 pub use replica_set::Template;
 pub(crate) use scaling::Scaling;
 pub use scaling::Source;
 pub use scheduling::Pool;
-pub use scraped::Scraped;
-pub use survey::{ClusterGauge, PodState};
+pub use scrape_targets::Scraped;
+pub use startup_dependencies::Needs;
 
 pub use crate::ids::{DefectsId, DeploymentId, PodId, PoolId, ReleaseId, ReplicaSetId};
 use crate::ids::{FaultId, Pod, ServiceId};
@@ -157,7 +157,7 @@ pub(crate) struct Cluster {
     containers: ContainerLog,
     /// The defects of versions.
     defects: Table<DefectsId, Defects>,
-    releases: Table<ReleaseId, Releasing>,
+    releases: Table<ReleaseId, ReleaseRecord>,
     deployments: Table<DeploymentId, Deployment>,
     /// The commands that have been issued and not applied yet.
     commands: Slots<command::Issued>,
@@ -209,7 +209,7 @@ found_by_id!(Cluster {
     replica_sets[ReplicaSetId] => ReplicaSet,
     nodes[NodeId] => Node,
     pools[PoolId] => Pool,
-    releases[ReleaseId] => Releasing,
+    releases[ReleaseId] => ReleaseRecord,
     defects[DefectsId] => Defects,
 });
 

@@ -7,10 +7,10 @@ use sim_core::{SimDuration, Time};
 
 use super::{Cluster, Command};
 use crate::ids::{InjectionId, PodId, PoolId, ReplicaSetId};
-use crate::kubernetes::incident::{Action, Affected, Cause, Incident, Recovery};
 use crate::kubernetes::node::lifecycle::{Effect, LEASE_RENEW_INTERVAL, NodeView};
 use crate::kubernetes::node::remediation::Remedy;
 use crate::kubernetes::pod::Resources;
+use crate::kubernetes::self_healing::{Action, Affected, Cause, Incident, Recovery};
 use crate::place::{NodeId, Place, Reachability};
 use crate::support::table::Id;
 use crate::world::{Event, Fact, World};
@@ -42,14 +42,14 @@ pub(crate) struct Node {
     /// The open incident for a drain in progress.
     pub(crate) drain: Option<Incident>,
     /// When memory pressure was last detected.
-    pub(crate) pressed: Option<Time>,
+    pub(crate) pressure_at: Option<Time>,
     /// When the cluster autoscaler decided to remove the node.
     pub(crate) leaving: Option<Time>,
     /// The fault injections that have taken the node down. `cordons` holds those that have cordoned it.
     pub(crate) outages: Vec<InjectionId>,
     pub(crate) cordons: Vec<InjectionId>,
     /// Whether the node has ever been lost, drained or reclaimed.
-    pub(crate) is_struck: bool,
+    pub(crate) was_disrupted: bool,
     /// Whether the node has been removed from the cluster.
     pub(crate) removed: bool,
 }
@@ -77,11 +77,11 @@ impl World {
         self.drain_done(cx, id);
         let node = self.cluster.node(id);
         if node.pool.is_none() {
-            let (is_struck, alive) = (node.is_struck, node.alive);
+            let (was_disrupted, alive) = (node.was_disrupted, node.alive);
             self.cluster.node_recovered(cx, id, alive);
             self.cluster.retire(cx.now, id);
             // Pending events of a fault may still refer to a disrupted node, so only undisrupted nodes are reused.
-            if !is_struck {
+            if !was_disrupted {
                 self.cluster.free_nodes.push(id);
             }
         }
@@ -93,7 +93,7 @@ impl World {
         if !node.alive || node.removed {
             return false;
         }
-        (node.alive, node.changed, node.is_struck) = (false, cx.now, true);
+        (node.alive, node.changed, node.was_disrupted) = (false, cx.now, true);
         let incident =
             Incident { affected: Affected::Node(id), cause: Cause::NodeLost, action: Action::Rejoin, since: cx.now };
         node.incident = Some(incident);
@@ -208,7 +208,7 @@ impl World {
         let mut effects = Vec::new();
         for (index, views) in views.iter().enumerate() {
             match self.cluster.is_leaderless(index) {
-                true => self.cluster.lifecycles[index].begin_anew(cx.now),
+                true => self.cluster.lifecycles[index].reset_grace_periods(cx.now),
                 false => self.cluster.lifecycles[index].monitor(cx.now, views, &mut effects),
             }
         }
@@ -236,7 +236,7 @@ impl World {
             false => cx.emit(Fact::NodeLost { node: id }),
         }
         for pod in self.cluster.node(id).pods.clone() {
-            self.judge(cx, pod);
+            self.update_readiness(cx, pod);
         }
         self.schedule(cx);
     }
@@ -273,11 +273,11 @@ impl Cluster {
     }
 
     /// Creates a dedicated node for a pod.
-    pub(crate) fn own_node(&mut self, now: Time, place: Place) -> NodeId {
+    pub(crate) fn dedicated_node(&mut self, now: Time, place: Place) -> NodeId {
         let nodes = &mut self.nodes;
         // The node lifecycle controller remembers the zone of each node id, so an id is reused only in the same zone.
-        let is_there = |id: &NodeId| nodes[*id].place.zone == place.zone;
-        let free = self.free_nodes.iter().position(is_there);
+        let is_in_zone = |id: &NodeId| nodes[*id].place.zone == place.zone;
+        let free = self.free_nodes.iter().position(is_in_zone);
         let free = free.map(|index| self.free_nodes.swap_remove(index));
         let id = free.unwrap_or(nodes.next_id());
         let node = Node::new(now, Place { node: id, ..place });
@@ -296,7 +296,7 @@ impl Cluster {
             self.hours[index] += now.since(node.created).as_secs_f64() / 3_600.0;
             if let Some(pool) = node.pool {
                 let pool = &mut self.pools[pool];
-                pool.resize(now, pool.there - 1);
+                pool.resize(now, pool.size - 1);
             }
         }
     }

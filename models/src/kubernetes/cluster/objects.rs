@@ -10,12 +10,12 @@ use super::{Cluster, PodRecord};
 use crate::cpu::CpuUsage;
 use crate::delivery::rollout::{Phase as ReleasePhase, Reason};
 use crate::ids::{PodId, PoolId, ReplicaId, ReplicaSetId};
-use crate::kubernetes::incident::Cause;
 use crate::kubernetes::pod::Phase;
 use crate::kubernetes::pod::budget::{BudgetStatus, Guarded};
 use crate::kubernetes::pod::container::ContainerKind;
 use crate::kubernetes::scale::Bounds;
 use crate::kubernetes::scale::hpa::controller::Conditions;
+use crate::kubernetes::self_healing::Cause;
 use crate::place::{NodeId, Place};
 
 /// The status of a pod.
@@ -210,7 +210,7 @@ impl Cluster {
                 pool,
                 is_ready: node.ready,
                 is_cordoned: node.cordoned,
-                has_memory_pressure: node.pressed.is_some(),
+                has_memory_pressure: node.pressure_at.is_some(),
                 is_leaving: node.leaving.is_some(),
                 responds: node.alive && is_reachable(node.place),
                 pods: node.pods.len(),

@@ -6,8 +6,8 @@ use sim_core::Time;
 
 use super::{Cluster, PodRecord};
 use crate::ids::{PodId, ReplicaSetId, ServiceId};
-use crate::kubernetes::incident::{Action, Cause};
 use crate::kubernetes::pod::budget::BudgetStatus;
+use crate::kubernetes::self_healing::{Action, Cause};
 use crate::place::{NodeId, Reachability};
 use crate::service::Servers;
 
@@ -71,7 +71,7 @@ impl Cluster {
     /// The unready pod of a service whose reason matters most.
     pub(super) fn main_unready(&self, servers: &Servers, service: ServiceId) -> Option<(ReplicaSetId, Unready)> {
         let own = self.unready_pods(servers).filter(|(set, _)| self.replica_sets[*set].service == service);
-        own.min_by_key(|(_, why)| *why)
+        own.min_by_key(|(_, reason)| *reason)
     }
 
     fn why_unready(&self, servers: &Servers, id: PodId, pod: &PodRecord) -> Unready {
@@ -126,7 +126,7 @@ impl RefusalLog {
             Some(period) => {
                 (period.last, period.budget) = (now, budget);
                 // A pod that waited long for a node and is now starting was held up by the wait.
-                let is_starting = unready.is_some_and(|(_, why)| why >= Unready::FailingProbe);
+                let is_starting = unready.is_some_and(|(_, reason)| reason >= Unready::FailingProbe);
                 let earlier = period.unready.filter(|(_, was)| is_starting && *was < Unready::FailingProbe);
                 period.unready = earlier.or(unready);
                 if !period.nodes.contains(&node) {

@@ -6,8 +6,8 @@ use super::Cluster;
 use super::containers::{Container, Containers, MAIN};
 use super::probing::Probing;
 use crate::ids::{ReplicaId, ReplicaSetId};
-use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
 use crate::kubernetes::pod::Phase;
+use crate::kubernetes::self_healing::{Action, Affected, Cause, Incident};
 use crate::place::NodeId;
 
 /// The state of one pod.
@@ -42,7 +42,7 @@ pub(crate) struct PodRecord {
     /// Pending until its containers can be launched, such as during the image pull.
     pub(crate) timer: Option<EventHandle>,
     /// The pod's random stream.
-    pub(crate) draws: RequestRng,
+    pub(crate) rng: RequestRng,
 }
 
 /// A timed step in the lifecycle of a pod's container.
@@ -62,7 +62,7 @@ pub enum PodEvent {
 
 impl Cluster {
     /// The record of a new pod of a replica set.
-    pub(super) fn pod_record(&self, now: Time, replica_set: ReplicaSetId, serial: u32, draws: RequestRng) -> PodRecord {
+    pub(super) fn pod_record(&self, now: Time, replica_set: ReplicaSetId, serial: u32, rng: RequestRng) -> PodRecord {
         let owner = &self.replica_sets[replica_set];
         let others = self.containers.others(owner.service);
         PodRecord {
@@ -73,17 +73,17 @@ impl Cluster {
             assigned: None,
             node: None,
             replica: None,
-            containers: Containers::new(now, others, &self.settings.crash_loop, draws),
+            containers: Containers::new(now, others, &self.settings.crash_loop, rng),
             started: None,
             served_before: 0,
-            probes: Probing::of_pod(&owner.template.probes, others),
+            probes: Probing::for_pod(&owner.template.probes, others),
             ready: false,
             ready_changed: now,
             deleting: None,
             marked: false,
             incident: None,
             timer: None,
-            draws,
+            rng,
         }
     }
 }

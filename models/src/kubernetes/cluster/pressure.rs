@@ -13,9 +13,9 @@ use sim_core::{Bytes, SimDuration, Time};
 
 use super::containers::{Container, MAIN};
 use crate::ids::PodId;
-use crate::kubernetes::incident::Cause;
 use crate::kubernetes::pod::container::{ContainerTemplate, ContainerUsage};
 use crate::kubernetes::schedule::{Effect, Taint};
+use crate::kubernetes::self_healing::Cause;
 use crate::place::NodeId;
 use crate::world::{Event, World};
 
@@ -48,11 +48,11 @@ impl World {
                 continue;
             }
             let used = node.pods.iter().map(|&pod| self.memory_used(pod, cx.now).count()).fold(0, u64::saturating_add);
-            let is_pressed = used.saturating_add(EVICTION_MEMORY_AVAILABLE.count()) > node.allocatable.memory.count();
-            if is_pressed {
-                self.press(cx, id);
-            } else if node.pressed.is_some_and(|last| cx.now.since(last) >= EVICTION_PRESSURE_TRANSITION_PERIOD) {
-                self.cluster.node(id).pressed = None;
+            let has_pressure = used.saturating_add(EVICTION_MEMORY_AVAILABLE.count()) > node.allocatable.memory.count();
+            if has_pressure {
+                self.evict_for_pressure(cx, id);
+            } else if node.pressure_at.is_some_and(|last| cx.now.since(last) >= EVICTION_PRESSURE_TRANSITION_PERIOD) {
+                self.cluster.node(id).pressure_at = None;
                 self.mark_pressure(cx, id, false);
             }
         }
@@ -60,8 +60,8 @@ impl World {
     }
 
     /// Evicts one pod from a node under memory pressure.
-    fn press(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
-        if self.cluster.node(id).pressed.replace(cx.now).is_none() {
+    fn evict_for_pressure(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        if self.cluster.node(id).pressure_at.replace(cx.now).is_none() {
             self.mark_pressure(cx, id, true);
         }
         let rank = |&pod: &PodId| {
@@ -71,17 +71,19 @@ impl World {
             let above = i128::from(self.memory_used(pod, cx.now).count()) - i128::from(requested);
             (above <= 0, template.priority, std::cmp::Reverse(above), record.serial)
         };
-        let runs = |pod: &PodId| self.cluster.pods[*pod].containers.iter().any(|one| one.state() == Container::Running);
+        let runs = |pod: &PodId| {
+            self.cluster.pods[*pod].containers.iter().any(|container| container.state() == Container::Running)
+        };
         let pods = self.cluster.nodes[id].pods.iter().copied();
         if let Some(pod) = pods.filter(runs).min_by_key(rank) {
             self.evict_at_once(cx, pod, Cause::NodePressure);
         }
     }
 
-    fn mark_pressure(&mut self, cx: &mut Cx<'_, World>, id: NodeId, pressed: bool) {
+    fn mark_pressure(&mut self, cx: &mut Cx<'_, World>, id: NodeId, has_pressure: bool) {
         let pool = self.cluster.node(id).pool.expect("with a scheduler, nodes are of pools");
         let mut taints = self.cluster.pools[pool].node.taints.clone();
-        taints.extend(pressed.then(|| Taint::new(PRESSURE_TAINT, Effect::NoSchedule)));
+        taints.extend(has_pressure.then(|| Taint::new(PRESSURE_TAINT, Effect::NoSchedule)));
         if let Some(scheduler) = &mut self.cluster.scheduler {
             scheduler.set_taints(cx.now, id, taints);
         }

@@ -18,12 +18,12 @@ use super::Cluster;
 use super::containers::{Container, MAIN};
 use super::pod::PodRecord;
 use crate::ids::{PodId, SiteId};
-use crate::kubernetes::incident::Cause;
 use crate::kubernetes::pod::container::{ContainerKind, ContainerTemplate};
 use crate::kubernetes::pod::probe::{
     ContainerState, ContainerView, ProbeKind, ProbeOutcome, ProbeSettings, ProbedPod, Prober, Tick, Verdict,
 };
 use crate::kubernetes::pod::{ContainerId, RestartPolicy};
+use crate::kubernetes::self_healing::Cause;
 use crate::outcome::Outcome;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Event, Fact, World};
@@ -62,16 +62,19 @@ pub(crate) struct Probing {
 
 impl Probing {
     /// The probes of a pod's main container, followed by those of its other containers.
-    pub(super) fn of_pod(main: &[ProbeTemplate], others: &[Arc<ContainerTemplate>]) -> Vec<Probing> {
+    pub(super) fn for_pod(main: &[ProbeTemplate], others: &[Arc<ContainerTemplate>]) -> Vec<Probing> {
         let new = |container, kind, settings: &ProbeSettings, check| Probing {
             container,
             prober: Prober::new(kind, settings.clone()),
             check,
             timer: None,
         };
-        let mut all: Vec<Probing> = main.iter().map(|one| new(MAIN, one.kind, &one.settings, one.check)).collect();
+        let mut all: Vec<Probing> =
+            main.iter().map(|probe| new(MAIN, probe.kind, &probe.settings, probe.check)).collect();
         for (template, index) in others.iter().zip(1..) {
-            all.extend(template.probes.iter().map(|(kind, one)| new(index, *kind, one, ProbeCheck::Listening)));
+            all.extend(
+                template.probes.iter().map(|(kind, settings)| new(index, *kind, settings, ProbeCheck::Listening)),
+            );
         }
         all
     }
@@ -80,7 +83,8 @@ impl Probing {
 impl PodRecord {
     /// Whether the instance `id` of a container has passed its probes of this kind.
     fn has_passed(&self, container: u8, id: ContainerId, kind: ProbeKind) -> bool {
-        let mut probes = self.probes.iter().filter(|one| one.container == container && one.prober.kind() == kind);
+        let mut probes =
+            self.probes.iter().filter(|probing| probing.container == container && probing.prober.kind() == kind);
         probes.all(|probing| probing.prober.verdict_of(id) == Verdict::Success)
     }
 
@@ -108,11 +112,11 @@ impl World {
     /// the pod is configured to refuse connections.
     pub(crate) fn resume_probing(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &mut self.cluster.pods[pod];
-        let mut phases = record.draws.branch(PHASES);
+        let mut phases = record.rng.branch(PHASES);
         for (probe, probing) in record.probes.iter_mut().enumerate() {
             let (prober, container) = (&mut probing.prober, &record.containers[probing.container]);
             // A container that failed its liveness or startup probe would not be running.
-            prober.has_long_seen(ContainerId(container.restarts()), container.listens() || prober.kind().restarts());
+            prober.set_steady_state(ContainerId(container.restarts()), container.listens() || prober.kind().restarts());
             let phase = prober.settings().period.scale(phases.unit());
             probing.timer = Some(cx.after(phase, Event::Probe { pod, probe: probe as u8 }));
         }
@@ -133,13 +137,13 @@ impl World {
                 self.probe_ended(cx, pod, probe, outcome);
             }
             (Tick::Probe, ProbeCheck::Request(site)) => self.send_probe(cx, pod, probe, site),
-            (Tick::Skip(_) | Tick::Stop, _) => self.judge(cx, pod),
+            (Tick::Skip(_) | Tick::Stop, _) => self.update_readiness(cx, pod),
         }
     }
 
     fn send_probe(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8, site: SiteId) {
         let from = self.replica_of(pod).settings.place;
-        let seed = self.cluster.pods[pod].draws.branch(cx.now.as_nanos());
+        let seed = self.cluster.pods[pod].rng.branch(cx.now.as_nanos());
         let now = cx.now;
         let call = self.requests.begin(cx, || CallRecord::new(Origin::Probe(pod, probe), site, from, seed, now));
         self.admit(cx, call, 0);
@@ -169,7 +173,7 @@ impl World {
             record.containers[container].pass();
             self.start_containers(cx, pod);
         }
-        self.judge(cx, pod);
+        self.update_readiness(cx, pod);
     }
 
     /// Restarts a container that has failed its liveness or startup probe, with its grace period.
@@ -180,15 +184,16 @@ impl World {
         }
         let cause = if kind == ProbeKind::Startup { Cause::StartupProbe } else { Cause::LivenessProbe };
         record.fail(cx.now, container, cause);
-        let probe = record.probes.iter().find(|one| one.container == container && one.prober.kind() == kind);
-        let grace_period = probe.and_then(|one| one.prober.settings().grace_period);
+        let probe =
+            record.probes.iter().find(|probing| probing.container == container && probing.prober.kind() == kind);
+        let grace_period = probe.and_then(|probing| probing.prober.settings().grace_period);
         self.stop_container(cx, pod, container, grace_period);
     }
 
     /// Updates the readiness of a pod from its containers and its node.
     ///
     /// A dead node reports nothing, so its pods keep their status until it is marked NotReady.
-    pub(crate) fn judge(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+    pub(crate) fn update_readiness(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &self.cluster.pods[pod];
         let node = record.node.map(|node| &self.cluster.nodes[node]);
         if node.is_some_and(|node| !node.alive && node.ready) {

@@ -73,18 +73,18 @@ impl Pool {
     /// Returns how many of `wanted` nodes the provider can supply, given that `starting` nodes are already being
     /// provisioned.
     pub(super) fn available(&self, wanted: u32, starting: u32) -> u32 {
-        let taken = self.there + starting;
+        let taken = self.size + starting;
         self.provision.capacity.map_or(wanted, |capacity| capacity.saturating_sub(taken).min(wanted))
     }
 
     /// Sets the pool's node count, after accounting for the on-demand hours so far.
-    pub(super) fn resize(&mut self, now: Time, there: u32) {
-        (self.on_demand, self.there, self.resized) = (self.on_demand_hours(now), there, now);
+    pub(super) fn resize(&mut self, now: Time, size: u32) {
+        (self.on_demand, self.size, self.resized) = (self.on_demand_hours(now), size, now);
     }
 
     /// Node-hours so far beyond those that are reserved.
     pub(super) fn on_demand_hours(&self, now: Time) -> f64 {
-        let more = self.there.saturating_sub(self.provision.reserved);
+        let more = self.size.saturating_sub(self.provision.reserved);
         self.on_demand + f64::from(more) * now.since(self.resized).as_secs_f64() / 3_600.0
     }
 }
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn some_machines_come_at_once_and_more_at_a_pace() {
+    fn launches_beyond_the_burst_are_rate_limited() {
         let mut provider = Provider::new(&ProviderSettings { launches: Rate::per_second(0.5), burst: 3 });
         let mut waits = |at, count| {
             let now = Time::ZERO + SimDuration::from_secs(at);

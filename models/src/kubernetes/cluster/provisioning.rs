@@ -10,7 +10,7 @@ use crate::ids::PoolId;
 use crate::kubernetes::cluster_autoscaler::{
     self, Action, ClusterAutoscaler, ClusterAutoscalerSettings, NodeView, Starting, View, Zones,
 };
-use crate::kubernetes::incident::Cause;
+use crate::kubernetes::self_healing::Cause;
 use crate::place::{NodeId, ZoneId};
 use crate::world::{Event, Fact, World};
 
@@ -40,7 +40,7 @@ pub(crate) struct NodeScaling {
     scan_interval: SimDuration,
     /// The nodes that have been requested and not delivered yet.
     starting: Vec<Order>,
-    asked: u32,
+    next_order: u32,
     /// The scale-ups for one zone that the control plane has yet to apply: pool, node count and index of the place.
     zonal: Vec<(PoolId, u32, usize)>,
 }
@@ -85,7 +85,7 @@ impl World {
         let autoscaler = ClusterAutoscaler::new(settings, pools.collect(), scheduler.filters(), ties);
         let scan_interval = settings.scan_interval;
         self.cluster.node_scaling =
-            Some(NodeScaling { autoscaler, scan_interval, starting: Vec::new(), asked: 0, zonal: Vec::new() });
+            Some(NodeScaling { autoscaler, scan_interval, starting: Vec::new(), next_order: 0, zonal: Vec::new() });
     }
 
     /// Handles the reclaim notice of a spot node.
@@ -142,7 +142,7 @@ impl World {
                     self.cluster.node(node).leaving = Some(cx.now);
                     self.command(cx, Command::RemoveNode { node });
                 }
-                Action::GiveUp { pool, count } => self.cluster.give_up(pool, count),
+                Action::GiveUp { pool, count } => self.cluster.cancel_orders(pool, count),
             }
         }
     }
@@ -160,7 +160,7 @@ impl World {
         }
         scaling.starting.remove(index);
         let node = self.cluster.add_node(cx.now, pool, place);
-        self.cluster.lease(cx, node);
+        self.cluster.schedule_reclaim(cx, node);
         self.schedule(cx);
     }
 
@@ -172,7 +172,7 @@ impl World {
     }
 
     /// Starts to drain an unneeded node for removal. Returns false if it is already gone.
-    pub(crate) fn give_back(&mut self, cx: &mut Cx<'_, World>, node: NodeId) -> bool {
+    pub(crate) fn scale_down_node(&mut self, cx: &mut Cx<'_, World>, node: NodeId) -> bool {
         if self.cluster.node(node).removed {
             return false;
         }
@@ -181,7 +181,7 @@ impl World {
     }
 
     /// Removes a drained node, if the cluster autoscaler is scaling it down.
-    pub(crate) fn leave(&mut self, cx: &mut Cx<'_, World>, node: NodeId) {
+    pub(crate) fn remove_if_scaled_down(&mut self, cx: &mut Cx<'_, World>, node: NodeId) {
         if self.cluster.node(node).leaving.is_some() {
             self.remove_node(cx, node);
         }
@@ -192,7 +192,7 @@ impl Cluster {
     /// Schedules the reclaim of the initial spot nodes, and the cluster autoscaler's first scan.
     pub(crate) fn start_pools(&mut self, cx: &mut Cx<'_, World>) {
         for id in self.nodes.ids() {
-            self.lease(cx, id);
+            self.schedule_reclaim(cx, id);
         }
         if let Some(scaling) = &self.node_scaling {
             cx.after(scaling.scan_interval, Event::ScaleNodes);
@@ -200,7 +200,7 @@ impl Cluster {
     }
 
     /// Schedules the reclaim of a node, if it is a spot node.
-    fn lease(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+    fn schedule_reclaim(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
         let Some(pool) = self.node(id).pool else { return };
         let Provision { spot: Some((lifetime, _)), rng, .. } = &mut self.pools[pool].provision else {
             return;
@@ -210,13 +210,13 @@ impl Cluster {
     }
 
     /// Cancels the `count` oldest undelivered node orders of a pool.
-    fn give_up(&mut self, pool: cluster_autoscaler::PoolId, count: u32) {
+    fn cancel_orders(&mut self, pool: cluster_autoscaler::PoolId, count: u32) {
         let scaling = self.node_scaling.as_mut().expect("it has looked");
         let mut left = count;
         scaling.starting.retain(|order| {
-            let goes = order.node.pool == pool && left > 0;
-            left -= u32::from(goes);
-            !goes
+            let is_cancelled = order.node.pool == pool && left > 0;
+            left -= u32::from(is_cancelled);
+            !is_cancelled
         });
     }
 
@@ -225,7 +225,7 @@ impl Cluster {
         let scaling = self.node_scaling.as_mut().expect("only the autoscaler asks for nodes");
         let id = cluster_autoscaler::PoolId(u32::from(pool.0));
         let starting = scaling.starting.iter().filter(|order| order.node.pool == id).count();
-        let zonal = scaling.zonal.iter().position(|&(of, nodes, _)| (of, nodes) == (pool, count));
+        let zonal = scaling.zonal.iter().position(|&(pool_id, nodes, _)| (pool_id, nodes) == (pool, count));
         let place = zonal.map(|index| scaling.zonal.remove(index).2);
         let available = self.pools[pool].available(count, starting as u32);
         if available < count {
@@ -234,8 +234,8 @@ impl Cluster {
         }
         let provision = &mut self.pools[pool].provision;
         for _ in 0..available {
-            let order = scaling.asked;
-            scaling.asked += 1;
+            let order = scaling.next_order;
+            scaling.next_order += 1;
             scaling.starting.push(Order { number: order, node: Starting { pool: id, since: cx.now }, place });
             let launched = self.provider.as_mut().map_or(SimDuration::ZERO, |provider| provider.launch(cx.now));
             cx.emit(Fact::Launched { after: launched });

@@ -10,7 +10,7 @@ use sim_core::order::Order;
 
 use super::control_plane::Decisions;
 use super::{Cluster, Command};
-use crate::council::CouncilSettings;
+use crate::consensus::ConsensusGroupSettings;
 use crate::ids::{ConsensusGroupId, FaultId, PoolId, ReplicaSetId, ServiceId};
 use crate::kubernetes::node::lifecycle::Lifecycle;
 use crate::place::RegionId;
@@ -20,12 +20,12 @@ impl World {
     /// Makes each of `regions` a cluster of its own. `groups` is empty, or has the Raft group of each region.
     ///
     /// Each replica set and node pool must be in one region. Call this before the world starts.
-    pub fn split_cluster_by_region(&mut self, regions: usize, groups: &[CouncilSettings]) {
+    pub fn split_cluster_by_region(&mut self, regions: usize, groups: &[ConsensusGroupSettings]) {
         let Cluster { settings, seed, decisions, lifecycles, .. } = &mut self.cluster;
         assert!(settings.api.is_none(), "API servers are not modelled per cluster");
         assert!(groups.len() == regions * decisions.len(), "each cluster has a Raft group, or none has");
         *lifecycles = vec![Lifecycle::new(settings.lifecycle.clone()); regions];
-        let regional = |(region, group): (u16, &CouncilSettings)| {
+        let regional = |(region, group): (u16, &ConsensusGroupSettings)| {
             // Seeding by the region's name keeps the groups from electing in step, in any order of regions.
             let seed = seed.replication(self.network.identity(RegionId(region)) as u32);
             Decisions::new(ConsensusGroupId::RegionalControlPlane(RegionId(region)), group, seed)

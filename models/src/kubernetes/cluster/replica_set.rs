@@ -12,12 +12,12 @@ use super::stateful::Decision;
 use super::{Command, Needs, PodRecord, ProbeTemplate, Scaling};
 use crate::chaos::Occurrence;
 use crate::ids::{DefectsId, DeploymentId, PodId, ReplicaSetId, ServiceId};
-use crate::kubernetes::incident::Incident;
 use crate::kubernetes::pod::Resources;
 use crate::kubernetes::pod::budget::DisruptionBudget;
 use crate::kubernetes::pod::termination::Termination;
 use crate::kubernetes::schedule::{BudgetId, ClassId};
-use crate::kubernetes::stateful::{Holdup, StatefulSet};
+use crate::kubernetes::self_healing::Incident;
+use crate::kubernetes::stateful::{Stall, StatefulSet};
 use crate::place::{Place, RegionId, ZoneId};
 use crate::support::slots::SlotId;
 use crate::world::{Due, World};
@@ -82,7 +82,7 @@ pub(crate) struct ReplicaSet {
     /// How many of its pods each zone of the template has.
     pub(crate) spread: Vec<Vec<u32>>,
     /// The random stream from which the pods' streams are derived.
-    pub(crate) draws: RequestRng,
+    pub(crate) rng: RequestRng,
     pub(crate) scaling: Option<Scaling>,
     /// Requests that reached pods which are gone.
     pub(crate) reached_before: u64,
@@ -108,7 +108,7 @@ impl World {
         let owner = &mut self.servers[service];
         let stream = format!("deployment/{:x}/{}", owner.settings.identity, owner.replica_sets);
         owner.replica_sets += 1;
-        let draws = RequestRng::new(self.cluster.seed.stream(&stream).next_u64());
+        let rng = RequestRng::new(self.cluster.seed.stream(&stream).next_u64());
         let spread = template.zones.iter().map(|zones| vec![0; zones.len()]).collect();
         self.cluster.replica_sets.push(ReplicaSet {
             service,
@@ -123,7 +123,7 @@ impl World {
             creating: 0,
             marked: 0,
             serial: 0,
-            draws,
+            rng,
             scaling: None,
             reached_before: 0,
             replacing: VecDeque::new(),
@@ -145,8 +145,13 @@ impl World {
     }
 
     /// The periods in which pods of StatefulSets could not run, in order of their start.
-    pub fn holdups(&self) -> &[Holdup] {
-        self.cluster.stateful.holdups()
+    pub fn stalls(&self) -> &[Stall] {
+        self.cluster.stateful.stalls()
+    }
+
+    #[doc(hidden)]
+    pub fn holdups(&self) -> &[Stall] {
+        self.stalls()
     }
 
     /// Queues a sync of the StatefulSet that a replica set belongs to, if any.
@@ -180,7 +185,7 @@ impl World {
             for _ in 0..self.cluster.replica_sets[id].desired {
                 let pod = self.new_pod(cx.now, id);
                 if !self.cluster.await_node(cx.now, pod) {
-                    self.place_by_itself(cx, pod);
+                    self.assign_dedicated_node(cx, pod);
                     self.cluster.mount_volume(pod);
                     self.begin_running(cx, pod);
                 }
@@ -202,7 +207,7 @@ impl World {
     /// Notifies the rollout and the StatefulSet of a replica set that its pods have changed.
     pub(crate) fn touch(&mut self, id: ReplicaSetId) {
         if let Some(deployment) = self.cluster.replica_sets[id].deployment {
-            self.queue_look(deployment);
+            self.queue_rollout_sync(deployment);
         }
         self.queue_sync(id);
     }
@@ -261,7 +266,7 @@ impl World {
         if self.cluster.await_node(cx.now, pod) {
             self.schedule(cx);
         } else {
-            self.place_alone(cx, pod);
+            self.launch_on_dedicated_node(cx, pod);
         }
         true
     }
@@ -271,8 +276,8 @@ impl World {
         let serial = replica_set.serial;
         replica_set.serial += 1;
         replica_set.active += 1;
-        let draws = replica_set.draws.branch(u64::from(serial));
-        let record = self.cluster.pod_record(now, id, serial, draws);
+        let rng = replica_set.rng.branch(u64::from(serial));
+        let record = self.cluster.pod_record(now, id, serial, rng);
         let pod = self.cluster.pods.insert_with(|| record);
         self.cluster.replica_sets[id].pods.push(pod);
         self.touch(id);
@@ -280,8 +285,8 @@ impl World {
     }
 
     /// Starts a pod on a dedicated node, or lets it wait until one of its zones is available.
-    fn place_alone(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        match self.place_by_itself(cx, pod) {
+    fn launch_on_dedicated_node(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        match self.assign_dedicated_node(cx, pod) {
             true => self.cluster.launch(cx, pod),
             false => self.cluster.without_node.push(pod),
         }
@@ -291,14 +296,14 @@ impl World {
     pub(crate) fn place_waiting(&mut self, cx: &mut Cx<'_, World>) {
         for pod in std::mem::take(&mut self.cluster.without_node) {
             if self.cluster.pods.get(pod).is_some_and(PodRecord::is_active) {
-                self.place_alone(cx, pod);
+                self.launch_on_dedicated_node(cx, pod);
             }
         }
     }
 
     /// Gives a pod a dedicated node, in the zone with the fewest pods of its replica set. Returns false if all zones
     /// that it and its volume can use are lost.
-    fn place_by_itself(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
+    fn assign_dedicated_node(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
         let replica_set = &self.cluster.replica_sets[self.cluster.pods[pod].replica_set];
         let far = replica_set.template.zones.iter().flatten().filter(|zone| !self.cluster.reaches_volume(pod, **zone));
         let excluded: Vec<ZoneId> = far.map(|(_, zone)| zone).chain(&self.cluster.lost_zones).copied().collect();
@@ -306,7 +311,7 @@ impl World {
         if excluded.contains(&zone) {
             return false;
         }
-        let node = self.cluster.own_node(cx.now, Place { region, zone, ..Place::default() });
+        let node = self.cluster.dedicated_node(cx.now, Place { region, zone, ..Place::default() });
         self.cluster.node(node).allocatable =
             self.cluster.replica_sets[self.cluster.pods[pod].replica_set].template.requests.unwrap_or_default();
         self.settle_on(cx, pod, node);

@@ -37,15 +37,15 @@ pub(crate) struct Scaling {
     counted: Vec<u64>,
     /// The time integral of each source's backlog when it was last read, in request-nanoseconds.
     integrals: Vec<u128>,
-    asked: Time,
+    last_read: Time,
     /// The timer for the next evaluation.
-    ticket: Option<EventHandle>,
+    timer: Option<EventHandle>,
 }
 
 impl Scaling {
     pub(crate) fn new(scale: Box<dyn Scale>, sources: Vec<Source>) -> Scaling {
         let (counted, integrals) = (vec![0; sources.len()], vec![0; sources.len()]);
-        Scaling { scale, sources, counted, integrals, asked: Time::ZERO, ticket: None }
+        Scaling { scale, sources, counted, integrals, last_read: Time::ZERO, timer: None }
     }
 
     pub(super) fn hpa_status(&self) -> Option<(Bounds, Conditions)> {
@@ -68,7 +68,7 @@ impl World {
         self.cluster.is_scraped = true;
         self.scrape(cx);
         for id in self.cluster.replica_sets.ids() {
-            self.ask_later(cx, id);
+            self.schedule_autoscaler(cx, id);
         }
     }
 
@@ -79,8 +79,8 @@ impl World {
         id: ReplicaSetId,
         scale: Option<(Box<dyn Scale>, Vec<Source>)>,
     ) {
-        if let Some(ticket) = self.cluster.replica_sets[id].scaling.take().and_then(|before| before.ticket) {
-            cx.cancel(ticket);
+        if let Some(timer) = self.cluster.replica_sets[id].scaling.take().and_then(|before| before.timer) {
+            cx.cancel(timer);
         }
         let Some((scale, sources)) = scale else { return };
         let mut scaling = Scaling::new(scale, sources);
@@ -89,13 +89,13 @@ impl World {
         if !std::mem::replace(&mut self.cluster.is_scraped, true) {
             self.scrape(cx);
         }
-        self.ask_later(cx, id);
+        self.schedule_autoscaler(cx, id);
     }
 
     /// Schedules the next evaluation of a replica set's autoscaler, if it has one.
-    fn ask_later(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
+    fn schedule_autoscaler(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
         if let Some(scaling) = &mut self.cluster.replica_sets[id].scaling {
-            scaling.ticket = Some(cx.after(scaling.scale.period(), Event::Autoscale(id)));
+            scaling.timer = Some(cx.after(scaling.scale.period(), Event::Autoscale(id)));
         }
     }
 
@@ -148,7 +148,7 @@ impl World {
         let pods: Vec<PodId> = pods.collect();
         let (desired, current) = (self.cluster.wanted(id), sets().map(|set| set.active).sum());
         let reading = Reading { desired, current, pods: &[], signals: &signals };
-        let decision = self.cluster.ask_autoscaler(cx.now, &mut *scaling.scale, id, &pods, reading);
+        let decision = self.cluster.run_autoscaler(cx.now, &mut *scaling.scale, id, &pods, reading);
         if let Some(forecast) = decision.forecast {
             cx.emit(Fact::Forecast { replica_set: id, value: forecast.value, error: forecast.error });
         }
@@ -158,21 +158,21 @@ impl World {
             self.command(cx, Command::Scale { replica_set: id, replicas: to });
         }
         self.cluster.replica_sets[id].scaling = Some(scaling);
-        self.ask_later(cx, id);
+        self.schedule_autoscaler(cx, id);
     }
 
     /// Reads the sources, in thousandths.
     fn read(&self, now: Time, id: ReplicaSetId, scaling: &mut Scaling) -> Vec<Option<i64>> {
-        let elapsed = now.since(scaling.asked);
+        let elapsed = now.since(scaling.last_read);
         let (seconds, averages) = (elapsed.as_secs_f64(), scaling.scale.averages_backlog());
-        scaling.asked = now;
+        scaling.last_read = now;
         let signal = |((source, counted), integral): ((&Source, &mut u64), &mut u128)| {
             let count = match source {
                 Source::OwnRate => self.reached(id),
-                Source::Rate(service) => self.servers[*service].asked,
+                Source::Rate(service) => self.servers[*service].attempts,
                 Source::Waiting(service) => self.servers[*service].unserved,
                 Source::Backlog(component) => return Some(self.components[*component].backlog() as i64 * 1_000),
-                Source::Workload(workload) => self.requests.workloads()[*workload].asked(),
+                Source::Workload(workload) => self.requests.workloads()[*workload].started(),
             };
             let since = count - std::mem::replace(counted, count);
             Some(match source {
@@ -195,18 +195,18 @@ impl World {
 
     /// Requests that have reached the pods of a replica set since the beginning.
     fn reached(&self, id: ReplicaSetId) -> u64 {
-        let of = |set: ReplicaSetId| {
+        let requests_of = |set: ReplicaSetId| {
             let replica_set = &self.cluster.replica_sets[set];
             let replicas = replica_set.pods.iter().filter_map(|&pod| self.cluster.pods[pod].replica);
             replica_set.reached_before + replicas.map(|replica| self.servers[replica].reached).sum::<u64>()
         };
-        self.cluster.versions(id).map(of).sum()
+        self.cluster.versions(id).map(requests_of).sum()
     }
 }
 
 impl Cluster {
     /// Completes `reading` with the state of these pods and their containers, and passes it to an autoscaler.
-    fn ask_autoscaler(
+    fn run_autoscaler(
         &self,
         now: Time,
         scale: &mut dyn Scale,

@@ -6,10 +6,10 @@ use sim_core::{Rng, Time};
 
 use super::{Cluster, Command, Node, Provision};
 use crate::ids::{PodId, PoolId, ReplicaSetId};
-use crate::kubernetes::incident::Cause;
 use crate::kubernetes::schedule::{
     Attempt, ClassId, ClassSpec, NodeSpec, PodKey, Scheduler, SchedulerSettings, Selector, Unfit,
 };
+use crate::kubernetes::self_healing::Cause;
 use crate::place::{NodeId, Place};
 use crate::support::slots::SlotId;
 use crate::world::{Event, Fact, World};
@@ -29,7 +29,7 @@ pub struct Pool {
     pub(crate) made: u32,
     /// The current number of nodes. `resized` is when it last changed, and `on_demand` is the unreserved node-hours
     /// until then.
-    pub(super) there: u32,
+    pub(super) size: u32,
     pub(super) resized: Time,
     pub(super) on_demand: f64,
     /// The index in `places` for the next node.
@@ -41,7 +41,7 @@ impl Pool {
     pub fn new(name: &str, node: NodeSpec, places: Vec<(Place, Vec<(String, String)>)>, provision: Provision) -> Pool {
         assert!(!places.is_empty(), "nodes are somewhere");
         let (name, resized) = (name.to_owned(), Time::ZERO);
-        Pool { node, name, places, provision, made: 0, there: 0, resized, on_demand: 0.0, turn: 0 }
+        Pool { node, name, places, provision, made: 0, size: 0, resized, on_demand: 0.0, turn: 0 }
     }
 }
 
@@ -87,7 +87,7 @@ impl World {
                     self.begin_running(cx, pod);
                 }
                 Attempt::Preempt { .. } => {}
-                Attempt::Unschedulable { pod, .. } => self.cluster.tell_unschedulable(cx, pod),
+                Attempt::Unschedulable { pod, .. } => self.cluster.emit_unschedulable(cx, pod),
             }
             if stopped() {
                 return;
@@ -115,7 +115,7 @@ impl World {
                         self.mark_for_deletion(cx, SlotId::from_word(victim.0), Some(Cause::Preempted));
                     }
                 }
-                Attempt::Unschedulable { pod, .. } => self.cluster.tell_unschedulable(cx, pod),
+                Attempt::Unschedulable { pod, .. } => self.cluster.emit_unschedulable(cx, pod),
             }
         }
         self.cluster.wake_scheduler(cx);
@@ -126,10 +126,11 @@ impl World {
     pub fn unplaced(&mut self) -> Vec<(ReplicaSetId, u32, Unfit)> {
         let Cluster { scheduler, replica_sets, .. } = &mut self.cluster;
         let Some(scheduler) = scheduler else { return Vec::new() };
-        let misfits = scheduler.misfits();
-        let of = |class: ClassId| replica_sets.entries().find(|(_, one)| one.class == Some(class));
-        let of = |class: ClassId| of(scheduler.cluster().unpinned(class)).expect("each class has a replica set").0;
-        misfits.into_iter().map(|(class, pods, unfit)| (of(class), pods, unfit)).collect()
+        let misfits = scheduler.unschedulable_reasons();
+        let find_set = |class: ClassId| replica_sets.entries().find(|(_, set)| set.class == Some(class));
+        let set_of =
+            |class: ClassId| find_set(scheduler.cluster().unpinned(class)).expect("each class has a replica set").0;
+        misfits.into_iter().map(|(class, pods, unfit)| (set_of(class), pods, unfit)).collect()
     }
 
     /// Handles the scheduler's timer.
@@ -174,7 +175,7 @@ impl Cluster {
     /// Adds a node to a pool: at the pool's place with the index `place`, or else at the next one that is not lost.
     pub(crate) fn add_node(&mut self, now: Time, id: PoolId, place: Option<usize>) -> NodeId {
         let pool = &mut self.pools[id];
-        pool.resize(now, pool.there + 1);
+        pool.resize(now, pool.size + 1);
         let lost = &self.lost_zones;
         let turns = (0..pool.places.len()).map(|ahead| (pool.turn + ahead) % pool.places.len());
         let turn = turns.clone().find(|&turn| !lost.contains(&pool.places[turn].0.zone)).unwrap_or(pool.turn);
@@ -207,7 +208,7 @@ impl Cluster {
         true
     }
 
-    fn tell_unschedulable(&self, cx: &mut Cx<'_, World>, pod: PodKey) {
+    fn emit_unschedulable(&self, cx: &mut Cx<'_, World>, pod: PodKey) {
         let replica_set = self.pods[SlotId::from_word(pod.0)].replica_set;
         cx.emit(Fact::Unschedulable { replica_set });
     }
@@ -218,8 +219,8 @@ impl Cluster {
         if self.wake.map(|(at, _)| at) == wake_at {
             return;
         }
-        if let Some((_, ticket)) = self.wake.take() {
-            cx.cancel(ticket);
+        if let Some((_, timer)) = self.wake.take() {
+            cx.cancel(timer);
         }
         self.wake = wake_at.map(|at| (at, cx.at(at.max(cx.now), Event::Schedule)));
     }

@@ -30,7 +30,7 @@ const LEAK_HOURS_MAX: f64 = 1e6;
 pub(crate) struct Sidecar {
     template: Arc<ContainerTemplate>,
     index: u8,
-    draws: RequestRng,
+    rng: RequestRng,
     /// The control group of its startup and of its work on requests.
     cgroup: Option<CgroupId>,
     /// The control group of its background thread.
@@ -45,9 +45,9 @@ pub(crate) struct Sidecar {
 }
 
 impl Sidecar {
-    pub(super) fn new(template: Arc<ContainerTemplate>, index: u8, draws: RequestRng) -> Sidecar {
+    pub(super) fn new(template: Arc<ContainerTemplate>, index: u8, rng: RequestRng) -> Sidecar {
         let (cgroup, background, serving, queue, forwarded, effects, sampled) = Default::default();
-        Sidecar { template, index, draws, cgroup, background, serving, queue, forwarded, effects, sampled }
+        Sidecar { template, index, rng, cgroup, background, serving, queue, forwarded, effects, sampled }
     }
 
     pub(super) fn template(&self) -> &ContainerTemplate {
@@ -73,12 +73,18 @@ impl Sidecar {
     }
 
     /// Creates its control groups on the pod's node.
-    pub(super) fn attach(&mut self, now: Time, servers: &mut Servers, of: ReplicaId, node: Option<(NodeId, Cores)>) {
-        let (template, owner, background) = (&self.template, (of, servers[of].service), self.background_rate());
+    pub(super) fn attach(
+        &mut self,
+        now: Time,
+        servers: &mut Servers,
+        replica: ReplicaId,
+        node: Option<(NodeId, Cores)>,
+    ) {
+        let (template, owner, background) =
+            (&self.template, (replica, servers[replica].service), self.background_rate());
         let is_shared = template.work.is_some() && background > 0;
         let request = Cores::milli(template.cpu.unwrap_or_default().as_milli() / (1 + u64::from(is_shared)));
-        let spec =
-            CgroupSpec { node, request, phase: self.draws.next_u64(), is_sidecar: true, ..CgroupSpec::default() };
+        let spec = CgroupSpec { node, request, phase: self.rng.next_u64(), is_sidecar: true, ..CgroupSpec::default() };
         if template.work.is_some() || template.startup_busy {
             let spent = if is_shared { background } else { 0 };
             let limit = template.cpu_limit.map(|limit| Cores::milli(limit.as_milli().saturating_sub(spent)));
@@ -102,7 +108,7 @@ impl Sidecar {
 
     /// Begins the startup. Returns its duration, or `None` if it is CPU work, which ends as a [`SidecarJob::Startup`].
     pub(super) fn start_up(&mut self, cx: &mut Cx<'_, World>, servers: &mut Servers) -> Option<SimDuration> {
-        let usual = self.template.startup.as_ref().map_or(SimDuration::ZERO, |startup| startup.draw(&mut self.draws));
+        let usual = self.template.startup.as_ref().map_or(SimDuration::ZERO, |startup| startup.draw(&mut self.rng));
         let Some(cgroup) = self.cgroup.filter(|_| self.template.startup_busy) else { return Some(usual) };
         self.run(cx, servers, cgroup, SidecarJob::Startup, self.slowed(usual));
         None
@@ -110,7 +116,7 @@ impl Sidecar {
 
     /// Draws whether this startup ends in a failure.
     pub(super) fn fails_startup(&mut self) -> bool {
-        self.draws.chance(self.template.failure_rate)
+        self.rng.chance(self.template.failure_rate)
     }
 
     /// Starts the background threads, if there are any.
@@ -153,10 +159,10 @@ impl Sidecar {
         cx: &mut Cx<'_, World>,
         servers: &mut Servers,
         task: TaskId,
-        draws: RequestRng,
+        rng: RequestRng,
     ) -> SimDuration {
         let work = self.template.work.as_ref().expect("only proxies accept requests");
-        let work = work.draw(&mut draws.branch(super::containers::DRAWS | u64::from(self.index)));
+        let work = work.draw(&mut rng.branch(super::containers::CONTAINER_RNG_BRANCH | u64::from(self.index)));
         self.queue.push_back((task, work));
         self.serve_next(cx, servers);
         work

@@ -3,7 +3,7 @@
 //! A StatefulSet is identified by its first replica set. Each version has a replica set that holds its pods, but the
 //! controller alone decides which pods exist. The serial number of a pod is its ordinal.
 
-mod holdups;
+mod stalls;
 mod volumes;
 
 use std::collections::BTreeMap;
@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
-use self::holdups::HoldupLog;
+use self::stalls::StallLog;
 use super::{Cluster, PodRecord};
 use crate::delivery::rollout::earlier;
 use crate::ids::{PodId, ReplicaSetId};
-use crate::kubernetes::incident::{Affected, Incident};
+use crate::kubernetes::self_healing::{Affected, Incident};
 use crate::kubernetes::stateful::{
-    Claim, Controller, Holdup, Member, PodManagement, Readiness, Spec, StatefulSet, Step,
+    Claim, Controller, Member, PodManagement, Readiness, Spec, Stall, StatefulSet, Step,
 };
 use crate::world::{Subsystem, World};
 
@@ -25,7 +25,7 @@ use crate::world::{Subsystem, World};
 #[derive(Clone, Default)]
 pub(crate) struct StatefulSets {
     sets: BTreeMap<ReplicaSetId, Running>,
-    holdups: HoldupLog,
+    stalls: StallLog,
 }
 
 #[derive(Clone)]
@@ -53,8 +53,8 @@ impl StatefulSets {
         self.sets.insert(head, Running { settings, min_ready, controller, claims, is_queued: false, wakes: None });
     }
 
-    pub(super) fn holdups(&self) -> &[Holdup] {
-        self.holdups.periods()
+    pub(super) fn stalls(&self) -> &[Stall] {
+        self.stalls.periods()
     }
 
     fn running(&mut self, head: ReplicaSetId) -> &mut Running {
@@ -89,8 +89,8 @@ impl Cluster {
         unused.for_each(|(_, claim)| claim.vacate(cx.now));
         let steps = running.controller.sync(&spec, &members);
         self.count_revisions(head, &spec, &members);
-        let reasons = self.holdup_reasons(head, spec.replicas, &pods, &members);
-        self.stateful.holdups.update(cx.now, head, &reasons);
+        let reasons = self.stall_reasons(head, spec.replicas, &pods, &members);
+        self.stateful.stalls.update(cx.now, head, &reasons);
         let decision = |step| match step {
             Step::Create(revision) => Decision::Create(revision),
             Step::Delete(ordinal) => Decision::Delete(pods[&ordinal]),
@@ -188,13 +188,14 @@ impl Cluster {
         for ordinal in 0..spec.replicas {
             sizes[usize::from(self.replica_sets[controller.revision(spec, ordinal, members)].version)] += 1;
         }
-        let is_wanted = |one: &Incident| matches!(one.affected, Affected::Pod(_, ordinal) if ordinal < spec.replicas);
+        let is_wanted =
+            |incident: &Incident| matches!(incident.affected, Affected::Pod(_, ordinal) if ordinal < spec.replicas);
         for (set, size) in sets.into_iter().zip(&sizes) {
             self.replica_sets[set].desired = *size;
             self.replica_sets[set].replacing.retain(is_wanted);
         }
         if let Some(deployment) = self.replica_sets[head].deployment {
-            self.deployments[deployment].asked = sizes;
+            self.deployments[deployment].requested_sizes = sizes;
         }
     }
 }

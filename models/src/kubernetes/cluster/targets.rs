@@ -14,7 +14,7 @@ impl Cluster {
     /// Returns a pod's stable identity for random choices, derived from its replica set and serial number.
     pub(crate) fn identity_of_pod(&self, pod: PodId) -> u64 {
         let record = &self.pods[pod];
-        self.replica_sets[record.replica_set].draws.branch(u64::from(record.serial)).number()
+        self.replica_sets[record.replica_set].rng.branch(u64::from(record.serial)).number()
     }
 
     /// Returns a node's stable identity for random choices, derived from its name or, for a dedicated node, from its
@@ -32,10 +32,10 @@ impl Cluster {
         let pods = self.replica_sets.iter().flat_map(|replica_set| replica_set.pods.iter().copied());
         let runs = |pod: &PodId| {
             let record = &self.pods[*pod];
-            let on_node = record.node.is_some_and(|node| self.is_on(target, node) && self.is_up(node));
+            let on_node = record.node.is_some_and(|node| self.matches_node(target, node) && self.is_up(node));
             record.deleting.is_none() && record.container() == Container::Running && on_node
         };
-        pods.filter(|pod| self.is_of(target, *pod)).filter(runs).collect()
+        pods.filter(|pod| self.matches_pod(target, *pod)).filter(runs).collect()
     }
 
     /// The matching pods that are not ready, or whose node is down. A pod without a node matches no location.
@@ -43,10 +43,10 @@ impl Cluster {
         let pods = self.replica_sets.iter().flat_map(|replica_set| replica_set.pods.iter().copied());
         let is_anywhere = (target.region, target.zone, target.pool, target.node) == (None, None, None, None);
         let is_stuck = |pod: &PodId| match self.pods[*pod].node {
-            Some(node) => self.is_on(target, node) && !(self.pods[*pod].ready && self.is_up(node)),
+            Some(node) => self.matches_node(target, node) && !(self.pods[*pod].ready && self.is_up(node)),
             None => is_anywhere,
         };
-        pods.filter(|pod| self.is_of(target, *pod)).filter(is_stuck).collect()
+        pods.filter(|pod| self.matches_pod(target, *pod)).filter(is_stuck).collect()
     }
 
     /// Returns the matching nodes. Nodes that are down are included only if `down` is true.
@@ -54,9 +54,9 @@ impl Cluster {
         let all = self.nodes.ids();
         let runs = |id: NodeId| {
             let pods = &self.nodes[id].pods;
-            !target.is_about_pods() || pods.iter().any(|&pod| self.is_of(target, pod))
+            !target.selects_pods() || pods.iter().any(|&pod| self.matches_pod(target, pod))
         };
-        all.filter(|&node| self.is_on(target, node) && (down || self.is_up(node)) && runs(node)).collect()
+        all.filter(|&node| self.matches_node(target, node) && (down || self.is_up(node)) && runs(node)).collect()
     }
 
     /// Returns the matching zones in which pool nodes or dedicated nodes can run, sorted.
@@ -76,7 +76,7 @@ impl Cluster {
     }
 
     /// Whether a node matches the target's location, pool and node.
-    fn is_on(&self, target: &Target, id: NodeId) -> bool {
+    fn matches_node(&self, target: &Target, id: NodeId) -> bool {
         let node = &self.nodes[id];
         !node.removed
             && target.holds(node.place.region, node.place.zone)
@@ -85,18 +85,18 @@ impl Cluster {
     }
 
     /// Whether a pod matches the target's service, replica sets and pod number.
-    fn is_of(&self, target: &Target, pod: PodId) -> bool {
+    fn matches_pod(&self, target: &Target, pod: PodId) -> bool {
         let record = &self.pods[pod];
         let service = self.replica_sets[record.replica_set].service;
         target.service.is_none_or(|wanted| wanted == service)
-            && target.replica_sets.as_ref().is_none_or(|of| of.contains(&record.replica_set))
+            && target.replica_sets.as_ref().is_none_or(|sets| sets.contains(&record.replica_set))
             && target.pod.is_none_or(|serial| serial == record.serial)
     }
 
     /// Whether a pod on a node matches the target, at any stage of its lifecycle.
     pub(crate) fn is_target_pod(&self, target: &Target, pod: PodId) -> bool {
         let node = self.pods[pod].node;
-        self.is_of(target, pod) && node.is_some_and(|node| self.is_on(target, node))
+        self.matches_pod(target, pod) && node.is_some_and(|node| self.matches_node(target, node))
     }
 
     /// Stops nodes from being provisioned in these zones and pools.
@@ -107,8 +107,8 @@ impl Cluster {
 
     /// Reverts one [`Cluster::close`]. Other calls may still keep the same zones and pools closed.
     pub(crate) fn reopen(&mut self, zones: &[ZoneId], pools: &[PoolId]) {
-        fn take<T: PartialEq + std::fmt::Debug>(lost: &mut Vec<T>, one: &T) {
-            let index = lost.iter().position(|other| other == one);
+        fn take<T: PartialEq + std::fmt::Debug>(lost: &mut Vec<T>, item: &T) {
+            let index = lost.iter().position(|other| other == item);
             lost.remove(index.expect("what is closed stays so until it is opened"));
         }
         zones.iter().for_each(|zone| take(&mut self.lost_zones, zone));
@@ -117,7 +117,7 @@ impl Cluster {
 
     /// How many replicas of a service are ready.
     pub(crate) fn ready(&self, service: ServiceId) -> u32 {
-        let replica_sets = self.replica_sets.iter().filter(|one| one.service == service);
+        let replica_sets = self.replica_sets.iter().filter(|set| set.service == service);
         replica_sets.map(|replica_set| replica_set.ready).sum()
     }
 }

@@ -8,10 +8,10 @@ use super::containers::{Container, MAIN};
 use super::{Cluster, PodEvent};
 use crate::component::ProcessEvent;
 use crate::ids::{PodId, ReplicaSetId, ServiceId};
-use crate::kubernetes::incident::{Action, Affected, Cause, Incident};
 use crate::kubernetes::pod::delete_rank::{Deletable, DeleteRank};
 use crate::kubernetes::pod::termination::{OnTerm, Termination};
 use crate::kubernetes::schedule::PodKey;
+use crate::kubernetes::self_healing::{Action, Affected, Cause, Incident};
 use crate::outcome::Outcome;
 use crate::place::Reachability;
 use crate::service::Servers;
@@ -126,7 +126,7 @@ impl World {
                 if is_proxy {
                     self.disturb_components(cx)
                 } else {
-                    self.tell_components(cx, id, ProcessEvent::Leaves)
+                    self.notify_components(cx, id, ProcessEvent::Leaves)
                 }
                 if on_term == OnTerm::Exit {
                     self.connections(cx).close_unannounced(id);
@@ -145,7 +145,7 @@ impl World {
     fn is_idle(&self, pod: PodId, container: u8) -> bool {
         let record = &self.cluster.pods[pod];
         let is_main_idle = record.replica.is_none_or(|replica| self.servers[replica].held() == 0);
-        let mut behind = record.containers.iter().skip(container.into()).filter_map(|one| one.sidecar.as_ref());
+        let mut behind = record.containers.iter().skip(container.into()).filter_map(|other| other.sidecar.as_ref());
         match record.containers[container].is_proxy() {
             true => is_main_idle && behind.all(|sidecar| sidecar.held() == 0),
             false => is_main_idle || container != MAIN,
@@ -155,7 +155,8 @@ impl World {
     /// Lets draining containers exit once they are idle, and sends SIGTERM to native sidecars whose turn has come.
     pub(crate) fn drained(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let Some(containers) = self.cluster.pod(pod).map(|record| &record.containers) else { return };
-        if let Some(done) = containers.ids().find(|one| containers[*one].is_draining() && self.is_idle(pod, *one)) {
+        if let Some(done) = containers.ids().find(|index| containers[*index].is_draining() && self.is_idle(pod, *index))
+        {
             self.kill(cx, pod, done);
         } else if let Some(next) = containers.next_to_term() {
             self.term(cx, pod, next);
@@ -220,7 +221,7 @@ impl World {
         let left = if outcome.is_some() { Reachability::Refusing } else { Reachability::Unreachable };
         if container == MAIN {
             self.set_reachability(cx, replica, left);
-            self.tell_components(cx, replica, ProcessEvent::Ended);
+            self.notify_components(cx, replica, ProcessEvent::Ended);
             self.drop_tasks(cx, replica, outcome);
             self.cut_clients(cx, replica, outcome.is_none());
             return self.servers.forget_pause(cx, replica);
@@ -292,7 +293,9 @@ impl Cluster {
     fn termination(&self, pod: PodId, container: u8) -> &Termination {
         let record = &self.pods[pod];
         let sidecar = record.containers[container].sidecar.as_ref();
-        sidecar.map_or(&self.replica_sets[record.replica_set].template.termination, |one| &one.template().termination)
+        sidecar.map_or(&self.replica_sets[record.replica_set].template.termination, |sidecar| {
+            &sidecar.template().termination
+        })
     }
 
     pub(crate) fn stays_down(&self, pod: PodId) -> bool {
@@ -349,7 +352,7 @@ impl Cluster {
 
     fn deletable(&self, pod: PodId) -> Deletable {
         let record = &self.pods[pod];
-        let kin = |other: &PodId| {
+        let is_sibling = |other: &PodId| {
             let other = &self.pods[*other];
             other.replica_set == record.replica_set && other.is_active()
         };
@@ -359,11 +362,11 @@ impl Cluster {
             phase: record.phase,
             ready: record.ready,
             cost: 0,
-            colocated: node.map_or(0, |node| node.pods.iter().filter(|pod| kin(pod)).count() as u32),
+            colocated: node.map_or(0, |node| node.pods.iter().filter(|pod| is_sibling(pod)).count() as u32),
             ready_since: record.ready.then_some(record.ready_changed),
             restarts: record.containers.restarts(),
             created: Some(record.created),
-            id: record.draws.branch(0).next_u64(),
+            id: record.rng.branch(0).next_u64(),
         }
     }
 }

@@ -271,7 +271,7 @@ impl ClusterAutoscaler {
 
 /// Returns the total resource requests of these pods.
 fn sum(cluster: &Cluster, pods: &[(PodKey, ClassId)]) -> Resources {
-    let requests = |of: fn(Resources) -> u64| pods.iter().map(|&(_, class)| of(cluster.requests(class))).sum();
+    let requests = |amount: fn(Resources) -> u64| pods.iter().map(|&(_, class)| amount(cluster.requests(class))).sum();
     Resources {
         cpu: Cores::milli(requests(|resources| resources.cpu.as_milli())),
         memory: Bytes::new(requests(|resources| resources.memory.count())),

@@ -40,7 +40,7 @@ pub fn estimate(
     let mut packing =
         Packing { fork: cluster.clone(), filters, template, max_nodes, new: Vec::new(), estimate: Estimate::default() };
     let mut groups: Vec<&PodGroup> = groups.iter().collect();
-    groups.order_by(|one, other| size(cluster, template, other).total_cmp(&size(cluster, template, one)));
+    groups.order_by(|left, right| size(cluster, template, right).total_cmp(&size(cluster, template, left)));
     for group in groups {
         let placed = packing.fill_new_nodes(group);
         packing.add_nodes(group.class, &group.pods[placed..]);
@@ -52,7 +52,7 @@ pub fn estimate(
 /// Returns the sum of the fractions of a node's CPU and memory that one pod of the group requests.
 fn size(cluster: &Cluster, template: &NodeSpec, group: &PodGroup) -> f64 {
     let requests = &cluster.class(group.class).requests;
-    let share = |asked: u64, offered: u64| if offered > 0 { asked as f64 / offered as f64 } else { 0.0 };
+    let share = |requested: u64, offered: u64| if offered > 0 { requested as f64 / offered as f64 } else { 0.0 };
     share(requests.cpu.unwrap_or_default().as_milli(), template.allocatable.cpu.as_milli())
         + share(requests.memory.unwrap_or_default().count(), template.allocatable.memory.count())
 }

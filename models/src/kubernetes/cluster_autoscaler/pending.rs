@@ -47,13 +47,13 @@ impl Groups {
         }
         let mut waiting: BTreeMap<ClassId, Vec<PodKey>> = BTreeMap::new();
         // If one pod of a class does not fit, neither will the next.
-        let mut hopeless = BTreeSet::new();
+        let mut unschedulable = BTreeSet::new();
         for Unplaced { pod, class, .. } in pending {
-            let hope = (!hopeless.contains(class)).then(|| any_node(&cluster, filters, *class));
-            if let Some(node) = hope.flatten() {
+            let candidate = (!unschedulable.contains(class)).then(|| any_node(&cluster, filters, *class));
+            if let Some(node) = candidate.flatten() {
                 cluster.bind(*pod, *class, node, now);
             } else {
-                hopeless.insert(*class);
+                unschedulable.insert(*class);
                 waiting.entry(*class).or_default().push(*pod);
             }
         }

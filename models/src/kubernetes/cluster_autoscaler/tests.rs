@@ -19,7 +19,7 @@ fn at(seconds: u64) -> Time {
 }
 
 /// A cluster of node pools that the autoscaler scans every ten seconds.
-struct Story {
+struct Fixture {
     cluster: Cluster,
     autoscaler: ClusterAutoscaler,
     nodes: Vec<NodeView>,
@@ -28,9 +28,9 @@ struct Story {
     seconds: u64,
 }
 
-impl Story {
+impl Fixture {
     /// Creates pools of 1 to 10 nodes with the given millicores per node. The first pool starts with `nodes` nodes.
-    fn new(pools: &[u64], nodes: u32) -> Story {
+    fn new(pools: &[u64], nodes: u32) -> Fixture {
         let pool = |&cpu: &u64| Pool {
             template: NodeSpec::new("", "r", "a", resources(cpu)),
             min: 1,
@@ -51,7 +51,7 @@ impl Story {
         settings.check().expect("the defaults make sense");
         let filters = SchedulerSettings::default().filters;
         let autoscaler = ClusterAutoscaler::new(&settings, pools, &filters, Seed::new(3).stream("autoscaler"));
-        Story { cluster, autoscaler, nodes, starting: Vec::new(), pending: Vec::new(), seconds: 0 }
+        Fixture { cluster, autoscaler, nodes, starting: Vec::new(), pending: Vec::new(), seconds: 0 }
     }
 
     fn class(&mut self, cpu: u64) -> ClassId {
@@ -59,22 +59,22 @@ impl Story {
         self.cluster.add_class(ClassSpec { labels, requests: Requests::from(resources(cpu)), ..ClassSpec::default() })
     }
 
-    fn wait(&mut self, class: ClassId, pods: std::ops::Range<u64>) {
+    fn add_pending(&mut self, class: ClassId, pods: std::ops::Range<u64>) {
         let since = at(self.seconds);
         self.pending.extend(pods.map(|pod| Unplaced { pod: PodKey(pod), class, since }));
     }
 
-    fn look(&mut self) -> Vec<Action> {
+    fn scan(&mut self) -> Vec<Action> {
         let view =
             View { cluster: &self.cluster, nodes: &self.nodes, starting: &self.starting, pending: &self.pending };
         self.autoscaler.step(at(self.seconds), &view)
     }
 
     /// Scans until the autoscaler acts, and returns the time in seconds and the actions.
-    fn look_until(&mut self, end: u64) -> Option<(u64, Vec<Action>)> {
+    fn scan_until(&mut self, end: u64) -> Option<(u64, Vec<Action>)> {
         while self.seconds < end {
             self.seconds += 10;
-            let actions = self.look();
+            let actions = self.scan();
             if !actions.is_empty() {
                 return Some((self.seconds, actions));
             }
@@ -86,114 +86,114 @@ impl Story {
 const POOL: PoolId = PoolId(0);
 
 #[test]
-fn pods_that_wait_bring_nodes_and_nodes_on_their_way_count() {
-    let mut story = Story::new(&[1_000], 0);
-    let class = story.class(400);
-    story.wait(class, 0..5);
-    assert_eq!(story.look(), [Action::Add { pool: POOL, count: 3 }]);
-    story.starting = vec![Starting { pool: POOL, since: at(0) }; 3];
-    assert_eq!(story.look(), []);
-    story.wait(class, 5..100);
-    assert_eq!(story.look(), [Action::Add { pool: POOL, count: 7 }], "ten is the most");
+fn scale_up_for_pending_pods_counts_starting_nodes() {
+    let mut fixture = Fixture::new(&[1_000], 0);
+    let class = fixture.class(400);
+    fixture.add_pending(class, 0..5);
+    assert_eq!(fixture.scan(), [Action::Add { pool: POOL, count: 3 }]);
+    fixture.starting = vec![Starting { pool: POOL, since: at(0) }; 3];
+    assert_eq!(fixture.scan(), []);
+    fixture.add_pending(class, 5..100);
+    assert_eq!(fixture.scan(), [Action::Add { pool: POOL, count: 7 }], "ten is the most");
 }
 
 #[test]
 fn the_pool_with_the_least_waste_grows() {
-    let mut story = Story::new(&[8_000, 1_000, 500], 0);
-    let class = story.class(900);
-    story.wait(class, 0..2);
-    assert_eq!(story.look(), [Action::Add { pool: PoolId(1), count: 2 }]);
+    let mut fixture = Fixture::new(&[8_000, 1_000, 500], 0);
+    let class = fixture.class(900);
+    fixture.add_pending(class, 0..2);
+    assert_eq!(fixture.scan(), [Action::Add { pool: PoolId(1), count: 2 }]);
 }
 
 #[test]
-fn a_pod_that_fits_no_template_brings_nothing() {
-    let mut story = Story::new(&[1_000], 1);
-    let class = story.class(1_001);
-    story.wait(class, 0..1);
-    assert_eq!(story.look(), []);
+fn a_pod_that_fits_no_template_adds_no_nodes() {
+    let mut fixture = Fixture::new(&[1_000], 1);
+    let class = fixture.class(1_001);
+    fixture.add_pending(class, 0..1);
+    assert_eq!(fixture.scan(), []);
 }
 
 #[test]
-fn nodes_that_do_not_come_are_given_up_and_their_pool_rests() {
-    let mut story = Story::new(&[1_000], 0);
-    let class = story.class(400);
-    story.wait(class, 0..1);
-    assert_eq!(story.look().len(), 1);
-    story.starting.push(Starting { pool: POOL, since: at(0) });
-    assert_eq!(story.look_until(2_000), Some((910, vec![Action::GiveUp { pool: POOL, count: 1 }])));
-    story.starting.clear();
-    assert_eq!(story.look_until(2_000), Some((1_210, vec![Action::Add { pool: POOL, count: 1 }])));
+fn a_pool_backs_off_after_provisioning_times_out() {
+    let mut fixture = Fixture::new(&[1_000], 0);
+    let class = fixture.class(400);
+    fixture.add_pending(class, 0..1);
+    assert_eq!(fixture.scan().len(), 1);
+    fixture.starting.push(Starting { pool: POOL, since: at(0) });
+    assert_eq!(fixture.scan_until(2_000), Some((910, vec![Action::GiveUp { pool: POOL, count: 1 }])));
+    fixture.starting.clear();
+    assert_eq!(fixture.scan_until(2_000), Some((1_210, vec![Action::Add { pool: POOL, count: 1 }])));
 }
 
 #[test]
-fn an_idle_node_goes_after_ten_minutes_without_a_break() {
-    let mut story = Story::new(&[1_000], 2);
-    let class = story.class(600);
-    story.cluster.bind(PodKey(0), class, NodeId(0), at(0));
-    assert_eq!(story.look_until(300), None);
+fn a_node_is_removed_after_ten_continuous_idle_minutes() {
+    let mut fixture = Fixture::new(&[1_000], 2);
+    let class = fixture.class(600);
+    fixture.cluster.bind(PodKey(0), class, NodeId(0), at(0));
+    assert_eq!(fixture.scan_until(300), None);
     // Node 1 is needed briefly, which resets its timer.
-    story.cluster.bind(PodKey(1), class, NodeId(1), at(300));
-    assert_eq!(story.look_until(310), None);
-    story.cluster.unbind(PodKey(1), NodeId(1));
-    assert_eq!(story.look_until(2_000), Some((930, vec![Action::Remove { node: NodeId(1) }])));
+    fixture.cluster.bind(PodKey(1), class, NodeId(1), at(300));
+    assert_eq!(fixture.scan_until(310), None);
+    fixture.cluster.unbind(PodKey(1), NodeId(1));
+    assert_eq!(fixture.scan_until(2_000), Some((930, vec![Action::Remove { node: NodeId(1) }])));
 }
 
 #[test]
-fn a_node_is_emptied_only_if_its_pods_fit_elsewhere_and_budgets_allow() {
-    let mut story = Story::new(&[1_000], 2);
-    let class = story.class(300);
-    let budget = story.cluster.add_budget("default", Selector::labels([("app", "web")]));
-    (0..2).for_each(|pod| story.cluster.bind(PodKey(pod), class, NodeId(pod as u32), at(0)));
-    assert_eq!(story.look_until(1_000), None, "the budget allows nothing");
-    story.cluster.set_allowed(budget, 1);
-    let (when, actions) = story.look_until(3_000).expect("a node goes");
+fn a_node_is_drained_only_if_its_pods_fit_elsewhere_and_budgets_allow() {
+    let mut fixture = Fixture::new(&[1_000], 2);
+    let class = fixture.class(300);
+    let budget = fixture.cluster.add_budget("default", Selector::labels([("app", "web")]));
+    (0..2).for_each(|pod| fixture.cluster.bind(PodKey(pod), class, NodeId(pod as u32), at(0)));
+    assert_eq!(fixture.scan_until(1_000), None, "the budget allows nothing");
+    fixture.cluster.set_allowed(budget, 1);
+    let (when, actions) = fixture.scan_until(3_000).expect("a node goes");
     // The last failed removal check was at 910 s, and the next comes five minutes later.
     assert_eq!((when, actions), (1_820, vec![Action::Remove { node: NodeId(0) }]));
 
-    let mut full = Story::new(&[1_000], 2);
+    let mut full = Fixture::new(&[1_000], 2);
     let (small, large) = (full.class(300), full.class(800));
     full.cluster.bind(PodKey(0), small, NodeId(0), at(0));
     full.cluster.bind(PodKey(1), large, NodeId(1), at(0));
-    assert_eq!(full.look_until(2_000), None, "the small pod fits nowhere else");
+    assert_eq!(full.scan_until(2_000), None, "the small pod fits nowhere else");
 }
 
 #[test]
-fn pods_that_nobody_replaces_hold_their_node_and_daemons_do_not() {
-    let mut story = Story::new(&[1_000], 3);
+fn bare_pods_block_scale_down_but_daemon_set_pods_do_not() {
+    let mut fixture = Fixture::new(&[1_000], 3);
     for (node, owner) in [(0, Owner::Nobody), (1, Owner::DaemonSet), (2, Owner::Nobody)] {
         let requests = Requests::from(resources(100));
-        let class = story.cluster.add_class(ClassSpec { owner, requests, ..ClassSpec::default() });
-        story.cluster.bind(PodKey(node), class, NodeId(node as u32), at(0));
+        let class = fixture.cluster.add_class(ClassSpec { owner, requests, ..ClassSpec::default() });
+        fixture.cluster.bind(PodKey(node), class, NodeId(node as u32), at(0));
     }
-    assert_eq!(story.look_until(2_000), Some((620, vec![Action::Remove { node: NodeId(1) }])));
+    assert_eq!(fixture.scan_until(2_000), Some((620, vec![Action::Remove { node: NodeId(1) }])));
 }
 
 #[test]
-fn no_node_goes_soon_after_one_came() {
-    let mut story = Story::new(&[1_000], 2);
-    story.seconds = 600;
-    let class = story.class(900);
-    story.wait(class, 0..3);
-    assert_eq!(story.look(), [Action::Add { pool: POOL, count: 1 }]);
-    story.pending.clear();
-    assert_eq!(story.look_until(3_000), Some((1_220, vec![Action::Remove { node: NodeId(0) }])));
+fn scale_down_is_delayed_after_a_scale_up() {
+    let mut fixture = Fixture::new(&[1_000], 2);
+    fixture.seconds = 600;
+    let class = fixture.class(900);
+    fixture.add_pending(class, 0..3);
+    assert_eq!(fixture.scan(), [Action::Add { pool: POOL, count: 1 }]);
+    fixture.pending.clear();
+    assert_eq!(fixture.scan_until(3_000), Some((1_220, vec![Action::Remove { node: NodeId(0) }])));
 }
 
 #[test]
-fn empty_nodes_go_together_down_to_the_fewest() {
-    let mut story = Story::new(&[1_000], 5);
-    let (_, actions) = story.look_until(2_000).expect("nodes go");
+fn empty_nodes_are_removed_together_down_to_the_pool_minimum() {
+    let mut fixture = Fixture::new(&[1_000], 5);
+    let (_, actions) = fixture.scan_until(2_000).expect("nodes go");
     assert_eq!(actions.len(), 4);
 }
 
 #[test]
-fn with_half_of_the_nodes_lost_nothing_is_done() {
-    let mut story = Story::new(&[1_000], 8);
-    story.nodes.iter_mut().take(4).for_each(|node| node.ready = false);
-    assert_eq!(story.look_until(4_000), None);
-    story.nodes[0].ready = true;
-    let seconds = story.seconds;
-    let (when, actions) = story.look_until(8_000).expect("what is well and idle goes first");
+fn autoscaling_pauses_while_half_of_the_nodes_are_unready() {
+    let mut fixture = Fixture::new(&[1_000], 8);
+    fixture.nodes.iter_mut().take(4).for_each(|node| node.ready = false);
+    assert_eq!(fixture.scan_until(4_000), None);
+    fixture.nodes[0].ready = true;
+    let seconds = fixture.seconds;
+    let (when, actions) = fixture.scan_until(8_000).expect("what is well and idle goes first");
     assert_eq!((when - seconds, actions.len()), (620, 5));
     assert!(!actions.contains(&Action::Remove { node: NodeId(1) }));
 }

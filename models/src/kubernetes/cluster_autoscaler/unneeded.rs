@@ -68,7 +68,7 @@ impl Unneeded {
         for drained in [false, true] {
             for (&node, &(since, _)) in self.nodes.iter().filter(|(_, (_, drains))| *drains == drained) {
                 let Some(view) = nodes.iter().find(|view| view.node == node) else { continue };
-                if may_go(now, since, settings, view, pools) {
+                if try_reserve_removal(now, since, settings, view, pools) {
                     if drained { &mut removable.drain } else { &mut removable.empty }.push(node);
                 }
             }
@@ -77,7 +77,7 @@ impl Unneeded {
     }
 }
 
-fn may_go(
+fn try_reserve_removal(
     now: Time,
     since: Time,
     settings: &ClusterAutoscalerSettings,
@@ -86,9 +86,10 @@ fn may_go(
 ) -> bool {
     let wait = if node.ready { settings.scale_down_unneeded_time } else { settings.scale_down_unready_time };
     let Some(pool) = pools.get_mut(&node.pool) else { return false };
-    let may = !node.scale_down_disabled && since + wait < now && pool.size.saturating_sub(pool.deletions) > pool.min;
-    if may {
+    let removable =
+        !node.scale_down_disabled && since + wait < now && pool.size.saturating_sub(pool.deletions) > pool.min;
+    if removable {
         pool.size -= 1;
     }
-    may
+    removable
 }

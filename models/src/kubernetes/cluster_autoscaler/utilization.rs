@@ -42,23 +42,23 @@ pub fn utilization(
     node: NodeId,
     now: Time,
 ) -> Option<Utilization> {
-    let is_left_out = |owner| match owner {
+    let is_ignored = |owner| match owner {
         Owner::DaemonSet => settings.ignore_daemon_sets_utilization,
         Owner::Node => settings.ignore_mirror_pods_utilization,
         Owner::Replicated | Owner::Nobody => false,
     };
-    let share = |of: fn(Resources) -> u64| {
-        let offered = of(cluster.allocatable(node));
-        let (mut asked, mut left_out) = (0, 0);
+    let share = |amount: fn(Resources) -> u64| {
+        let allocatable = amount(cluster.allocatable(node));
+        let (mut requested, mut ignored) = (0, 0);
         for placed in cluster.pods(node) {
-            let requests = of(cluster.requests(placed.class));
-            if is_left_out(cluster.class(placed.class).owner) {
-                left_out += requests;
+            let requests = amount(cluster.requests(placed.class));
+            if is_ignored(cluster.class(placed.class).owner) {
+                ignored += requests;
             } else if !is_long_terminating(cluster, placed, now) {
-                asked += requests;
+                requested += requests;
             }
         }
-        (offered > 0).then(|| asked as f64 / offered.saturating_sub(left_out) as f64)
+        (allocatable > 0).then(|| requested as f64 / allocatable.saturating_sub(ignored) as f64)
     };
     let cpu = share(|resources| resources.cpu.as_milli())?;
     Some(Utilization { cpu, memory: share(|resources| resources.memory.count())? })

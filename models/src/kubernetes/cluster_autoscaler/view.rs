@@ -69,9 +69,9 @@ pub struct View<'a> {
 impl View<'_> {
     /// The number of nodes in a pool, including starting nodes.
     pub(super) fn size(&self, pool: PoolId) -> u32 {
-        let here = self.nodes.iter().filter(|node| node.pool == pool).count();
+        let joined = self.nodes.iter().filter(|node| node.pool == pool).count();
         let starting = self.starting.iter().filter(|starting| starting.pool == pool).count();
-        (here + starting) as u32
+        (joined + starting) as u32
     }
 }
 

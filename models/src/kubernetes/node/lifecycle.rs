@@ -17,7 +17,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rate, Ratio, SettingsError, SimDuration, Time, forward_check};
 
-use super::zone::{Census, Zone};
+use super::zone::{NodeCounts, Zone};
 use crate::place::{NodeId, ZoneId};
 use crate::support::refuse::refuse;
 
@@ -158,7 +158,7 @@ struct Node {
     zone: ZoneId,
     condition: Condition,
     /// When the controller last observed a new heartbeat.
-    heard: Time,
+    last_seen: Time,
     heartbeat: Option<Time>,
     taint: Taint,
     /// Whether the node was listed in the current check.
@@ -168,7 +168,7 @@ struct Node {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Taint {
     None,
-    InLine,
+    Queued,
     Since(Time),
     Evicted,
 }
@@ -193,49 +193,54 @@ impl Lifecycle {
     }
 
     /// Restarts the grace period of every node. Heartbeats missed while the controller was partitioned do not count.
+    pub fn reset_grace_periods(&mut self, now: Time) {
+        self.nodes.values_mut().for_each(|node| node.last_seen = now);
+    }
+
+    #[doc(hidden)]
     pub fn begin_anew(&mut self, now: Time) {
-        self.nodes.values_mut().for_each(|node| node.heard = now);
+        self.reset_grace_periods(now)
     }
 
     /// Checks all nodes, and appends the resulting actions to `effects`.
     pub fn monitor(&mut self, now: Time, nodes: &[NodeView], effects: &mut Vec<Effect>) {
         for zone in self.zones.values_mut() {
-            zone.census = Census::default();
+            zone.counts = NodeCounts::default();
         }
         for view in nodes {
-            self.look_at(now, view, effects);
+            self.check_node(now, view, effects);
         }
         self.forget_absent();
         self.handle_disruption(now, effects);
-        self.move_lines(now, effects);
+        self.taint_and_evict(now, effects);
     }
 
-    fn look_at(&mut self, now: Time, view: &NodeView, effects: &mut Vec<Effect>) {
+    fn check_node(&mut self, now: Time, view: &NodeView, effects: &mut Vec<Effect>) {
         let node = self.nodes.entry(view.node).or_insert_with(|| Node {
             zone: view.zone,
             condition: Condition::New,
-            heard: view.created,
+            last_seen: view.created,
             heartbeat: None,
             taint: Taint::None,
             present: true,
         });
         node.present = true;
         let zone = self.zones.entry(node.zone).or_insert_with(|| Zone::new(self.settings.eviction_rate));
-        let observed = node.hear(now, view, effects);
+        let observed = node.observe_heartbeat(now, view, effects);
         let grace = match node.condition {
             Condition::New => self.settings.startup_grace_period,
             _ => self.settings.monitor_grace_period,
         };
-        if now > node.heard + grace && node.condition != Condition::Unknown {
+        if now > node.last_seen + grace && node.condition != Condition::Unknown {
             node.condition = Condition::Unknown;
             effects.push(Effect::Unreachable { node: view.node });
         }
-        zone.census.count(node.condition == Condition::Ready);
+        zone.counts.count(node.condition == Condition::Ready);
         match observed {
-            Condition::Ready => node.keep(view.node, zone, effects),
+            Condition::Ready => node.cancel_eviction(view.node, zone, effects),
             Condition::New if node.condition == Condition::New => {}
             _ if node.taint == Taint::None => {
-                node.taint = Taint::InLine;
+                node.taint = Taint::Queued;
                 zone.enqueue(view.node);
             }
             _ => {}
@@ -252,28 +257,29 @@ impl Lifecycle {
             }
             std::mem::take(&mut node.present)
         });
-        zones.retain(|_, zone| zone.census.size() > 0);
+        zones.retain(|_, zone| zone.counts.size() > 0);
     }
 
     fn handle_disruption(&mut self, now: Time, effects: &mut Vec<Effect>) {
-        let all_are = self.zones.values().all(|zone| zone.census.state(&self.settings) == ZoneState::FullDisruption);
-        let all_were = self.zones.values().all(|zone| zone.state == ZoneState::FullDisruption);
-        if all_are && all_were {
+        let all_disrupted =
+            self.zones.values().all(|zone| zone.counts.state(&self.settings) == ZoneState::FullDisruption);
+        let all_were_disrupted = self.zones.values().all(|zone| zone.state == ZoneState::FullDisruption);
+        if all_disrupted && all_were_disrupted {
             return;
         }
-        if all_are {
+        if all_disrupted {
             for (&id, node) in &mut self.nodes {
                 let zone = self.zones.get_mut(&node.zone).expect("a node's zone is known");
-                node.keep(id, zone, effects);
+                node.cancel_eviction(id, zone, effects);
             }
-        } else if all_were {
+        } else if all_were_disrupted {
             // No node was reachable, so the heartbeats missed until now do not count.
-            self.begin_anew(now);
+            self.reset_grace_periods(now);
         }
         for (&id, zone) in &mut self.zones {
-            let state = zone.census.state(&self.settings);
-            let rate = if all_are { Rate::default() } else { zone.census.eviction_rate(state, &self.settings) };
-            if all_are || all_were || zone.state != state {
+            let state = zone.counts.state(&self.settings);
+            let rate = if all_disrupted { Rate::default() } else { zone.counts.eviction_rate(state, &self.settings) };
+            if all_disrupted || all_were_disrupted || zone.state != state {
                 zone.set_rate(now, rate);
             }
             if zone.state != state {
@@ -283,7 +289,7 @@ impl Lifecycle {
         }
     }
 
-    fn move_lines(&mut self, now: Time, effects: &mut Vec<Effect>) {
+    fn taint_and_evict(&mut self, now: Time, effects: &mut Vec<Effect>) {
         for zone in self.zones.values_mut() {
             while let Some(id) = zone.next(now) {
                 let node = self.nodes.get_mut(&id).expect("nodes that are gone have left the line");
@@ -304,11 +310,11 @@ impl Lifecycle {
 
 impl Node {
     /// Records a new heartbeat, if any, and returns the condition before the grace period is checked.
-    fn hear(&mut self, now: Time, view: &NodeView, effects: &mut Vec<Effect>) -> Condition {
+    fn observe_heartbeat(&mut self, now: Time, view: &NodeView, effects: &mut Vec<Effect>) -> Condition {
         let Some((at, ready)) = view.heartbeat else { return self.condition };
         if self.heartbeat.is_none_or(|last| last < at) {
             self.heartbeat = Some(at);
-            self.heard = now;
+            self.last_seen = now;
             let node = view.node;
             let (condition, effect) = match ready {
                 true => (Condition::Ready, Effect::Ready { node }),
@@ -323,10 +329,10 @@ impl Node {
     }
 
     /// Removes the node's taint, or takes it out of the taint queue.
-    fn keep(&mut self, id: NodeId, zone: &mut Zone, effects: &mut Vec<Effect>) {
+    fn cancel_eviction(&mut self, id: NodeId, zone: &mut Zone, effects: &mut Vec<Effect>) {
         match std::mem::replace(&mut self.taint, Taint::None) {
             Taint::None => {}
-            Taint::InLine => zone.dequeue(id),
+            Taint::Queued => zone.dequeue(id),
             Taint::Since(_) | Taint::Evicted => effects.push(Effect::Untaint { node: id }),
         }
     }

@@ -20,7 +20,7 @@ fn script(zones: &[u32], until: u64, down: impl Fn(u16, u32) -> Option<(u64, u64
             views.push(NodeView { node, zone: ZoneId(zone as u16), created: Time::ZERO, heartbeat: None });
         }
     }
-    let mut told = String::new();
+    let mut transcript = String::new();
     for second in (0..=until).step_by(5) {
         if second % 10 == 0 {
             for view in &mut views {
@@ -32,10 +32,10 @@ fn script(zones: &[u32], until: u64, down: impl Fn(u16, u32) -> Option<(u64, u64
         let mut effects = Vec::new();
         lifecycle.monitor(at(second), &views, &mut effects);
         for line in lines(&effects) {
-            told += &format!("{:>8}  {line}\n", at(second).to_string());
+            transcript += &format!("{:>8}  {line}\n", at(second).to_string());
         }
     }
-    told
+    transcript
 }
 
 fn lines(effects: &[Effect]) -> Vec<String> {
@@ -64,7 +64,7 @@ fn lines(effects: &[Effect]) -> Vec<String> {
 }
 
 #[test]
-fn a_node_is_given_up_and_comes_back() {
+fn an_unreachable_node_is_evicted_and_later_recovers() {
     assert_snapshot!(script(&[3, 3], 500, |_, node| (node == 1).then_some((60, 450))), @r"
          0s  ready [0, 1, 2, 3, 4, 5]
          0s  zone 0: Normal
@@ -78,7 +78,7 @@ fn a_node_is_given_up_and_comes_back() {
 }
 
 #[test]
-fn a_zone_that_is_gone_loses_its_pods_one_node_in_ten_seconds() {
+fn a_failed_zone_is_evicted_at_one_node_per_ten_seconds() {
     assert_snapshot!(script(&[4, 4], 420, |zone, _| (zone == 0).then_some((60, 1_000))), @r"
          0s  ready [0, 1, 2, 3, 4, 5, 6, 7]
          0s  zone 0: Normal
@@ -96,7 +96,7 @@ fn a_zone_that_is_gone_loses_its_pods_one_node_in_ten_seconds() {
 }
 
 #[test]
-fn a_zone_that_is_mostly_gone_loses_none_if_it_is_small() {
+fn partial_disruption_stops_evictions_in_a_small_zone() {
     assert_snapshot!(script(&[8, 4], 300, |_, node| (node < 5).then_some((60, 200 + 10 * u64::from(node)))), @r"
          0s  ready [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]
          0s  zone 0: Normal
@@ -119,9 +119,9 @@ fn a_zone_that_is_mostly_gone_loses_none_if_it_is_small() {
 }
 
 #[test]
-fn a_large_one_loses_them_slowly() {
-    let told = script(&[51, 4], 400, |_, node| (node < 30).then_some((60, 1_000)));
-    let taints: Vec<&str> = told.lines().filter(|line| line.contains("taint")).collect();
+fn partial_disruption_slows_evictions_in_a_large_zone() {
+    let transcript = script(&[51, 4], 400, |_, node| (node < 30).then_some((60, 1_000)));
+    let taints: Vec<&str> = transcript.lines().filter(|line| line.contains("taint")).collect();
     assert_snapshot!(taints.join("\n"), @r"
     1min40s  taint [0]
     3min20s  taint [1]
@@ -131,7 +131,7 @@ fn a_large_one_loses_them_slowly() {
 }
 
 #[test]
-fn nobody_leaves_when_all_zones_are_gone() {
+fn no_pods_are_evicted_when_all_zones_are_down() {
     assert_snapshot!(script(&[2, 2], 300, |zone, node| {
         // One zone fails after the other, at which point existing taints are removed.
         Some((if zone == 0 { 60 } else { 100 }, if node == 3 { 1_000 } else { 200 }))
@@ -154,20 +154,20 @@ fn nobody_leaves_when_all_zones_are_gone() {
 }
 
 #[test]
-fn a_node_that_never_says_anything_has_a_minute() {
+fn a_new_node_without_heartbeats_is_unreachable_after_a_minute() {
     let mut lifecycle = Lifecycle::new(LifecycleSettings::default());
     let view = |node, heartbeat| NodeView { node: NodeId(node), zone: ZoneId(0), created: Time::ZERO, heartbeat };
-    let mut told = String::new();
+    let mut transcript = String::new();
     for second in (0..=80).step_by(5) {
         let mut effects = Vec::new();
         // Node 1 reports that it is not ready from 30 s on.
         let nodes = [view(0, None), view(1, Some((at(second), second < 30))), view(2, Some((at(second), true)))];
         lifecycle.monitor(at(second), &nodes, &mut effects);
         for line in lines(&effects) {
-            told += &format!("{second} {line}\n");
+            transcript += &format!("{second} {line}\n");
         }
     }
-    assert_snapshot!(told, @r"
+    assert_snapshot!(transcript, @r"
     0 ready [1, 2]
     0 zone 0: Normal
     30 not ready [1]
@@ -178,12 +178,12 @@ fn a_node_that_never_says_anything_has_a_minute() {
 }
 
 #[test]
-fn settings_that_mean_nothing_are_refused() {
-    let usual = LifecycleSettings::default();
-    assert_eq!(usual.check(), Ok(()));
-    let hasty = LifecycleSettings { monitor_grace_period: SimDuration::from_secs(4), ..usual.clone() };
-    assert!(hasty.check().unwrap_err().starts_with("monitor_grace_period: "));
+fn invalid_lifecycle_settings_are_rejected() {
+    let defaults = LifecycleSettings::default();
+    assert_eq!(defaults.check(), Ok(()));
+    let short_grace = LifecycleSettings { monitor_grace_period: SimDuration::from_secs(4), ..defaults.clone() };
+    assert!(short_grace.check().unwrap_err().starts_with("monitor_grace_period: "));
     let read: LifecycleSettings =
         crate::support::settings::read("(eviction_rate: \"6/min\", unhealthy_zone_threshold: \"55%\")").unwrap();
-    assert_eq!(read, usual);
+    assert_eq!(read, defaults);
 }

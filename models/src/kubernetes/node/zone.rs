@@ -31,12 +31,12 @@ pub enum ZoneState {
 
 /// How many nodes of a zone are ready.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Census {
+pub(super) struct NodeCounts {
     pub(super) ready: u32,
     pub(super) not_ready: u32,
 }
 
-impl Census {
+impl NodeCounts {
     pub(super) fn count(&mut self, ready: bool) {
         if ready {
             self.ready += 1;
@@ -77,7 +77,7 @@ impl Census {
 #[derive(Clone, Debug)]
 pub(super) struct Zone {
     pub(super) state: ZoneState,
-    pub(super) census: Census,
+    pub(super) counts: NodeCounts,
     rate: Rate,
     /// The time at which the token bucket, whose capacity is one, has its next token.
     token_at: Time,
@@ -86,8 +86,8 @@ pub(super) struct Zone {
 
 impl Zone {
     pub(super) fn new(rate: Rate) -> Zone {
-        let (census, token_at) = (Census::default(), Time::ZERO);
-        Zone { state: ZoneState::Initial, census, rate, token_at, waiting: VecDeque::new() }
+        let (counts, token_at) = (NodeCounts::default(), Time::ZERO);
+        Zone { state: ZoneState::Initial, counts, rate, token_at, waiting: VecDeque::new() }
     }
 
     pub(super) fn set_rate(&mut self, now: Time, rate: Rate) {

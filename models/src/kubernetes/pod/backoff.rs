@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_loop_slows_down_and_a_long_run_forgives() {
+    fn restart_delay_doubles_and_resets_after_a_long_run() {
         assert_eq!(waits(&CrashLoopSettings::default(), &[5; 9]), [0, 10, 20, 40, 80, 160, 300, 300, 300]);
         assert_eq!(waits(&CrashLoopSettings::default(), &[5, 5, 600, 5, 601, 5]), [0, 10, 20, 40, 0, 10]);
         // With Kubernetes' gate `ReduceDefaultCrashLoopBackOffDecay`.
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_idle_is_forgotten() {
+    fn an_idle_backoff_expires() {
         let at = |secs| Time::ZERO + SimDuration::from_secs(secs);
         let mut backoff = Backoff::new(SimDuration::from_secs(1), SimDuration::from_secs(5));
         assert_eq!(backoff.get(), SimDuration::ZERO);
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn limits_are_those_of_kubernetes() {
+    fn the_maximum_delay_must_be_within_kubernetes_limits() {
         let with = |max| CrashLoopSettings { max: SimDuration::from_secs(max), ..CrashLoopSettings::default() };
         assert_eq!([1, 300].map(|max| with(max).check()), [Ok(()), Ok(())]);
         assert!([0, 301].iter().all(|&max| with(max).check().unwrap_err().starts_with("max: ")));

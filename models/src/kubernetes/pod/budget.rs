@@ -86,14 +86,14 @@ mod tests {
     }
 
     #[test]
-    fn percentages_round_up_against_and_for_disruption() {
+    fn percentages_round_up_for_min_available_and_max_unavailable() {
         assert_eq!(status("MinAvailable(\"34%\")", 3, 3, &[3]).allowed, 1);
         assert_eq!(status("MaxUnavailable(\"30%\")", 7, 7, &[7]).allowed, 3);
         assert_eq!(status("MinAvailable(\"28%\")", 22, 9, &[11, 11]).desired, 7);
     }
 
     #[test]
-    fn bare_pods_count_only_for_a_plain_minimum() {
+    fn bare_pods_count_only_for_an_absolute_min_available() {
         assert_eq!(status("MinAvailable(3)", 4, 4, &[]).allowed, 1);
         assert_eq!(status("MinAvailable(\"28%\")", 4, 4, &[]).allowed, 0);
         assert_eq!(status("MaxUnavailable(1)", 4, 4, &[]).allowed, 0);

@@ -60,20 +60,20 @@ impl DeleteRank {
     /// `Less` if the first pod is deleted before the second, `Equal` if neither comes first.
     ///
     /// As in Kubernetes, this is not a total order, because it is not transitive.
-    pub fn compare(&self, now: Time, one: &Deletable, other: &Deletable) -> Ordering {
+    pub fn compare(&self, now: Time, first: &Deletable, second: &Deletable) -> Ordering {
         let cost = |pod: &Deletable| if self.deletion_cost { pod.cost } else { 0 };
-        (one.assigned.cmp(&other.assigned))
-            .then_with(|| ordinal(one.phase).cmp(&ordinal(other.phase)))
-            .then_with(|| one.ready.cmp(&other.ready))
-            .then_with(|| cost(one).cmp(&cost(other)))
-            .then_with(|| other.colocated.cmp(&one.colocated))
+        (first.assigned.cmp(&second.assigned))
+            .then_with(|| ordinal(first.phase).cmp(&ordinal(second.phase)))
+            .then_with(|| first.ready.cmp(&second.ready))
+            .then_with(|| cost(first).cmp(&cost(second)))
+            .then_with(|| second.colocated.cmp(&first.colocated))
             .then_with(|| {
                 // If the ages differ, this comparison is final, even when it falls back to the IDs.
-                let ids = || one.id.cmp(&other.id);
+                let ids = || first.id.cmp(&second.id);
                 let ready = |pod: &Deletable| pod.ready_since.filter(|_| pod.ready).map(stored);
-                self.compare_ages(now, ready(one), ready(other), ids)
-                    .or_else(|| Some(other.restarts.cmp(&one.restarts)).filter(|order| order.is_ne()))
-                    .or_else(|| self.compare_ages(now, one.created.map(stored), other.created.map(stored), ids))
+                self.compare_ages(now, ready(first), ready(second), ids)
+                    .or_else(|| Some(second.restarts.cmp(&first.restarts)).filter(|order| order.is_ne()))
+                    .or_else(|| self.compare_ages(now, first.created.map(stored), second.created.map(stored), ids))
                     .unwrap_or(Ordering::Equal)
             })
     }
@@ -83,16 +83,16 @@ impl DeleteRank {
     fn compare_ages(
         &self,
         now: Time,
-        one: Option<Time>,
-        other: Option<Time>,
+        first: Option<Time>,
+        second: Option<Time>,
         ids: impl FnOnce() -> Ordering,
     ) -> Option<Ordering> {
-        (one != other).then(|| match (one, other) {
-            (Some(one), Some(other)) if self.logarithmic => {
-                magnitude(now.since(one)).cmp(&magnitude(now.since(other))).then_with(ids)
+        (first != second).then(|| match (first, second) {
+            (Some(first), Some(second)) if self.logarithmic => {
+                magnitude(now.since(first)).cmp(&magnitude(now.since(second))).then_with(ids)
             }
-            (Some(one), Some(other)) => other.cmp(&one),
-            _ => one.is_some().cmp(&other.is_some()),
+            (Some(first), Some(second)) => second.cmp(&first),
+            _ => first.is_some().cmp(&second.is_some()),
         })
     }
 
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn what_costs_least_goes_first() {
+    fn pods_are_deleted_in_kubernetes_rank_order() {
         let pods = [
             ready(0, 9_000),
             Deletable { restarts: 3, ..ready(1, 9_000) },
@@ -156,14 +156,14 @@ mod tests {
     }
 
     #[test]
-    fn ages_count_by_powers_of_two_unless_told_otherwise() {
+    fn ages_are_compared_on_a_log_scale_by_default() {
         let (rank, pods) = (DeleteRank::default(), [ready(9, 18_000), ready(3, 28_800), ready(5, 90_000)]);
         assert_eq!(rank.order(NOW, &pods), [1, 0, 2]);
         assert_eq!(DeleteRank { logarithmic: false, ..rank }.order(NOW, &pods), [0, 1, 2]);
     }
 
     #[test]
-    fn a_circle_of_preferences_does_no_harm() {
+    fn a_cyclic_ordering_does_not_panic() {
         // Pod 1 precedes pod 2 by ID, 2 precedes 3 by restarts, and 3 precedes 1 by ID.
         let three = Deletable { id: 0, ..ready(0, 28_800) };
         let pods = [ready(1, 18_000), Deletable { restarts: 1, ..ready(2, 28_800) }, three];

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_pod_serves_to_its_end() {
+    fn a_terminating_pod_gets_traffic_only_if_no_pod_is_ready() {
         let pod = EndpointPod { phase: Phase::Running, has_address: true, ready: true, terminating: true };
         assert!(pod.is_endpoint(true) && !pod.is_endpoint(false));
         let conditions = pod.conditions(false);

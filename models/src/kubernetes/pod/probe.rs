@@ -220,7 +220,7 @@ pub struct Prober {
     last: Option<ProbeOutcome>,
     streak: u32,
     on_hold: bool,
-    under_way: bool,
+    in_flight: bool,
     /// Whether its container has run for longer than any initial delay, whatever the clock says.
     long_running: bool,
 }
@@ -236,13 +236,13 @@ impl Prober {
             last: None,
             streak: 0,
             on_hold: false,
-            under_way: false,
+            in_flight: false,
             long_running: false,
         }
     }
 
     /// Sets the state as if the container had been running, and passing or failing this probe, for a long time.
-    pub fn has_long_seen(&mut self, container: ContainerId, passes: bool) {
+    pub fn set_steady_state(&mut self, container: ContainerId, passes: bool) {
         let (last, verdict, threshold) = match passes {
             true => (ProbeOutcome::Success, Verdict::Success, self.settings.success_threshold),
             false => (ProbeOutcome::Failure, Verdict::Failure, self.settings.failure_threshold),
@@ -250,6 +250,11 @@ impl Prober {
         (self.container, self.stored, self.last) = (Some(container), Some(verdict), Some(last));
         (self.streak, self.long_running) = (threshold, true);
         self.on_hold = self.kind == ProbeKind::Startup;
+    }
+
+    #[doc(hidden)]
+    pub fn has_long_seen(&mut self, container: ContainerId, passes: bool) {
+        self.set_steady_state(container, passes)
     }
 
     /// Returns the kind of probe.
@@ -289,7 +294,7 @@ impl Prober {
 
     /// Decides whether to probe now. Call it when the pod starts, and then once per period.
     pub fn tick(&mut self, now: Time, pod: &ProbedPod) -> Tick {
-        if self.under_way {
+        if self.in_flight {
             return Tick::Skip(Skip::UnderWay);
         }
         let Some(phase) = pod.phase else { return Tick::Skip(Skip::NoStatus) };
@@ -310,8 +315,8 @@ impl Prober {
         let ContainerState::Running(since) = container.state else {
             self.stored = Some(Verdict::Failure);
             let restarts = pod.restart_policy != RestartPolicy::Never;
-            let comes = container.state == ContainerState::Waiting || restarts;
-            return if comes { Tick::Skip(Skip::NotRunning) } else { Tick::Stop };
+            let will_start = container.state == ContainerState::Waiting || restarts;
+            return if will_start { Tick::Skip(Skip::NotRunning) } else { Tick::Stop };
         };
         if pod.terminating && self.kind.restarts() {
             // The containers of a terminating pod must not be restarted.
@@ -336,7 +341,7 @@ impl Prober {
     }
 
     fn probe(&mut self) -> Tick {
-        self.under_way = true;
+        self.in_flight = true;
         Tick::Probe
     }
 
@@ -344,8 +349,8 @@ impl Prober {
     ///
     /// Panics if no probe is under way.
     pub fn outcome(&mut self, outcome: ProbeOutcome) -> Option<ResultChange> {
-        assert!(self.under_way, "an outcome belongs to a probe");
-        self.under_way = false;
+        assert!(self.in_flight, "an outcome belongs to a probe");
+        self.in_flight = false;
         let (verdict, threshold) = match outcome {
             ProbeOutcome::Success => (Verdict::Success, self.settings.success_threshold),
             ProbeOutcome::Failure => (Verdict::Failure, self.settings.failure_threshold),

@@ -85,12 +85,12 @@ impl Termination {
 impl Ending {
     /// Returns how the process exits, given that its requests in flight finish at `drained`.
     pub fn exit(&self, drained: Time) -> Exit {
-        let willing = match self.on_term {
+        let voluntary_exit = match self.on_term {
             OnTerm::Drain => drained.max(self.term),
             OnTerm::Exit => self.term,
             OnTerm::Ignore => Time::MAX,
         };
-        Exit { at: willing.min(self.kill), killed: willing > self.kill }
+        Exit { at: voluntary_exit.min(self.kill), killed: voluntary_exit > self.kill }
     }
 
     /// Whether the process still takes new work.
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_may_be_rude() {
+    fn a_process_can_exit_immediately_or_ignore_sigterm() {
         let with = |on_term| Termination { on_term, ..Termination::default() }.begin(Time::ZERO);
         let at = |secs| Time::ZERO + SimDuration::from_secs(secs);
         assert_eq!(with(OnTerm::Exit).exit(at(9)), Exit { at: at(0), killed: false });

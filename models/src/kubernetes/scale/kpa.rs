@@ -17,7 +17,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
-use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleSurroundings, Settings, Signal};
+use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
 use crate::support::refuse::refuse;
 
 /// The length of a metric bucket.
@@ -124,7 +124,7 @@ impl Settings for Kpa {
         vec![(String::new(), Need::Signal(Signal::Waiting(String::new())))]
     }
 
-    fn build(&self, _: &ScaleSurroundings) -> Box<dyn Scale> {
+    fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {
         Box::new(PodAutoscaler {
             settings: self.clone(),
             buckets: VecDeque::new(),

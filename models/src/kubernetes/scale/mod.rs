@@ -66,7 +66,7 @@ pub trait Scale: DynClone {
     }
 
     /// Receives a generator for the autoscaler's own random numbers, before the first decision. The default ignores it.
-    fn seed(&mut self, _draws: RequestRng) {}
+    fn seed(&mut self, _rng: RequestRng) {}
 
     /// The replica bounds and status conditions that monitoring reports, if this is a HorizontalPodAutoscaler.
     fn hpa_status(&self) -> Option<(Bounds, hpa::controller::Conditions)> {
@@ -78,7 +78,7 @@ dyn_clone::clone_trait_object!(Scale);
 
 /// The external data available to [`Settings::build`].
 #[derive(Clone, Debug, Default)]
-pub struct ScaleSurroundings {
+pub struct ScaleContext {
     /// The recordings that the settings refer to, already loaded.
     pub traces: Traces,
 }
@@ -121,11 +121,11 @@ pub trait Settings {
     /// The candidate changes that `gameday advise` evaluates, with paths relative to these settings. The default
     /// proposes raising the field `min` to the maximum replica count.
     fn levers(&self) -> Vec<CandidateChange> {
-        Vec::from_iter(self.limits().and_then(Limits::all_at_once))
+        Vec::from_iter(self.limits().and_then(Limits::raise_min_to_max))
     }
 
     /// Creates the autoscaler. The settings have been validated, and the recordings that they need have been loaded.
-    fn build(&self, surroundings: &ScaleSurroundings) -> Box<dyn Scale>;
+    fn build(&self, context: &ScaleContext) -> Box<dyn Scale>;
 }
 
 /// The replica range and evaluation period of an autoscaler.
@@ -141,17 +141,22 @@ pub struct Limits {
 
 impl Limits {
     /// The candidate change that raises the minimum to the maximum, unless they are equal.
-    fn all_at_once(self) -> Option<CandidateChange> {
-        let about = format!("raise the autoscaler's minimum to {} replicas", self.max);
-        (self.min < self.max).then(|| CandidateChange::new("min", self.max, about))
+    fn raise_min_to_max(self) -> Option<CandidateChange> {
+        let description = format!("raise the autoscaler's minimum to {} replicas", self.max);
+        (self.min < self.max).then(|| CandidateChange::new("min", self.max, description))
     }
 
     /// The candidate change that schedules the maximum replica count for a known traffic peak, from `from` to `until`.
-    pub fn in_time(self, from: SimDuration, until: SimDuration) -> CandidateChange {
+    pub fn schedule_for_peak(self, from: SimDuration, until: SimDuration) -> CandidateChange {
         let Limits { min, max, .. } = self;
         let window = format!("(from: \"{from}\", until: \"{until}\", replicas: {max})");
         let scheduled = format!("Scheduled(min: {min}, max: {max}, windows: [{window}])");
         CandidateChange::new("", scheduled, format!("schedule {max} replicas from {from} to {until}"))
+    }
+
+    #[doc(hidden)]
+    pub fn in_time(self, from: SimDuration, until: SimDuration) -> CandidateChange {
+        self.schedule_for_peak(from, until)
     }
 }
 
@@ -198,3 +203,6 @@ impl Default for Autoscaler {
 
 #[cfg(test)]
 mod tests;
+
+#[doc(hidden)]
+pub use self::ScaleContext as ScaleSurroundings;

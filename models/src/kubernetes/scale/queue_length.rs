@@ -18,7 +18,7 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 use super::hpa::behavior::Behavior;
 use super::hpa::controller::Controller;
 use super::hpa::{self, Hpa, Metric};
-use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleSurroundings, Settings, Signal};
+use super::{Bounds, Decision, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
 use crate::support::refuse::refuse;
 
 /// A queue-length autoscaler, modelled on a KEDA ScaledObject.
@@ -129,15 +129,15 @@ impl Settings for QueueLength {
         vec![("queue".to_owned(), Need::Signal(Signal::Waiting(self.queue.clone())))]
     }
 
-    fn build(&self, _: &ScaleSurroundings) -> Box<dyn Scale> {
+    fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {
         let hpa = Controller::new(self.hpa().spec());
         let (poll_due, sync_due) = (Time::ZERO, Time::ZERO);
-        Box::new(Queue { settings: self.clone(), hpa, unserved: None, last_work: None, poll_due, sync_due })
+        Box::new(QueueScaler { settings: self.clone(), hpa, unserved: None, last_work: None, poll_due, sync_due })
     }
 }
 
 #[derive(Clone)]
-struct Queue {
+struct QueueScaler {
     settings: QueueLength,
     hpa: Controller,
     /// The largest backlog seen at zero replicas since the last poll. A real queue would still hold that work.
@@ -149,7 +149,7 @@ struct Queue {
 }
 
 /// Returns whether a periodic action is due, and if so advances `due` past `now`.
-fn take_turn(due: &mut Time, now: Time, period: SimDuration) -> bool {
+fn advance_if_due(due: &mut Time, now: Time, period: SimDuration) -> bool {
     let is_due = *due <= now;
     while *due <= now {
         *due = *due + period;
@@ -157,36 +157,36 @@ fn take_turn(due: &mut Time, now: Time, period: SimDuration) -> bool {
     is_due
 }
 
-impl Queue {
+impl QueueScaler {
     /// KEDA's poll, which decides whether to activate or deactivate the deployment.
     fn poll(&mut self, now: Time, desired: u32, waiting: i64) -> Option<Decision> {
         let QueueLength { min, idle, cooldown, initial_cooldown, .. } = self.settings;
-        let closable = idle || min == 0;
+        let scales_to_zero = idle || min == 0;
         if waiting as f64 > self.settings.activation * 1e3 {
             self.last_work = Some(now);
-            let open = desired == 0 || (idle && desired < min);
-            return open.then_some(Decision::new(min.max(1), Reason::Activated));
+            let activate = desired == 0 || (idle && desired < min);
+            return activate.then_some(Decision::new(min.max(1), Reason::Activated));
         }
-        if !closable {
+        if !scales_to_zero {
             return (desired < min).then_some(Decision::new(min, Reason::TooFewReplicas));
         }
         if desired == 0 {
             return None;
         }
-        let over = match self.last_work {
+        let cooled_down = match self.last_work {
             Some(last) => now.since(last) > cooldown,
             None => now.since(Time::ZERO) > initial_cooldown,
         };
-        over.then_some(Decision::new(0, Reason::Deactivated))
+        cooled_down.then_some(Decision::new(0, Reason::Deactivated))
     }
 }
 
-impl Scale for Queue {
+impl Scale for QueueScaler {
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision {
         let waiting = reading.signals.first().copied().flatten();
-        let syncs = take_turn(&mut self.sync_due, now, self.hpa.period());
+        let syncs = advance_if_due(&mut self.sync_due, now, self.hpa.period());
         self.unserved = self.unserved.max(waiting.filter(|_| reading.desired == 0));
-        let polls = take_turn(&mut self.poll_due, now, self.settings.polling);
+        let polls = advance_if_due(&mut self.poll_due, now, self.settings.polling);
         let queued = if polls { waiting.max(self.unserved.take()) } else { None };
         let polled = queued.and_then(|queued| self.poll(now, reading.desired, queued));
         match polled {
@@ -199,10 +199,10 @@ impl Scale for Queue {
 
     /// The greatest common divisor of the HPA's sync period and KEDA's polling interval.
     fn period(&self) -> SimDuration {
-        let (mut one, mut other) = (self.hpa.period().as_nanos(), self.settings.polling.as_nanos());
-        while other > 0 {
-            (one, other) = (other, one % other);
+        let (mut divisor, mut remainder) = (self.hpa.period().as_nanos(), self.settings.polling.as_nanos());
+        while remainder > 0 {
+            (divisor, remainder) = (remainder, divisor % remainder);
         }
-        SimDuration::from_nanos(one)
+        SimDuration::from_nanos(divisor)
     }
 }

@@ -12,7 +12,7 @@ use sim_core::{SettingsError, SimDuration, Time, forward_check};
 
 use super::bounds::min_default;
 use super::hpa::sync_period_default;
-use super::{Bounds, Decision, Limits, Reading, Reason, Scale, ScaleSurroundings, Settings};
+use super::{Bounds, Decision, Limits, Reading, Reason, Scale, ScaleContext, Settings};
 use crate::support::refuse::refuse;
 
 /// A scheduled autoscaler: sets the replica count by time, regardless of load. Set `steps`, `windows` or both.
@@ -103,7 +103,7 @@ impl Settings for Scheduled {
         Some(Limits { min: self.min, max: self.max, period: ("period", self.period) })
     }
 
-    fn build(&self, _: &ScaleSurroundings) -> Box<dyn Scale> {
+    fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {
         Box::new(self.clone())
     }
 }

@@ -37,8 +37,8 @@ fn pod(used: u64) -> PodReading {
 fn script(settings: &str, replicas: u32, until: u64, steps: &[(u64, f64, u64)]) -> String {
     let settings: Autoscaler = ron(settings);
     settings.check().unwrap();
-    let mut scaler = settings.build(&ScaleSurroundings::default());
-    let (mut now, mut replicas, mut told) = (Time::ZERO, replicas, String::new());
+    let mut scaler = settings.build(&ScaleContext::default());
+    let (mut now, mut replicas, mut transcript) = (Time::ZERO, replicas, String::new());
     while now <= Time::ZERO + SimDuration::from_secs(until) {
         let reached = |&&(from, ..): &&(u64, f64, u64)| Time::ZERO + SimDuration::from_secs(from) <= now;
         let &(_, signal, used) = steps.iter().rfind(reached).expect("the first step is at 0");
@@ -48,16 +48,16 @@ fn script(settings: &str, replicas: u32, until: u64, steps: &[(u64, f64, u64)]) 
         let decision = scaler.decide(now, &reading);
         if decision.replicas != replicas {
             let line = format!("{now}: {replicas} -> {} {}\n", decision.replicas, decision.reason);
-            told.push_str(&line);
+            transcript.push_str(&line);
         }
         replicas = decision.replicas;
         now = now + scaler.period();
     }
-    told
+    transcript
 }
 
 #[test]
-fn nobody_scales_what_is_not_scaled() {
+fn the_default_autoscaler_keeps_the_replica_count() {
     assert_eq!(ron::<Autoscaler>("None()"), Autoscaler::default());
     assert_eq!(script("None()", 3, 60, &[(0, 0.0, 1_000)]), "");
 }
@@ -79,7 +79,7 @@ fn thresholds_wait_for_their_cooldowns() {
 }
 
 #[test]
-fn either_threshold_leads_out_and_both_lead_in() {
+fn scale_out_needs_either_threshold_and_scale_in_needs_both() {
     // Pods use half of the memory that they request, whatever their CPU does.
     let steps = [(0, 0.0, 100), (400, 0.0, 800)];
     let with = |memory: &str| script(&format!("Threshold(max: 9, step: Pods(1), memory: {memory})"), 4, 450, &steps);
@@ -99,7 +99,7 @@ fn either_threshold_leads_out_and_both_lead_in() {
 }
 
 #[test]
-fn a_schedule_comes_round() {
+fn a_daily_schedule_repeats() {
     let text = r#"Scheduled(min: 10, max: 100, steps: [("8h", 80), ("20h", 20)], every: "24h", period: "30min",
         windows: [(from: "10h", until: "11h", replicas: 200)])"#;
     insta::assert_snapshot!(script(text, 10, 40 * 3_600, &[(0, 0.0, 0)]), @r"
@@ -112,7 +112,7 @@ fn a_schedule_comes_round() {
 }
 
 #[test]
-fn a_queue_opens_and_closes() {
+fn queue_length_scales_from_and_to_zero() {
     let steps = [(0, 0.0, 0), (100, 40.0, 0), (200, 4.0, 0), (700, 0.0, 0), (710, 1.0, 0), (740, 0.0, 0)];
     insta::assert_snapshot!(script("QueueLength(max: 20, average: 5)", 2, 1_200, &steps), @r"
     30s: 2 -> 0 Deactivated
@@ -135,7 +135,7 @@ fn a_queue_opens_and_closes() {
 #[test]
 fn work_between_two_polls_is_not_overlooked() {
     let settings: Autoscaler = ron("QueueLength(average: 5)");
-    let mut scaler = settings.build(&ScaleSurroundings::default());
+    let mut scaler = settings.build(&ScaleContext::default());
     // A single request arrives and is rejected before 15 s. The next poll is at 30 s.
     let replicas = [0, 1_000, 0].into_iter().zip([0, 15, 30]).map(|(waiting, at)| {
         let reading = Reading { desired: 0, current: 0, pods: &[], signals: &[Some(waiting)] };
@@ -151,7 +151,7 @@ fn day(hour: u64) -> u64 {
 }
 
 #[test]
-fn a_known_season_is_followed_ahead_of_time() {
+fn the_forecast_anticipates_a_recorded_daily_pattern() {
     let settings: Predictive = ron(r#"(max: 1000, per_replica: "10/s", step: "1h", horizon: "2h", season: "24h",
         period: "1h", hold: "0s", history: (file: "days.csv"))"#);
     let hour = SimDuration::from_secs(3_600);
@@ -159,7 +159,7 @@ fn a_known_season_is_followed_ahead_of_time() {
     let counts = (0..48).map(|hour| day(hour) * 3_600).collect();
     traces.insert_counts("days.csv", "requests", CountTrace { interval: hour, counts });
     assert_eq!(settings.history.as_ref().unwrap().check(&traces), Ok(()));
-    let mut scaler = Autoscaler::Predictive(settings).build(&ScaleSurroundings { traces });
+    let mut scaler = Autoscaler::Predictive(settings).build(&ScaleContext { traces });
     let mut replicas = 1;
     for now in 1..48 {
         // The load of the past hour, 50% higher than in the recorded days.
@@ -180,15 +180,15 @@ fn a_known_season_is_followed_ahead_of_time() {
 }
 
 #[test]
-fn without_a_season_the_trend_leads() {
+fn the_forecast_follows_the_trend_before_a_full_season() {
     let text = r#"Predictive(max: 1000, per_replica: "1/s", step: "15s", horizon: "60s", level: "50%", trend: "50%")"#;
     let settings: Autoscaler = ron(text);
-    let mut scaler = settings.build(&ScaleSurroundings::default());
+    let mut scaler = settings.build(&ScaleContext::default());
     let mut last = None;
-    for look in 1..=100 {
-        let signals = [Some(look * 1_000)];
+    for tick in 1..=100 {
+        let signals = [Some(tick * 1_000)];
         let reading = Reading { desired: 1, current: 1, pods: &[], signals: &signals };
-        last = Some(scaler.decide(Time::ZERO + SimDuration::from_secs(15) * look as u64, &reading));
+        last = Some(scaler.decide(Time::ZERO + SimDuration::from_secs(15) * tick as u64, &reading));
     }
     let last = last.unwrap();
     let forecast = last.forecast.unwrap();
@@ -199,7 +199,7 @@ fn without_a_season_the_trend_leads() {
 }
 
 #[test]
-fn a_high_need_holds_its_replicas() {
+fn predictive_scaling_holds_replicas_after_a_spike() {
     let text = r#"Predictive(min: 2, max: 50, per_replica: "10/s", hold: "60s", horizon: "60s")"#;
     let steps = [(0, 100.0, 0), (120, 300.0, 0), (135, 100.0, 0), (600, 1.0, 0)];
     insta::assert_snapshot!(script(text, 10, 900, &steps), @r"
@@ -215,7 +215,7 @@ fn a_high_need_holds_its_replicas() {
 }
 
 #[test]
-fn settings_that_mean_nothing_are_refused() {
+fn invalid_autoscaler_settings_are_rejected() {
     let refused = [
         ("max", r#"Threshold(min: 3, max: 2)"#),
         ("below", r#"Threshold(max: 2, above: "50%", below: "50%")"#),
@@ -240,8 +240,8 @@ fn settings_that_mean_nothing_are_refused() {
         ("behavior.scale_up.window", r#"QueueLength(average: 1, behavior: (scale_up: (window: "2h")))"#),
     ];
     for (field, text) in refused {
-        let wrong = ron::<Autoscaler>(text).check().expect_err(text);
-        assert!(wrong.starts_with(&format!("{field}: ")), "{wrong}");
+        let error = ron::<Autoscaler>(text).check().expect_err(text);
+        assert!(error.starts_with(&format!("{field}: ")), "{error}");
     }
 }
 
@@ -269,14 +269,14 @@ fn readings() -> impl Strategy<Value = (u32, Vec<PodReading>, Option<i64>)> {
 
 proptest! {
     #[test]
-    fn the_bounds_hold_whatever_is_read(looks in prop::collection::vec(readings(), 1..40)) {
+    fn replica_counts_stay_within_bounds_for_any_reading(looks in prop::collection::vec(readings(), 1..40)) {
         for sample in SAMPLES {
             let settings: Autoscaler = ron(sample);
             prop_assert_eq!(settings.check(), Ok(()));
-            let mut scaler = settings.build(&ScaleSurroundings::default());
-            for (look, (desired, pods, signal)) in looks.iter().enumerate() {
+            let mut scaler = settings.build(&ScaleContext::default());
+            for (tick, (desired, pods, signal)) in looks.iter().enumerate() {
                 let reading = Reading { desired: *desired, current: pods.len() as u32, pods, signals: &[*signal] };
-                let replicas = scaler.decide(Time::ZERO + scaler.period() * look as u64, &reading).replicas;
+                let replicas = scaler.decide(Time::ZERO + scaler.period() * tick as u64, &reading).replicas;
                 prop_assert!((2..=7).contains(&replicas), "{} gives {}", sample, replicas);
             }
         }

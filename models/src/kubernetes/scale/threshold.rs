@@ -15,7 +15,7 @@ use sim_core::{Ratio, SettingsError, SimDuration, Time, forward_check};
 
 use super::bounds::min_default;
 use super::hpa::sync_period_default;
-use super::{Bounds, Decision, Limits, Need, PodSample, Reading, Reason, Scale, ScaleSurroundings, Settings};
+use super::{Bounds, Decision, Limits, Need, PodSample, Reading, Reason, Scale, ScaleContext, Settings};
 use crate::kubernetes::pod::Resources;
 use crate::support::refuse::refuse;
 
@@ -95,7 +95,7 @@ fn cooldown_in_default() -> SimDuration {
 }
 
 impl Step {
-    fn of(self, replicas: u32) -> u32 {
+    fn size_for(self, replicas: u32) -> u32 {
         match self {
             Step::Pods(pods) => pods,
             Step::Percent(share) => ((f64::from(replicas) * share.fraction()).round() as u32).max(1),
@@ -136,13 +136,13 @@ impl Settings for Threshold {
         std::iter::once((String::new(), Need::RequestedCpu)).chain(memory).collect()
     }
 
-    fn build(&self, _: &ScaleSurroundings) -> Box<dyn Scale> {
-        Box::new(Stepping { settings: self.clone(), last_out: None, last_in: None })
+    fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {
+        Box::new(StepScaler { settings: self.clone(), last_out: None, last_in: None })
     }
 }
 
 #[derive(Clone)]
-struct Stepping {
+struct StepScaler {
     settings: Threshold,
     last_out: Option<Time>,
     last_in: Option<Time>,
@@ -154,24 +154,24 @@ fn lower(above: Ratio, below: Option<Ratio>) -> Ratio {
 }
 
 /// The utilisation of one resource, if known, and its thresholds.
-struct Watched {
+struct ResourceUsage {
     used: Option<f64>,
     above: f64,
     below: f64,
 }
 
-impl Watched {
+impl ResourceUsage {
     /// What the ready pods use of a resource, as a share of what they request of it.
-    fn new(reading: &Reading<'_>, of: fn(&Resources) -> u64, above: Ratio, below: Option<Ratio>) -> Watched {
+    fn new(reading: &Reading<'_>, amount: fn(&Resources) -> u64, above: Ratio, below: Option<Ratio>) -> ResourceUsage {
         let ready = reading.pods.iter().filter(|pod| pod.is_ready() && !pod.deleting);
         let (used, requested) = ready.fold((0, 0), |(used, requested), pod| match (pod.sample, pod.requests) {
             (Some(PodSample { cpu, memory, .. }), Some(requests)) => {
-                (used + of(&Resources { cpu, memory }), requested + of(&requests))
+                (used + amount(&Resources { cpu, memory }), requested + amount(&requests))
             }
             _ => (used, requested),
         });
         let used = (requested > 0).then(|| used as f64 / requested as f64);
-        Watched { used, above: above.fraction(), below: lower(above, below).fraction() }
+        ResourceUsage { used, above: above.fraction(), below: lower(above, below).fraction() }
     }
 
     fn is_above(&self) -> bool {
@@ -187,24 +187,26 @@ fn is_within(now: Time, last: Option<Time>, cooldown: SimDuration) -> bool {
     last.is_some_and(|last| now.since(last) < cooldown)
 }
 
-impl Stepping {
-    fn wish(&self, now: Time, reading: &Reading<'_>) -> (u32, Reason) {
+impl StepScaler {
+    fn recommend(&self, now: Time, reading: &Reading<'_>) -> (u32, Reason) {
         let Threshold { above, below, memory, step, cooldown_out, cooldown_in, .. } = self.settings;
         let desired = reading.desired;
-        let cpu = Watched::new(reading, |of| of.cpu.as_milli(), above, below);
-        let memory = memory.map(|memory| Watched::new(reading, |of| of.memory.count(), memory.above, memory.below));
+        let cpu = ResourceUsage::new(reading, |resources| resources.cpu.as_milli(), above, below);
+        let memory = memory.map(|memory| {
+            ResourceUsage::new(reading, |resources| resources.memory.count(), memory.above, memory.below)
+        });
         let mut watched = std::iter::once(&cpu).chain(&memory);
-        if watched.clone().any(Watched::is_above) {
+        if watched.clone().any(ResourceUsage::is_above) {
             if is_within(now, self.last_out, cooldown_out) {
                 return (desired, Reason::Cooldown);
             }
-            (desired.saturating_add(step.of(desired)), Reason::AboveThreshold)
-        } else if watched.clone().all(Watched::is_below) {
+            (desired.saturating_add(step.size_for(desired)), Reason::AboveThreshold)
+        } else if watched.clone().all(ResourceUsage::is_below) {
             if is_within(now, self.last_out.max(self.last_in), cooldown_in) {
                 return (desired, Reason::Cooldown);
             }
-            (desired.saturating_sub(step.of(desired)), Reason::BelowThreshold)
-        } else if watched.any(|one| one.used.is_none()) {
+            (desired.saturating_sub(step.size_for(desired)), Reason::BelowThreshold)
+        } else if watched.any(|resource| resource.used.is_none()) {
             (desired, Reason::FailedGetResourceMetric)
         } else {
             (desired, Reason::BetweenThresholds)
@@ -212,19 +214,19 @@ impl Stepping {
     }
 }
 
-impl Scale for Stepping {
+impl Scale for StepScaler {
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision {
         let Threshold { min, max, .. } = self.settings;
-        let (wish, reason) = self.wish(now, reading);
-        let replicas = Bounds { min, max }.hold(wish);
+        let (recommended, reason) = self.recommend(now, reading);
+        let replicas = Bounds { min, max }.hold(recommended);
         if replicas > reading.desired {
             self.last_out = Some(now);
         } else if replicas < reading.desired {
             self.last_in = Some(now);
         }
         let reason = match replicas {
-            held if held < wish => Reason::TooManyReplicas,
-            held if held > wish => Reason::TooFewReplicas,
+            held if held < recommended => Reason::TooManyReplicas,
+            held if held > recommended => Reason::TooFewReplicas,
             _ => reason,
         };
         Decision::new(replicas, reason)

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::{SimDuration, Time};
 
 use super::hpa::sync_period_default;
-use super::{Decision, Reading, Reason, Scale, ScaleSurroundings, Settings};
+use super::{Decision, Reading, Reason, Scale, ScaleContext, Settings};
 
 /// No autoscaling: keeps the configured replica count.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -13,7 +13,7 @@ use super::{Decision, Reading, Reason, Scale, ScaleSurroundings, Settings};
 pub struct Unscaled {}
 
 impl Settings for Unscaled {
-    fn build(&self, _: &ScaleSurroundings) -> Box<dyn Scale> {
+    fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {
         Box::new(self.clone())
     }
 }

@@ -32,19 +32,19 @@ impl Default for NodeResourcesBalancedAllocation {
 impl Score for NodeResourcesBalancedAllocation {
     fn score(&mut self, cluster: &Cluster, class: ClassId, nodes: &[NodeId], scores: &mut Vec<i64>) -> bool {
         let requests = &cluster.classes[class.index()].requests;
-        let asked = |name: &String| {
+        let request = |name: &String| {
             let resource = cluster.resource_names.iter().position(|known| known == name)?;
             let amount = requests.iter().find(|(known, _)| *known == resource).map_or(0, |(_, amount)| *amount);
             // An extended resource that the pod does not request is ignored.
             (amount > 0 || resource < 2).then(|| (&cluster.resources[resource], amount))
         };
         let compared: Vec<(&Amounts, i64)> =
-            self.resources.iter().filter_map(|resource| asked(&resource.name)).collect();
+            self.resources.iter().filter_map(|resource| request(&resource.name)).collect();
         if compared.iter().all(|(_, amount)| *amount == 0) {
             return false;
         }
         match compared[..] {
-            [one, other] => scores.extend(nodes.iter().map(|node| of_two(one, other, node.0 as usize))),
+            [first, second] => scores.extend(nodes.iter().map(|node| score_pair(first, second, node.0 as usize))),
             _ => {
                 let mut shares = Vec::with_capacity(compared.len());
                 scores.extend(nodes.iter().map(|node| {
@@ -63,15 +63,15 @@ impl Score for NodeResourcesBalancedAllocation {
 }
 
 /// The allocated fraction of a resource after adding the pod, or `None` if the node lacks the resource.
-fn share((amounts, asked): (&Amounts, i64), node: usize) -> Option<f64> {
+fn share((amounts, request): (&Amounts, i64), node: usize) -> Option<f64> {
     let allocatable = amounts.allocatable[node];
-    let requested = amounts.requested[node] + asked;
+    let requested = amounts.requested[node] + request;
     (allocatable != 0).then(|| (requested as f64 / allocatable as f64).min(1.0))
 }
 
-fn of_two(one: (&Amounts, i64), other: (&Amounts, i64), node: usize) -> i64 {
-    match (share(one, node), share(other, node)) {
-        (Some(one), Some(other)) => score(((one - other) / 2.0).abs()),
+fn score_pair(first: (&Amounts, i64), second: (&Amounts, i64), node: usize) -> i64 {
+    match (share(first, node), share(second, node)) {
+        (Some(first), Some(second)) => score(((first - second) / 2.0).abs()),
         _ => score(0.0),
     }
 }
@@ -84,7 +84,7 @@ fn score(deviation: f64) -> i64 {
 fn deviation(shares: &[f64]) -> f64 {
     match *shares {
         [] | [_] => 0.0,
-        [one, other] => ((one - other) / 2.0).abs(),
+        [first, second] => ((first - second) / 2.0).abs(),
         _ => {
             let mean = shares.iter().sum::<f64>() / shares.len() as f64;
             let square: f64 = shares.iter().map(|share| (share - mean) * (share - mean)).sum();

@@ -47,11 +47,11 @@ impl Cluster {
 impl BudgetsLeft {
     /// Counts the eviction of a pod of `class`. Returns `false` if that violates one of its budgets.
     pub(crate) fn take(&mut self, cluster: &Cluster, class: ClassId) -> bool {
-        let mut kept = true;
+        let mut allowed = true;
         for budget in cluster.covers(class) {
-            kept &= self.0[budget] > 0;
+            allowed &= self.0[budget] > 0;
             self.0[budget] = self.0[budget].saturating_sub(1);
         }
-        kept
+        allowed
     }
 }

@@ -95,8 +95,8 @@ impl Cluster {
         }
         self.images.push_node(&spec.images);
         self.cordoned += usize::from(spec.cordoned);
-        self.mark(node);
-        self.settle(node, |_| true);
+        self.intern_taints(node);
+        self.update_domains(node, |_| true);
         id
     }
 
@@ -110,7 +110,7 @@ impl Cluster {
         self.cordoned -= usize::from(self.nodes.cordoned[node]);
         self.nodes.remove(id);
         self.images.remove_node(node);
-        self.settle(node, |_| true);
+        self.update_domains(node, |_| true);
         pods
     }
 
@@ -119,13 +119,13 @@ impl Cluster {
         let node = self.index(id);
         assert!(self.nodes.pods[node].is_empty(), "a node that is set aside is empty");
         self.nodes.remove(id);
-        self.settle(node, |_| true);
+        self.update_domains(node, |_| true);
     }
 
     /// Undoes [`set_aside`](Cluster::set_aside).
     pub(crate) fn put_back(&mut self, id: NodeId) {
         self.nodes.restore(id);
-        self.settle(id.0 as usize, |_| true);
+        self.update_domains(id.0 as usize, |_| true);
     }
 
     /// Cordons or uncordons a node.
@@ -146,7 +146,7 @@ impl Cluster {
     /// Replaces the taints of a node.
     pub fn set_taints(&mut self, id: NodeId, taints: Vec<Taint>) {
         let node = self.index(id);
-        self.nodes.marks[node] = taints;
+        self.nodes.explicit_taints[node] = taints;
         self.retaint(node);
     }
 
@@ -170,7 +170,7 @@ impl Cluster {
         class.ending[node] += u32::from(placed.ending.is_some());
         for &tally in &class.counted_in {
             let tally = &mut self.tallies[tally.index()];
-            if !(tally.living && placed.ending.is_some()) {
+            if !(tally.skips_terminating && placed.ending.is_some()) {
                 tally.add(node);
             }
         }
@@ -197,7 +197,7 @@ impl Cluster {
         class.ending[node] -= u32::from(placed.ending.is_some());
         for &tally in &class.counted_in {
             let tally = &mut self.tallies[tally.index()];
-            if !(tally.living && placed.ending.is_some()) {
+            if !(tally.skips_terminating && placed.ending.is_some()) {
                 tally.subtract(node);
             }
         }
@@ -219,7 +219,7 @@ impl Cluster {
             class.ending[node] += 1;
             for &tally in &class.counted_in {
                 let tally = &mut self.tallies[tally.index()];
-                if tally.living {
+                if tally.skips_terminating {
                     tally.subtract(node);
                 }
             }
@@ -234,7 +234,7 @@ impl Cluster {
 
     /// Whether the node is currently in the cluster.
     pub fn has_node(&self, id: NodeId) -> bool {
-        self.nodes.here.get(id.0 as usize).copied().unwrap_or(false)
+        self.nodes.present.get(id.0 as usize).copied().unwrap_or(false)
     }
 
     /// The pods on a node, in order of placement.
@@ -259,18 +259,18 @@ impl Cluster {
 
     /// The effective CPU and memory requests of one pod of a class, including its init containers.
     pub fn requests(&self, class: ClassId) -> Resources {
-        let of = |wanted| {
+        let request_for = |wanted| {
             let found = self.classes[class.index()].requests.iter().find(|(resource, _)| *resource == wanted);
             found.map_or(0, |(_, amount)| amount.unsigned_abs())
         };
-        Resources { cpu: Cores::milli(of(CPU)), memory: Bytes::new(of(MEMORY)) }
+        Resources { cpu: Cores::milli(request_for(CPU)), memory: Bytes::new(request_for(MEMORY)) }
     }
 
     /// The index of a resource, which need not be on any node yet.
     pub(super) fn resource(&mut self, name: &str) -> usize {
         let known = self.resource_names.iter().position(|known| known == name);
         known.unwrap_or_else(|| {
-            let none = vec![0; self.nodes.here.len()];
+            let none = vec![0; self.nodes.present.len()];
             Arc::make_mut(&mut self.resource_names).push(name.to_owned());
             self.resources.push(Amounts { allocatable: none.clone(), requested: none });
             self.resources.len() - 1
@@ -293,7 +293,7 @@ impl Cluster {
     /// The domain of a node in a tally.
     pub(super) fn domain(&self, domains: &Domains, node: usize) -> u32 {
         match domains {
-            _ if !self.nodes.here[node] => NONE,
+            _ if !self.nodes.present[node] => NONE,
             Domains::Nodes => u32::try_from(node).expect("fewer than 2^32 nodes"),
             Domains::Values(_, Some(eligibility)) if !self.is_eligible(eligibility, node) => NONE,
             Domains::Values(key, _) => self.values(*key)[node],
@@ -305,7 +305,7 @@ impl Cluster {
         if self.nodes.pods[node].is_empty() {
             return 0;
         }
-        let living = self.tally(tally).living;
+        let living = self.tally(tally).skips_terminating;
         let members = self.classes.iter().filter(|class| class.counted_in.contains(&tally));
         members.map(|class| class.placed[node] - if living { class.ending[node] } else { 0 }).sum()
     }
@@ -320,10 +320,15 @@ impl Cluster {
     }
 
     /// Whether adding or removing pods of class `other` can change where pods of `class` fit.
-    pub(super) fn concerns(&self, class: ClassId, other: ClassId) -> bool {
+    pub(super) fn is_affected_by(&self, class: ClassId, other: ClassId) -> bool {
         let class = &self.classes[class.index()];
         let spread = class.hard_spread.iter().map(|spread| spread.tally);
-        let terms = class.near.iter().chain(&class.far).chain(&class.shunned).map(|(_, tally)| *tally);
+        let terms = class
+            .affinity
+            .iter()
+            .chain(&class.anti_affinity)
+            .chain(&class.existing_anti_affinity)
+            .map(|(_, tally)| *tally);
         let counted = &self.classes[other.index()].counted_in;
         spread.chain(terms).any(|tally| counted.contains(&tally))
     }
@@ -333,19 +338,19 @@ impl Cluster {
         id.0 as usize
     }
 
-    fn amounts(&self, id: NodeId, of: impl Fn(&Amounts) -> &Vec<i64>) -> Resources {
-        let amount = |resource: usize| of(&self.resources[resource])[id.0 as usize].unsigned_abs();
+    fn amounts(&self, id: NodeId, column: impl Fn(&Amounts) -> &Vec<i64>) -> Resources {
+        let amount = |resource: usize| column(&self.resources[resource])[id.0 as usize].unsigned_abs();
         Resources { cpu: Cores::milli(amount(CPU)), memory: Bytes::new(amount(MEMORY)) }
     }
 
     /// Taints that have changed may change which nodes count for a spread constraint.
     fn retaint(&mut self, node: usize) {
-        self.mark(node);
-        self.settle(node, |domains| matches!(domains, Domains::Values(_, Some(rule)) if rule.by_taints));
+        self.intern_taints(node);
+        self.update_domains(node, |domains| matches!(domains, Domains::Values(_, Some(rule)) if rule.by_taints));
     }
 
     /// Interns a node's taint list. A new list is checked against the tolerations of every class.
-    fn mark(&mut self, node: usize) {
+    fn intern_taints(&mut self, node: usize) {
         let (id, is_new) = self.taints.intern(self.nodes.effective_taints(node));
         self.nodes.taints[node] = id;
         if is_new {
@@ -356,12 +361,12 @@ impl Cluster {
     }
 
     /// Recomputes a node's domain in each affected tally.
-    fn settle(&mut self, node: usize, affected: impl Fn(&Domains) -> bool) {
+    fn update_domains(&mut self, node: usize, affected: impl Fn(&Domains) -> bool) {
         for index in 0..self.tallies.len() {
             if affected(&self.tallies[index].domains) {
                 let domain = self.domain(&self.tallies[index].domains, node);
                 let pods = self.counted(TallyId(index as u32), node);
-                self.tallies[index].settle(node, domain, pods);
+                self.tallies[index].set_domain(node, domain, pods);
             }
         }
     }

@@ -46,8 +46,8 @@ impl Filter for InterPodAffinity {
     fn prepare(&mut self, cluster: &Cluster, class: ClassId) -> bool {
         let class = &cluster.classes[class.index()];
         let none = |terms: &[(KeyId, TallyId)]| terms.iter().all(|(_, tally)| cluster.tally(*tally).sum() == 0);
-        self.may_be_first = class.is_near_itself && none(&class.near);
-        !class.near.is_empty() || !none(&class.far) || !none(&class.shunned)
+        self.may_be_first = class.matches_own_affinity && none(&class.affinity);
+        !class.affinity.is_empty() || !none(&class.anti_affinity) || !none(&class.existing_anti_affinity)
     }
 
     fn check(&self, cluster: &Cluster, class: ClassId, node: NodeId) -> Result<(), Rejection> {
@@ -57,14 +57,14 @@ impl Filter for InterPodAffinity {
             let domain = value(key);
             if domain == NONE { 0 } else { cluster.tally(tally).count(domain) }
         };
-        let has_labels = class.near.iter().all(|(key, _)| value(*key) != NONE);
-        if !has_labels || !(self.may_be_first || class.near.iter().all(|term| pods(term) > 0)) {
+        let has_labels = class.affinity.iter().all(|(key, _)| value(*key) != NONE);
+        if !has_labels || !(self.may_be_first || class.affinity.iter().all(|term| pods(term) > 0)) {
             return Err(Rejection::unresolvable(Reason::PodAffinity));
         }
-        if class.far.iter().any(|term| pods(term) > 0) {
+        if class.anti_affinity.iter().any(|term| pods(term) > 0) {
             return Err(Rejection::resolvable(Reason::PodAntiAffinity));
         }
-        if class.shunned.iter().any(|term| pods(term) > 0) {
+        if class.existing_anti_affinity.iter().any(|term| pods(term) > 0) {
             return Err(Rejection::resolvable(Reason::ExistingPodAntiAffinity));
         }
         Ok(())
@@ -77,20 +77,20 @@ impl Filter for InterPodAffinity {
 
 impl Score for InterPodAffinity {
     fn score(&mut self, cluster: &Cluster, class: ClassId, nodes: &[NodeId], scores: &mut Vec<i64>) -> bool {
-        let pulls = &cluster.classes[class.index()].pulls;
-        if self.ignore_preferred_terms_of_existing_pods && !pulls.iter().any(|pull| pull.own) {
+        let terms = &cluster.classes[class.index()].scoring_terms;
+        if self.ignore_preferred_terms_of_existing_pods && !terms.iter().any(|term| term.own) {
             return false;
         }
-        let mut is_felt = false;
-        for pull in pulls {
-            let tally = cluster.tally(pull.tally);
-            let weight = pull.weight.unwrap_or(self.hard_pod_affinity_weight);
+        let mut has_effect = false;
+        for term in terms {
+            let tally = cluster.tally(term.tally);
+            let weight = term.weight.unwrap_or(self.hard_pod_affinity_weight);
             if tally.sum() == 0 || weight == 0 {
                 continue;
             }
-            is_felt = true;
+            has_effect = true;
             scores.resize(nodes.len(), 0);
-            let values = cluster.values(pull.key);
+            let values = cluster.values(term.key);
             for (score, node) in scores.iter_mut().zip(nodes) {
                 let domain = values[node.0 as usize];
                 if domain != NONE {
@@ -99,7 +99,7 @@ impl Score for InterPodAffinity {
             }
         }
         normalize(scores);
-        is_felt
+        has_effect
     }
 }
 

@@ -58,7 +58,7 @@ pub use node_ports::NodePorts;
 pub use plugin::{Filter, FilterPlugin, Plug, Score, ScorePlugin};
 pub use preemption::{Candidate, Victim, pick_node};
 pub use queue::Unplaced;
-pub use reasons::{Reason, Rejection, Resourceless, Unfit};
+pub use reasons::{InsufficientResources, Reason, Rejection, Unfit};
 pub use resources_fit::{FitStrategy, Insufficient, NodeResourcesFit, WeightedResource};
 pub use scheduler::{Attempt, Scheduler};
 pub use selector::{Labels, NodeAffinity, NodeTerm, Operator, Requirement, Selector};
@@ -67,3 +67,6 @@ pub use taint_toleration::TaintToleration;
 pub use taints::{Effect, Taint, Toleration};
 pub use topology_spread::PodTopologySpread;
 pub use unschedulable::NodeUnschedulable;
+
+#[doc(hidden)]
+pub use self::InsufficientResources as Resourceless;

@@ -77,11 +77,11 @@ pub struct Placed {
 /// All nodes, indexed by ID. Removed nodes keep their entries, because IDs are never reused.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Nodes {
-    pub(super) here: Vec<bool>,
+    pub(super) present: Vec<bool>,
     pub(super) cordoned: Vec<bool>,
     pub(super) ready: Vec<bool>,
     pub(super) labels: Vec<Labels>,
-    pub(super) marks: Vec<Vec<Taint>>,
+    pub(super) explicit_taints: Vec<Vec<Taint>>,
     pub(super) taints: Vec<TaintsId>,
     pub(super) slots: Vec<u32>,
     pub(super) pods: Vec<Vec<Placed>>,
@@ -96,12 +96,12 @@ pub(super) struct Nodes {
 impl Nodes {
     /// Appends a node without taints and pods.
     pub(super) fn push(&mut self, spec: &NodeSpec) -> NodeId {
-        let id = NodeId(u32::try_from(self.here.len()).expect("fewer than 2^32 nodes"));
-        self.here.push(true);
+        let id = NodeId(u32::try_from(self.present.len()).expect("fewer than 2^32 nodes"));
+        self.present.push(true);
         self.cordoned.push(spec.cordoned);
         self.ready.push(spec.ready);
         self.labels.push(spec.labels.clone());
-        self.marks.push(spec.taints.clone());
+        self.explicit_taints.push(spec.taints.clone());
         self.taints.push(TaintsId::default());
         self.slots.push(spec.pods);
         self.pods.push(Vec::new());
@@ -120,7 +120,7 @@ impl Nodes {
 
     pub(super) fn remove(&mut self, id: NodeId) {
         let node = id.0 as usize;
-        self.here[node] = false;
+        self.present[node] = false;
         self.zones[self.zone[node]].1.retain(|other| *other != id);
         self.interleave();
     }
@@ -128,7 +128,7 @@ impl Nodes {
     /// Undoes `remove`.
     pub(super) fn restore(&mut self, id: NodeId) {
         let node = id.0 as usize;
-        self.here[node] = true;
+        self.present[node] = true;
         let zone = &mut self.zones[self.zone[node]].1;
         let at = zone.partition_point(|other| *other < id);
         zone.insert(at, id);
@@ -143,7 +143,7 @@ impl Nodes {
     /// The taints of a node, including the not-ready taint if it applies.
     pub(super) fn effective_taints(&self, node: usize) -> Vec<Taint> {
         let not_ready = (!self.ready[node]).then(|| Taint::new(NOT_READY_TAINT, Effect::NoSchedule));
-        self.marks[node].iter().cloned().chain(not_ready).collect()
+        self.explicit_taints[node].iter().cloned().chain(not_ready).collect()
     }
 
     fn zone_named(&mut self, labels: &Labels) -> usize {

@@ -79,15 +79,16 @@ impl Scheduler {
     /// False if preemption is disabled, no pod has a lower priority, or earlier victims are still terminating.
     fn may_preempt(&self, pod: PodKey, class: ClassId) -> bool {
         let spec = self.cluster.class(class);
-        let leaves = |placed: &Placed| placed.ending.is_some() && self.is_weaker(placed.class, spec.priority);
+        let is_terminating_victim =
+            |placed: &Placed| placed.ending.is_some() && self.has_lower_priority(placed.class, spec.priority);
         let awaited = self.nominated_node(pod).filter(|&node| self.cluster.has_node(node));
         self.settings.preemption
             && spec.preempts
             && self.cluster.classes.iter().any(|class| class.pods > 0 && class.spec.priority < spec.priority)
-            && !awaited.is_some_and(|node| self.cluster.pods(node).iter().any(leaves))
+            && !awaited.is_some_and(|node| self.cluster.pods(node).iter().any(is_terminating_victim))
     }
 
-    fn is_weaker(&self, class: ClassId, priority: i32) -> bool {
+    fn has_lower_priority(&self, class: ClassId, priority: i32) -> bool {
         self.cluster.class(class).priority < priority
     }
 
@@ -95,19 +96,19 @@ impl Scheduler {
     fn victims_on(&mut self, pod: PodKey, class: ClassId, node: NodeId) -> Option<Candidate> {
         let priority = self.cluster.class(class).priority;
         let before = self.cluster.pods(node).to_vec();
-        let mut weaker: Vec<Placed> =
-            before.iter().filter(|placed| self.is_weaker(placed.class, priority)).copied().collect();
-        if weaker.is_empty() {
+        let mut lower_priority: Vec<Placed> =
+            before.iter().filter(|placed| self.has_lower_priority(placed.class, priority)).copied().collect();
+        if lower_priority.is_empty() {
             return None;
         }
-        for placed in &weaker {
+        for placed in &lower_priority {
             self.cluster.unbind(placed.pod, node);
         }
         let candidate = self.fits_beside_nominated(pod, class, node).is_ok().then(|| {
-            weaker.order_by_key(|placed| self.importance(placed));
-            self.reprieve(pod, class, node, &weaker)
+            lower_priority.order_by_key(|placed| self.importance(placed));
+            self.reprieve(pod, class, node, &lower_priority)
         });
-        let victims = candidate.as_ref().map(|(victims, _)| victims).unwrap_or(&weaker);
+        let victims = candidate.as_ref().map(|(victims, _)| victims).unwrap_or(&lower_priority);
         for placed in victims {
             self.cluster.place(*placed, node);
         }
@@ -128,17 +129,19 @@ impl Scheduler {
     }
 
     /// Adds back as many pods as still fit. Returns the remaining victims, and how many of them violate a budget.
-    fn reprieve(&mut self, pod: PodKey, class: ClassId, node: NodeId, weaker: &[Placed]) -> (Vec<Placed>, u32) {
+    fn reprieve(&mut self, pod: PodKey, class: ClassId, node: NodeId, lower_priority: &[Placed]) -> (Vec<Placed>, u32) {
         let mut budgets = self.cluster.budgets_left();
-        let (free, kept): (Vec<Placed>, Vec<Placed>) =
-            weaker.iter().partition(|placed| budgets.take(&self.cluster, placed.class));
+        let (free, protected): (Vec<Placed>, Vec<Placed>) =
+            lower_priority.iter().partition(|placed| budgets.take(&self.cluster, placed.class));
         let (mut victims, mut violations) = (Vec::new(), 0);
-        for (is_kept, placed) in kept.iter().map(|placed| (true, placed)).chain(free.iter().map(|one| (false, one))) {
+        for (is_protected, placed) in
+            protected.iter().map(|placed| (true, placed)).chain(free.iter().map(|placed| (false, placed)))
+        {
             self.cluster.place(*placed, node);
             if self.fits_beside_nominated(pod, class, node).is_err() {
                 self.cluster.unbind(placed.pod, node);
                 victims.push(*placed);
-                violations += u32::from(is_kept);
+                violations += u32::from(is_protected);
             }
         }
         victims.order_by_key(|placed| self.importance(placed));

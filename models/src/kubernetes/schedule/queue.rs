@@ -248,7 +248,7 @@ mod tests {
     const SECOND: SimDuration = SimDuration::from_secs(1);
 
     #[test]
-    fn backoff_doubles_up_to_the_longest() {
+    fn backoff_doubles_up_to_the_maximum() {
         let seconds = |attempts| backoff(SECOND, SimDuration::from_secs(10), attempts).as_secs_f64();
         assert_eq!([1, 2, 3, 4, 5, 40].map(seconds), [1.0, 2.0, 4.0, 8.0, 10.0, 10.0]);
     }
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parked_pod_waits_for_help_and_for_its_backoff() {
+    fn a_parked_pod_waits_for_a_cluster_event_and_its_backoff() {
         let mut queue = Queue::new(SECOND, SimDuration::from_secs(10), SimDuration::from_secs(300));
         queue.push(PodKey(1), ClassId(0), 0, Time::ZERO);
         queue.pop();

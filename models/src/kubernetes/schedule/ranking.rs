@@ -11,7 +11,7 @@ use crate::place::NodeId;
 
 /// A cached sum of node-local scores, and the node's change count when it was computed.
 #[derive(Clone, Copy)]
-struct Remembered {
+struct CachedScore {
     changes: u32,
     sum: i32,
 }
@@ -21,7 +21,7 @@ struct Remembered {
 pub(super) struct Ranking {
     plugins: Vec<(Box<dyn Score>, i64)>,
     /// The cached scores, indexed by class and then by node.
-    remembered: Vec<Vec<Option<Remembered>>>,
+    cache: Vec<Vec<Option<CachedScore>>>,
     totals: Vec<i64>,
     scores: Vec<i64>,
     stale: Vec<NodeId>,
@@ -37,10 +37,9 @@ impl Ranking {
     /// The weighted sum of all scores for each of `nodes`.
     pub(super) fn rank(&mut self, cluster: &Cluster, class: ClassId, nodes: &[NodeId]) -> &[i64] {
         self.refresh(cluster, class, nodes);
-        let remembered = &self.remembered[class.index()];
+        let cache = &self.cache[class.index()];
         self.totals.clear();
-        self.totals
-            .extend(nodes.iter().map(|node| remembered[node.0 as usize].map_or(0, |local| i64::from(local.sum))));
+        self.totals.extend(nodes.iter().map(|node| cache[node.0 as usize].map_or(0, |local| i64::from(local.sum))));
         let others = self.plugins.iter_mut().filter(|(plugin, _)| !plugin.is_local());
         add(others, cluster, class, nodes, &mut self.scores, &mut self.totals);
         &self.totals
@@ -48,15 +47,15 @@ impl Ranking {
 
     /// Recomputes the node-local scores of the nodes that have changed.
     fn refresh(&mut self, cluster: &Cluster, class: ClassId, nodes: &[NodeId]) {
-        if class.index() >= self.remembered.len() {
-            self.remembered.resize_with(class.index() + 1, Vec::new);
+        if class.index() >= self.cache.len() {
+            self.cache.resize_with(class.index() + 1, Vec::new);
         }
-        let remembered = &mut self.remembered[class.index()];
+        let cache = &mut self.cache[class.index()];
         let changes = &cluster.nodes.changes;
-        remembered.resize(changes.len(), None);
+        cache.resize(changes.len(), None);
         let is_stale = |node: &&NodeId| {
             let index = node.0 as usize;
-            remembered[index].is_none_or(|known| known.changes != changes[index])
+            cache[index].is_none_or(|known| known.changes != changes[index])
         };
         self.stale.clear();
         self.stale.extend(nodes.iter().filter(is_stale));
@@ -67,7 +66,7 @@ impl Ranking {
         for (node, &sum) in self.stale.iter().zip(&self.sums) {
             let index = node.0 as usize;
             let sum = i32::try_from(sum).expect("scores and weights are small");
-            remembered[index] = Some(Remembered { changes: changes[index], sum });
+            cache[index] = Some(CachedScore { changes: changes[index], sum });
         }
     }
 }

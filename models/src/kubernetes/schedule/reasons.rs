@@ -15,7 +15,7 @@ pub enum Reason {
     /// The node does not match the pod's node selector or node affinity.
     NodeAffinity,
     /// The node has too little of the given resources.
-    Insufficient(Resourceless),
+    Insufficient(InsufficientResources),
     /// One of the pod's host ports is in use on the node.
     HostPorts,
     /// The pod would exceed the maximum skew of a topology spread constraint.
@@ -32,26 +32,26 @@ pub enum Reason {
 
 /// The set of resources that are insufficient on a node, which can include pod slots.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Resourceless(u64);
+pub struct InsufficientResources(u64);
 
-impl Resourceless {
+impl InsufficientResources {
     /// The node has no free pod slot.
-    pub(super) const PODS: Resourceless = Resourceless(1);
+    pub(super) const PODS: InsufficientResources = InsufficientResources(1);
 
-    pub(super) fn resource(index: usize) -> Resourceless {
-        Resourceless(1 << (index + 1).min(63))
+    pub(super) fn resource(index: usize) -> InsufficientResources {
+        InsufficientResources(1 << (index + 1).min(63))
     }
 
-    pub(super) fn with(self, other: Resourceless) -> Resourceless {
-        Resourceless(self.0 | other.0)
+    pub(super) fn with(self, other: InsufficientResources) -> InsufficientResources {
+        InsufficientResources(self.0 | other.0)
     }
 
     pub(super) fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    fn each(self) -> impl Iterator<Item = Resourceless> {
-        (0..64).map(|bit| Resourceless(1 << bit)).filter(move |one| self.0 & one.0 != 0)
+    fn each(self) -> impl Iterator<Item = InsufficientResources> {
+        (0..64).map(|bit| InsufficientResources(1 << bit)).filter(move |resource| self.0 & resource.0 != 0)
     }
 }
 
@@ -99,7 +99,9 @@ impl Unfit {
 
     pub(super) fn count(&mut self, reason: Reason) {
         match reason {
-            Reason::Insufficient(short) => short.each().for_each(|one| self.count_one(Reason::Insufficient(one))),
+            Reason::Insufficient(short) => {
+                short.each().for_each(|resource| self.count_one(Reason::Insufficient(resource)))
+            }
             reason => self.count_one(reason),
         }
     }
@@ -116,7 +118,7 @@ impl Unfit {
             Reason::Cordoned => "node(s) were unschedulable",
             Reason::UntoleratedTaint => "node(s) had untolerated taint",
             Reason::NodeAffinity => "node(s) didn't match Pod's node affinity/selector",
-            Reason::Insufficient(Resourceless::PODS) => "Too many pods",
+            Reason::Insufficient(InsufficientResources::PODS) => "Too many pods",
             Reason::Insufficient(short) => {
                 let index = short.0.trailing_zeros() as usize - 1;
                 let name = self.resource_names.get(index).map_or("resources", String::as_str);

@@ -38,12 +38,12 @@ pub(super) struct Class {
     /// Whether only nodes with the labels of all soft constraints are scored by them.
     pub(super) spread_needs_all: bool,
     /// The tallies of the class's required pod affinity terms.
-    pub(super) near: Vec<(KeyId, TallyId)>,
-    pub(super) is_near_itself: bool,
+    pub(super) affinity: Vec<(KeyId, TallyId)>,
+    pub(super) matches_own_affinity: bool,
     /// The tallies of required anti-affinity terms: first the class's own, then those that match it from other pods.
-    pub(super) far: Vec<(KeyId, TallyId)>,
-    pub(super) shunned: Vec<(KeyId, TallyId)>,
-    pub(super) pulls: Vec<Pull>,
+    pub(super) anti_affinity: Vec<(KeyId, TallyId)>,
+    pub(super) existing_anti_affinity: Vec<(KeyId, TallyId)>,
+    pub(super) scoring_terms: Vec<ScoringTerm>,
     pub(super) images: Vec<usize>,
     pub(super) counted_in: Vec<TallyId>,
     /// The number of pods on each node, and how many of them are terminating.
@@ -68,7 +68,7 @@ pub(super) struct Spread {
 
 /// A term that raises or lowers the score of nodes near the pods that a tally counts.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Pull {
+pub(super) struct ScoringTerm {
     pub(super) key: KeyId,
     pub(super) tally: TallyId,
     /// The term's weight. `None` for an existing pod's required affinity, which uses `hard_pod_affinity_weight`.
@@ -84,13 +84,13 @@ pub(super) struct OwnedTerm {
     key: KeyId,
     /// The owner's pods.
     tally: TallyId,
-    bearing: Bearing,
+    effect: TermEffect,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Bearing {
-    Shuns,
-    Pulls(Option<i64>),
+enum TermEffect {
+    Excludes,
+    Scores(Option<i64>),
 }
 
 impl Class {
@@ -145,12 +145,12 @@ impl Cluster {
         let init = spec.init_containers.iter().map(|init| &init.requests);
         let extended = [&spec.requests, &spec.overhead].into_iter().chain(init).flat_map(|requests| &requests.extended);
         let names: BTreeSet<&String> = extended.map(|(name, _)| name).collect();
-        let mut amounts = vec![(CPU, asked(spec, cpu, 0)), (MEMORY, asked(spec, memory, 0))];
+        let mut amounts = vec![(CPU, effective_request(spec, cpu, 0)), (MEMORY, effective_request(spec, memory, 0))];
         for name in names {
-            let of = |requests: &Requests| {
+            let amount_in = |requests: &Requests| {
                 requests.extended.iter().find(|(other, _)| other == name).map(|(_, amount)| *amount)
             };
-            amounts.push((self.resource(name), asked(spec, of, 0)));
+            amounts.push((self.resource(name), effective_request(spec, amount_in, 0)));
         }
         amounts.retain(|&(_, amount)| amount > 0);
         amounts.sort_unstable();
@@ -230,23 +230,24 @@ impl Cluster {
         };
         // An existing pod counts for required affinity only if it matches all the terms.
         let all: Vec<Match> = spec.pod_affinity.required.iter().map(matched).collect();
-        self.classes[id.index()].is_near_itself = all.iter().all(|term| term.holds(&spec.namespace, &spec.labels));
+        self.classes[id.index()].matches_own_affinity =
+            all.iter().all(|term| term.holds(&spec.namespace, &spec.labels));
         for term in &spec.pod_affinity.required {
             let counted = self.term_tally(Members::Matching(all.clone()), term);
-            self.classes[id.index()].near.push(counted);
-            self.own(id, matched(term), term, Bearing::Pulls(None));
+            self.classes[id.index()].affinity.push(counted);
+            self.register_term(id, matched(term), term, TermEffect::Scores(None));
         }
         for term in &spec.pod_anti_affinity.required {
             let counted = self.term_tally(Members::Matching(vec![matched(term)]), term);
-            self.classes[id.index()].far.push(counted);
-            self.own(id, matched(term), term, Bearing::Shuns);
+            self.classes[id.index()].anti_affinity.push(counted);
+            self.register_term(id, matched(term), term, TermEffect::Excludes);
         }
         let near = spec.pod_affinity.preferred.iter().map(|(weight, term)| (*weight, term));
         let far = spec.pod_anti_affinity.preferred.iter().map(|(weight, term)| (-weight, term));
         for (weight, term) in near.chain(far) {
             let (key, tally) = self.term_tally(Members::Matching(vec![matched(term)]), term);
-            self.classes[id.index()].pulls.push(Pull { key, tally, weight: Some(weight), own: true });
-            self.own(id, matched(term), term, Bearing::Pulls(Some(weight)));
+            self.classes[id.index()].scoring_terms.push(ScoringTerm { key, tally, weight: Some(weight), own: true });
+            self.register_term(id, matched(term), term, TermEffect::Scores(Some(weight)));
         }
     }
 
@@ -256,9 +257,9 @@ impl Cluster {
     }
 
     /// Registers a term of class `id`, and applies it to all matching classes, including those added later.
-    fn own(&mut self, id: ClassId, wanted: Match, term: &PodTerm, bearing: Bearing) {
+    fn register_term(&mut self, id: ClassId, wanted: Match, term: &PodTerm, effect: TermEffect) {
         let (key, tally) = self.term_tally(Members::Class(id), term);
-        self.terms.push(OwnedTerm { wanted, key, tally, bearing });
+        self.terms.push(OwnedTerm { wanted, key, tally, effect });
         for class in 0..self.classes.len() {
             self.apply(self.terms.len() - 1, ClassId(class as u32));
         }
@@ -266,18 +267,22 @@ impl Cluster {
 
     fn apply(&mut self, term: usize, id: ClassId) {
         let class = &mut self.classes[id.index()];
-        let OwnedTerm { wanted, key, tally, bearing } = &self.terms[term];
+        let OwnedTerm { wanted, key, tally, effect } = &self.terms[term];
         if wanted.holds(&class.spec.namespace, &class.spec.labels) {
-            match *bearing {
-                Bearing::Shuns => class.shunned.push((*key, *tally)),
-                Bearing::Pulls(weight) => class.pulls.push(Pull { key: *key, tally: *tally, weight, own: false }),
+            match *effect {
+                TermEffect::Excludes => class.existing_anti_affinity.push((*key, *tally)),
+                TermEffect::Scores(weight) => {
+                    class.scoring_terms.push(ScoringTerm { key: *key, tally: *tally, weight, own: false })
+                }
             }
         }
     }
 
     /// Returns the tally of these members over these domains, reusing an identical one if it exists.
-    fn new_tally(&mut self, members: Members, living: bool, domains: Domains) -> TallyId {
-        let same = |tally: &Tally| tally.living == living && tally.domains == domains && tally.members == members;
+    fn new_tally(&mut self, members: Members, skips_terminating: bool, domains: Domains) -> TallyId {
+        let same = |tally: &Tally| {
+            tally.skips_terminating == skips_terminating && tally.domains == domains && tally.members == members
+        };
         if let Some(index) = self.tallies.iter().position(same) {
             return TallyId(index as u32);
         }
@@ -287,11 +292,11 @@ impl Cluster {
                 self.classes[index].counted_in.push(id);
             }
         }
-        self.tallies.push(Tally::new(members, living, domains));
-        for node in 0..self.nodes.here.len() {
+        self.tallies.push(Tally::new(members, skips_terminating, domains));
+        for node in 0..self.nodes.present.len() {
             let domain = self.domain(&self.tally(id).domains, node);
             let pods = self.counted(id, node);
-            self.tallies[id.index()].settle(node, domain, pods);
+            self.tallies[id.index()].set_domain(node, domain, pods);
         }
         id
     }
@@ -307,17 +312,17 @@ impl Cluster {
 
 /// A pod's effective request for a resource (`resourcehelper.PodRequests`): the sum over its containers and sidecars,
 /// or an init container plus the sidecars before it, whichever is more. An unset request counts as `unset`.
-fn asked(spec: &ClassSpec, of: impl Fn(&Requests) -> Option<u64>, unstated: u64) -> i64 {
+fn effective_request(spec: &ClassSpec, amount_in: impl Fn(&Requests) -> Option<u64>, unset: u64) -> i64 {
     let (mut sidecars, mut most) = (0, 0);
     for init in &spec.init_containers {
-        let together = sidecars + of(&init.requests).unwrap_or(unstated);
+        let together = sidecars + amount_in(&init.requests).unwrap_or(unset);
         most = together.max(most);
         if init.is_sidecar {
             sidecars = together;
         }
     }
-    let containers = sidecars + of(&spec.requests).unwrap_or(unstated);
-    to_amount(most.max(containers) + of(&spec.overhead).unwrap_or(0))
+    let containers = sidecars + amount_in(&spec.requests).unwrap_or(unset);
+    to_amount(most.max(containers) + amount_in(&spec.overhead).unwrap_or(0))
 }
 
 fn cpu(requests: &Requests) -> Option<u64> {
@@ -330,5 +335,5 @@ fn memory(requests: &Requests) -> Option<u64> {
 
 /// The CPU and memory requests of a pod for scoring, with defaults for unset requests.
 fn scored(spec: &ClassSpec) -> [i64; 2] {
-    [asked(spec, cpu, UNSTATED_CPU.as_milli()), asked(spec, memory, UNSTATED_MEMORY.count())]
+    [effective_request(spec, cpu, UNSTATED_CPU.as_milli()), effective_request(spec, memory, UNSTATED_MEMORY.count())]
 }

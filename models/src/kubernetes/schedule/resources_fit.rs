@@ -13,7 +13,7 @@ use super::class::ClassId;
 use super::cluster::{Amounts, CPU, Cluster, MEMORY};
 use super::defaults::MAX_NODE_SCORE;
 use super::plugin::{Filter, Score};
-use super::reasons::{Reason, Rejection, Resourceless};
+use super::reasons::{InsufficientResources, Reason, Rejection};
 use crate::place::NodeId;
 use crate::support::refuse::refuse;
 
@@ -81,8 +81,8 @@ pub struct Insufficient {
 impl NodeResourcesFit {
     /// Returns an error that names the first invalid setting.
     pub fn validate(&self) -> Result<(), SettingsError> {
-        let wrong = |resource: &WeightedResource| !(1..=MAX_NODE_SCORE).contains(&resource.weight);
-        if let Some(index) = self.resources.iter().position(wrong) {
+        let is_invalid = |resource: &WeightedResource| !(1..=MAX_NODE_SCORE).contains(&resource.weight);
+        if let Some(index) = self.resources.iter().position(is_invalid) {
             let WeightedResource { name, weight } = &self.resources[index];
             return Err(SettingsError::at(
                 &format!("resources[{index}].weight"),
@@ -101,10 +101,10 @@ impl NodeResourcesFit {
     pub fn insufficient(cluster: &Cluster, class: ClassId, node: NodeId) -> Vec<Insufficient> {
         let index = node.0 as usize;
         let mut short = Vec::new();
-        let places = cluster.nodes.slots[index];
-        if !has_place(cluster, index) {
+        let slots = cluster.nodes.slots[index];
+        if !has_pod_slot(cluster, index) {
             let used = cluster.pods(node).len() as i64;
-            let capacity = i64::from(places);
+            let capacity = i64::from(slots);
             short.push(Insufficient { resource: "pods".to_owned(), requested: 1, used, capacity });
         }
         for &(resource, requested) in &cluster.classes[class.index()].requests {
@@ -122,7 +122,7 @@ impl NodeResourcesFit {
 fn check_curve(curve: &[(i64, i64)]) -> Result<(), SettingsError> {
     let within = |&(utilization, score): &(i64, i64)| (0..=100).contains(&utilization) && (0..=10).contains(&score);
     refuse!(
-        curve.is_empty() || !curve.iter().all(within) || !curve.is_sorted_by(|one, next| one.0 < next.0),
+        curve.is_empty() || !curve.iter().all(within) || !curve.is_sorted_by(|point, next| point.0 < next.0),
         "strategy",
         "the curve requires points with increasing utilisations from 0 to 100 and scores from 0 to 10"
     );
@@ -141,7 +141,7 @@ impl Filter for NodeResourcesFit {
             let amounts = &cluster.resources[resource];
             amount <= amounts.allocatable[node] - amounts.requested[node]
         };
-        if has_place(cluster, node) && requests.iter().all(fits) {
+        if has_pod_slot(cluster, node) && requests.iter().all(fits) {
             return Ok(());
         }
         Err(shortage(cluster, requests, node))
@@ -149,7 +149,7 @@ impl Filter for NodeResourcesFit {
 
     /// Filters by one resource at a time, because reading by column is faster than reading by node.
     fn retain(&self, cluster: &Cluster, class: ClassId, nodes: &mut Vec<NodeId>) {
-        nodes.retain(|node| has_place(cluster, node.0 as usize));
+        nodes.retain(|node| has_pod_slot(cluster, node.0 as usize));
         for &(resource, amount) in &cluster.classes[class.index()].requests {
             let Amounts { allocatable, requested } = &cluster.resources[resource];
             nodes.retain(|node| amount <= allocatable[node.0 as usize] - requested[node.0 as usize]);
@@ -157,19 +157,20 @@ impl Filter for NodeResourcesFit {
     }
 }
 
-fn has_place(cluster: &Cluster, node: usize) -> bool {
+fn has_pod_slot(cluster: &Cluster, node: usize) -> bool {
     cluster.nodes.pods[node].len() < cluster.nodes.slots[node] as usize
 }
 
 /// Builds a rejection that lists all insufficient resources. It is unresolvable if even the empty node is too small.
 #[cold]
 fn shortage(cluster: &Cluster, requests: &[(usize, i64)], node: usize) -> Rejection {
-    let mut short = if has_place(cluster, node) { Resourceless::default() } else { Resourceless::PODS };
+    let mut short =
+        if has_pod_slot(cluster, node) { InsufficientResources::default() } else { InsufficientResources::PODS };
     let mut unresolvable = cluster.nodes.slots[node] == 0;
     for &(resource, amount) in requests {
         let amounts = &cluster.resources[resource];
         if amount > amounts.allocatable[node] - amounts.requested[node] {
-            short = short.with(Resourceless::resource(resource));
+            short = short.with(InsufficientResources::resource(resource));
             unresolvable |= amount > amounts.allocatable[node];
         }
     }
@@ -191,11 +192,11 @@ impl NodeResourcesFit {
         let scored = |WeightedResource { name, weight }: &WeightedResource| {
             let resource = cluster.resource_names.iter().position(|known| known == name)?;
             let amounts = &cluster.resources[resource];
-            let asked = class.requests.iter().find(|(known, _)| *known == resource).map(|(_, amount)| *amount);
+            let request = class.requests.iter().find(|(known, _)| *known == resource).map(|(_, amount)| *amount);
             let (requested, added) = match resource {
                 CPU | MEMORY => (&cluster.scored[resource], class.scored[resource]),
                 // An extended resource that the pod does not request is ignored.
-                _ => (&amounts.requested, asked?),
+                _ => (&amounts.requested, request?),
             };
             Some(Scored { allocatable: &amounts.allocatable, requested, added, weight: *weight })
         };
@@ -214,7 +215,7 @@ impl Score for NodeResourcesFit {
                 scores.extend(nodes.iter().map(|node| mean(&scored, node.0 as usize, most_allocated)));
             }
             FitStrategy::RequestedToCapacityRatio(curve) => {
-                scores.extend(nodes.iter().map(|node| along(curve, &scored, node.0 as usize)));
+                scores.extend(nodes.iter().map(|node| curve_score(curve, &scored, node.0 as usize)));
             }
         }
         true
@@ -250,7 +251,7 @@ fn most_allocated(requested: i64, capacity: i64) -> i64 {
 }
 
 /// The weighted mean of the curve's scores, rounded to the nearest integer. Resources that score 0 are ignored.
-fn along(curve: &[(i64, i64)], scored: &[Scored<'_>], node: usize) -> i64 {
+fn curve_score(curve: &[(i64, i64)], scored: &[Scored<'_>], node: usize) -> i64 {
     let (mut sum, mut weights) = (0, 0);
     for resource in scored {
         let capacity = resource.allocatable[node];

@@ -107,9 +107,9 @@ impl Scheduler {
         self.nominations.retain(|_, (_, nominated)| *nominated != node);
         self.wake_where(now, |scheduler, class, refused_by| {
             // The emptiest topology domain may have gone with the node, which reduces the skew.
-            let beyond = scheduler.filters.any_looks_beyond(refused_by);
-            beyond && !scheduler.cluster.classes[class.index()].hard_spread.is_empty()
-                || pods.iter().any(|placed| scheduler.cluster.concerns(class, placed.class))
+            let non_local = scheduler.filters.any_non_local(refused_by);
+            non_local && !scheduler.cluster.classes[class.index()].hard_spread.is_empty()
+                || pods.iter().any(|placed| scheduler.cluster.is_affected_by(class, placed.class))
         });
         pods
     }
@@ -157,7 +157,7 @@ impl Scheduler {
     pub fn set_terminating(&mut self, now: Time, pod: PodKey, node: NodeId) {
         if self.cluster.has_node(node) && self.cluster.set_terminating(pod, node, now) {
             self.wake_where(now, |scheduler, class, refused_by| {
-                scheduler.filters.any_looks_beyond(refused_by)
+                scheduler.filters.any_non_local(refused_by)
                     && !scheduler.cluster.classes[class.index()].hard_spread.is_empty()
             });
         }
@@ -176,7 +176,7 @@ impl Scheduler {
 
     /// Returns, for each class with unschedulable pods, their number and the reasons why the nodes currently reject
     /// them.
-    pub fn misfits(&mut self) -> Vec<(ClassId, u32, Unfit)> {
+    pub fn unschedulable_reasons(&mut self) -> Vec<(ClassId, u32, Unfit)> {
         let mut classes: Vec<(ClassId, PodKey, u32)> = Vec::new();
         for Unplaced { pod, class, .. } in self.unplaced() {
             match classes.iter_mut().find(|(other, ..)| *other == class) {
@@ -185,6 +185,11 @@ impl Scheduler {
             }
         }
         classes.into_iter().map(|(class, pod, pods)| (class, pods, self.explain(pod, class).unfit)).collect()
+    }
+
+    #[doc(hidden)]
+    pub fn misfits(&mut self) -> Vec<(ClassId, u32, Unfit)> {
+        self.unschedulable_reasons()
     }
 
     /// Whether a pod waits for a node, tried or not.
@@ -211,11 +216,11 @@ impl Scheduler {
         if let Some(node) = self.select(class) {
             return Some(self.bind(now, pod, class, node));
         }
-        let misfit = self.explain(pod, class);
-        self.queue.park(pod, now, misfit.refused_by);
-        let Some(candidate) = self.preempt(pod, class, &misfit.potential) else {
+        let diagnosis = self.explain(pod, class);
+        self.queue.park(pod, now, diagnosis.refused_by);
+        let Some(candidate) = self.preempt(pod, class, &diagnosis.potential) else {
             self.nominations.remove(&pod);
-            return Some(Attempt::Unschedulable { pod, unfit: misfit.unfit });
+            return Some(Attempt::Unschedulable { pod, unfit: diagnosis.unfit });
         };
         self.nominate(now, pod, class, candidate.node);
         let victims = candidate.victims.iter().map(|victim| victim.pod).collect();
@@ -226,17 +231,18 @@ impl Scheduler {
         self.queue.done(pod);
         self.nominations.remove(&pod);
         self.cluster.bind(pod, class, node, now);
-        self.wake_where(now, |scheduler, parked, _| scheduler.cluster.concerns(parked, class));
+        self.wake_where(now, |scheduler, parked, _| scheduler.cluster.is_affected_by(parked, class));
         Attempt::Bind { pod, class, node }
     }
 
     /// Nominates a node for a pod. Lower-priority pods lose their nominations for that node and are requeued.
     fn nominate(&mut self, now: Time, pod: PodKey, class: ClassId, node: NodeId) {
         let priority = self.cluster.class(class).priority;
-        let is_weaker = |&(other, at): &(ClassId, NodeId)| at == node && self.cluster.class(other).priority < priority;
-        let weaker: Vec<PodKey> =
-            self.nominations.iter().filter(|(_, nominated)| is_weaker(nominated)).map(|(&pod, _)| pod).collect();
-        for other in weaker {
+        let is_displaced =
+            |&(other, at): &(ClassId, NodeId)| at == node && self.cluster.class(other).priority < priority;
+        let displaced: Vec<PodKey> =
+            self.nominations.iter().filter(|(_, nominated)| is_displaced(nominated)).map(|(&pod, _)| pod).collect();
+        for other in displaced {
             self.nominations.remove(&other);
             self.queue.wake_pod(other, now);
         }
@@ -250,14 +256,15 @@ impl Scheduler {
     /// Requeues the pods that may fit after a node is added or updated.
     fn node_changed(&mut self, now: Time, node: NodeId) {
         self.wake_where(now, |scheduler, class, refused_by| {
-            scheduler.filters.any_looks_beyond(refused_by)
+            scheduler.filters.any_non_local(refused_by)
                 || scheduler.filters.fits(&scheduler.cluster, class, node).is_ok()
         });
     }
 
     fn pod_left(&mut self, now: Time, left: ClassId, node: NodeId) {
         self.wake_where(now, |scheduler, class, _| {
-            scheduler.cluster.concerns(class, left) || scheduler.filters.fits(&scheduler.cluster, class, node).is_ok()
+            scheduler.cluster.is_affected_by(class, left)
+                || scheduler.filters.fits(&scheduler.cluster, class, node).is_ok()
         });
     }
 

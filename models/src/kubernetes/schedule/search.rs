@@ -16,7 +16,7 @@ use crate::place::NodeId;
 const CHUNK: usize = 32;
 
 /// The reasons why a pod fits on no node, and the nodes where preemption could help.
-pub(super) struct Misfit {
+pub(super) struct Diagnosis {
     pub(super) unfit: Unfit,
     pub(super) refused_by: u32,
     /// The nodes on which the pod could fit after evictions.
@@ -36,21 +36,21 @@ impl Scheduler {
         }
         let count = self.cluster.nodes().len();
         let wanted = self.settings.nodes_to_find(count);
-        let mut looked = 0;
-        while self.feasible.len() < wanted && looked < count {
+        let mut examined = 0;
+        while self.feasible.len() < wanted && examined < count {
             let missing = wanted - self.feasible.len();
-            looked += self.find_some(pod, class, looked, missing);
+            examined += self.find_some(pod, class, examined, missing);
         }
         if count > 0 {
-            self.next_start = (self.next_start + looked) % count;
+            self.next_start = (self.next_start + examined) % count;
         }
     }
 
     /// Filters the next batch, adding at most `missing` feasible nodes. Returns the number of nodes examined.
-    fn find_some(&mut self, pod: PodKey, class: ClassId, looked: usize, missing: usize) -> usize {
+    fn find_some(&mut self, pod: PodKey, class: ClassId, examined: usize, missing: usize) -> usize {
         let order = self.cluster.nodes();
-        let size = missing.max(CHUNK).min(order.len() - looked);
-        let from = (self.next_start + looked) % order.len();
+        let size = missing.max(CHUNK).min(order.len() - examined);
+        let from = (self.next_start + examined) % order.len();
         let first = size.min(order.len() - from);
         let mut chunk = std::mem::take(&mut self.chunk);
         chunk.clear();
@@ -87,14 +87,14 @@ impl Scheduler {
         node: NodeId,
     ) -> Result<(), (usize, Rejection)> {
         let priority = self.cluster.class(class).priority;
-        let stronger = |(&other, &(rival, at)): (&PodKey, &(ClassId, NodeId))| {
-            let counts = other != pod && at == node && self.cluster.class(rival).priority >= priority;
-            counts.then_some((other, rival))
+        let competing = |(&other, &(other_class, at)): (&PodKey, &(ClassId, NodeId))| {
+            let counts = other != pod && at == node && self.cluster.class(other_class).priority >= priority;
+            counts.then_some((other, other_class))
         };
-        let nominated: Vec<(PodKey, ClassId)> = self.nominations.iter().filter_map(stronger).collect();
+        let nominated: Vec<(PodKey, ClassId)> = self.nominations.iter().filter_map(competing).collect();
         if !nominated.is_empty() {
-            for &(other, rival) in &nominated {
-                self.cluster.bind(other, rival, node, Time::ZERO);
+            for &(other, other_class) in &nominated {
+                self.cluster.bind(other, other_class, node, Time::ZERO);
             }
             let fits = self.filters.fits(&self.cluster, class, node);
             for &(other, _) in &nominated {
@@ -125,10 +125,10 @@ impl Scheduler {
 
     /// Collects the reason why each node rejects the pod. Nodes that have become feasible since the attempt are
     /// skipped.
-    pub(super) fn explain(&mut self, pod: PodKey, class: ClassId) -> Misfit {
+    pub(super) fn explain(&mut self, pod: PodKey, class: ClassId) -> Diagnosis {
         let order = self.cluster.nodes().to_vec();
         let unfit = Unfit::new(order.len(), self.cluster.resource_names.clone());
-        let mut misfit = Misfit { unfit, refused_by: 0, potential: Vec::new() };
+        let mut diagnosis = Diagnosis { unfit, refused_by: 0, potential: Vec::new() };
         self.filters.prepare(&self.cluster, class);
         for node in order {
             let mut fits = self.filters.check(&self.cluster, class, node);
@@ -138,14 +138,14 @@ impl Scheduler {
             }
             let Err((filter, rejection)) = fits else { continue };
             match filter {
-                VOLUME_FILTER => misfit.unfit.count_volume_conflict(),
-                _ => misfit.unfit.count(rejection.reason),
+                VOLUME_FILTER => diagnosis.unfit.count_volume_conflict(),
+                _ => diagnosis.unfit.count(rejection.reason),
             }
-            misfit.refused_by |= bit(filter);
+            diagnosis.refused_by |= bit(filter);
             if !rejection.unresolvable {
-                misfit.potential.push(node);
+                diagnosis.potential.push(node);
             }
         }
-        misfit
+        diagnosis
     }
 }

@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn no_requirement_selects_all_pods_but_no_node() {
+    fn an_empty_requirement_list_matches_all_pods_but_no_node() {
         assert!(Selector::Where(Vec::new()).matches(&Labels::new()));
         assert!(!Selector::Nothing.matches(&Labels::new()));
         let affinity = NodeAffinity { required: vec![NodeTerm::new()], ..NodeAffinity::default() };

@@ -76,9 +76,10 @@ impl DefaultSpread {
             DefaultSpread::System => [(HOSTNAME_KEY, DEFAULT_HOSTNAME_SKEW), (ZONE_KEY, DEFAULT_ZONE_SKEW)]
                 .map(|(key, skew)| constraint(key, skew, WhenUnsatisfiable::ScheduleAnyway))
                 .into(),
-            DefaultSpread::List(list) => {
-                list.iter().map(|one| constraint(&one.topology_key, one.max_skew, one.when_unsatisfiable)).collect()
-            }
+            DefaultSpread::List(list) => list
+                .iter()
+                .map(|entry| constraint(&entry.topology_key, entry.max_skew, entry.when_unsatisfiable))
+                .collect(),
         }
     }
 }
@@ -195,7 +196,7 @@ impl SchedulerSettings {
             ));
         }
         match &self.default_spread {
-            DefaultSpread::List(list) if list.iter().any(|one| one.max_skew == 0) => {
+            DefaultSpread::List(list) if list.iter().any(|entry| entry.max_skew == 0) => {
                 Err(SettingsError::at("default_spread", format_args!("`max_skew` must be at least 1")))
             }
             _ => Ok(()),

@@ -37,7 +37,7 @@ impl Score for TaintToleration {
             scores.resize(nodes.len(), MAX_NODE_SCORE);
             return true;
         }
-        scores.extend(nodes.iter().map(|&node| i64::from(cluster.tolerance(class, node).disliked)));
+        scores.extend(nodes.iter().map(|&node| i64::from(cluster.tolerance(class, node).untolerated_soft)));
         normalize(scores, true);
         true
     }

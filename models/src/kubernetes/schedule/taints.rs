@@ -112,7 +112,7 @@ pub(super) struct Tolerance {
     /// The index of the first hard taint that the class does not tolerate.
     pub(super) refused_by: Option<u32>,
     /// The number of `PreferNoSchedule` taints that the class does not tolerate.
-    pub(super) disliked: u32,
+    pub(super) untolerated_soft: u32,
 }
 
 impl Tolerance {
@@ -122,7 +122,7 @@ impl Tolerance {
         let soft = |taint: &&Taint| taint.effect == Effect::PreferNoSchedule && untolerated(taint);
         Tolerance {
             refused_by: taints.iter().position(hard).map(|index| index as u32),
-            disliked: taints.iter().filter(soft).count() as u32,
+            untolerated_soft: taints.iter().filter(soft).count() as u32,
         }
     }
 }

@@ -65,7 +65,7 @@ pub(super) enum Domains {
 pub(super) struct Tally {
     pub(super) members: Members,
     /// Whether terminating pods are excluded.
-    pub(super) living: bool,
+    pub(super) skips_terminating: bool,
     pub(super) domains: Domains,
     domain: Vec<u32>,
     counts: Vec<u32>,
@@ -74,12 +74,12 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    pub(super) fn new(members: Members, living: bool, domains: Domains) -> Tally {
-        Tally { members, living, domains, domain: Vec::new(), counts: Vec::new(), nodes: Vec::new(), sum: 0 }
+    pub(super) fn new(members: Members, skips_terminating: bool, domains: Domains) -> Tally {
+        Tally { members, skips_terminating, domains, domain: Vec::new(), counts: Vec::new(), nodes: Vec::new(), sum: 0 }
     }
 
     /// Moves `node` and its `pods` to `domain`. [`NONE`] excludes the node from the tally.
-    pub(super) fn settle(&mut self, node: usize, domain: u32, pods: u32) {
+    pub(super) fn set_domain(&mut self, node: usize, domain: u32, pods: u32) {
         if node >= self.domain.len() {
             self.domain.resize(node + 1, NONE);
         }

@@ -41,9 +41,9 @@ fn at(seconds: u64) -> Time {
 
 /// Tries to schedule all pods that are due, and returns one line per attempt.
 fn run(scheduler: &mut Scheduler, now: Time) -> Vec<String> {
-    let mut told = Vec::new();
+    let mut attempts = Vec::new();
     while let Some(attempt) = scheduler.next(now) {
-        told.push(match attempt {
+        attempts.push(match attempt {
             Attempt::Bind { pod, node, .. } => format!("{} on {}", pod.0, node.0),
             Attempt::Preempt { pod, node, victims } => {
                 let victims: Vec<u64> = victims.iter().map(|victim| victim.0).collect();
@@ -52,11 +52,11 @@ fn run(scheduler: &mut Scheduler, now: Time) -> Vec<String> {
             Attempt::Unschedulable { pod, unfit } => format!("{}: {unfit}", pod.0),
         });
     }
-    told
+    attempts
 }
 
 #[test]
-fn a_pod_that_fits_nowhere_hears_why_and_gets_the_room_that_another_leaves() {
+fn an_unschedulable_pod_reports_reasons_and_binds_when_room_is_freed() {
     let mut scheduler = scheduler(2);
     let web = scheduler.add_class(class("web", 600));
     scheduler.set_cordoned(Time::ZERO, NodeId(1), true);
@@ -71,14 +71,15 @@ fn a_pod_that_fits_nowhere_hears_why_and_gets_the_room_that_another_leaves() {
     assert_eq!(waits, [Unplaced { pod: PodKey(2), class: web, since: Time::ZERO }]);
     assert!(scheduler.release(Time::ZERO, PodKey(1), NodeId(0)));
     assert_eq!((scheduler.has_active(), scheduler.wake_at()), (false, Some(at(1))), "its back-off is not over");
-    let misfits: Vec<String> = scheduler.misfits().iter().map(|(_, _, unfit)| unfit.to_string()).collect();
+    let misfits: Vec<String> =
+        scheduler.unschedulable_reasons().iter().map(|(_, _, unfit)| unfit.to_string()).collect();
     assert_eq!(misfits, ["0/2 nodes are available: 1 node(s) were unschedulable."], "the other has room by now");
     assert_eq!(run(&mut scheduler, at(1)), ["2 on 0"]);
     assert_eq!((scheduler.pending(), scheduler.wake_at()), (0, None));
 }
 
 #[test]
-fn what_cannot_help_wakes_nobody() {
+fn irrelevant_events_do_not_requeue_parked_pods() {
     let mut scheduler = scheduler(1);
     let (small, large) = (scheduler.add_class(class("small", 100)), scheduler.add_class(class("large", 2_000)));
     scheduler.push(Time::ZERO, PodKey(1), small);
@@ -91,7 +92,7 @@ fn what_cannot_help_wakes_nobody() {
 }
 
 #[test]
-fn a_stronger_pod_takes_the_place_of_the_least_important_and_keeps_it() {
+fn a_high_priority_pod_preempts_the_lowest_priority_pod() {
     let mut scheduler = scheduler(1);
     let low = scheduler.add_class(ClassSpec { priority: 1, ..class("low", 400) });
     let mid = scheduler.add_class(ClassSpec { priority: 2, ..class("mid", 400) });
@@ -99,8 +100,8 @@ fn a_stronger_pod_takes_the_place_of_the_least_important_and_keeps_it() {
     for (pod, class) in [(1, low), (2, mid), (3, high), (4, mid)] {
         scheduler.push(Time::ZERO, PodKey(pod), class);
     }
-    let told = run(&mut scheduler, Time::ZERO);
-    assert_eq!(told[..2], ["3 on 0", "2 on 0"]);
+    let attempts = run(&mut scheduler, Time::ZERO);
+    assert_eq!(attempts[..2], ["3 on 0", "2 on 0"]);
     assert!(scheduler.remove_pending(PodKey(1)) && scheduler.remove_pending(PodKey(4)));
     scheduler.push(at(1), PodKey(5), high);
     assert_eq!(run(&mut scheduler, at(1)), ["5 wants [2] off 0"]);
@@ -111,7 +112,7 @@ fn a_stronger_pod_takes_the_place_of_the_least_important_and_keeps_it() {
 }
 
 #[test]
-fn room_that_is_kept_is_no_room_for_the_weaker() {
+fn lower_priority_pods_cannot_use_nominated_capacity() {
     let mut scheduler = scheduler(1);
     let low = scheduler.add_class(ClassSpec { priority: 1, ..class("low", 400) });
     let high = scheduler.add_class(ClassSpec { priority: 3, ..class("high", 800) });
@@ -123,12 +124,12 @@ fn room_that_is_kept_is_no_room_for_the_weaker() {
     scheduler.push(Time::ZERO, PodKey(4), low);
     assert_eq!(run(&mut scheduler, Time::ZERO), ["4: 0/1 nodes are available: 1 Insufficient cpu."]);
     scheduler.release(at(1), PodKey(2), NodeId(0));
-    let told = run(&mut scheduler, at(1));
-    assert_eq!(told, ["3 on 0", "4: 0/1 nodes are available: 1 Insufficient cpu."]);
+    let attempts = run(&mut scheduler, at(1));
+    assert_eq!(attempts, ["3 on 0", "4: 0/1 nodes are available: 1 Insufficient cpu."]);
 }
 
 #[test]
-fn budgets_are_kept_where_another_node_will_do() {
+fn preemption_prefers_nodes_without_budget_violations() {
     let mut scheduler = scheduler(2);
     let guarded = scheduler.add_class(class("guarded", 800));
     let free = scheduler.add_class(class("free", 800));
@@ -138,12 +139,12 @@ fn budgets_are_kept_where_another_node_will_do() {
     scheduler.push(Time::ZERO, PodKey(2), free);
     run(&mut scheduler, Time::ZERO);
     scheduler.push(Time::ZERO, PodKey(3), high);
-    let told = run(&mut scheduler, Time::ZERO);
-    assert!(told[0].starts_with("3 wants [2] off"), "{told:?}");
+    let attempts = run(&mut scheduler, Time::ZERO);
+    assert!(attempts[0].starts_with("3 wants [2] off"), "{attempts:?}");
 }
 
 #[test]
-fn services_spread_over_zones_and_hosts_without_asking() {
+fn pods_spread_over_zones_and_hosts_by_default() {
     let mut scheduler = scheduler(6);
     let web = scheduler.add_class(class("web", 100));
     (0..12).for_each(|pod| scheduler.push(Time::ZERO, PodKey(pod), web));
@@ -153,7 +154,7 @@ fn services_spread_over_zones_and_hosts_without_asking() {
 }
 
 #[test]
-fn settings_are_read_as_a_file_has_them() {
+fn scheduler_settings_are_parsed_from_ron() {
     let text = r#"(
         scores: [
             (plugin: NodeResourcesFit(strategy: MostAllocated), weight: 1),
@@ -169,7 +170,7 @@ fn settings_are_read_as_a_file_has_them() {
 }
 
 #[test]
-fn the_search_looks_at_fewer_of_many_nodes() {
+fn a_smaller_percentage_of_nodes_is_scored_in_large_clusters() {
     let settings = SchedulerSettings::default();
     let found = [50, 100, 200, 1_000, 5_000, 10_000].map(|nodes| settings.nodes_to_find(nodes));
     assert_eq!(found, [50, 100, 100, 420, 500, 500]);
@@ -233,7 +234,7 @@ fn placed(scheduler: &Scheduler) -> Vec<(Placed, NodeId)> {
     cluster.nodes().iter().flat_map(on).collect()
 }
 
-fn take(scheduler: &mut Scheduler, step: &Step, classes: &[ClassId], now: Time, count: &mut u64) {
+fn apply_step(scheduler: &mut Scheduler, step: &Step, classes: &[ClassId], now: Time, count: &mut u64) {
     let nodes = scheduler.cluster().nodes().to_vec();
     let pods = placed(scheduler);
     *count += 1;
@@ -265,11 +266,11 @@ fn recount(cluster: &Cluster) {
     for &node in cluster.nodes() {
         let index = node.0 as usize;
         for (resource, amounts) in cluster.resources.iter().enumerate() {
-            let of = |placed: &Placed| {
+            let request_of = |placed: &Placed| {
                 let requests = &cluster.classes[placed.class.index()].requests;
-                requests.iter().filter(|(asked, _)| *asked == resource).map(|(_, amount)| amount).sum::<i64>()
+                requests.iter().filter(|(requested, _)| *requested == resource).map(|(_, amount)| amount).sum::<i64>()
             };
-            let sum: i64 = cluster.pods(node).iter().map(of).sum();
+            let sum: i64 = cluster.pods(node).iter().map(request_of).sum();
             assert_eq!(sum, amounts.requested[index]);
             assert!(sum <= amounts.allocatable[index], "node {} is over-committed", node.0);
         }
@@ -281,7 +282,7 @@ fn recount(cluster: &Cluster) {
             let domain = cluster.domain(&tally.domains, node.0 as usize);
             let counted = |placed: &&Placed| {
                 cluster.classes[placed.class.index()].counted_in.contains(&id)
-                    && !(tally.living && placed.ending.is_some())
+                    && !(tally.skips_terminating && placed.ending.is_some())
             };
             if domain != NONE {
                 *counts.entry(domain).or_default() += cluster.pods(node).iter().filter(counted).count() as u32;
@@ -298,13 +299,13 @@ fn recount(cluster: &Cluster) {
 
 proptest! {
     #[test]
-    fn nothing_is_over_committed_and_all_counts_are_true(steps in steps()) {
+    fn nodes_are_never_overcommitted_and_counts_match_a_recount(steps in steps()) {
         let mut scheduler = scheduler(4);
         let classes = all_kinds(&mut scheduler);
         let mut count = 1_000;
         for (second, step) in steps.iter().enumerate() {
             let now = at(second as u64);
-            take(&mut scheduler, step, &classes, now, &mut count);
+            apply_step(&mut scheduler, step, &classes, now, &mut count);
             while let Some(attempt) = scheduler.next(now) {
                 if let Attempt::Preempt { node, victims, .. } = attempt {
                     victims.iter().for_each(|&victim| scheduler.set_terminating(now, victim, node));

@@ -75,7 +75,7 @@ impl Controller {
 
     /// Returns the ordinal for a [`Step::Create`] that takes effect, or `None` if it was scaled in meanwhile.
     pub(crate) fn admit(&mut self, revision: ReplicaSetId, replicas: u32) -> Option<u32> {
-        let (&ordinal, _) = self.creating.iter().find(|(_, of)| **of == revision)?;
+        let (&ordinal, _) = self.creating.iter().find(|(_, pending)| **pending == revision)?;
         self.creating.remove(&ordinal);
         (ordinal < replicas).then_some(ordinal)
     }
@@ -110,12 +110,12 @@ impl Controller {
             && let Some((&highest, pod)) = surplus().next_back()
         {
             let first_unavailable = surplus().find(|(_, pod)| pod.readiness != Readiness::Available);
-            let may_go = match pod.readiness {
+            let may_delete = match pod.readiness {
                 Readiness::Available => true,
                 Readiness::Unavailable => first_unavailable.is_some_and(|(first, _)| *first == highest),
                 Readiness::Terminating => false,
             };
-            return Vec::from_iter(may_go.then_some(Step::Delete(highest)));
+            return Vec::from_iter(may_delete.then_some(Step::Delete(highest)));
         }
         let living = surplus().rev().filter(|(_, pod)| pod.readiness != Readiness::Terminating);
         living.map(|(ordinal, _)| *ordinal).chain(self.outdated(spec, pods)).map(Step::Delete).collect()

@@ -129,13 +129,13 @@ pub enum VolumeScope {
 /// A period in which the rules of a StatefulSet kept one of its ordinals from running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Holdup {
+pub struct Stall {
     /// The first replica set of the StatefulSet, which stands for all its versions.
     pub replica_set: ReplicaSetId,
     /// The ordinal of the pod.
     pub ordinal: u32,
     /// What the pod waited for.
-    pub reason: HoldupReason,
+    pub reason: StallReason,
     /// The start of the period.
     pub from: Time,
     /// The end of the period, or `None` if it still lasts.
@@ -145,7 +145,7 @@ pub struct Holdup {
 /// Why an ordinal of a StatefulSet has no running pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum HoldupReason {
+pub enum StallReason {
     /// Its pod still exists, on a node that is down.
     NodeUnreachable,
     /// Its volume is still attached to a lost node.
@@ -157,3 +157,9 @@ pub enum HoldupReason {
     /// Its pod is not created until the pod with this ordinal is ready.
     Predecessor(u32),
 }
+
+#[doc(hidden)]
+pub use self::Stall as Holdup;
+
+#[doc(hidden)]
+pub use self::StallReason as HoldupReason;

@@ -75,18 +75,18 @@ impl EstimateSettings for EnvoyGradient {
         Box::new(Controller {
             settings: *self,
             limit: self.min,
-            measures: Some(Measuring { since: Time::ZERO, before: self.min }),
-            without_line: SimDuration::ZERO,
-            seen: Histogram::default(),
+            measurement: Some(Measuring { since: Time::ZERO, before: self.min }),
+            min_rtt: SimDuration::ZERO,
+            latencies: Histogram::default(),
             changes_at: Time::MAX,
             measures_at: Time::MAX,
-            at_least: 0,
+            windows_at_min: 0,
         })
     }
 }
 
 /// The number of consecutive windows at the minimum limit after which minRTT is measured again.
-const DOUBTED: u32 = 5;
+const REMEASURE_AFTER_WINDOWS: u32 = 5;
 
 /// A minRTT measurement in progress.
 #[derive(Clone, Copy)]
@@ -100,52 +100,52 @@ struct Measuring {
 struct Controller {
     settings: EnvoyGradient,
     limit: u32,
-    measures: Option<Measuring>,
-    without_line: SimDuration,
+    measurement: Option<Measuring>,
+    min_rtt: SimDuration,
     /// The latencies sampled since the last update.
-    seen: Histogram,
+    latencies: Histogram,
     changes_at: Time,
     measures_at: Time,
     /// The number of consecutive windows at the minimum limit.
-    at_least: u32,
+    windows_at_min: u32,
 }
 
 impl Controller {
     /// Performs the limit updates and starts the minRTT measurement that were due by `now`.
     fn catch_up(&mut self, now: Time) {
-        while self.measures.is_none() && self.changes_at.min(self.measures_at) <= now {
+        while self.measurement.is_none() && self.changes_at.min(self.measures_at) <= now {
             if self.measures_at <= self.changes_at {
-                self.measures = Some(Measuring { since: self.measures_at, before: self.limit });
+                self.measurement = Some(Measuring { since: self.measures_at, before: self.limit });
                 self.limit = self.settings.min;
-                self.at_least = 0;
-                self.seen.clear();
-            } else if self.seen.is_empty() {
+                self.windows_at_min = 0;
+                self.latencies.clear();
+            } else if self.latencies.is_empty() {
                 // Skip empty windows, which do not change the limit.
                 let interval = self.settings.interval;
                 let windows = now.min(self.measures_at).since(self.changes_at).as_nanos() / interval.as_nanos() + 1;
                 self.changes_at = self.changes_at + interval * windows;
             } else {
-                self.change();
+                self.update_limit();
                 self.changes_at = self.changes_at + self.settings.interval;
             }
         }
     }
 
-    fn typical(&mut self) -> SimDuration {
-        let nanos = self.seen.quantile(self.settings.percentile.fraction());
-        self.seen.clear();
+    fn take_sample_rtt(&mut self) -> SimDuration {
+        let nanos = self.latencies.quantile(self.settings.percentile.fraction());
+        self.latencies.clear();
         SimDuration::from_nanos(nanos.max(1))
     }
 
-    fn change(&mut self) {
+    fn update_limit(&mut self) {
         let EnvoyGradient { min, max, buffer, .. } = self.settings;
-        let may_take = self.without_line.as_nanos() as f64 * (1.0 + buffer.fraction());
-        let gradient = (may_take / self.typical().as_nanos() as f64).clamp(0.5, 2.0);
+        let target_rtt = self.min_rtt.as_nanos() as f64 * (1.0 + buffer.fraction());
+        let gradient = (target_rtt / self.take_sample_rtt().as_nanos() as f64).clamp(0.5, 2.0);
         let limit = f64::from(self.limit) * gradient;
         let limit = ((limit + limit.sqrt()) as u32).clamp(min, max);
-        self.at_least = if limit == min && self.limit == min { self.at_least + 1 } else { 0 };
+        self.windows_at_min = if limit == min && self.limit == min { self.windows_at_min + 1 } else { 0 };
         self.limit = limit;
-        if self.at_least >= DOUBTED {
+        if self.windows_at_min >= REMEASURE_AFTER_WINDOWS {
             self.measures_at = self.changes_at;
         }
     }
@@ -156,27 +156,27 @@ impl Estimate for Controller {
         true
     }
 
-    fn limit(&mut self, now: Time, _draws: &mut RequestRng) -> u32 {
+    fn limit(&mut self, now: Time, _rng: &mut RequestRng) -> u32 {
         self.catch_up(now);
         self.limit
     }
 
-    fn ended(&mut self, now: Time, sample: Sample, draws: &mut RequestRng) {
+    fn ended(&mut self, now: Time, sample: Sample, rng: &mut RequestRng) {
         self.catch_up(now);
-        let Some(Measuring { since, before }) = self.measures else {
-            return self.seen.record(sample.latency.as_nanos());
+        let Some(Measuring { since, before }) = self.measurement else {
+            return self.latencies.record(sample.latency.as_nanos());
         };
         // Ignore calls that started before the measurement, because they may have queued.
         if now < since + sample.latency {
             return;
         }
-        self.seen.record(sample.latency.as_nanos());
-        if self.seen.count() >= u64::from(self.settings.measure_calls) {
-            self.without_line = self.typical();
-            (self.limit, self.measures) = (before, None);
+        self.latencies.record(sample.latency.as_nanos());
+        if self.latencies.count() >= u64::from(self.settings.measure_calls) {
+            self.min_rtt = self.take_sample_rtt();
+            (self.limit, self.measurement) = (before, None);
             let EnvoyGradient { interval, measure_every, jitter, .. } = self.settings;
             self.changes_at = now + interval;
-            self.measures_at = now + measure_every + measure_every.scale(jitter.fraction() * draws.unit());
+            self.measures_at = now + measure_every + measure_every.scale(jitter.fraction() * rng.unit());
         }
     }
 }

@@ -15,7 +15,7 @@ mod window;
 use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::{RequestRng, SettingsError, SimDuration, Time, forward_check, strategies};
 
 pub use envoy::EnvoyGradient;
@@ -24,8 +24,8 @@ pub use netflix::{Aimd, Gradient2, Vegas};
 use window::Windowed;
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle};
+use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
-use crate::reading::{Kind, Reading};
 use crate::support::refuse::refuse;
 
 /// An algorithm that estimates a concurrency limit from completed calls.
@@ -38,10 +38,10 @@ pub trait Estimate: DynClone {
 
     /// Returns the maximum number of calls in flight. It is called before each call is admitted; `rng` is that call's
     /// random number generator.
-    fn limit(&mut self, now: Time, draws: &mut RequestRng) -> u32;
+    fn limit(&mut self, now: Time, rng: &mut RequestRng) -> u32;
 
     /// Updates the estimate with a completed call. Cancelled calls are not reported.
-    fn ended(&mut self, now: Time, sample: Sample, draws: &mut RequestRng);
+    fn ended(&mut self, now: Time, sample: Sample, rng: &mut RequestRng);
 }
 
 dyn_clone::clone_trait_object!(Estimate);
@@ -134,35 +134,35 @@ impl Settings for AdaptiveConcurrency {
             Some(length) => Box::new(Windowed::new(estimate, length)),
             None => estimate,
         };
-        Box::new(Places { estimate, limit: 0, taken: 0, refused: 0 })
+        Box::new(ConcurrencyLimiter { estimate, limit: 0, in_flight: 0, refused: 0 })
     }
 }
 
 /// A running limit.
 #[derive(Clone)]
-struct Places {
+struct ConcurrencyLimiter {
     estimate: Box<dyn Estimate>,
     /// The limit when the latest call arrived.
     limit: u32,
-    taken: u32,
+    in_flight: u32,
     refused: u64,
 }
 
-impl Policy for Places {
+impl Policy for ConcurrencyLimiter {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         self.limit = self.estimate.limit(now, call.draws);
-        if self.taken >= self.limit {
+        if self.in_flight >= self.limit {
             self.refused += 1;
             return Admit::Reject(Outcome::Throttled);
         }
-        self.taken += 1;
-        call.memo.count = self.taken;
+        self.in_flight += 1;
+        call.memo.count = self.in_flight;
         call.memo.span = now.since(Time::ZERO);
         Admit::Pass
     }
 
     fn settle(&mut self, now: Time, call: &mut CallContext<'_>, outcome: Outcome) -> Settle {
-        self.taken -= 1;
+        self.in_flight -= 1;
         let late = matches!(outcome, Outcome::Timeout | Outcome::DeadlineExceeded);
         let dropped = late || outcome.is_refusal() || outcome == Outcome::Throttled;
         // A call cancelled by an outer layer is not a sample.
@@ -174,6 +174,6 @@ impl Policy for Places {
     }
 
     fn report(&self) -> Option<Report> {
-        Some(Report { counts: [self.refused, 0], levels: [self.taken.into(), self.limit.into()] })
+        Some(Report { counts: [self.refused, 0], levels: [self.in_flight.into(), self.limit.into()] })
     }
 }

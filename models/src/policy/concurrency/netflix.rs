@@ -57,11 +57,11 @@ struct AimdLimit {
 }
 
 impl Estimate for AimdLimit {
-    fn limit(&mut self, _now: Time, _draws: &mut RequestRng) -> u32 {
+    fn limit(&mut self, _now: Time, _rng: &mut RequestRng) -> u32 {
         self.limit
     }
 
-    fn ended(&mut self, _now: Time, sample: Sample, _draws: &mut RequestRng) {
+    fn ended(&mut self, _now: Time, sample: Sample, _rng: &mut RequestRng) {
         let Aimd { min, max, backoff, slow, .. } = self.settings;
         if sample.dropped || sample.latency > slow {
             self.limit = (f64::from(self.limit) * backoff.fraction()) as u32;
@@ -152,11 +152,11 @@ struct GradientLimit {
 }
 
 impl Estimate for GradientLimit {
-    fn limit(&mut self, _now: Time, _draws: &mut RequestRng) -> u32 {
+    fn limit(&mut self, _now: Time, _rng: &mut RequestRng) -> u32 {
         self.limit as u32
     }
 
-    fn ended(&mut self, _now: Time, sample: Sample, _draws: &mut RequestRng) {
+    fn ended(&mut self, _now: Time, sample: Sample, _rng: &mut RequestRng) {
         let Gradient2 { min, max, smoothing, queue, tolerance, long_run, .. } = self.settings;
         let short = (sample.latency.as_nanos() as f64).max(1.0);
         let long = self.long.add(short, long_run);
@@ -223,12 +223,12 @@ struct VegasLimit {
 }
 
 impl VegasLimit {
-    fn forgets(&mut self, draws: &mut RequestRng) -> bool {
+    fn reset_due(&mut self, rng: &mut RequestRng) -> bool {
         if self.settings.forget == 0 {
             return false;
         }
         self.calls += 1;
-        let jitter = *self.jitter.get_or_insert_with(|| 0.5 + 0.5 * draws.unit());
+        let jitter = *self.jitter.get_or_insert_with(|| 0.5 + 0.5 * rng.unit());
         let is_over = jitter * f64::from(self.settings.forget) * self.limit <= self.calls as f64;
         if is_over {
             (self.calls, self.jitter) = (0, None);
@@ -238,28 +238,28 @@ impl VegasLimit {
 }
 
 impl Estimate for VegasLimit {
-    fn limit(&mut self, _now: Time, _draws: &mut RequestRng) -> u32 {
+    fn limit(&mut self, _now: Time, _rng: &mut RequestRng) -> u32 {
         self.limit as u32
     }
 
-    fn ended(&mut self, _now: Time, sample: Sample, draws: &mut RequestRng) {
-        let forgets = self.forgets(draws);
-        let Some(fastest) = self.fastest.filter(|fastest| !forgets && sample.latency >= *fastest) else {
+    fn ended(&mut self, _now: Time, sample: Sample, rng: &mut RequestRng) {
+        let reset_due = self.reset_due(rng);
+        let Some(fastest) = self.fastest.filter(|fastest| !reset_due && sample.latency >= *fastest) else {
             self.fastest = Some(sample.latency);
             return;
         };
-        let waits = 1.0 - fastest.as_nanos() as f64 / (sample.latency.as_nanos() as f64).max(1.0);
-        let line = (self.limit * waits).ceil();
+        let queued_fraction = 1.0 - fastest.as_nanos() as f64 / (sample.latency.as_nanos() as f64).max(1.0);
+        let queue_length = (self.limit * queued_fraction).ceil();
         let step = f64::from((self.limit as u32).max(1).ilog10().max(1));
         let wanted = if sample.dropped {
             self.limit - step
         } else if 2.0 * f64::from(sample.in_flight) < self.limit {
             return;
-        } else if line <= step {
+        } else if queue_length <= step {
             self.limit + 6.0 * step
-        } else if line < 3.0 * step {
+        } else if queue_length < 3.0 * step {
             self.limit + step
-        } else if line > 6.0 * step {
+        } else if queue_length > 6.0 * step {
             self.limit - step
         } else {
             return;

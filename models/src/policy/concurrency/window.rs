@@ -5,9 +5,9 @@ use sim_core::{RequestRng, SimDuration, Time};
 use super::{Estimate, Sample};
 
 /// The minimum number of calls for a window to produce a sample.
-const CALLS: u32 = 10;
+const MIN_CALLS: u32 = 10;
 /// Calls faster than this are ignored, because they did no real work.
-const QUICKEST: SimDuration = SimDuration::from_micros(100);
+const MIN_LATENCY: SimDuration = SimDuration::from_micros(100);
 
 /// Wraps an estimator, and passes it one aggregated sample per window.
 #[derive(Clone)]
@@ -28,12 +28,12 @@ impl Windowed {
 }
 
 impl Estimate for Windowed {
-    fn limit(&mut self, now: Time, draws: &mut RequestRng) -> u32 {
-        self.estimate.limit(now, draws)
+    fn limit(&mut self, now: Time, rng: &mut RequestRng) -> u32 {
+        self.estimate.limit(now, rng)
     }
 
-    fn ended(&mut self, now: Time, sample: Sample, draws: &mut RequestRng) {
-        if sample.latency < QUICKEST {
+    fn ended(&mut self, now: Time, sample: Sample, rng: &mut RequestRng) {
+        if sample.latency < MIN_LATENCY {
             return;
         }
         self.in_flight = self.in_flight.max(sample.in_flight);
@@ -46,10 +46,10 @@ impl Estimate for Windowed {
         if now <= self.ends {
             return;
         }
-        if self.calls >= CALLS {
+        if self.calls >= MIN_CALLS {
             let latency = self.took / u64::from(self.calls);
             let sample = Sample { latency, in_flight: self.in_flight, dropped: self.dropped };
-            self.estimate.ended(now, sample, draws);
+            self.estimate.ended(now, sample, rng);
         }
         self.ends = now + self.length;
         (self.calls, self.took, self.in_flight, self.dropped) = (0, SimDuration::ZERO, 0, false);

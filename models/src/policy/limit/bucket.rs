@@ -43,14 +43,14 @@ pub struct LeakyBucket {
 }
 
 /// The interval between calls at `rate`.
-fn between(rate: Rate) -> SimDuration {
+fn interval(rate: Rate) -> SimDuration {
     SimDuration::from_secs(1).scale(1.0 / rate.as_per_second())
 }
 
 fn check(rate: Rate) -> Result<(), SettingsError> {
     refuse!(rate.as_per_second() == 0.0, "rate", "must be greater than 0/s");
     refuse!(
-        between(rate) == SimDuration::ZERO,
+        interval(rate) == SimDuration::ZERO,
         "rate",
         "{rate} is too high; the interval between calls must be at least 1ns"
     );
@@ -71,9 +71,9 @@ impl LimitSettings for TokenBucket {
 
     fn build(&self) -> Box<dyn Limit> {
         let size = self.size.map_or(self.rate.as_per_second(), f64::from).max(1.0);
-        let between = between(self.rate);
-        let most = between.scale(size - 1.0);
-        Box::new(Bucket { between, most, undelayed: most, clear: Time::ZERO })
+        let interval = interval(self.rate);
+        let max_ahead = interval.scale(size - 1.0);
+        Box::new(Bucket { interval, max_ahead, undelayed: max_ahead, clear: Time::ZERO })
     }
 }
 
@@ -93,18 +93,19 @@ impl LimitSettings for LeakyBucket {
     }
 
     fn build(&self) -> Box<dyn Limit> {
-        let between = between(self.rate);
-        let most = between * u64::from(self.burst);
-        let undelayed = if self.at_once { most } else { between * u64::from(self.delay.unwrap_or(0).min(self.burst)) };
-        Box::new(Bucket { between, most, undelayed, clear: Time::ZERO })
+        let interval = interval(self.rate);
+        let max_ahead = interval * u64::from(self.burst);
+        let undelayed =
+            if self.at_once { max_ahead } else { interval * u64::from(self.delay.unwrap_or(0).min(self.burst)) };
+        Box::new(Bucket { interval, max_ahead, undelayed, clear: Time::ZERO })
     }
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
-    between: SimDuration,
+    interval: SimDuration,
     /// How far ahead of the rate calls may be.
-    most: SimDuration,
+    max_ahead: SimDuration,
     /// How far ahead of the rate calls may be before they are delayed.
     undelayed: SimDuration,
     /// When the rate has caught up with all calls so far.
@@ -114,8 +115,8 @@ struct Bucket {
 impl Limit for Bucket {
     fn ask(&mut self, now: Time) -> Option<SimDuration> {
         let ahead = self.clear.max(now).since(now);
-        (ahead <= self.most).then(|| {
-            self.clear = now + ahead + self.between;
+        (ahead <= self.max_ahead).then(|| {
+            self.clear = now + ahead + self.interval;
             ahead.saturating_sub(self.undelayed)
         })
     }

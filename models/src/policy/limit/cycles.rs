@@ -22,11 +22,11 @@ pub struct Cycles {
     pub period: SimDuration,
     /// Maximum time that a call waits for a permit from a later cycle. Default: 5s. Upstream: resilience4j
     /// `timeoutDuration`.
-    #[serde(default = "patience")]
+    #[serde(default = "timeout_default")]
     pub timeout: SimDuration,
 }
 
-fn patience() -> SimDuration {
+fn timeout_default() -> SimDuration {
     SimDuration::from_secs(5)
 }
 

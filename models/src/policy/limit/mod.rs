@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use dyn_clone::DynClone;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Rate, SettingsError, SimDuration, Time, forward_check, strategies};
 
@@ -21,8 +21,8 @@ pub use cycles::{Cycles, Permits};
 pub use window::{FixedWindow, SlidingWindow};
 
 use super::{Admit, CallContext, Policy, Report, Settings, Settle};
+use crate::metric_spec::{Kind, Reading};
 use crate::outcome::Outcome;
-use crate::reading::{Kind, Reading};
 
 /// The number of keys tracked before the limiters of idle keys are discarded.
 const KEYS: usize = 1_024;
@@ -125,16 +125,16 @@ impl Settings for RateLimit {
     }
 
     fn levers(&self) -> Vec<CandidateChange> {
-        self.by.levers().into_iter().map(|lever| lever.below("by")).collect()
+        self.by.levers().into_iter().map(|change| change.below("by")).collect()
     }
 
     fn build(&self) -> Box<dyn Policy> {
-        let new = self.by.build();
-        Box::new(Gate {
-            all: new.clone(),
-            new,
+        let template = self.by.build();
+        Box::new(RateLimitPolicy {
+            all: template.clone(),
+            template,
             by_key: self.per_key.then(BTreeMap::new),
-            room: KEYS,
+            max_keys: KEYS,
             refused: 0,
             held: 0,
         })
@@ -143,26 +143,26 @@ impl Settings for RateLimit {
 
 /// A running limit.
 #[derive(Clone)]
-struct Gate {
-    new: Box<dyn Limit>,
+struct RateLimitPolicy {
+    template: Box<dyn Limit>,
     all: Box<dyn Limit>,
     by_key: Option<BTreeMap<u64, Box<dyn Limit>>>,
-    room: usize,
+    max_keys: usize,
     refused: u64,
     /// The number of calls that were delayed.
     held: u64,
 }
 
-impl Policy for Gate {
+impl Policy for RateLimitPolicy {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         let limit = match &mut self.by_key {
             None => &mut self.all,
             Some(keys) => {
-                if keys.len() >= self.room {
+                if keys.len() >= self.max_keys {
                     keys.retain(|_, limit| !limit.is_fresh(now));
-                    self.room = KEYS.max(2 * keys.len());
+                    self.max_keys = KEYS.max(2 * keys.len());
                 }
-                keys.entry(call.key).or_insert_with(|| self.new.clone())
+                keys.entry(call.key).or_insert_with(|| self.template.clone())
             }
         };
         match limit.ask(now) {

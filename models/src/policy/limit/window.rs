@@ -89,7 +89,7 @@ struct Counts {
 }
 
 impl Counts {
-    fn turn(&mut self, now: Time) {
+    fn advance(&mut self, now: Time) {
         let number = now.as_nanos() / self.window.as_nanos();
         self.counts = match number - self.number {
             0 => self.counts,
@@ -102,7 +102,7 @@ impl Counts {
 
 impl Limit for Counts {
     fn ask(&mut self, now: Time) -> Option<SimDuration> {
-        self.turn(now);
+        self.advance(now);
         let window = u128::from(self.window.as_nanos());
         let left = window - u128::from(now.as_nanos()) % window;
         let before = if self.slides { u128::from(self.counts[0]) * left } else { 0 };

@@ -1,6 +1,6 @@
 //! End-to-end tests of Raft: random trials, and the seeded bugs that they must detect.
 
-mod hunt;
+mod explore;
 mod plan;
 mod script;
 mod trial;
@@ -13,16 +13,16 @@ use super::check::Checks;
 use super::group::{Group, GroupSettings};
 use super::transcript::Transcript;
 use super::{Loss, Mutant};
-use hunt::Found;
+use explore::Found;
 use plan::{Plan, Plans};
 
 /// A random plan with up to 7 members and 60 faults.
-fn drawn(seed: u64) -> Plan {
+fn random_plan(seed: u64) -> Plan {
     Explorer::new(Seed::new(seed)).propose(&Plans { members: 7, faults: 60 })
 }
 
 #[test]
-fn transcripts() {
+fn scripts_produce_the_expected_transcripts() {
     let scripts = [
         ("election", include_str!("scripts/election.txt")),
         ("pre-vote", include_str!("scripts/pre-vote.txt")),
@@ -44,11 +44,11 @@ fn transcripts() {
 }
 
 #[test]
-fn nothing_goes_wrong_in_random_trials() {
+fn random_trials_violate_no_raft_guarantee() {
     let trials = number("TRIALS", 300);
     let mut answered = 0;
     for seed in 0..trials {
-        match trial::run(&drawn(seed), None, ()).1 {
+        match trial::run(&random_plan(seed), None, ()).1 {
             Ok(count) => answered += count as u64,
             Err(violation) => panic!("seed {seed}: {violation}"),
         }
@@ -57,8 +57,8 @@ fn nothing_goes_wrong_in_random_trials() {
 }
 
 #[test]
-fn a_trial_can_be_repeated() {
-    let watched = |seed| trial::run(&drawn(seed), None, Transcript::default()).0.take();
+fn the_same_seed_gives_the_same_transcript() {
+    let watched = |seed| trial::run(&random_plan(seed), None, Transcript::default()).0.take();
     assert!(watched(7) == watched(7) && watched(7) != watched(8));
 }
 
@@ -67,15 +67,15 @@ fn a_trial_can_be_repeated() {
 #[ignore = "for people to read"]
 #[expect(clippy::print_stdout, reason = "its result is a transcript")]
 fn show_a_trial() {
-    let mutant = std::env::var("MUTANT").ok().and_then(|_| named().next());
-    let (mut transcript, result) = trial::run(&drawn(number("SEED", 0)), mutant, Transcript::default());
+    let mutant = std::env::var("MUTANT").ok().and_then(|_| selected().next());
+    let (mut transcript, result) = trial::run(&random_plan(number("SEED", 0)), mutant, Transcript::default());
     println!("{}{result:?}", transcript.take());
 }
 
 /// The bug named by the `MUTANT` environment variable, or all bugs.
-fn named() -> impl Iterator<Item = Mutant> {
-    let named = std::env::var("MUTANT").ok();
-    Mutant::ALL.into_iter().filter(move |mutant| named.as_deref().is_none_or(|named| named == mutant.label()))
+fn selected() -> impl Iterator<Item = Mutant> {
+    let selected = std::env::var("MUTANT").ok();
+    Mutant::ALL.into_iter().filter(move |mutant| selected.as_deref().is_none_or(|selected| selected == mutant.label()))
 }
 
 /// A number from the environment.
@@ -85,11 +85,11 @@ fn number(name: &str, default: u64) -> u64 {
 
 /// Every test run searches for one seeded bug, to prove that the checks can fail.
 #[test]
-fn a_canary_is_found_and_shrunk() {
-    let found = hunt::find(Mutant::LocalRead, 0, true, 200).expect("one trial in a few shows it");
-    let plan = hunt::shrunk(&found, Mutant::LocalRead);
+fn a_seeded_bug_is_found_and_shrunk() {
+    let found = explore::find(Mutant::LocalRead, 0, true, 200).expect("one trial in a few shows it");
+    let plan = explore::shrunk(&found, Mutant::LocalRead);
     assert_eq!(found.rule, "linearizability");
-    assert!(plan.strikes.len() <= 5, "{plan:?}");
+    assert!(plan.injections.len() <= 5, "{plan:?}");
     assert!(trial::run(&plan, Some(Mutant::LocalRead), ()).1.is_err() && trial::run(&plan, None, ()).1.is_ok());
 }
 
@@ -98,29 +98,32 @@ fn a_canary_is_found_and_shrunk() {
 #[ignore = "takes minutes"]
 #[expect(clippy::print_stdout, reason = "its result is a table")]
 fn every_mutant_is_found() {
-    let (first, hunts, most) = (number("SEED", 0), number("HUNTS", 5), number("TRIALS", 5_000));
-    let median =
-        |found: &[Found]| found.get(hunts as usize / 2).map_or(format!("over {most}"), |one| one.trials.to_string());
-    let usual = std::panic::take_hook();
+    let (first, searches, max_trials) = (number("SEED", 0), number("HUNTS", 5), number("TRIALS", 5_000));
+    let median = |found: &[Found]| {
+        found.get(searches as usize / 2).map_or(format!("over {max_trials}"), |result| result.trials.to_string())
+    };
+    let default_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
     let mut missed = Vec::new();
-    for mutant in named() {
+    for mutant in selected() {
         let [random, guided] = [false, true].map(|is_guided| {
-            let mut found: Vec<Found> =
-                (first..first + hunts).filter_map(|seed| hunt::find(mutant, seed, is_guided, most)).collect();
-            found.sort_by_key(|one| one.trials);
+            let mut found: Vec<Found> = (first..first + searches)
+                .filter_map(|seed| explore::find(mutant, seed, is_guided, max_trials))
+                .collect();
+            found.sort_by_key(|result| result.trials);
             found
         });
-        let mut shrunk = guided.iter().chain(&random).map(|one| (hunt::shrunk(one, mutant), one.rule)).zip(1..);
+        let mut shrunk =
+            guided.iter().chain(&random).map(|result| (explore::shrunk(result, mutant), result.rule)).zip(1..);
         // The plan must pass without the bug, which shows that the bug causes the violation.
-        let small = shrunk.find(|((plan, _), _)| plan.strikes.len() <= 10 && trial::run(plan, None, ()).1.is_ok());
+        let small = shrunk.find(|((plan, _), _)| plan.injections.len() <= 10 && trial::run(plan, None, ()).1.is_ok());
         missed.extend(small.is_none().then_some(mutant.label()));
-        let small =
-            small.map(|((plan, rule), tried)| format!("{} | {} | {tried} | {rule}", plan.strikes.len(), plan.members));
+        let small = small
+            .map(|((plan, rule), tried)| format!("{} | {} | {tried} | {rule}", plan.injections.len(), plan.members));
         println!("| {} | {} | {} | {} |", mutant.label(), median(&random), median(&guided), small.unwrap_or_default());
     }
-    std::panic::set_hook(usual);
-    assert!(missed.is_empty(), "not found in {most} trials, or not shrunk to ten faults: {missed:?}");
+    std::panic::set_hook(default_hook);
+    assert!(missed.is_empty(), "not found in {max_trials} trials, or not shrunk to ten faults: {missed:?}");
 }
 
 /// The time without a leader, in milliseconds, when the leader crashes after ten idle seconds.
@@ -137,12 +140,15 @@ fn failover_ms(rests: bool, seed: u64) -> f64 {
 }
 
 #[test]
-fn heartbeats_that_are_left_out_are_not_missed() {
+fn skipping_idle_heartbeats_does_not_change_failover_time() {
     let mean_and_error = |rests| {
         let mut failovers = Welford::default();
         (0..1_000).for_each(|seed| failovers.record(failover_ms(rests, seed)));
         (failovers.mean(), failovers.standard_error().expect("a thousand have one"))
     };
-    let ((with, one), (without, other)) = (mean_and_error(true), mean_and_error(false));
-    assert!((with - without).abs() < 3.5 * one.hypot(other), "{with} ms with rests, {without} ms without");
+    let ((with, error_with), (without, error_without)) = (mean_and_error(true), mean_and_error(false));
+    assert!(
+        (with - without).abs() < 3.5 * error_with.hypot(error_without),
+        "{with} ms with rests, {without} ms without"
+    );
 }

@@ -7,7 +7,7 @@ use sim_core::search::{Space, fewer};
 use sim_core::{Draw, RequestRng, SimDuration, Time};
 
 /// The time between the last injection and the clearing of all faults.
-const AFTERMATH: SimDuration = SimDuration::from_millis(500);
+const CLEAR_DELAY: SimDuration = SimDuration::from_millis(500);
 
 /// A fault or an operator action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,22 +21,22 @@ pub(super) enum Fault {
     Transfer,
     Reconfigure,
     /// A crash just after the next election has begun: the moment at which most bugs show.
-    Ambush,
+    CrashInElection,
     /// The next leader reaches only some members and soon fails, so that the logs diverge across several terms.
-    ShortReign,
+    ShortLivedLeader,
 }
 
 const FAULTS: [Fault; 10] = {
     use Fault::*;
-    [Crash, Partition, Cut, Heal, SlowDisk, Clock, Transfer, Reconfigure, Ambush, ShortReign]
+    [Crash, Partition, Cut, Heal, SlowDisk, Clock, Transfer, Reconfigure, CrashInElection, ShortLivedLeader]
 };
 
 /// One fault injection. Its target and parameters derive from its own seed, independently of other injections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Strike {
+pub(super) struct Injection {
     pub(super) at: Time,
     pub(super) fault: Fault,
-    pub(super) number: u64,
+    pub(super) seed: u64,
 }
 
 /// The inputs that determine a trial.
@@ -49,9 +49,9 @@ pub(super) struct Plan {
     pub(super) members: usize,
     pub(super) voters: usize,
     /// The fault injections, in time order.
-    pub(super) strikes: Vec<Strike>,
+    pub(super) injections: Vec<Injection>,
     /// The time at which all faults are cleared.
-    pub(super) calm: Time,
+    pub(super) clear_at: Time,
 }
 
 /// The space of plans, given by the maximum numbers of members and faults.
@@ -62,40 +62,41 @@ pub(super) struct Plans {
 
 impl Plans {
     /// Extends `plan` with faults from time `from` on, using a new random mix and rate.
-    fn continued(&self, mut plan: Plan, from: Time, mut mix: Vec<Fault>, draws: &mut RequestRng) -> Plan {
-        mix.extend((0..=draws.below(5)).map(|_| FAULTS[draws.below(FAULTS.len())]));
-        let every = SimDuration::from_millis([30, 120, 300][draws.below(3)]);
+    fn continued(&self, mut plan: Plan, from: Time, mut mix: Vec<Fault>, rng: &mut RequestRng) -> Plan {
+        mix.extend((0..=rng.below(5)).map(|_| FAULTS[rng.below(FAULTS.len())]));
+        let every = SimDuration::from_millis([30, 120, 300][rng.below(3)]);
         let mut at = from;
-        while plan.strikes.len() < self.faults {
-            plan.strikes.push(Strike { at, fault: mix[draws.below(mix.len())], number: draws.next_u64() });
-            at = at + every.scale(draws.unit());
+        while plan.injections.len() < self.faults {
+            plan.injections.push(Injection { at, fault: mix[rng.below(mix.len())], seed: rng.next_u64() });
+            at = at + every.scale(rng.unit());
         }
-        Plan { calm: at + AFTERMATH, ..plan }
+        Plan { clear_at: at + CLEAR_DELAY, ..plan }
     }
 }
 
 impl Space for Plans {
     type Case = Plan;
 
-    fn draw(&self, draws: &mut RequestRng) -> Plan {
-        let voters = 3 + draws.below(3);
-        let members = self.members.min(voters + draws.below(3));
-        let (settings, seed) = (draws.next_u64(), draws.next_u64());
-        let plan = Plan { settings, seed, members, voters, strikes: Vec::new(), calm: Time::ZERO };
-        let from = Time::ZERO + SimDuration::from_millis(200).scale(draws.unit());
-        self.continued(plan, from, vec![Fault::Heal], draws)
+    fn draw(&self, rng: &mut RequestRng) -> Plan {
+        let voters = 3 + rng.below(3);
+        let members = self.members.min(voters + rng.below(3));
+        let (settings, seed) = (rng.next_u64(), rng.next_u64());
+        let plan = Plan { settings, seed, members, voters, injections: Vec::new(), clear_at: Time::ZERO };
+        let from = Time::ZERO + SimDuration::from_millis(200).scale(rng.unit());
+        self.continued(plan, from, vec![Fault::Heal], rng)
     }
 
     /// Keeps the plan up to `moment` or shortly before, then continues with its recent kinds of fault and some new
     /// ones.
-    fn vary(&self, plan: &Plan, moment: Time, draws: &mut RequestRng) -> Plan {
-        let back = SimDuration::from_millis([0, 20, 200][draws.below(3)]).scale(draws.unit());
+    fn vary(&self, plan: &Plan, moment: Time, rng: &mut RequestRng) -> Plan {
+        let back = SimDuration::from_millis([0, 20, 200][rng.below(3)]).scale(rng.unit());
         let from = Time::ZERO + moment.since(Time::ZERO).saturating_sub(back);
         // Drop at least the last injection, to leave room for a new one.
-        let from = from.min(plan.strikes.last().map_or(Time::MAX, |last| last.at));
-        let strikes: Vec<Strike> = plan.strikes.iter().copied().take_while(|strike| strike.at < from).collect();
-        let mix = strikes.iter().rev().take(6).map(|strike| strike.fault).chain([Fault::Heal]).collect();
-        self.continued(Plan { strikes, ..plan.clone() }, from, mix, draws)
+        let from = from.min(plan.injections.last().map_or(Time::MAX, |last| last.at));
+        let injections: Vec<Injection> =
+            plan.injections.iter().copied().take_while(|injection| injection.at < from).collect();
+        let mix = injections.iter().rev().take(6).map(|injection| injection.fault).chain([Fault::Heal]).collect();
+        self.continued(Plan { injections, ..plan.clone() }, from, mix, rng)
     }
 }
 
@@ -104,7 +105,7 @@ impl Plan {
     /// race, so each plan is returned with `seeds` different seeds.
     pub(super) fn simpler(&self, seeds: u64) -> Vec<Plan> {
         let mut plans: Vec<Plan> =
-            fewer(&self.strikes).into_iter().map(|strikes| Plan { strikes, ..self.clone() }).collect();
+            fewer(&self.injections).into_iter().map(|injections| Plan { injections, ..self.clone() }).collect();
         plans.extend((3..self.members).map(|members| Plan {
             members,
             voters: self.voters.min(members),

@@ -73,7 +73,7 @@ fn group(words: &str) -> Group<Transcript> {
 impl Script {
     fn command(&mut self, line: &str) {
         let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
-        let (who, what) = rest.split_once(": ").or_else(|| rest.split_once(" -> ")).unwrap_or((rest, ""));
+        let (target, argument) = rest.split_once(": ").or_else(|| rest.split_once(" -> ")).unwrap_or((rest, ""));
         match word {
             "group" => self.group = group(rest),
             "run" => self.run(rest.parse().expect("a duration")),
@@ -83,21 +83,21 @@ impl Script {
                 self.elect();
                 self.group.watch_mut().take();
             }
-            "crash" => self.group.crash(self.member(who), Loss::Power),
-            "start" => self.group.start(self.member(who)),
-            "cut" => self.group.cut(self.member(who), self.members(what)),
+            "crash" => self.group.crash(self.member(target), Loss::Power),
+            "start" => self.group.start(self.member(target)),
+            "cut" => self.group.cut(self.member(target), self.members(argument)),
             "partition" => {
                 let parts: Vec<Members> = rest.split(" | ").map(|part| self.members(part)).collect();
                 self.group.partition(&parts);
             }
             "heal" => self.group.heal(),
-            "slow" => self.group.slow_disk(self.member(who), 100.0),
+            "slow" => self.group.slow_disk(self.member(target), 100.0),
             "propose" => {
-                let commands: Vec<u64> = what.split(' ').map(|word| word.parse().expect("a number")).collect();
-                self.group.step(self.member(who), Input::Propose(&commands));
+                let commands: Vec<u64> = argument.split(' ').map(|word| word.parse().expect("a number")).collect();
+                self.group.step(self.member(target), Input::Propose(&commands));
             }
-            "read" => self.group.step(self.member(who), Input::Read(what.parse().expect("a number"))),
-            "transfer" => self.group.step(self.member(who), Input::Transfer(self.member(what))),
+            "read" => self.group.step(self.member(target), Input::Read(argument.parse().expect("a number"))),
+            "transfer" => self.group.step(self.member(target), Input::Transfer(self.member(argument))),
             "voters" => {
                 let (voters, learners) = rest.split_once(" learners ").unwrap_or((rest, ""));
                 let (voters, learners) = (self.members(voters), self.members(learners));
@@ -105,7 +105,7 @@ impl Script {
                 self.group.step(leader, Input::Reconfigure { voters, learners });
             }
             "compact" => {
-                let id = self.member(who);
+                let id = self.member(target);
                 let index = self.group.member(id).applied();
                 self.group.step(id, Input::Compact { index, state: index, bytes: 250 });
             }

@@ -5,7 +5,7 @@
 
 use sim_core::sim::Cx;
 
-use super::{Blame, CallRecord, Origin, follow, passage, stop_timer};
+use super::{Blame, CallRecord, Origin, apply_effects, policy_context, stop_timer};
 use crate::balance::BackendId;
 use crate::ids::{CallId, PolicyId, TaskId};
 use crate::outcome::Outcome;
@@ -21,15 +21,15 @@ const FORKS: u64 = 1 << 33;
 impl Requests {
     /// Removes a task that has not started if its attempt was cancelled. Returns whether it was removed.
     #[inline(always)]
-    pub(crate) fn drop_called_off(&mut self, id: TaskId) -> bool {
-        let is_off = !self.called_off.is_empty() && {
+    pub(crate) fn drop_cancelled(&mut self, id: TaskId) -> bool {
+        let is_cancelled = !self.cancelled.is_empty() && {
             let task = &self.tasks[id];
-            self.called_off.remove(&(task.call, task.attempt))
+            self.cancelled.remove(&(task.call, task.attempt))
         };
-        if is_off {
+        if is_cancelled {
             self.tasks.remove(id);
         }
-        is_off
+        is_cancelled
     }
 }
 
@@ -46,10 +46,10 @@ impl World {
         let before = inner.find_map(|at| policies[at].policy.deadline_before(&requests.layers[layers + at].memo));
         call.deadline = before.unwrap_or(call.deadline);
         let others = requests.forks.entry(id).or_default();
-        let has_it = others.iter().filter_map(|fork| requests.calls.get(*fork)?.picked).chain(call.picked);
-        let has_it: Vec<BackendId> = has_it.filter(|_| elsewhere).map(|picked| picked.backend).collect();
+        let in_use = others.iter().filter_map(|fork| requests.calls.get(*fork)?.picked).chain(call.picked);
+        let in_use: Vec<BackendId> = in_use.filter(|_| elsewhere).map(|picked| picked.backend).collect();
         let mut tried = None;
-        for backend in requests.tried.get(call.tried).to_vec().into_iter().chain(has_it) {
+        for backend in requests.tried.get(call.tried).to_vec().into_iter().chain(in_use) {
             requests.tried.push(&mut tried, backend);
         }
         // Number forks on the original call, so that nested forks also get distinct random streams.
@@ -63,13 +63,13 @@ impl World {
         let fork = requests.begin(cx, || CallRecord {
             origin: Origin::Fork(id, layer),
             floor: layer + 1,
-            draws: call.seed.branch(FORKS | u64::from(number)),
+            rng: call.seed.branch(FORKS | u64::from(number)),
             attempts: u32::from(number) * ATTEMPTS,
             blame: Blame::None,
             picked: None,
             in_flight: false,
-            in_line: false,
-            keeps_to: false,
+            is_queued: false,
+            same_backend: false,
             forks: 0,
             tried,
             ..call
@@ -91,7 +91,7 @@ impl World {
         let at = usize::from(layer);
         let state = &mut self.requests.layers[id.index() * self.requests.depth + at];
         let policy = &mut self.requests.plan.sites[call.site].policies[at].policy;
-        let context = &mut passage(id, call, state, &mut self.requests.effects);
+        let context = &mut policy_context(id, call, state, &mut self.requests.effects);
         match crate::policy::settle(&mut **policy, cx.now, context, outcome, detail) {
             Settle::Wait => {}
             Settle::Deliver(delivered) => {
@@ -116,21 +116,21 @@ impl World {
             let inner = usize::from(call.open) - 1;
             let state = &mut requests.layers[first + inner];
             stop_timer(cx, state);
-            let mut passage = passage(id, call, state, &mut requests.effects);
-            policies[inner].policy.settle(cx.now, &mut passage, Outcome::Cancelled);
-            follow(&mut self.agenda, &mut requests.effects, PolicyId { site: call.site, layer: inner as u8 });
+            let mut context = policy_context(id, call, state, &mut requests.effects);
+            policies[inner].policy.settle(cx.now, &mut context, Outcome::Cancelled);
+            apply_effects(&mut self.agenda, &mut requests.effects, PolicyId { site: call.site, layer: inner as u8 });
             call.open -= 1;
         }
         let (service, attempt) = (requests.plan.sites[call.site].service, call.attempts);
-        let is_under_way = call.in_flight && self.abandon_stream(cx, id);
-        let keeps_place = is_under_way && self.servers[service].has_places();
-        if outcome == Outcome::Cancelled && is_under_way && !keeps_place {
-            self.requests.called_off.insert((id, attempt));
+        let is_in_flight = call.in_flight && self.abandon_stream(cx, id);
+        let keeps_slot = is_in_flight && self.servers[service].has_maxconn();
+        if outcome == Outcome::Cancelled && is_in_flight && !keeps_slot {
+            self.requests.cancelled.insert((id, attempt));
         }
         if self.requests.calls[id].forks > 0 {
             self.end_forks(cx, id, layer);
         }
-        if keeps_place {
+        if keeps_slot {
             return self.abandon(cx, id);
         }
         self.end_attempt(cx, id, outcome);

@@ -6,8 +6,8 @@ use super::{Blame, CallRecord, Origin};
 use crate::balance::BackendId;
 use crate::component::{EligibleReplicas, RoutingQuery};
 use crate::ids::CallId;
+use crate::requests::attribution::Repeat;
 use crate::requests::plan::Asks;
-use crate::requests::setback::Repeat;
 use crate::world::{Due, Fact, World};
 
 impl World {
@@ -19,11 +19,11 @@ impl World {
         }
         let (key, site, home) = (call.key, call.site, call.home);
         let (endpoint, service) = self.requests.target(site);
-        let asks_each = matches!(self.requests.plan().sites[site].asks, Asks::EachShard);
-        let shard = asks_each.then_some(call.upstream / self.servers[service].subsets());
-        let (shard, answers) = match self.servers[service].data {
+        let queries_each_shard = matches!(self.requests.plan().sites[site].asks, Asks::EachShard);
+        let shard = queries_each_shard.then_some(call.upstream / self.servers[service].subsets());
+        let (shard, eligible) = match self.servers[service].data {
             Some(data) => self
-                .ask_component(cx, data, |data, env| data.answers(env, &RoutingQuery { key, shard, endpoint, home })),
+                .with_component(cx, data, |data, env| data.answers(env, &RoutingQuery { key, shard, endpoint, home })),
             None => (0, EligibleReplicas::Any),
         };
         let service = &mut self.servers[service];
@@ -31,11 +31,11 @@ impl World {
         call.upstream = shard;
         let mut mirror = None;
         if let Some(versions) = &mut service.versions {
-            call.upstream = 2 * shard + u16::from(versions.choose(key, call.seed, call.divided));
-            call.divided = true;
+            call.upstream = 2 * shard + u16::from(versions.choose(key, call.seed, call.version_chosen));
+            call.version_chosen = true;
             mirror = versions.mirror().map(|subset| 2 * shard + u16::from(subset));
         }
-        let chosen = match answers {
+        let chosen = match eligible {
             EligibleReplicas::Any => None,
             EligibleReplicas::AllBut(others) => {
                 for backend in others.into_iter().map(|other| self.servers[other].backend) {

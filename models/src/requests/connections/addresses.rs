@@ -44,7 +44,7 @@ impl Runtime<'_, '_> {
     /// Resolves the names that a replica's new process needs.
     pub(crate) fn process_started(&mut self, replica: ReplicaId) {
         let (connections, caller) = (&self.requests.connections, Caller::Service(self.servers[replica].service));
-        let routes = connections.route_ids.iter().filter(|((of, _), _)| *of == caller);
+        let routes = connections.route_ids.iter().filter(|((source, _), _)| *source == caller);
         let channels = routes.map(|(_, route)| ChannelKey { client: Client::Replica(replica), route: *route });
         let by_name = channels.filter(|channel| connections.route(*channel).settings.resolve != NameResolution::Watch);
         for channel in by_name.filter(|channel| !connections.resolvers.contains_key(channel)).collect::<Vec<_>>() {
@@ -57,7 +57,7 @@ impl Runtime<'_, '_> {
     fn finds_name(&mut self, channel: ChannelKey) -> bool {
         let service = self.requests.connections.route(channel).service;
         !self.links.are_disturbed() || {
-            let seed = self.requests.connections.draws(service);
+            let seed = self.requests.connections.new_rng(service);
             !self.links.fails_lookup(self.cx.now, (side(channel.client), service), seed, self.servers, self.cluster)
         }
     }
@@ -72,7 +72,7 @@ impl Runtime<'_, '_> {
         }
         let connections = &mut self.requests.connections;
         let &ClientRoute { service, settings, .. } = connections.route(channel);
-        let first = connections.draws(service).below(addresses.len().max(1));
+        let first = connections.new_rng(service).below(addresses.len().max(1));
         let resolver = Resolver::new(resolved, addresses, first, settings.resolve);
         match connections.resolvers.get_mut(&channel) {
             Some(earlier) => earlier.update(resolver),
@@ -100,7 +100,12 @@ impl Runtime<'_, '_> {
                 error = ConnectError::NameNotFound;
             }
         }
-        self.requests.connections.resolvers.get_mut(&channel).filter(|one| !one.addresses().is_empty()).ok_or(error)
+        self.requests
+            .connections
+            .resolvers
+            .get_mut(&channel)
+            .filter(|resolver| !resolver.addresses().is_empty())
+            .ok_or(error)
     }
 
     /// Starts an attempt on a channel that does not ask the service's balancer for each request.
@@ -193,11 +198,11 @@ impl Runtime<'_, '_> {
         }
         let (call, service) = (&mut self.requests.calls[id], &mut self.servers[service_id]);
         if let Some(versions) = &mut service.versions {
-            call.upstream = u16::from(versions.choose(call.key, call.seed, call.divided));
-            call.divided = true;
+            call.upstream = u16::from(versions.choose(call.key, call.seed, call.version_chosen));
+            call.version_chosen = true;
         }
         let tried = self.requests.tried.get(call.tried);
-        let choice = Choice::new(call.key, call.from.region, tried, &mut call.draws).of(call.request);
+        let choice = Choice::new(call.key, call.from.region, tried, &mut call.rng).for_request(call.request);
         let mut choice = choice.in_zone(call.from.zone).repeatable(true);
         let pool = &mut service.upstreams[usize::from(call.upstream)].pool;
         let picked = pool.pick(self.cx.now, &mut choice).ok_or(ConnectError::NoBackend)?;
@@ -217,7 +222,7 @@ impl Runtime<'_, '_> {
             service.upstreams[usize::from(call.upstream)].pool.settle(self.cx.now, picked, settled);
             if service.settings.proxy.is_some() {
                 let replica = service.replica(call.upstream, picked.backend);
-                self.requests.connections.actions.push_back(Action::ServeLine(replica));
+                self.requests.connections.actions.push_back(Action::ServePendingQueue(replica));
             }
         }
     }

@@ -62,7 +62,8 @@ impl Runtime<'_, '_> {
             }
             Owner::Persistent(workload, _) => {
                 // Heartbeats restart the server's idle timer.
-                if self.requests.workloads[workload].clients().is_some_and(|one| one.heartbeat() < server_idle) {
+                if self.requests.workloads[workload].clients().is_some_and(|clients| clients.heartbeat() < server_idle)
+                {
                     timeouts.server_idle = never;
                 }
             }
@@ -95,33 +96,33 @@ impl Runtime<'_, '_> {
 
     fn handle(&mut self, id: ConnectionId, deadline: Deadline) {
         let (now, connection) = (self.cx.now, self.table()[id]);
-        let is_in_touch = self.obstacle_of(id).is_none();
+        let is_reachable = self.obstacle_of(id).is_none();
         // The kernel of a paused process acknowledges data, but only the process responds to pings.
-        let is_paused = is_in_touch && self.servers[connection.to.replica].is_paused();
+        let is_paused = is_reachable && self.servers[connection.to.replica].is_paused();
         match deadline {
             Deadline::Handshake(Handshake::Syn) => self.send_syn(id),
             Deadline::Handshake(Handshake::Refused(error)) => self.fail_handshake(id, error, false),
-            Deadline::Handshake(Handshake::Done) if is_in_touch => self.finish_handshake(id),
+            Deadline::Handshake(Handshake::Done) if is_reachable => self.finish_handshake(id),
             Deadline::Handshake(Handshake::Done) => self.table()[id].retransmit_syn(now),
             Deadline::ConnectTimeout => {
                 self.fail_handshake(id, self.obstacle_of(id).unwrap_or(ConnectError::Network), true);
             }
-            Deadline::MaxAge if is_in_touch => {
+            Deadline::MaxAge if is_reachable => {
                 self.requests.connections.record(connection.service, |stats| stats.expired += 1);
                 self.drain(id);
             }
-            Deadline::Drained if is_in_touch => self.reset(id),
+            Deadline::Drained if is_reachable => self.reset(id),
             Deadline::MaxAge | Deadline::Drained | Deadline::ServerIdle => self.close_at_server(id, Closure::Graceful),
             Deadline::ClientIdle => self.close(id),
             Deadline::Ping if is_paused => self.table()[id].stall(now, Time::MAX),
-            Deadline::PingTimeout if is_in_touch && !is_paused && connection.is_accepted() => {
+            Deadline::PingTimeout if is_reachable && !is_paused && connection.is_accepted() => {
                 self.table()[id].hear(now)
             }
             Deadline::PingTimeout => self.abort(id, Outcome::Reset),
-            Deadline::Retransmit(_) if is_in_touch && connection.closure() == Some(Closure::Silent) => {
+            Deadline::Retransmit(_) if is_reachable && connection.closure() == Some(Closure::Silent) => {
                 self.abort(id, Outcome::Reset);
             }
-            Deadline::Ping | Deadline::Retransmit(_) if is_in_touch => self.table()[id].hear(now),
+            Deadline::Ping | Deadline::Retransmit(_) if is_reachable => self.table()[id].hear(now),
             Deadline::Ping => self.stall(id, now),
             Deadline::Retransmit(since) => self.stall(id, since),
         }
@@ -132,7 +133,7 @@ impl Runtime<'_, '_> {
         let Some(key) = self.group_of(id) else { return };
         let (now, to) = (self.cx.now, self.table()[id].to.replica);
         let route = self.network_route(key.channel.client, to);
-        let (round_trip, gives_up) = (self.network.round_trip(route), since + self.network.patience(route));
+        let (round_trip, gives_up) = (self.network.round_trip(route), since + self.network.transport_timeout(route));
         if now >= gives_up {
             return self.abort(id, Outcome::Lost);
         }
@@ -170,8 +171,8 @@ impl Runtime<'_, '_> {
         let key = self.group_of(id).filter(|_| self.obstacle_of(id).is_none())?;
         let Connection { service, to, .. } = self.table()[id];
         let settings = self.requests.connections.route(key.channel).settings;
-        let mut draws = self.requests.connections.draws(service);
-        let (mut delay, is_rejected) = self.draw_round_trip(key.channel.client, to.replica, &mut draws)?;
+        let mut rng = self.requests.connections.new_rng(service);
+        let (mut delay, is_rejected) = self.draw_round_trip(key.channel.client, to.replica, &mut rng)?;
         if self.servers[to.replica].reachability != Reachability::Listening {
             return Some((Handshake::Refused(ConnectError::NotListening), delay));
         }
@@ -182,7 +183,7 @@ impl Runtime<'_, '_> {
             delay = SimDuration::ZERO;
         }
         for _ in 1..settings.round_trips {
-            delay += self.draw_round_trip(key.channel.client, to.replica, &mut draws)?.0;
+            delay += self.draw_round_trip(key.channel.client, to.replica, &mut rng)?.0;
         }
         Some((Handshake::Done, delay + settings.connect_time))
     }
@@ -194,7 +195,7 @@ impl Runtime<'_, '_> {
             return self.fail_handshake(id, ConnectError::NotListening, false);
         }
         let limit = self.servers[service].settings.connections;
-        if limit.is_some_and(|most| replica.connected + replica.held() >= most) || !self.make_room(to.replica) {
+        if limit.is_some_and(|max| replica.connected + replica.held() >= max) || !self.make_room(to.replica) {
             return self.fail_handshake(id, ConnectError::Limit, false);
         }
         self.accept(id);
@@ -253,7 +254,7 @@ impl Runtime<'_, '_> {
         let connections = &mut self.requests.connections;
         let route = connections.route(key.channel);
         if route.settings.protocol == HttpProtocol::Grpc && !route.settings.is_balanced_per_request() {
-            let jitter = connections.draws(route.service).unit();
+            let jitter = connections.new_rng(route.service).unit();
             connections.groups.back_off((started, self.cx.now), key, error, jitter);
         }
     }
@@ -263,7 +264,7 @@ impl Runtime<'_, '_> {
     pub(super) fn make_room(&mut self, replica: ReplicaId) -> bool {
         let (connections, service) = (&self.requests.connections, self.servers[replica].service);
         let table = &connections.table;
-        if connections.server_settings(service).worker_connections.is_none_or(|most| table.sockets(replica) < most) {
+        if connections.server_settings(service).worker_connections.is_none_or(|max| table.sockets(replica) < max) {
             return true;
         }
         let is_http1 = |key: GroupKey| !connections.route(key.channel).settings.is_multiplexed();
@@ -282,10 +283,10 @@ impl Runtime<'_, '_> {
         let (now, Connection { service, to, owner, is_balanced, .. }) = (self.cx.now, self.table()[id]);
         let connections = &mut self.requests.connections;
         let expires = connections.server_settings(service).max_age.map_or(Time::MAX, |age| {
-            let mut draws = connections.draws(service);
+            let mut rng = connections.new_rng(service);
             // Pools and persistent clients that are connected at the start have been so for a random time.
-            let left = if now == Time::ZERO && !matches!(owner, Owner::Channel(_)) { draws.unit_open() } else { 1.0 };
-            now + age.scale(left * (1.0 + AGE_JITTER * (2.0 * draws.unit() - 1.0)))
+            let left = if now == Time::ZERO && !matches!(owner, Owner::Channel(_)) { rng.unit_open() } else { 1.0 };
+            now + age.scale(left * (1.0 + AGE_JITTER * (2.0 * rng.unit() - 1.0)))
         });
         connections.table.accept(now, id, expires);
         connections.record(service, |stats| stats.opened += 1);

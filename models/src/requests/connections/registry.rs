@@ -34,7 +34,7 @@ pub(super) struct ClientRoute {
 #[derive(Clone)]
 pub(super) struct Server {
     pub(super) settings: ServerConnections,
-    pub(super) draws: RequestRng,
+    pub(super) rng: RequestRng,
     /// The statistics since the latest sample.
     pub(super) stats: ConnectionStats,
 }
@@ -55,7 +55,7 @@ pub(super) enum Action {
     /// Tells the pools that this replica has closed some of their connections.
     NotifyPools(ReplicaId),
     /// Offers a free slot of this replica to the queue of its proxy.
-    ServeLine(ReplicaId),
+    ServePendingQueue(ReplicaId),
 }
 
 /// All connections and channels.
@@ -91,8 +91,8 @@ impl Connections {
     }
 
     /// A new random stream for a service with connection settings.
-    pub(super) fn draws(&mut self, service: ServiceId) -> RequestRng {
-        RequestRng::new(self.servers.get_mut(&service).expect("the service has connection settings").draws.next_u64())
+    pub(super) fn new_rng(&mut self, service: ServiceId) -> RequestRng {
+        RequestRng::new(self.servers.get_mut(&service).expect("the service has connection settings").rng.next_u64())
     }
 
     /// The number of requests that a connection of this channel can carry at once.
@@ -107,7 +107,7 @@ impl Connections {
     }
 
     /// Whether a pool has a connection to a replica, even a closed one.
-    pub(crate) fn lead_to(&self, replica: ReplicaId) -> bool {
+    pub(crate) fn has_pooled_to(&self, replica: ReplicaId) -> bool {
         self.table.is_pooled(replica)
     }
 
@@ -192,7 +192,7 @@ impl Requests {
             .for_each(|site| site.keep_connected());
         self.connections.servers.entry(service).or_insert_with(|| Server {
             settings: ServerConnections::default(),
-            draws: RequestRng::new(hash_words(&[seed.stream("connections").next_u64(), identity])),
+            rng: RequestRng::new(hash_words(&[seed.stream("connections").next_u64(), identity])),
             stats: ConnectionStats::default(),
         })
     }
@@ -200,8 +200,8 @@ impl Requests {
     /// The origin of a call, or of the call that it is a hedge of.
     fn first_origin(&self, id: CallId) -> Option<Origin> {
         let mut call = self.calls.get(id)?;
-        while let Origin::Fork(of, _) = call.origin {
-            call = self.calls.get(of)?;
+        while let Origin::Fork(parent, _) = call.origin {
+            call = self.calls.get(parent)?;
         }
         Some(call.origin)
     }
@@ -215,11 +215,11 @@ impl Requests {
             Origin::Workload(workload) => {
                 let route = route(Caller::Workload(workload))?;
                 let number = match self.connections.routes[route as usize].settings.clients {
-                    None => call.customer.user(),
-                    Some(clients) if self.workloads[workload].is_closed() => call.customer.user() % clients,
+                    None => call.client.user(),
+                    Some(clients) if self.workloads[workload].is_closed() => call.client.user() % clients,
                     Some(clients) => call.request.branch(CLIENT).below(clients as usize) as u32,
                 };
-                Some(ChannelKey { client: Client::Customer(workload, call.from.region, number), route })
+                Some(ChannelKey { client: Client::Workload(workload, call.from.region, number), route })
             }
             Origin::Task(..) => {
                 let id = ReplicaId(call.caller - 1);
@@ -242,7 +242,7 @@ impl Requests {
     fn find_borrowed(&self, id: CallId) -> Option<ConnectionId> {
         let Origin::Task(task, _) = self.first_origin(id)? else { return None };
         let service = self.target(self.calls[id].site).1;
-        self.connections.leases.of(task).find(|id| self.connections.table[*id].service == service)
+        self.connections.leases.held_by(task).find(|id| self.connections.table[*id].service == service)
     }
 
     /// The established connection that the current attempt of a call uses, if any.

@@ -12,7 +12,7 @@ use crate::network::{Network, Route};
 use crate::outcome::Outcome;
 use crate::place::{NodeId, Place, Reachability, ZoneId};
 use crate::requests::Requests;
-use crate::requests::setback::Kind;
+use crate::requests::attribution::Kind;
 use crate::service::Servers;
 use crate::world::World;
 
@@ -43,7 +43,7 @@ pub(super) fn cause(error: ConnectError) -> Kind {
 pub(super) fn side(client: Client) -> Side {
     match client {
         Client::Replica(replica) => Side::Replica(replica),
-        Client::Customer(workload, region, _) => Side::Customer(workload, region),
+        Client::Workload(workload, region, _) => Side::Client(workload, region),
     }
 }
 
@@ -69,7 +69,7 @@ impl Runtime<'_, '_> {
     pub(super) fn place(&self, client: Client) -> Place {
         match client {
             Client::Replica(replica) => self.servers[replica].settings.place,
-            Client::Customer(_, region, _) => Place { region, zone: ZoneId(u16::MAX), node: NodeId(u32::MAX) },
+            Client::Workload(_, region, _) => Place { region, zone: ZoneId(u16::MAX), node: NodeId(u32::MAX) },
         }
     }
 
@@ -109,14 +109,14 @@ impl Runtime<'_, '_> {
         &mut self,
         client: Client,
         to: ReplicaId,
-        draws: &mut RequestRng,
+        rng: &mut RequestRng,
     ) -> Option<(SimDuration, bool)> {
         let route = self.network_route(client, to);
         let (near, far, round_trip) = (side(client), Side::Replica(to), self.network.round_trip(route));
         let (mut total, mut is_rejected) = (SimDuration::ZERO, false);
         for (from, to, needs_handshake) in [(near, far, true), (far, near, false)] {
-            total += self.network.delay(route, draws)?;
-            let seed = RequestRng::new(draws.next_u64());
+            total += self.network.delay(route, rng)?;
+            let seed = RequestRng::new(rng.next_u64());
             let packet = Transmission { from, to, round_trip, seed, is_request: false, needs_handshake };
             match self.links.fate(self.cx.now, &packet, self.servers, self.cluster) {
                 Fate::Later(later, _) => total += later,

@@ -10,7 +10,7 @@ use crate::connection::{
 };
 use crate::ids::CallId;
 use crate::outcome::{ErrorDetail, Outcome};
-use crate::requests::setback::Kind;
+use crate::requests::attribution::Kind;
 use crate::service::Replica;
 use crate::world::{Event, Fact};
 
@@ -44,7 +44,7 @@ impl Runtime<'_, '_> {
 
     /// Attributes the time from now on to `kind`, and keeps the time of any earlier wait.
     fn note_wait(&mut self, call: CallId, kind: Kind) {
-        self.requests.note_going_on(self.cx.now, call);
+        self.requests.note_resumed(self.cx.now, call);
         self.requests.note_wait(self.cx.now, call, kind);
     }
 
@@ -175,7 +175,7 @@ impl Runtime<'_, '_> {
             return self.note_wait(call, cause(obstacle.unwrap_or(ConnectError::Network)));
         }
         self.table().mark_sent(call);
-        self.requests.note_going_on(self.cx.now, call);
+        self.requests.note_resumed(self.cx.now, call);
         let (attempt, to) = (self.requests[call].attempts, connection.to.replica);
         self.requests.connections.actions.push_back(Action::Dispatch { call, attempt, to });
     }

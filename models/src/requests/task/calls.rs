@@ -3,7 +3,7 @@
 use sim_core::sim::Cx;
 
 use super::TaskRecord;
-use super::hearing::{Heard, JoinState};
+use super::responses::{JoinResult, JoinState};
 use crate::ids::{CallId, ServiceId, SiteId, TaskId};
 use crate::outcome::Outcome;
 use crate::requests::Requests;
@@ -25,7 +25,7 @@ impl World {
             unreachable!("only call steps make calls")
         };
         let (calls, before) = (sites.len() as u16, u64::from(*before));
-        task.hearing = JoinState::of(calls, needed);
+        task.join = JoinState::new(calls, needed);
         for arm in 0..calls {
             let Op::Call { sites, .. } = &self.requests.plan.ops[at] else { unreachable!("as above") };
             self.call(cx, id, sites[usize::from(arm)], before + u64::from(arm));
@@ -57,7 +57,7 @@ impl World {
         let key = target.asks.key(task.key, seed, &mut self.requests.new_keys);
         let from = self.servers[task.replica].settings.place;
         let call = self.requests.calls.insert_with(|| CallRecord {
-            customer: task.customer,
+            client: task.client,
             home: task.home,
             caller: task.replica.number() + 1,
             key,
@@ -98,18 +98,18 @@ impl World {
             Op::Call { sites, wanted: Wanted::Cascade { .. }, before } => (sites, *before, false),
             _ => return self.finish_task(cx, id, Outcome::Dependency),
         };
-        let failed = usize::from(task.hearing.fallen);
+        let failed = usize::from(task.join.tried);
         let number = u64::from(before) + failed as u64;
         let next = match plan.sites[sites[0]].failover {
             Some(call) => {
-                let draws = task.seed.branch(FAILOVER | number);
-                plan.failovers.next(cx.now, (id, call.step), failed, (task.key, draws))
+                let rng = task.seed.branch(FAILOVER | number);
+                plan.failovers.next(cx.now, (id, call.step), failed, (task.key, rng))
             }
             None if failed < sites.len() => Next::Call(failed),
             None if or_default => Next::Default,
             None => Next::Fail,
         };
-        (task.hearing.pending, task.hearing.needed) = (1, 1);
+        (task.join.pending, task.join.needed) = (1, 1);
         match next {
             Next::Call(index) => {
                 let site = sites[index];
@@ -121,13 +121,13 @@ impl World {
                 self.fail_without_server(cx, call);
             }
             Next::Default => {
-                task.lower(Outcome::Degraded);
-                task.hearing = JoinState::default();
+                task.lower_quality(Outcome::Degraded);
+                task.join = JoinState::default();
                 task.at += 1;
                 self.run(cx, id);
             }
             Next::Fail => {
-                task.hearing.pending = 0;
+                task.join.pending = 0;
                 self.finish_task(cx, id, Outcome::Dependency);
             }
         }
@@ -148,8 +148,9 @@ impl World {
         let Some(task) = self.requests.tasks.get_mut(id).filter(|task| task.is_at(step)) else {
             return;
         };
-        let of = task.replica;
-        if self.servers[of].condition.is_some() && self.servers.keep_for_later(of, Due::Joined(id, step, site, answer))
+        let replica = task.replica;
+        if self.servers[replica].condition.is_some()
+            && self.servers.defer_if_paused(replica, Due::Joined(id, step, site, answer))
         {
             return self.note_held(cx.now, id);
         }
@@ -158,16 +159,16 @@ impl World {
             unreachable!("a task waits only at a call step")
         };
         let task = &mut tasks[id];
-        match task.hear((sites, wanted, *before), site, answer) {
-            Heard::TooLittle => {}
-            Heard::Enough => {
-                task.hearing = JoinState::default();
+        match task.record_response((sites, wanted, *before), site, answer) {
+            JoinResult::Pending => {}
+            JoinResult::Satisfied => {
+                task.join = JoinState::default();
                 task.at += 1;
                 self.run(cx, id);
             }
-            Heard::Nothing => {
-                task.hearing.pending = 0;
-                task.hearing.fallen += 1;
+            JoinResult::Failed => {
+                task.join.pending = 0;
+                task.join.tried += 1;
                 match outcome {
                     // An invalid request would fail on every fallback too.
                     Outcome::Invalid => self.finish_task(cx, id, Outcome::Invalid),

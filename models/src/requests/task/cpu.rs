@@ -6,7 +6,7 @@ use sim_core::sim::Cx;
 use crate::cpu::{CgroupId, Job};
 use crate::ids::{ReplicaId, TaskId};
 use crate::kubernetes::cluster::{Container, MAIN, PodEvent};
-use crate::requests::setback::{Kind, WaitOrFailure};
+use crate::requests::attribution::{Kind, WaitOrFailure};
 use crate::world::{Event, World};
 
 impl World {
@@ -15,26 +15,27 @@ impl World {
     pub(super) fn work(&mut self, cx: &mut Cx<'_, World>, id: TaskId, usual: SimDuration) {
         let task = &mut self.requests.tasks[id];
         let (replica, service) = self.servers.with_service(task.replica);
-        let crowded = usual + service.settings.contention * u64::from(replica.busy - 1);
-        let work = if replica.settings.speed == 1.0 { crowded } else { crowded.scale(1.0 / replica.settings.speed) };
+        let contended = usual + service.settings.contention * u64::from(replica.busy - 1);
+        let work =
+            if replica.settings.speed == 1.0 { contended } else { contended.scale(1.0 / replica.settings.speed) };
         let work = match replica.settings.defects {
             None => work,
             Some(defects) => self.cluster[defects].under_load(work, replica.held()),
         };
-        let (of, cgroup) = (task.replica, replica.cgroup);
+        let (replica_id, cgroup) = (task.replica, replica.cgroup);
         task.working = cgroup.is_none();
         if task.working {
             replica.working.rise(cx.now);
             service.levels.working.rise(cx.now);
         }
         let is_warming_up = replica.warming_since.is_some();
-        let work = if is_warming_up { self.servers.while_warming_up(cx.now, of, work) } else { work };
+        let work = if is_warming_up { self.servers.while_warming_up(cx.now, replica_id, work) } else { work };
         match cgroup {
             None => _ = cx.after(work, Event::Step(id)),
             Some(cgroup) => self.start_thread(cx, id, cgroup, work),
         }
-        self.note_longer(id, Kind::Contention, usual, crowded);
-        self.note_longer(id, Kind::SlowServer, crowded, work);
+        self.note_longer(id, Kind::Contention, usual, contended);
+        self.note_longer(id, Kind::SlowServer, contended, work);
     }
 
     /// Gives a task's CPU work to the scheduler of its node.
@@ -53,8 +54,8 @@ impl World {
 
     /// Handles the CPU timer of a replica's node, and continues the task or start-up whose work has ended.
     #[inline(never)]
-    pub(crate) fn share(&mut self, cx: &mut Cx<'_, World>, of: ReplicaId) {
-        let job = self.servers.finish_job(cx, of);
+    pub(crate) fn share(&mut self, cx: &mut Cx<'_, World>, replica_id: ReplicaId) {
+        let job = self.servers.finish_job(cx, replica_id);
         self.note_delayed_threads();
         match job {
             Some(Job::Task(id)) => {
@@ -66,7 +67,7 @@ impl World {
             }
             Some(Job::Startup { is_last: true }) => {
                 // A container that is being stopped never listens.
-                if let Some(pod) = self.servers[of].pod
+                if let Some(pod) = self.servers[replica_id].pod
                     && self.cluster[pod].container() == Container::Running
                 {
                     self.cluster.schedule_container(cx, pod, MAIN, SimDuration::ZERO, PodEvent::Listen);
@@ -78,12 +79,12 @@ impl World {
 
     /// Handles the CPU timer of a node when the control group of a sidecar is due.
     pub(crate) fn share_with_sidecar(&mut self, cx: &mut Cx<'_, World>, token: u64) {
-        let (cgroup, of) = self.servers.cpus.due_sidecar(token);
+        let (cgroup, replica_id) = self.servers.cpus.due_sidecar(token);
         let (_, job) = self.servers.cpus.finish(cx.now, cgroup);
         self.servers.reschedule_and_wake(cx, cgroup);
         self.note_delayed_threads();
         if let Some(Job::Sidecar(container, job)) = job {
-            self.sidecar_job_done(cx, of, container, job);
+            self.sidecar_job_done(cx, replica_id, container, job);
         }
     }
 }

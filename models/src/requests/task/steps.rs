@@ -5,9 +5,9 @@ use sim_core::sim::Cx;
 
 use crate::ids::TaskId;
 use crate::outcome::Outcome;
+use crate::requests::attribution::Kind;
 use crate::requests::call::{CallRecord, Origin};
 use crate::requests::plan::{By, Op, Wanted};
-use crate::requests::setback::Kind;
 use crate::world::{Event, World};
 
 impl World {
@@ -63,13 +63,15 @@ impl World {
     #[inline(never)]
     fn step_general(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let task = &mut self.requests.tasks[id];
-        let of = task.replica;
-        if self.servers[of].condition.is_some() && self.servers.is_held_up(cx, id, of, task.working) {
+        let replica_id = task.replica;
+        if self.servers[replica_id].condition.is_some()
+            && self.servers.postpone_if_paused(cx, id, replica_id, task.working)
+        {
             return self.note_held(cx.now, id);
         }
         task.at += 1;
         if std::mem::take(&mut task.working) {
-            let (replica, service) = self.servers.with_service(of);
+            let (replica, service) = self.servers.with_service(replica_id);
             replica.working.fall(cx.now);
             service.levels.working.fall(cx.now);
         }
@@ -80,8 +82,8 @@ impl World {
     fn start_work(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let task = &mut self.requests.tasks[id];
         let work = match &self.requests.plan.ops[task.at as usize] {
-            Op::Work(sampler) => sampler.draw(&mut task.draws),
-            _ => self.requests.recorded_work(self.requests.tasks[id].customer),
+            Op::Work(sampler) => sampler.draw(&mut task.rng),
+            _ => self.requests.recorded_work(self.requests.tasks[id].client),
         };
         self.work(cx, id, work);
     }
@@ -90,7 +92,7 @@ impl World {
     fn sleep(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
         let task = &mut self.requests.tasks[id];
         let Op::Sleep(sampler) = &self.requests.plan.ops[task.at as usize] else { unreachable!("the step is a sleep") };
-        let usual = sampler.draw(&mut task.draws);
+        let usual = sampler.draw(&mut task.rng);
         let sleep = self.servers[task.replica].sleep(usual);
         cx.after(sleep, Event::Step(id));
         self.note_longer(id, Kind::SlowServer, usual, sleep);
@@ -107,7 +109,7 @@ impl World {
             call.confidence = (confidence * f64::from(u8::MAX)).ceil() as u8;
         }
         if !is_right {
-            task.lower(Outcome::Wrong);
+            task.lower_quality(Outcome::Wrong);
         }
         task.at += 1;
     }
@@ -119,14 +121,14 @@ impl World {
             unreachable!("the step is a branch")
         };
         let at = match by {
-            By::Chance => task.draws.unit(),
+            By::Chance => task.rng.unit(),
             By::Difficulty { mistakes } => {
                 let mut judgement = task.judgement(number);
                 if judgement.chance(mistakes) { judgement.unit() } else { task.difficulty() }
             }
             By::Length => {
-                let (customer, request) = (task.customer, task.request);
-                f64::from(self.requests.tokens(customer, request).0)
+                let (client, request) = (task.client, task.request);
+                f64::from(self.requests.tokens(client, request).0)
             }
         };
         // Rounding may leave the last bound below 1, so the last branch takes the rest.
@@ -144,7 +146,7 @@ impl World {
         let fails =
             replica.condition.is_some() && !is_probe(self.requests.calls.get(task.call)) && replica.fails_by_script();
         let outcome = match replica.settings.defects {
-            None if task.draws.chance(replica.settings.error_rate) | fails => Outcome::Error,
+            None if task.rng.chance(replica.settings.error_rate) | fails => Outcome::Error,
             None => Outcome::Ok,
             Some(_) => match self.defective_outcome(cx, id) {
                 Some(_) if fails => Outcome::Error,

@@ -3,7 +3,7 @@
 use sim_core::Time;
 use sim_core::sim::Cx;
 
-use super::hearing::JoinState;
+use super::responses::JoinState;
 use super::{ENDPOINT, TaskRecord};
 use crate::component::{AccessContext, Admission};
 use crate::ids::{CallId, ComponentId, ReplicaId, TaskId};
@@ -11,16 +11,16 @@ use crate::network::Route;
 use crate::outcome::Outcome;
 use crate::place::RegionId;
 use crate::requests::Requests;
+use crate::requests::attribution::{Kind, WaitOrFailure};
 use crate::requests::call::Origin;
 use crate::requests::plan::{Op, Position};
-use crate::requests::setback::{Kind, WaitOrFailure};
 use crate::world::{Due, World};
 
 /// Separates the random streams of a task's component uses from those of its calls.
 const USES: u64 = 1 << 32;
 
 /// The placeholder call ID of a background task, which responds to no call.
-const NOBODY: u64 = 0;
+const NO_CALL: u64 = 0;
 
 impl TaskRecord {
     fn user(&self, id: TaskId, enter: Position, op: &Op) -> (ComponentId, AccessContext) {
@@ -31,33 +31,33 @@ impl TaskRecord {
             does,
             replica: self.replica,
             key: self.key,
-            is_errand: self.errand == enter,
+            is_errand: self.use_start == enter,
             // Positions increase as steps run, so a later position is inside this use.
             is_wrong: self.wrong_at > enter,
             seed,
             request: self.request,
-            customer: self.customer,
+            client: self.client,
             enter,
         };
         (component, user)
     }
 
     /// Creates a background task that runs the nested steps of a component use, and responds to no caller.
-    fn errand(user: &AccessContext, at: RegionId, route: Route, now: Time) -> TaskRecord {
+    fn background(user: &AccessContext, at: RegionId, route: Route, now: Time) -> TaskRecord {
         TaskRecord {
-            call: CallId::from_word(NOBODY),
+            call: CallId::from_word(NO_CALL),
             attempt: 0,
             replica: user.replica,
             route,
             // Start after the `Enter` and `AwaitAdmission` operations.
             at: user.enter + 2,
-            hearing: JoinState::default(),
+            join: JoinState::default(),
             working: false,
-            in_line: false,
+            is_queued: false,
             quality: Outcome::Ok,
             wrong_at: 0,
-            errand: user.enter,
-            customer: user.customer,
+            use_start: user.enter,
+            client: user.client,
             // The task's requests belong to the region of its replica.
             home: at,
             key: user.key,
@@ -65,7 +65,7 @@ impl TaskRecord {
             reached: now,
             seed: user.seed,
             request: user.request,
-            draws: user.seed,
+            rng: user.seed,
         }
     }
 }
@@ -74,8 +74,8 @@ impl Requests {
     /// The upstream task that made the call which this task serves, if any.
     pub(crate) fn caller(&self, id: TaskId) -> Option<TaskId> {
         let mut call = self.calls.get(self.tasks.get(id)?.call)?;
-        while let Origin::Fork(of, _) = call.origin {
-            call = self.calls.get(of)?;
+        while let Origin::Fork(parent, _) = call.origin {
+            call = self.calls.get(parent)?;
         }
         if let Origin::Task(caller, _) = call.origin { Some(caller) } else { None }
     }
@@ -88,16 +88,16 @@ impl Requests {
     /// Whether a caller still waits for the task's response. Always true for a background task.
     pub(crate) fn is_awaited(&self, id: TaskId) -> bool {
         let Some(task) = self.tasks.get(id) else { return false };
-        task.errand != ENDPOINT || self.calls.get(task.call).is_some_and(|call| call.awaits(task.attempt))
+        task.use_start != ENDPOINT || self.calls.get(task.call).is_some_and(|call| call.awaits(task.attempt))
     }
 
     /// Applies a component's admission decision: the task enters the nested steps, skips them, or keeps waiting.
-    pub(crate) fn leave_door(&mut self, id: TaskId, answer: Admission) {
+    pub(crate) fn apply_admission(&mut self, id: TaskId, admission: Admission) {
         let task = &mut self.tasks[id];
         let Op::AwaitAdmission { behind } = self.plan.ops[task.at as usize] else {
             unreachable!("who is told to go on waits at a door")
         };
-        match answer {
+        match admission {
             Admission::GoIn => task.at += 1,
             Admission::PassOver | Admission::Fail(_) => task.at = behind,
             Admission::Wait => {}
@@ -110,7 +110,7 @@ impl Requests {
         let task = &self.tasks[id];
         let enter = self.plan.entered(task.at)?;
         // A background task never entered the uses that enclose its own.
-        (task.errand == ENDPOINT || enter >= task.errand).then_some(enter)
+        (task.use_start == ENDPOINT || enter >= task.use_start).then_some(enter)
     }
 
     fn component_at(&self, enter: Position) -> ComponentId {
@@ -121,26 +121,26 @@ impl Requests {
     }
 
     /// The component that a task waits for, if it does.
-    pub(in crate::requests) fn at_door(&self, id: TaskId) -> Option<ComponentId> {
+    pub(in crate::requests) fn awaited_component(&self, id: TaskId) -> Option<ComponentId> {
         self.innermost(id).filter(|enter| self.tasks[id].at == enter + 1).map(|enter| self.component_at(enter))
     }
 
     /// The components that have let a task in.
     pub(in crate::requests) fn inside_of(&self, id: TaskId) -> impl Iterator<Item = ComponentId> {
         let task = &self.tasks[id];
-        let around = |enter: &Position| self.plan.entered(*enter).filter(|_| task.errand != *enter);
+        let around = |enter: &Position| self.plan.entered(*enter).filter(|_| task.use_start != *enter);
         let entered = std::iter::successors(self.innermost(id), around);
         entered.filter(|enter| task.at != enter + 1).map(|enter| self.component_at(enter))
     }
 
     /// Lowers a task's response quality after it has used a degraded or wrong response.
-    pub(crate) fn lower(&mut self, id: TaskId, to: Outcome) {
-        self.tasks[id].lower(to);
+    pub(crate) fn lower_quality(&mut self, id: TaskId, to: Outcome) {
+        self.tasks[id].lower_quality(to);
     }
 
     /// Starts a background task that runs the nested steps of this use, on the same replica.
-    pub(crate) fn begin_errand(&mut self, user: &AccessContext, at: RegionId, route: Route, now: Time) -> TaskId {
-        self.tasks.insert_with(|| TaskRecord::errand(user, at, route, now))
+    pub(crate) fn begin_background(&mut self, user: &AccessContext, at: RegionId, route: Route, now: Time) -> TaskId {
+        self.tasks.insert_with(|| TaskRecord::background(user, at, route, now))
     }
 }
 
@@ -151,14 +151,14 @@ impl World {
         let task = &mut self.requests.tasks[id];
         let (component, user) = task.user(id, task.at, &self.requests.plan.ops[task.at as usize]);
         task.at += 1;
-        let answer = self.ask_component(cx, component, |component, env| env.admit(component, &user));
-        self.requests.leave_door(id, answer);
-        match answer {
+        let admission = self.with_component(cx, component, |component, env| env.admit(component, &user));
+        self.requests.apply_admission(id, admission);
+        match admission {
             Admission::Wait => self.note_wait(cx.now, id, component),
             Admission::Fail(_) => self.note(id, WaitOrFailure::Failure(Kind::Rejected), Some(component)),
             Admission::GoIn | Admission::PassOver => {}
         }
-        self.follow(cx, id, answer)
+        self.handle_admission(cx, id, admission)
     }
 
     /// Records whether a task waits for the network or for the component itself.
@@ -171,7 +171,7 @@ impl World {
     pub(crate) fn continue_transit(&mut self, cx: &mut Cx<'_, World>, token: u64) {
         let id = TaskId::from_word(token);
         let component = self.chaos.for_components().2.destination(id).expect("the request is in transit");
-        let kind = match self.ask_component(cx, component, |component, env| env.continue_transit(component, token)) {
+        let kind = match self.with_component(cx, component, |component, env| env.continue_transit(component, token)) {
             Admission::Wait => return self.note_wait(cx.now, id, component),
             Admission::GoIn | Admission::PassOver => return,
             Admission::Fail(Outcome::Timeout | Outcome::Lost) => Kind::Network,
@@ -188,9 +188,9 @@ impl World {
         let task = &mut self.requests.tasks[id];
         let enter = self.requests.plan.entered(task.at).expect("who leaves has entered");
         let (component, user) = task.user(id, enter, &self.requests.plan.ops[enter as usize]);
-        let goes_on = task.errand != enter;
+        let goes_on = task.use_start != enter;
         task.at += 1;
-        self.ask_component(cx, component, |component, env| component.leave(env, &user));
+        self.with_component(cx, component, |component, env| component.leave(env, &user));
         if !goes_on {
             self.finish_task(cx, id, Outcome::Ok);
         }
@@ -208,10 +208,10 @@ impl World {
             };
             task.at = behind;
             // Discard the state of the failed step's calls.
-            task.hearing = JoinState::default();
-            let has_answer = self.ask_component(cx, component, |component, env| component.fail(env, &user, outcome));
-            if has_answer {
-                self.requests.lower(id, Outcome::Degraded);
+            task.join = JoinState::default();
+            let has_fallback = self.with_component(cx, component, |component, env| component.fail(env, &user, outcome));
+            if has_fallback {
+                self.requests.lower_quality(id, Outcome::Degraded);
                 return true;
             }
         }
@@ -219,21 +219,23 @@ impl World {
     }
 
     /// Ends the task if its admission failed. Returns whether the task continues now.
-    fn follow(&mut self, cx: &mut Cx<'_, World>, id: TaskId, answer: Admission) -> bool {
-        if let Admission::Fail(outcome) = answer {
+    fn handle_admission(&mut self, cx: &mut Cx<'_, World>, id: TaskId, admission: Admission) -> bool {
+        if let Admission::Fail(outcome) = admission {
             self.finish_task(cx, id, outcome);
         }
-        matches!(answer, Admission::GoIn | Admission::PassOver)
+        matches!(admission, Admission::GoIn | Admission::PassOver)
     }
 
     /// Resumes a task that waited for a component, unless it has ended.
-    pub(crate) fn resume_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId, answer: Admission) {
+    pub(crate) fn resume_task(&mut self, cx: &mut Cx<'_, World>, id: TaskId, admission: Admission) {
         let Some(task) = self.requests.tasks.get(id) else { return };
-        let of = task.replica;
-        if self.servers[of].condition.is_some() && self.servers.keep_for_later(of, Due::Resume(id, answer)) {
+        let replica = task.replica;
+        if self.servers[replica].condition.is_some()
+            && self.servers.defer_if_paused(replica, Due::Resume(id, admission))
+        {
             return self.note_held(cx.now, id);
         }
-        if self.follow(cx, id, answer) {
+        if self.handle_admission(cx, id, admission) {
             self.run(cx, id);
         }
     }
@@ -254,8 +256,8 @@ impl World {
             let (component, user) = task.user(id, enter, &self.requests.plan.ops[enter as usize]);
             // A task at the `AwaitAdmission` operation is still waiting to be admitted.
             let waited = task.at == enter + 1;
-            let is_last = task.errand == enter;
-            self.ask_component(cx, component, |component, env| {
+            let is_last = task.use_start == enter;
+            self.with_component(cx, component, |component, env| {
                 if !(waited && env.recall(id)) {
                     component.abandon(env, &user, waited);
                 }

@@ -5,11 +5,11 @@ use super::*;
 
 const INTERVAL: SimDuration = SimDuration::from_millis(10);
 
-fn surroundings(counts: &[u64]) -> BuildContext {
-    let mut surroundings = BuildContext::default();
+fn context(counts: &[u64]) -> BuildContext {
+    let mut context = BuildContext::default();
     let trace = CountTrace { interval: INTERVAL, counts: counts.to_vec() };
-    surroundings.traces.insert_counts("log.csv", "requests", trace);
-    surroundings
+    context.traces.insert_counts("log.csv", "requests", trace);
+    context
 }
 
 fn settings(scale: f64, from: SimDuration) -> Counts {
@@ -19,7 +19,7 @@ fn settings(scale: f64, from: SimDuration) -> Counts {
 /// All arrivals in nanoseconds.
 fn arrivals(settings: &Counts, counts: &[u64], seed: u64) -> Vec<u64> {
     let mut rng = Seed::new(seed).stream("counts");
-    let mut running = settings.build(&surroundings(counts));
+    let mut running = settings.build(&context(counts));
     std::iter::from_fn(|| running.next(&mut rng)).map(Time::as_nanos).collect()
 }
 
@@ -101,7 +101,7 @@ proptest! {
     }
 
     #[test]
-    fn beginning_in_the_middle_leaves_out_what_came_before(counts in counts(), seed: u64, share in 0.0..1.0_f64) {
+    fn a_start_offset_skips_earlier_arrivals(counts in counts(), seed: u64, share in 0.0..1.0_f64) {
         let from = (INTERVAL * counts.len() as u64).scale(share);
         let whole = arrivals(&settings(1.0, SimDuration::ZERO), &counts, seed);
         let part = arrivals(&settings(1.0, from), &counts, seed);
@@ -167,9 +167,9 @@ fn arrivals_within_an_interval_are_independent() {
 }
 
 #[test]
-fn a_beginning_after_the_end_is_refused() {
-    let surroundings = surroundings(&[1, 2]);
-    assert_eq!(settings(1.0, SimDuration::from_millis(19)).check(&surroundings), Ok(()));
-    let wrong = settings(1.0, SimDuration::from_millis(20)).check(&surroundings).unwrap_err();
-    assert_eq!(wrong, "from: must be before the end of \"log.csv\" (20ms)");
+fn a_start_offset_beyond_the_recording_is_rejected() {
+    let context = context(&[1, 2]);
+    assert_eq!(settings(1.0, SimDuration::from_millis(19)).check(&context), Ok(()));
+    let error = settings(1.0, SimDuration::from_millis(20)).check(&context).unwrap_err();
+    assert_eq!(error, "from: must be before the end of \"log.csv\" (20ms)");
 }

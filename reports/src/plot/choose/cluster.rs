@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 
 use sim_core::results::{Group, Series};
 
-use super::{AXIS, BLUE, Chooser, GREEN, Line, Look, OWN_CHARTS, Panel, SKY, Scale, VERMILION, line};
+use super::{AXIS, BLUE, Chooser, GREEN, Line, LineStyle, OWN_CHARTS, Panel, SKY, Scale, VERMILION, line};
 use crate::cluster::changes;
+use crate::format;
 use crate::plot::chart::Chart;
 use crate::plot::style::{LINES, ORANGE, PURPLE};
 use crate::plot::windows::Window;
-use crate::words;
 
 /// The series that these charts show.
 pub(super) const SERIES: [&str; 3] = ["replicas", "cluster", "api"];
@@ -22,7 +22,7 @@ pub(super) const SERIES: [&str; 3] = ["replicas", "cluster", "api"];
 const TICKS: usize = 3;
 
 /// A column to plot: its name, label, colour and line style.
-type Shown<'a> = (&'a str, &'a str, plotters::style::RGBColor, Look);
+type LineSpec<'a> = (&'a str, &'a str, plotters::style::RGBColor, LineStyle);
 
 impl Chooser<'_> {
     /// One chart per service whose replica count changed.
@@ -37,14 +37,14 @@ impl Chooser<'_> {
             (("service", &group.subject), f64::from(desired.is_some_and(|at| changes(&group.values[at]))))
         });
         let notes = self.ranking.cut_note("service", (OWN_CHARTS, changed.len()), "busiest");
-        let followed = |group: &&Group| {
+        let scaling_chart = |group: &&Group| {
             let service = group.subject.as_str();
             // Releases of other services are not marked.
             let concerns = |window: &&Window| window.service.as_ref().is_none_or(|released| released == service);
             let windows = self.windows.iter().filter(concerns).cloned().collect();
-            Chooser { results: self.results, windows, ranking: self.ranking.clone() }.followed(service, &notes)
+            Chooser { results: self.results, windows, ranking: self.ranking.clone() }.scaling_chart(service, &notes)
         };
-        changed.iter().take(OWN_CHARTS).filter_map(followed).collect()
+        changed.iter().take(OWN_CHARTS).filter_map(scaling_chart).collect()
     }
 
     /// The ready replicas of services whose replica count changed, and a note on the marked and the omitted ones.
@@ -58,7 +58,7 @@ impl Chooser<'_> {
         changed.truncate(LINES.len());
         let shown: Vec<_> = changed.iter().map(|group| ("service", group.subject.as_str())).collect();
         let lines = changed.iter().zip(&shown).zip(LINES).filter_map(|((group, subject), color)| {
-            line(series, group, "ready", &self.label(*subject), color, Look::Steps)
+            line(series, group, "ready", &self.label(*subject), color, LineStyle::Steps)
         });
         let notes = [self.root_note(&shown), self.ranking.cut_note("service", (shown.len(), all), "busiest")];
         Some((panel("ready replicas", "replicas", lines.collect(), Scale::Linear)?, super::subjects::joined(&notes)))
@@ -70,8 +70,8 @@ impl Chooser<'_> {
     }
 
     /// A chart of one service's load, replicas, utilisation, latency and failures.
-    fn followed(&self, service: &str, notes: &str) -> Option<Chart> {
-        let of = |series: &str, columns: &[Shown<'_>]| {
+    fn scaling_chart(&self, service: &str, notes: &str) -> Option<Chart> {
+        let lines_for = |series: &str, columns: &[LineSpec<'_>]| {
             let series = self.series(series, "service");
             let mut lines = series.map_or(Vec::new(), |series| lines(series, service, columns));
             // Only the replica count has a sample in the warm-up. Drop it so that all panels start together.
@@ -79,23 +79,29 @@ impl Chooser<'_> {
             lines.iter_mut().for_each(|line| line.points.retain(known));
             lines
         };
-        let calls = of("calls", &[("ok", "ok", GREEN, Look::Plain), ("calls", "offered", AXIS, Look::Backdrop)]);
-        let replicas =
-            of("replicas", &[("desired", "desired", ORANGE, Look::Steps), ("ready", "ready", BLUE, Look::FilledSteps)]);
-        let cpu = of("utilisation", &[("cpu", "CPU", BLUE, Look::Filled)]);
-        let busy = of("utilisation", &[("busy", "workers", BLUE, Look::Filled)]);
-        let latency = of(
+        let calls = lines_for(
+            "calls",
+            &[("ok", "ok", GREEN, LineStyle::Plain), ("calls", "offered", AXIS, LineStyle::Backdrop)],
+        );
+        let replicas = lines_for(
+            "replicas",
+            &[("desired", "desired", ORANGE, LineStyle::Steps), ("ready", "ready", BLUE, LineStyle::FilledSteps)],
+        );
+        let cpu = lines_for("utilisation", &[("cpu", "CPU", BLUE, LineStyle::Filled)]);
+        let busy = lines_for("utilisation", &[("busy", "workers", BLUE, LineStyle::Filled)]);
+        let latency = lines_for(
             "service_latency",
             &[
-                ("p99", "p99", VERMILION, Look::Plain),
-                ("p95", "p95", BLUE, Look::Plain),
-                ("p50", "p50", SKY, Look::Plain),
+                ("p99", "p99", VERMILION, LineStyle::Plain),
+                ("p95", "p95", BLUE, LineStyle::Plain),
+                ("p50", "p50", SKY, LineStyle::Plain),
             ],
         );
-        let failed = of("calls", &[("failed", "failed", VERMILION, Look::Filled)]);
+        let failed = lines_for("calls", &[("failed", "failed", VERMILION, LineStyle::Filled)]);
         let used = panel("CPU utilisation (%)", "%", cpu, Scale::Linear).map(|panel| ("CPU", panel));
         let used = used.or_else(|| Some(("utilisation", panel("worker utilisation (%)", "%", busy, Scale::Linear)?)));
-        let calm = if failed.is_empty() || failed.iter().any(happens) { "" } else { "no failed calls" };
+        let no_failures =
+            if failed.is_empty() || failed.iter().any(has_positive_value) { "" } else { "no failed calls" };
         let named = |name, panel: Option<Panel>| panel.map(|panel| (name, panel));
         let panels = [
             named("load", panel("calls per second", "1/s", calls, Scale::Linear)),
@@ -110,10 +116,11 @@ impl Chooser<'_> {
         let title = format!("Scaling of {service}: {}", listed(&names));
         let released = self.windows.iter().any(|window| window.service.is_some());
         let both = if released { "both versions run during a release" } else { "" };
-        let notes = [calm, both, notes].into_iter().filter(|note| !note.is_empty()).collect::<Vec<_>>().join(" · ");
-        let asked = self.asked("service", service, "call");
-        let name = format!("replicas-{}", words::slug(service));
-        Some(self.over_time_of(asked, &name, &title, panels, &notes)?.keyed(key))
+        let notes =
+            [no_failures, both, notes].into_iter().filter(|note| !note.is_empty()).collect::<Vec<_>>().join(" · ");
+        let sample_size = self.sample_size("service", service, "call");
+        let name = format!("replicas-{}", format::slug(service));
+        Some(self.over_time_of(sample_size, &name, &title, panels, &notes)?.keyed(key))
     }
 
     /// A chart of nodes, pods and node utilisation, if the node count changed or pods were pending.
@@ -128,15 +135,19 @@ impl Chooser<'_> {
         if !moving && !waiting {
             return None;
         }
-        let of = |columns: &[Shown<'_>]| lines(series, "", columns);
-        let nodes = of(&[("ready_nodes", "ready", BLUE, Look::FilledSteps), ("nodes", "total", AXIS, Look::Steps)]);
-        let pods = of(&[
-            ("pending_pods", "pending", VERMILION, Look::Steps),
-            ("ending_pods", "terminating", PURPLE, Look::Steps),
-            ("running_pods", "running", GREEN, Look::FilledSteps),
+        let lines_for = |columns: &[LineSpec<'_>]| lines(series, "", columns);
+        let nodes = lines_for(&[
+            ("ready_nodes", "ready", BLUE, LineStyle::FilledSteps),
+            ("nodes", "total", AXIS, LineStyle::Steps),
         ]);
-        let full =
-            |used, requested| of(&[(used, "used", BLUE, Look::Filled), (requested, "requested", ORANGE, Look::Plain)]);
+        let pods = lines_for(&[
+            ("pending_pods", "pending", VERMILION, LineStyle::Steps),
+            ("ending_pods", "terminating", PURPLE, LineStyle::Steps),
+            ("running_pods", "running", GREEN, LineStyle::FilledSteps),
+        ]);
+        let full = |used, requested| {
+            lines_for(&[(used, "used", BLUE, LineStyle::Filled), (requested, "requested", ORANGE, LineStyle::Plain)])
+        };
         let (cpu, memory) = (full("cpu_used", "cpu_requested"), full("memory_used", "memory_requested"));
         let panels = [
             panel("nodes", "nodes", nodes, Scale::Linear),
@@ -151,11 +162,11 @@ impl Chooser<'_> {
     /// A chart of the API server's utilisation, wait time and rejections.
     pub(super) fn api(&self) -> Option<Chart> {
         let series = self.series("api", "run")?;
-        let of = |column, label, color| lines(series, "", &[(column, label, color, Look::Filled)]);
+        let lines_for = |column, label, color| lines(series, "", &[(column, label, color, LineStyle::Filled)]);
         let panels = [
-            panel("API server utilisation (%)", "%", of("load", "busy", BLUE), Scale::Linear),
-            panel("maximum wait (s)", "s", of("wait", "wait", ORANGE), Scale::Linear),
-            panel("rejected requests", "requests", of("refused", "rejected", VERMILION), Scale::Linear),
+            panel("API server utilisation (%)", "%", lines_for("load", "busy", BLUE), Scale::Linear),
+            panel("maximum wait (s)", "s", lines_for("wait", "wait", ORANGE), Scale::Linear),
+            panel("rejected requests", "requests", lines_for("refused", "rejected", VERMILION), Scale::Linear),
         ];
         let panels = panels.into_iter().flatten().collect();
         self.over_time("api", "API server load, wait time and rejections", panels, "")
@@ -163,10 +174,10 @@ impl Chooser<'_> {
 }
 
 /// One line for each of `columns` that has data for `subject`.
-fn lines(series: &Series, subject: &str, columns: &[Shown<'_>]) -> Vec<Line> {
+fn lines(series: &Series, subject: &str, columns: &[LineSpec<'_>]) -> Vec<Line> {
     let Some(group) = series.groups.iter().find(|group: &&Group| group.subject == subject) else { return Vec::new() };
     let shown =
-        columns.iter().filter_map(|(column, label, color, look)| line(series, group, column, label, *color, *look));
+        columns.iter().filter_map(|(column, label, color, style)| line(series, group, column, label, *color, *style));
     shown.filter(|line| line.points.iter().any(|point| point.1.is_finite())).collect()
 }
 
@@ -175,7 +186,7 @@ fn panel(label: &str, unit: &str, lines: Vec<Line>, scale: Scale) -> Option<Pane
     Some(Panel { label: label.to_owned(), unit: unit.to_owned(), axis, lines })
 }
 
-fn happens(line: &Line) -> bool {
+fn has_positive_value(line: &Line) -> bool {
     line.points.iter().any(|point| point.1 > 0.0)
 }
 

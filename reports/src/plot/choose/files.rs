@@ -6,8 +6,8 @@
 use sim_core::results::Group;
 
 use super::{Chooser, OWN_CHARTS};
+use crate::format;
 use crate::plot::chart::Chart;
-use crate::words;
 
 impl Chooser<'_> {
     /// The charts that have a file but are not in the report. `omitted` are the candidates that it left out.
@@ -33,10 +33,10 @@ impl Chooser<'_> {
         };
         let notes = self.ranking.cut_note("workload", (OWN_CHARTS, series.groups.len()), "busiest");
         let chart = |group: &Group| {
-            let name = format!("latency-{}", words::slug(&group.subject));
+            let name = format!("latency-{}", format::slug(&group.subject));
             let key = format!("Latency of {}: median, 95th and 99th percentile", group.subject);
             let title = format!("Latency of {}: p50, p95 and p99", group.subject);
-            let requests = self.asked("workload", &group.subject, "request");
+            let requests = self.sample_size("workload", &group.subject, "request");
             let panels = vec![self.latency_panel(series, group)?];
             Some(self.over_time_of(requests, &name, &title, panels, &notes)?.keyed(key))
         };

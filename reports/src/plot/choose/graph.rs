@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use sim_core::metric;
 
 use super::Chooser;
-use crate::figures::ranking::{Subject, counted};
-use crate::plot::chart::{Caption, Chart, GraphChart, GraphEdge, GraphNode, NodeLook};
+use crate::format;
+use crate::metrics::ranking::{Subject, counted};
+use crate::plot::chart::{Caption, Chart, GraphChart, GraphEdge, GraphNode, NodeStyle};
 use crate::plot::graph::FAILING;
-use crate::words;
 use collapse::{Collapsed, Content, Group, Node};
 
 impl<'a> Chooser<'a> {
@@ -25,7 +25,7 @@ impl<'a> Chooser<'a> {
         let mut order: Vec<usize> = (0..nodes.len()).collect();
         self.ranking.sort(&mut order, |&at| (nodes[at].subject, nodes[at].traffic));
         self.ranking.sort(&mut order, |&at| (nodes[at].subject, nodes[at].failed));
-        let collapsed = Collapsed::of(&nodes, &edges, &order);
+        let collapsed = Collapsed::new(&nodes, &edges, &order);
         let mut edges = collapsed.edges();
         for root in (0..nodes.len()).filter(|at| self.ranking.root(nodes[*at].subject).is_some()) {
             let boxes: Vec<usize> = collapsed.path(root).into_iter().filter_map(|node| collapsed.home(node)).collect();
@@ -86,7 +86,7 @@ impl<'a> Chooser<'a> {
     }
 
     fn metric(&self, subject: Subject<'_>, metric: &str) -> Option<f64> {
-        self.ranking.metrics.figure(subject, metric).map(|figure| figure.value).filter(|value| value.is_finite())
+        self.ranking.metrics.metric(subject, metric).map(|found| found.value).filter(|value| value.is_finite())
     }
 
     fn graph_box(&self, group: &Group, nodes: &[Node<'_>]) -> GraphNode {
@@ -94,35 +94,35 @@ impl<'a> Chooser<'a> {
         let failed = members.iter().map(|node| node.failed).fold(0.0, f64::max);
         let is_degraded = members.iter().any(|node| node.is_degraded);
         let weight = members.iter().map(|node| node.traffic).sum();
-        let (name, lines, look) = match members[..] {
+        let (name, lines, style) = match members[..] {
             [node] if group.content == Content::Single => {
-                let look = match self.ranking.root(node.subject) {
-                    Some(_) => NodeLook::RootCause,
-                    None if node.subject.0 == "service" => NodeLook::Service,
-                    None => NodeLook::Other,
+                let style = match self.ranking.root(node.subject) {
+                    Some(_) => NodeStyle::RootCause,
+                    None if node.subject.0 == "service" => NodeStyle::Service,
+                    None => NodeStyle::Other,
                 };
-                (node.subject.1.to_owned(), self.node_lines(node), look)
+                (node.subject.1.to_owned(), self.node_lines(node), style)
             }
             _ => {
                 let (name, mut lines) = self.group_text(group.content, &members);
-                lines.extend((failed >= FAILING).then(|| format!("up to {}% errors", words::percentage(failed))));
-                (name, lines, NodeLook::Group)
+                lines.extend((failed >= FAILING).then(|| format!("up to {}% errors", format::percentage(failed))));
+                (name, lines, NodeStyle::Group)
             }
         };
-        GraphNode { name, look, lines, is_degraded, weight }
+        GraphNode { name, style, lines, is_degraded, weight }
     }
 
     /// The role and the metrics of a node, one line each.
     fn node_lines(&self, node: &Node<'_>) -> Vec<String> {
         let metric = |name: &str| self.metric(node.subject, name);
         let rate = metric(metric::RATE).map(|rate| {
-            let rate = format!("{}/s", words::figure(rate));
-            if node.failed > 0.0 { format!("{rate}, {}% errors", words::percentage(node.failed)) } else { rate }
+            let rate = format!("{}/s", format::significant(rate));
+            if node.failed > 0.0 { format!("{rate}, {}% errors", format::percentage(node.failed)) } else { rate }
         });
-        let slow = metric(metric::LATENCY_P99).map(|slow| format!("p99 {}", words::milliseconds(slow)));
+        let slow = metric(metric::LATENCY_P99).map(|slow| format!("p99 {}", format::milliseconds(slow)));
         let busy = [(metric::CPU, "CPU"), (metric::UTILISATION, "workers")]
             .into_iter()
-            .find_map(|(name, label)| metric(name).map(|value| format!("{label} {}%", words::percentage(value))));
+            .find_map(|(name, label)| metric(name).map(|value| format!("{label} {}%", format::percentage(value))));
         let load = [slow, busy].into_iter().flatten().collect::<Vec<_>>().join(" · ");
         let role = self.ranking.root(node.subject).map(|role| role.label().to_owned());
         let kind = (node.subject.0 == "component").then(|| "component".to_owned());

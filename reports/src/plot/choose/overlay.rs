@@ -2,7 +2,7 @@
 
 use sim_core::results::{Group, Series};
 
-use super::{Chooser, LINES, Line, Look, Panel, Scale, line};
+use super::{Chooser, LINES, Line, LineStyle, Panel, Scale, line};
 use crate::plot::chart::Chart;
 
 /// The name of the series that has one group per replication.
@@ -30,7 +30,13 @@ impl Chooser<'_> {
         };
         let marks = if self.windows.is_empty() { "" } else { "markers are from the first replication" };
         let panels = panels(series, |group| format!("#{}", group.subject));
-        self.timed(self.all_asked(), SERIES, "Throughput, failures and latency by replication", panels, [&first, marks])
+        self.timed(
+            self.total_sample_size(),
+            SERIES,
+            "Throughput, failures and latency by replication",
+            panels,
+            [&first, marks],
+        )
     }
 }
 
@@ -38,8 +44,9 @@ impl Chooser<'_> {
 pub(crate) fn panels(series: &Series, name: fn(&Group) -> String) -> Vec<Panel> {
     let panel = |(column, label, unit, scale): (&str, &str, &str, Scale)| {
         let groups = series.groups.iter().zip(LINES);
-        let lines: Vec<Line> =
-            groups.filter_map(|(group, color)| line(series, group, column, &name(group), color, Look::Plain)).collect();
+        let lines: Vec<Line> = groups
+            .filter_map(|(group, color)| line(series, group, column, &name(group), color, LineStyle::Plain))
+            .collect();
         let axis = scale.axis(&lines, TICKS)?;
         let label = if axis.logarithmic { format!("{label}, log scale") } else { label.to_owned() };
         Some(Panel { label, unit: unit.to_owned(), axis, lines })

@@ -2,18 +2,18 @@
 
 use sim_core::results::{Group, Series};
 
-use super::{Chooser, LINES, Line, Look, OWN_CHARTS, Panel, Scale, line};
+use super::{Chooser, LINES, Line, LineStyle, OWN_CHARTS, Panel, Scale, line};
+use crate::format;
 use crate::plot::chart::Chart;
-use crate::words;
 
 /// The series that this chart shows.
 pub(super) const SERIES: &str = "versions";
 
 /// The column, title, unit and line style of each panel.
-const PANELS: [(&str, &str, &str, Look); 3] = [
-    ("share", "traffic (%)", "%", Look::Steps),
-    ("error_rate", "error rate (%)", "%", Look::Plain),
-    ("ready", "ready replicas", "replicas", Look::Steps),
+const PANELS: [(&str, &str, &str, LineStyle); 3] = [
+    ("share", "traffic (%)", "%", LineStyle::Steps),
+    ("error_rate", "error rate (%)", "%", LineStyle::Plain),
+    ("ready", "ready replicas", "replicas", LineStyle::Steps),
 ];
 
 /// The approximate number of ticks on a panel's vertical axis.
@@ -37,7 +37,7 @@ impl Chooser<'_> {
                 }
             };
             let number = if at == 0 { String::new() } else { format!("-{}", at + 1) };
-            self.page(series, groups, &format!("{}{number}", words::slug(SERIES)), &note)
+            self.page(series, groups, &format!("{}{number}", format::slug(SERIES)), &note)
         };
         series.groups.chunks(each).take(OWN_CHARTS).enumerate().filter_map(page).collect()
     }
@@ -51,10 +51,10 @@ impl Chooser<'_> {
 
     /// One chart, for the versions in `groups`.
     fn page(&self, series: &Series, groups: &[Group], name: &str, note: &str) -> Option<Chart> {
-        let panels = PANELS.iter().filter_map(|(column, label, unit, look)| {
+        let panels = PANELS.iter().filter_map(|(column, label, unit, style)| {
             let lines = groups.iter().zip(LINES);
             let lines = lines.filter_map(|(group, color)| {
-                let line = line(series, group, column, &group.subject, color, *look)?;
+                let line = line(series, group, column, &group.subject, color, *style)?;
                 Some(Line { subject: self.service_of(group), ..line })
             });
             let lines: Vec<Line> = lines.collect();

@@ -2,7 +2,7 @@
 
 use sim_core::metric;
 
-use super::{Chooser, Line, Look, Panel, Scale};
+use super::{Chooser, Line, LineStyle, Panel, Scale};
 use crate::plot::chart::{Band, Chart};
 use crate::plot::style::{BLUE, VERMILION};
 
@@ -21,15 +21,16 @@ impl Chooser<'_> {
             let at = series.columns.iter().position(|column| column.name == name)?;
             group.values.get(at)
         };
-        let panel = |of: &str, label: &str, unit: &str, color, scale: Scale| {
-            let [low, quarter, middle, most, high] =
-                ["p2.5", "p25", "p50", "p75", "p97.5"].map(|line| column(&format!("{of}.{line}")));
+        let panel = |name: &str, label: &str, unit: &str, color, scale: Scale| {
+            let [low, lower_quartile, median, upper_quartile, high] =
+                ["p2.5", "p25", "p50", "p75", "p97.5"].map(|line| column(&format!("{name}.{line}")));
             let band = |low: &[f64], high: &[f64]| Band {
                 points: group.t_s.iter().zip(low).zip(high).map(|((at, low), high)| (*at, *low, *high)).collect(),
             };
-            let bands = vec![band(low?, high?), band(quarter?, most?)];
-            let points = group.t_s.iter().copied().zip(middle?.iter().copied()).collect();
-            let line = Line { subject: None, label: "median".to_owned(), color, look: Look::Plain, points, bands };
+            let bands = vec![band(low?, high?), band(lower_quartile?, upper_quartile?)];
+            let points = group.t_s.iter().copied().zip(median?.iter().copied()).collect();
+            let line =
+                Line { subject: None, label: "median".to_owned(), color, style: LineStyle::Plain, points, bands };
             // The axis must hold the widest band.
             let edge = Line { points: group.t_s.iter().copied().zip(high?.iter().copied()).collect(), ..line.clone() };
             let axis = scale.axis(&[edge], TICKS)?;

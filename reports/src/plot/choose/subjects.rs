@@ -5,7 +5,7 @@ use sim_core::order::Order;
 use sim_core::results::{Distribution, Group, Series};
 
 use super::Chooser;
-use crate::figures::ranking::{Role, Subject, counted, peak};
+use crate::metrics::ranking::{Role, Subject, counted, peak};
 use crate::plot::style::LINES;
 
 /// Marks a root cause. It precedes the name, so that it survives when a long label is truncated.
@@ -51,18 +51,22 @@ impl<'a> Chooser<'a> {
 
     /// The latency distributions of `kind` with at least `samples` values that get a line, and a note on them.
     pub(super) fn latencies(&self, kind: &'a str, samples: u64) -> (Vec<&'a Distribution>, String) {
-        let wanted =
-            |one: &&Distribution| one.kind == kind && one.name == "latency" && one.histogram.count() >= samples;
+        let wanted = |distribution: &&Distribution| {
+            distribution.kind == kind && distribution.name == "latency" && distribution.histogram.count() >= samples
+        };
         let mut shown: Vec<&Distribution> = self.results.distributions.iter().filter(wanted).collect();
         let all = shown.len();
-        self.ranking.sort(&mut shown, |&one| {
-            let busy = self.ranking.metrics.traffic((kind, &one.subject));
+        self.ranking.sort(&mut shown, |&distribution| {
+            let busy = self.ranking.metrics.traffic((kind, &distribution.subject));
             // If all fit, they have the colours that they have in the other charts.
-            ((kind, &one.subject), if all > LINES.len() { one.histogram.quantile(0.99) as f64 } else { busy })
+            (
+                (kind, &distribution.subject),
+                if all > LINES.len() { distribution.histogram.quantile(0.99) as f64 } else { busy },
+            )
         });
         shown.truncate(LINES.len());
         let notes = [
-            self.root_note(&shown.iter().map(|one| (kind, one.subject.as_str())).collect::<Vec<_>>()),
+            self.root_note(&shown.iter().map(|distribution| (kind, distribution.subject.as_str())).collect::<Vec<_>>()),
             self.ranking.cut_note(kind, (shown.len(), all), "highest p99"),
         ];
         (shown, joined(&notes))

@@ -6,10 +6,10 @@
 use sim_core::results::Distribution;
 
 use super::Chooser;
+use crate::format;
 use crate::plot::axis::{Axis, Tick};
-use crate::plot::chart::{Across, Caption, Chart, Line, LineChart, Look, Panel};
+use crate::plot::chart::{Caption, Chart, Line, LineChart, LineStyle, Panel, XAxis};
 use crate::plot::style::LINES;
-use crate::words;
 
 /// The number of points on each curve.
 const POINTS: u32 = 200;
@@ -22,13 +22,13 @@ impl Chooser<'_> {
     /// Both panels, with one line per workload.
     pub(super) fn tails(&self) -> Option<Chart> {
         let (shown, notes) = self.latencies("workload", 2);
-        let n = shown.iter().map(|one| one.histogram.count()).max()?;
+        let n = shown.iter().map(|distribution| distribution.histogram.count()).max()?;
         let rarest = (1.0 / n as f64).clamp(RAREST, 0.1);
         let lines = |points: fn(&Distribution, f64) -> Vec<(f64, f64)>| -> Vec<Line> {
-            let line = |(one, color): (&&Distribution, _)| {
-                let points = points(one, rarest.max(1.0 / one.histogram.count() as f64));
-                let label = self.label(("workload", &one.subject));
-                Line { subject: None, label, color, look: Look::Plain, points, bands: Vec::new() }
+            let line = |(distribution, color): (&&Distribution, _)| {
+                let points = points(distribution, rarest.max(1.0 / distribution.histogram.count() as f64));
+                let label = self.label(("workload", &distribution.subject));
+                Line { subject: None, label, color, style: LineStyle::Plain, points, bands: Vec::new() }
             };
             shown.iter().zip(LINES).map(line).collect()
         };
@@ -38,8 +38,8 @@ impl Chooser<'_> {
         if max <= min {
             return None;
         }
-        let across = Axis::fitting([min, max].into_iter(), TICKS, words::plain);
-        let label = if across.logarithmic { "latency (ms, log scale)" } else { "latency (ms)" };
+        let x_axis = Axis::fitting([min, max].into_iter(), TICKS, format::plain);
+        let label = if x_axis.logarithmic { "latency (ms, log scale)" } else { "latency (ms)" };
         let shares = Axis { from: 100.0 * rarest, to: 100.0, logarithmic: true, ticks: ticks(rarest) };
         let panel =
             |label: &str, axis: Axis, lines| Panel { label: label.to_owned(), unit: "%".to_owned(), axis, lines };
@@ -49,7 +49,7 @@ impl Chooser<'_> {
                 "Latency distribution of successful requests".to_owned(),
                 self.subtitle(&[notes]),
             ),
-            across: Across::Measured(across, label.to_owned()),
+            x_axis: XAxis::Measured(x_axis, label.to_owned()),
             panels: vec![
                 panel("requests at or below this latency (%)", Axis::linear(100.0, 5), within),
                 panel("requests above this latency (%, log scale)", shares, slower),
@@ -61,25 +61,25 @@ impl Chooser<'_> {
 }
 
 /// The cumulative distribution: the percentage of requests at or below each latency.
-fn within(one: &Distribution, _rarest: f64) -> Vec<(f64, f64)> {
+fn within(distribution: &Distribution, _rarest: f64) -> Vec<(f64, f64)> {
     let share = |at: u32| f64::from(at) / f64::from(POINTS);
-    (1..=POINTS).map(|at| (milliseconds(one, share(at)), 100.0 * share(at))).collect()
+    (1..=POINTS).map(|at| (milliseconds(distribution, share(at)), 100.0 * share(at))).collect()
 }
 
 /// The percentage of requests above each latency, down to the probability `rarest`.
-fn slower(one: &Distribution, rarest: f64) -> Vec<(f64, f64)> {
+fn slower(distribution: &Distribution, rarest: f64) -> Vec<(f64, f64)> {
     let share = |at: u32| libm::exp10(libm::log10(rarest) * f64::from(at) / f64::from(POINTS));
     // Skip the fastest request, which can be arbitrarily fast and would add a decade to the axis.
-    (1..=POINTS).map(|at| (milliseconds(one, 1.0 - share(at)), 100.0 * share(at))).collect()
+    (1..=POINTS).map(|at| (milliseconds(distribution, 1.0 - share(at)), 100.0 * share(at))).collect()
 }
 
-fn milliseconds(one: &Distribution, quantile: f64) -> f64 {
-    one.histogram.quantile(quantile.clamp(0.001, 1.0)) as f64 / 1e6
+fn milliseconds(distribution: &Distribution, quantile: f64) -> f64 {
+    distribution.histogram.quantile(quantile.clamp(0.001, 1.0)) as f64 / 1e6
 }
 
 /// Ticks at 100%, 10%, 1% and so on, down to the probability `rarest`.
 fn ticks(rarest: f64) -> Vec<Tick> {
     let all = (0..=6).map(|power| 100.0 * libm::exp10(-f64::from(power)));
     let shown = all.filter(|at| *at >= 99.0 * rarest);
-    shown.map(|at| Tick { at, label: words::trimmed(at, 6) }).collect()
+    shown.map(|at| Tick { at, label: format::trimmed(at, 6) }).collect()
 }

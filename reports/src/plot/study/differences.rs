@@ -4,11 +4,11 @@ use plotters::style::RGBColor;
 use sim_core::study::{Comparison, Verdict};
 
 use super::{Chooser, TICKS, blank, setting};
+use crate::format;
 use crate::plot::axis::Axis;
 use crate::plot::chart::{Chart, Dot, DotChart, DotGroup};
 use crate::plot::style::{AXIS, BLUE, GREEN, VERMILION};
 use crate::study;
-use crate::words;
 
 /// The maximum number of rows in a chart.
 const ROWS_MAX: usize = 40;
@@ -21,39 +21,41 @@ impl Chooser<'_> {
     /// A forest plot of all comparisons of one metric.
     pub(super) fn differences(&self, metric: usize) -> Option<Chart> {
         let results = self.results;
-        let of = &results.metrics[metric];
-        let mut all: Vec<&Comparison> = results.comparisons.iter().filter(|one| one.metric == metric).collect();
+        let definition = &results.metrics[metric];
+        let mut all: Vec<&Comparison> =
+            results.comparisons.iter().filter(|comparison| comparison.metric == metric).collect();
         if all.is_empty() {
             all = results
                 .winners
                 .iter()
                 .flat_map(|winner| &winner.comparisons)
-                .filter(|one| one.metric == metric)
+                .filter(|comparison| comparison.metric == metric)
                 .collect();
         }
-        all.retain(|one| one.difference.is_finite());
+        all.retain(|comparison| comparison.difference.is_finite());
         let rows = all.len();
         all.truncate(ROWS_MAX);
-        if all.is_empty() || all.iter().all(|one| one.difference == 0.0) {
+        if all.is_empty() || all.iter().all(|comparison| comparison.difference == 0.0) {
             return None;
         }
         let mut measured = all.clone();
-        measured.retain(|one| study::placeholder_text(results, one).is_none());
+        measured.retain(|comparison| study::placeholder_text(results, comparison).is_none());
         // Use percentages if every comparison has one and no value drops to nearly zero; otherwise the metric's unit.
-        let relative = measured.iter().all(|one| one.relative.is_some_and(|(share, ..)| share > LEAST - 1.0));
-        let unit = if of.unit == "%" { "pp" } else { &of.unit };
+        let relative =
+            measured.iter().all(|comparison| comparison.relative.is_some_and(|(share, ..)| share > LEAST - 1.0));
+        let unit = if definition.unit == "%" { "pp" } else { &definition.unit };
         let scale = match (measured.is_empty(), relative) {
             (true, _) => Scale { axis: blank(), label: String::new(), reference: f64::NAN, relative: false },
-            (false, true) => Scale::of_shares(&measured),
-            (false, false) => Scale::of_differences(&measured, unit),
+            (false, true) => Scale::for_ratios(&measured),
+            (false, false) => Scale::for_differences(&measured, unit),
         };
         let mut groups: Vec<DotGroup> = Vec::new();
-        for one in &all {
-            let name = self.heading(one);
-            let label = self.own(one.other, one.baseline);
-            let dot = match study::placeholder_text(results, one) {
-                Some(text) => Dot::missing(label, format!("{text} · {}", one.verdict.words())),
-                None => scale.dot(one, label, unit),
+        for comparison in &all {
+            let name = self.heading(comparison);
+            let label = self.own(comparison.other, comparison.baseline);
+            let dot = match study::placeholder_text(results, comparison) {
+                Some(text) => Dot::missing(label, format!("{text} · {}", comparison.verdict.as_str())),
+                None => scale.dot(comparison, label, unit),
             };
             match groups.last_mut().filter(|group| group.name == name) {
                 Some(group) => group.rows.push(dot),
@@ -62,11 +64,11 @@ impl Chooser<'_> {
         }
         let cut = if rows > ROWS_MAX { format!("first {ROWS_MAX} of {rows} comparisons") } else { String::new() };
         let notes = ["paired runs, 95% confidence intervals, Holm-corrected significance", &cut];
-        let key = format!("{}: what differs, and how sure that is", of.label());
-        let title = format!("Differences in {}", words::spoken(&of.label()));
+        let key = format!("{}: what differs, and how sure that is", definition.label());
+        let title = format!("Differences in {}", format::prose_name(&definition.label()));
         Some(
             Chart::Dots(DotChart {
-                caption: self.caption(&format!("differences-{}", of.label()), title, &notes),
+                caption: self.caption(&format!("differences-{}", definition.label()), title, &notes),
                 axis: scale.axis,
                 label: scale.label,
                 reference: scale.reference,
@@ -77,12 +79,12 @@ impl Chooser<'_> {
     }
 
     /// The parameter values that both points share, and the baseline: "rate=100/s, compared with balancer=Random".
-    fn heading(&self, one: &Comparison) -> String {
-        let (base, other) = (&self.results.points[one.baseline], &self.results.points[one.other]);
+    fn heading(&self, comparison: &Comparison) -> String {
+        let (base, other) = (&self.results.points[comparison.baseline], &self.results.points[comparison.other]);
         let factors = self.results.factors.iter().zip(base.levels.iter().zip(&other.levels));
         let same = factors.filter(|(_, (level, theirs))| level == theirs);
         let same = same.map(|(factor, (level, _))| setting(factor, *level));
-        let against = format!("compared with {}", self.own(one.baseline, one.other));
+        let against = format!("compared with {}", self.own(comparison.baseline, comparison.other));
         same.chain([against]).collect::<Vec<_>>().join(", ")
     }
 
@@ -106,8 +108,9 @@ struct Scale {
 
 impl Scale {
     /// An axis of ratios to the baseline, labelled as percentage changes.
-    fn of_shares(all: &[&Comparison]) -> Scale {
-        let ends = all.iter().filter_map(|one| one.relative).flat_map(|(value, low, high)| [value, low, high]);
+    fn for_ratios(all: &[&Comparison]) -> Scale {
+        let ends =
+            all.iter().filter_map(|comparison| comparison.relative).flat_map(|(value, low, high)| [value, low, high]);
         let ratios = ends.map(|share| (1.0 + share).max(LEAST));
         let (min, max) = ratios.fold((1.0_f64, 1.0_f64), |(a, b), ratio| (a.min(ratio), b.max(ratio)));
         let label = "change (%)".to_owned();
@@ -126,9 +129,9 @@ impl Scale {
         Scale { axis, label, reference: 1.0, relative: true }
     }
 
-    fn of_differences(all: &[&Comparison], unit: &str) -> Scale {
-        let ends = all.iter().flat_map(|one| {
-            let (low, high) = one.interval.unwrap_or((one.difference, one.difference));
+    fn for_differences(all: &[&Comparison], unit: &str) -> Scale {
+        let ends = all.iter().flat_map(|comparison| {
+            let (low, high) = comparison.interval.unwrap_or((comparison.difference, comparison.difference));
             [low, high]
         });
         let (min, max) = ends.fold((0.0_f64, 0.0_f64), |(a, b), end| (a.min(end), b.max(end)));
@@ -136,19 +139,25 @@ impl Scale {
         Scale { axis: Axis::around(min, max, TICKS), label, reference: 0.0, relative: false }
     }
 
-    fn dot(&self, one: &Comparison, label: String, unit: &str) -> Dot {
-        let (value, interval, shown) = match one.relative.filter(|_| self.relative) {
+    fn dot(&self, comparison: &Comparison, label: String, unit: &str) -> Dot {
+        let (value, interval, shown) = match comparison.relative.filter(|_| self.relative) {
             Some((share, low, high)) => (1.0 + share, Some((1.0 + low, 1.0 + high)), study::percent(share)),
-            None => (one.difference, one.interval, words::quantity(one.difference, unit)),
+            None => (comparison.difference, comparison.interval, format::quantity(comparison.difference, unit)),
         };
         let interval = interval.map(|(low, high)| (low.max(self.axis.from), high.min(self.axis.to)));
-        Dot { label, value, interval, color: color(one.verdict), note: format!("{shown} · {}", one.verdict.words()) }
+        Dot {
+            label,
+            value,
+            interval,
+            color: color(comparison.verdict),
+            note: format!("{shown} · {}", comparison.verdict.as_str()),
+        }
     }
 }
 
 /// Formats a value with its sign: "+20", "0", "−50".
 fn signed(value: f64) -> String {
-    format!("{}{}", if value > 0.0 { "+" } else { "" }, words::plain(value.round()))
+    format!("{}{}", if value > 0.0 { "+" } else { "" }, format::plain(value.round()))
 }
 
 fn color(verdict: Verdict) -> RGBColor {

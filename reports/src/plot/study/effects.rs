@@ -8,11 +8,11 @@
 use sim_core::order::Order;
 use sim_core::results::possible;
 
-use super::{Chooser, TICKS, along, blank, fitting, is_numeric, setting, titled, with_unit};
+use super::{Chooser, TICKS, blank, fitting, is_numeric, parameter_axis, setting, titled, with_unit};
+use crate::format;
 use crate::plot::chart::{Chart, Dot, DotChart, DotGroup, Mark, Measure, ScatterChart};
 use crate::plot::style::BLUE;
 use crate::study;
-use crate::words;
 
 /// The maximum number of rows in a chart, with one row per level of each factor.
 const ROWS_MAX: usize = 40;
@@ -22,7 +22,7 @@ const FACTORS_MAX: usize = 6;
 impl Chooser<'_> {
     /// A chart of the main effect of each factor on a metric.
     pub(super) fn effects(&self, metric: usize) -> Option<Chart> {
-        let (results, of) = (self.results, &self.results.metrics[metric]);
+        let (results, definition) = (self.results, &self.results.metrics[metric]);
         let varied = results.factors.iter().filter(|factor| factor.levels.len() > 1);
         let settings: usize = varied.clone().map(|factor| factor.levels.len()).sum();
         // A single numeric factor already has a line chart.
@@ -37,9 +37,9 @@ impl Chooser<'_> {
                 if let Some(text) = self.placeholder(metric, &points) {
                     return Some(Dot::missing(label, text.to_owned()));
                 }
-                let (mean, half) = study::together(results, metric, &points)?;
-                let interval = half.map(|half| possible(&of.unit, mean, half));
-                let note = words::with_margin(mean, interval, &of.unit);
+                let (mean, half) = study::mean_over(results, metric, &points)?;
+                let interval = half.map(|half| possible(&definition.unit, mean, half));
+                let note = format::with_margin(mean, interval, &definition.unit);
                 Some(Dot { label, value: mean, interval, color: BLUE, note })
             };
             let rows: Vec<Dot> = (0..factor.levels.len()).filter_map(dot).collect();
@@ -54,7 +54,7 @@ impl Chooser<'_> {
         groups.order_by(|a, b| b.0.total_cmp(&a.0));
         let groups: Vec<DotGroup> = groups.into_iter().map(|(_, group)| group).collect();
         let all: Vec<usize> = (0..results.points.len()).collect();
-        let (mean, _) = study::together(results, metric, &all)?;
+        let (mean, _) = study::mean_over(results, metric, &all)?;
         let reference = if self.placeholder(metric, &all).is_some() { f64::NAN } else { mean };
         let dots = groups.iter().flat_map(|group| &group.rows);
         let ends = dots.flat_map(|dot| dot.interval.map_or([dot.value; 2], |(low, high)| [low, high]));
@@ -63,18 +63,20 @@ impl Chooser<'_> {
         let what = if averaged { "averaged over the other parameters" } else { "one parameter varied at a time" };
         let what = if results.factors.len() == 1 { "" } else { what };
         let (key, title) = match &results.factors[..] {
-            [only] => (format!("{} by {}", of.label(), only.name), format!("{} by {}", titled(of), only.name)),
+            [only] => {
+                (format!("{} by {}", definition.label(), only.name), format!("{} by {}", titled(definition), only.name))
+            }
             _ => (
-                format!("What each factor does to {}, the strongest first", of.label()),
-                format!("Effect of each parameter on {}, largest first", words::spoken(&of.label())),
+                format!("What each factor does to {}, the strongest first", definition.label()),
+                format!("Effect of each parameter on {}, largest first", format::prose_name(&definition.label())),
             ),
         };
         let line = if reference.is_nan() { "" } else { "vertical line: overall mean" };
         let notes = [what, "error bars: 95% confidence interval", line];
         Some(
             Chart::Dots(DotChart {
-                caption: self.caption(&format!("effects-{}", of.label()), title, &notes),
-                label: with_unit(of),
+                caption: self.caption(&format!("effects-{}", definition.label()), title, &notes),
+                label: with_unit(definition),
                 axis,
                 reference,
                 groups,
@@ -111,7 +113,7 @@ impl Chooser<'_> {
     }
 
     fn scattered(&self, metric: usize, factor: usize) -> Option<Chart> {
-        let (results, of, by) = (self.results, &self.results.metrics[metric], &self.results.factors[factor]);
+        let (results, definition, by) = (self.results, &self.results.metrics[metric], &self.results.factors[factor]);
         let best = results.winners.first().map_or_else(Vec::new, |winner| study::leaders(results, winner));
         let mark = |(at, point): (usize, &sim_core::study::Point)| {
             let estimate = &point.estimates[metric];
@@ -119,7 +121,7 @@ impl Chooser<'_> {
                 label: setting(by, point.levels[factor]),
                 x: (by.levels[point.levels[factor]].magnitude.unwrap_or(f64::NAN), 0.0),
                 y: (estimate.mean, estimate.half_width.unwrap_or(0.0)),
-                stands_out: best.contains(&at),
+                is_highlighted: best.contains(&at),
             }
         };
         let points = results.points.iter().enumerate().filter(|(at, _)| self.placeholder(metric, &[*at]).is_none());
@@ -131,17 +133,17 @@ impl Chooser<'_> {
             1 => "blue: best configuration",
             _ => "blue: tied for best",
         };
-        let key = format!("{} of every candidate, by {}", of.label(), by.name);
-        let title = format!("{} of each configuration by {}", titled(of), by.name);
+        let key = format!("{} of every candidate, by {}", definition.label(), by.name);
+        let title = format!("{} of each configuration by {}", titled(definition), by.name);
         Some(
             Chart::Scatter(ScatterChart {
                 caption: self.caption(
-                    &format!("{}-scatter-{}", of.label(), by.name),
+                    &format!("{}-scatter-{}", definition.label(), by.name),
                     title,
                     &[found, &self.omitted(&[metric])],
                 ),
-                x: Measure { label: by.name.clone(), unit: String::new(), axis: along(from, to) },
-                y: Measure { label: with_unit(of), unit: of.unit.clone(), axis: y },
+                x: Measure { label: by.name.clone(), unit: String::new(), axis: parameter_axis(from, to) },
+                y: Measure { label: with_unit(definition), unit: definition.unit.clone(), axis: y },
                 marks,
                 joined: false,
             })

@@ -4,7 +4,7 @@ use sim_core::results::possible;
 
 use super::{Chooser, TICKS, fitting, titled, with_unit};
 use crate::plot::chart::{Chart, Mark, Measure, ScatterChart};
-use crate::{study, words};
+use crate::{format, study};
 
 impl Chooser<'_> {
     /// Plots each of the frontier's metrics against its first metric, which is the cost if there is one.
@@ -21,47 +21,47 @@ impl Chooser<'_> {
         let results = self.results;
         let over = &results.frontier_metrics;
         let mark = |(at, point): (usize, &sim_core::study::Point)| {
-            let figure = |metric: usize| {
+            let coordinate = |metric: usize| {
                 let estimate = &point.estimates[metric];
                 (estimate.mean, estimate.half_width.unwrap_or(0.0))
             };
             Mark {
                 label: study::point_label(results, at),
-                x: figure(x),
-                y: figure(y),
-                stands_out: results.frontier.contains(&at),
+                x: coordinate(x),
+                y: coordinate(y),
+                is_highlighted: results.frontier.contains(&at),
             }
         };
         let is_measured = |at: usize| [x, y].iter().all(|metric| self.placeholder(*metric, &[at]).is_none());
         let marks = results.points.iter().enumerate().filter(|(at, _)| is_measured(*at)).map(mark);
         let marks: Vec<Mark> = marks.filter(|mark| mark.x.0.is_finite() && mark.y.0.is_finite()).collect();
-        let measure = |metric: usize, figure: fn(&Mark) -> (f64, f64)| {
-            let of = &results.metrics[metric];
+        let measure = |metric: usize, coordinate: fn(&Mark) -> (f64, f64)| {
+            let definition = &results.metrics[metric];
             // The axis must hold both ends of every error bar, and only points on the frontier have one.
             let ends = marks.iter().flat_map(|mark| {
-                let (value, half_width) = figure(mark);
-                <[f64; 2]>::from(possible(&of.unit, value, if mark.stands_out { half_width } else { 0.0 }))
+                let (value, half_width) = coordinate(mark);
+                <[f64; 2]>::from(possible(&definition.unit, value, if mark.is_highlighted { half_width } else { 0.0 }))
             });
             let axis = fitting(ends, TICKS)?;
-            let label = with_unit(of);
+            let label = with_unit(definition);
             let label = if axis.logarithmic { format!("{label}, log scale") } else { label };
-            Some(Measure { label, unit: of.unit.clone(), axis })
+            Some(Measure { label, unit: definition.unit.clone(), axis })
         };
-        let (across, up) = (measure(x, |mark| mark.x)?, measure(y, |mark| mark.y)?);
+        let (horizontal, vertical) = (measure(x, |mark| mark.x)?, measure(y, |mark| mark.y)?);
         let names: Vec<String> = over.iter().map(|metric| results.metrics[*metric].label()).collect();
-        let blue = format!("blue: Pareto-optimal in {}; grey: dominated", words::list(&names, names.len()));
+        let blue = format!("blue: Pareto-optimal in {}; grey: dominated", format::list(&names, names.len()));
         let omitted = self.omitted(&[x, y]);
         let title = format!(
             "{} against {}: Pareto frontier",
             titled(&results.metrics[y]),
-            words::spoken(&results.metrics[x].label())
+            format::prose_name(&results.metrics[x].label())
         );
         let (x, y) = (&results.metrics[x].label(), &results.metrics[y].label());
         Some(
             Chart::Scatter(ScatterChart {
                 caption: self.caption(&format!("frontier-{x}-{y}"), title, &[&blue, &omitted]),
-                x: across,
-                y: up,
+                x: horizontal,
+                y: vertical,
                 joined: over.len() == 2,
                 marks,
             })

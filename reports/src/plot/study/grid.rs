@@ -4,14 +4,14 @@
 //! two parameters, each plotted value is the mean over the remaining ones.
 
 use plotters::style::RGBColor;
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::order::Order;
 use sim_core::results::possible;
 use sim_core::study::Factor;
 
-use super::{Chooser, TICKS, along, fitting, is_numeric, misses_constraint, setting, titled, with_unit};
+use super::{Chooser, TICKS, fitting, is_numeric, misses_constraint, parameter_axis, setting, titled, with_unit};
 use crate::plot::axis::{Axis, Tick};
-use crate::plot::chart::{Across, Band, Cell, Chart, HeatChart, HeatColumns, Line, LineChart, Look, Panel};
+use crate::plot::chart::{Band, Cell, Chart, HeatChart, HeatColumns, Line, LineChart, LineStyle, Panel, XAxis};
 use crate::plot::style::LINES;
 use crate::study;
 
@@ -38,23 +38,27 @@ impl Chooser<'_> {
         // The compared factor gets the lines, and a numeric factor gets the horizontal axis.
         let compared = self.compared();
         let mut pairs = Vec::new();
-        for &across in &varied {
-            if varied.len() == 1 && is_numeric(&factors[across]) {
-                pairs.push((across, None));
+        for &x_factor in &varied {
+            if varied.len() == 1 && is_numeric(&factors[x_factor]) {
+                pairs.push((x_factor, None));
             }
-            let others = varied.iter().filter(|other| **other != across);
-            pairs.extend(others.map(|other| (across, Some(*other))));
+            let others = varied.iter().filter(|other| **other != x_factor);
+            pairs.extend(others.map(|other| (x_factor, Some(*other))));
         }
-        pairs.retain(|(across, lines)| {
+        pairs.retain(|(x_factor, lines)| {
             lines.is_none_or(|lines| {
-                let natural = is_numeric(&factors[*across]) && !is_numeric(&factors[lines]);
-                let alike = is_numeric(&factors[*across]) == is_numeric(&factors[lines]);
-                natural || (alike && *across < lines)
+                let natural = is_numeric(&factors[*x_factor]) && !is_numeric(&factors[lines]);
+                let alike = is_numeric(&factors[*x_factor]) == is_numeric(&factors[lines]);
+                natural || (alike && *x_factor < lines)
             })
         });
         let rank = |pair: &(usize, Option<usize>)| (pair.1 != compared, !is_numeric(&factors[pair.0]));
         pairs.order_by_key(rank);
-        pairs.into_iter().take(PAIRS_MAX).filter_map(|(across, lines)| self.response(metric, across, lines)).collect()
+        pairs
+            .into_iter()
+            .take(PAIRS_MAX)
+            .filter_map(|(x_factor, lines)| self.response(metric, x_factor, lines))
+            .collect()
     }
 
     /// The factor whose levels the study compares.
@@ -63,26 +67,26 @@ impl Chooser<'_> {
         of_winners.or_else(|| self.results.factors.iter().position(|factor| !is_numeric(factor)))
     }
 
-    fn response(&self, metric: usize, across: usize, lines: Option<usize>) -> Option<Chart> {
+    fn response(&self, metric: usize, x_factor: usize, lines: Option<usize>) -> Option<Chart> {
         let results = self.results;
-        let (factor, of) = (&results.factors[across], &results.metrics[metric]);
+        let (factor, definition) = (&results.factors[x_factor], &results.metrics[metric]);
         let settings: Vec<Option<usize>> = match lines {
             Some(lines) => (0..results.factors[lines].levels.len()).map(Some).collect(),
             None => vec![None],
         };
         let shown = settings.iter().take(LINES.len()).zip(LINES);
         let drawn: Vec<Line> =
-            shown.map(|(level, color)| self.line(metric, across, lines.zip(*level), color)).collect();
+            shown.map(|(level, color)| self.line(metric, x_factor, lines.zip(*level), color)).collect();
         let ends = drawn.iter().flat_map(|line| &line.bands).flat_map(|band| &band.points);
         let ends = ends.flat_map(|point| [point.1, point.2]);
         let values = drawn.iter().flat_map(|line| &line.points).map(|point| point.1);
         // Ignore interval ends below zero, because the metric cannot be negative.
         let axis = fitting(values.chain(ends.filter(|end| *end > 0.0)), TICKS)?;
-        let label = with_unit(of);
+        let label = with_unit(definition);
         let label = if axis.logarithmic { format!("{label}, log scale") } else { label };
-        let mut name = format!("{}-by-{}", of.label(), factor.name);
-        let mut key = format!("{} by {}", of.label(), factor.name);
-        let mut title = format!("{} by {}", titled(of), factor.name);
+        let mut name = format!("{}-by-{}", definition.label(), factor.name);
+        let mut key = format!("{} by {}", definition.label(), factor.name);
+        let mut title = format!("{} by {}", titled(definition), factor.name);
         if let Some(lines) = lines {
             name.push_str(&format!("-and-{}", results.factors[lines].name));
             key.push_str(&format!(", a line a setting of {}", results.factors[lines].name));
@@ -99,8 +103,8 @@ impl Chooser<'_> {
         Some(
             Chart::Lines(LineChart {
                 caption: self.caption(&name, title, &notes),
-                across: across_of(factor),
-                panels: vec![Panel { label, unit: of.unit.clone(), axis, lines: drawn }],
+                x_axis: factor_axis(factor),
+                panels: vec![Panel { label, unit: definition.unit.clone(), axis, lines: drawn }],
                 windows: Vec::new(),
                 warm_up_s: 0.0,
             })
@@ -109,12 +113,12 @@ impl Chooser<'_> {
     }
 
     /// The line of a metric along a factor, at one level of another factor if `at` is given.
-    fn line(&self, metric: usize, across: usize, at: Option<(usize, usize)>, color: RGBColor) -> Line {
-        let factor = &self.results.factors[across];
+    fn line(&self, metric: usize, x_factor: usize, at: Option<(usize, usize)>, color: RGBColor) -> Line {
+        let factor = &self.results.factors[x_factor];
         let (mut points, mut band) = (Vec::new(), Vec::new());
         for (level, value) in factor.levels.iter().enumerate() {
             let x = if is_numeric(factor) { value.magnitude.unwrap_or(f64::NAN) } else { level as f64 };
-            let settings: Vec<(usize, usize)> = at.into_iter().chain([(across, level)]).collect();
+            let settings: Vec<(usize, usize)> = at.into_iter().chain([(x_factor, level)]).collect();
             let (mean, half) = match self.measured(metric, &self.points_at(&settings)) {
                 Some((mean, half)) => (mean, half.unwrap_or(f64::NAN)),
                 None => (f64::NAN, f64::NAN),
@@ -123,14 +127,14 @@ impl Chooser<'_> {
             let (low, high) = possible(&self.results.metrics[metric].unit, mean, half);
             band.push((x, low, high));
         }
-        let of = |(factor, level): (usize, usize)| setting(&self.results.factors[factor], level);
-        let label = at.map_or_else(|| "mean".to_owned(), of);
-        Line { subject: None, label, color, look: Look::Dotted, points, bands: vec![Band { points: band }] }
+        let describe = |(factor, level): (usize, usize)| setting(&self.results.factors[factor], level);
+        let label = at.map_or_else(|| "mean".to_owned(), describe);
+        Line { subject: None, label, color, style: LineStyle::Dotted, points, bands: vec![Band { points: band }] }
     }
 
     /// A heat map of a metric over two parameters, with the best feasible cells outlined.
     pub(super) fn heat(&self, metric: usize) -> Option<Chart> {
-        let (results, of) = (self.results, &self.results.metrics[metric]);
+        let (results, definition) = (self.results, &self.results.metrics[metric]);
         let factors = &results.factors;
         let mut varied: Vec<usize> = (0..factors.len()).filter(|at| factors[*at].levels.len() > 1).collect();
         // The compared parameter gets the rows. Of the others, the one with the most values gets the columns.
@@ -157,7 +161,8 @@ impl Chooser<'_> {
             ""
         } else if varied.len() == 2 && results.winners[0].metric == metric {
             // Each cell is one point and this metric ranks the study, so outline the points that the headline names.
-            let leaders: Vec<usize> = results.winners.iter().flat_map(|one| study::leaders(results, one)).collect();
+            let leaders: Vec<usize> =
+                results.winners.iter().flat_map(|winner| study::leaders(results, winner)).collect();
             framed.retain(|cell| points(*cell).iter().any(|point| leaders.contains(point)));
             if results.winners.len() > 1 {
                 "outlined: best or tied for best in its group"
@@ -165,7 +170,7 @@ impl Chooser<'_> {
                 "outlined: best or tied for best"
             }
         } else {
-            framed = best_of_each_column(&framed, &values, of.better);
+            framed = best_of_each_column(&framed, &values, definition.better);
             "outlined: best or tied for best in its column"
         };
         let all = values.iter().flatten().copied();
@@ -181,8 +186,12 @@ impl Chooser<'_> {
         let by = format!("by {} and {}", factors[rows].name, factors[columns].name);
         let labels = factors[columns].levels.iter().map(|level| level.label.clone()).collect();
         let chart = Chart::Heat(HeatChart {
-            caption: self.caption(&format!("{}-heat", of.label()), format!("{} {by}", titled(of)), &notes),
-            unit: of.unit.clone(),
+            caption: self.caption(
+                &format!("{}-heat", definition.label()),
+                format!("{} {by}", titled(definition)),
+                &notes,
+            ),
+            unit: definition.unit.clone(),
             rows: (0..height).map(|row| setting(&factors[rows], row)).collect(),
             columns: HeatColumns::Settings(labels, factors[columns].name.clone()),
             values,
@@ -191,7 +200,7 @@ impl Chooser<'_> {
             unavailable,
             logarithmic,
         });
-        Some(chart.keyed(format!("{} {by}", of.label())))
+        Some(chart.keyed(format!("{} {by}", definition.label())))
     }
 }
 
@@ -211,18 +220,18 @@ fn best_of_each_column(candidates: &[Cell], values: &[Vec<f64>], better: Better)
 }
 
 /// The horizontal axis of a factor: to scale if its levels are numeric, otherwise categorical.
-fn across_of(factor: &Factor) -> Across {
+fn factor_axis(factor: &Factor) -> XAxis {
     let name = factor.name.clone();
     let known: Vec<(f64, &str)> =
         factor.levels.iter().filter_map(|level| Some((level.magnitude?, level.label.as_str()))).collect();
     let (Some(first), Some(last)) = (known.first(), known.last().filter(|_| is_numeric(factor))) else {
-        return Across::Settings(factor.levels.iter().map(|level| level.label.clone()).collect(), name);
+        return XAxis::Settings(factor.levels.iter().map(|level| level.label.clone()).collect(), name);
     };
     let (from, to) = (first.0, last.0);
     let tick = |(at, label): &(f64, &str)| Tick { at: *at, label: (*label).to_owned() };
-    let mut axis = along(from, to);
+    let mut axis = parameter_axis(from, to);
     if known.len() <= SETTINGS_MAX {
         axis = Axis { from, to, ticks: known.iter().map(tick).collect(), ..axis };
     }
-    Across::Measured(axis, name)
+    XAxis::Measured(axis, name)
 }

@@ -4,7 +4,7 @@ use sim_core::metric;
 
 use super::*;
 use crate::plot::chart::{Cell, HeatChart};
-use crate::plot::style::{INK, Type};
+use crate::plot::style::{Font, INK};
 use crate::sample_study::{balancers, grown};
 
 const HOUR_MS: f64 = 3_600_000.0;
@@ -26,8 +26,11 @@ fn failing(mut results: StudyResults, points: &[usize]) -> StudyResults {
         estimate.mean = estimate.samples.iter().sum::<f64>() / estimate.samples.len() as f64;
         estimate.half_width = Some(HOUR_MS);
     }
-    for one in results.comparisons.iter_mut().filter(|one| one.metric == 0 && points.contains(&one.other)) {
-        (one.difference, one.interval, one.relative) = (HOUR_MS, Some((0.0, 2.0 * HOUR_MS)), Some((2e4, 0.0, 4e4)));
+    for comparison in
+        results.comparisons.iter_mut().filter(|comparison| comparison.metric == 0 && points.contains(&comparison.other))
+    {
+        (comparison.difference, comparison.interval, comparison.relative) =
+            (HOUR_MS, Some((0.0, 2.0 * HOUR_MS)), Some((2e4, 0.0, 4e4)));
     }
     results
 }
@@ -108,14 +111,14 @@ fn a_placeholder_is_not_plotted_and_does_not_stretch_an_axis() {
             assert!(alt.contains("n/a (over 1% failed)") && !alt.contains(" min"), "{alt}");
         }
         for plot in crate::plot::for_page(&after, crate::plot::drawn(&after, &crate::plot::WIDE)) {
-            [plot.wide, plot.phone].iter().for_each(crate::plot::tests::legible);
+            [plot.wide, plot.phone].iter().for_each(crate::plot::tests::assert_legible);
         }
     }
 }
 
 #[test]
 fn a_narrow_label_keeps_its_values() {
-    let face = Type { size: 12.0, bold: false, color: INK };
+    let face = Font { size: 12.0, bold: false, color: INK };
     let label = "web.replicas=4 orders.replicas=7";
     for expected in [label, "web…=4 ord…=7", "4 7"] {
         assert_eq!(face.fitted_label(label, face.width(expected)), expected);

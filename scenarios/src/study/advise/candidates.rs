@@ -10,12 +10,12 @@ use std::sync::atomic::AtomicBool;
 use language::Loaded;
 use language::schema::{Action, Release, Scenario, Version, Workload};
 use language::text::Diagnostics;
-use sim_core::figure::Metric;
+use sim_core::metric_value::Metric;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Distribution, SimDuration};
 
+use super::configurations::{Applied, ConfigurationSet, for_advice};
 use super::report::{Reason, Rejection};
-use super::roster::{Applied, Roster, for_advice};
 use super::{goal, ranking};
 use crate::Template;
 use crate::study::configurations::in_parallel;
@@ -30,7 +30,7 @@ const SMALL: usize = 10_000;
 /// The baseline and the candidate changes, ready to be tested.
 #[derive(Clone, Debug)]
 pub struct Candidates {
-    pub(super) roster: Roster,
+    pub(super) configs: ConfigurationSet,
     pub(super) offers: Offers,
 }
 
@@ -64,30 +64,30 @@ impl Candidates {
     pub(super) fn new(study: Study, request: &Request) -> Candidates {
         let read = || Template::read(&request.scenario, &request.set).map(Arc::new);
         let template = study.configurations.template(0).cloned().map_or_else(read, Ok);
-        let roster = Roster::new(study, template);
-        let points = roster.plan.points.iter().enumerate().skip(1);
+        let configs = ConfigurationSet::new(study, template);
+        let points = configs.plan.points.iter().enumerate().skip(1);
         let all =
             points.map(|(point, planned)| Offer { change: planned.levels[0].clone(), state: State::Loaded(point) });
         let offers =
-            Offers { all: all.collect(), rejected: Vec::new(), releases: vec![roster.base().releases.clone()] };
-        Candidates { roster, offers }
+            Offers { all: all.collect(), rejected: Vec::new(), releases: vec![configs.base().releases.clone()] };
+        Candidates { configs, offers }
     }
 
     /// The plan. Its points are the baseline and the candidates that have been loaded so far.
     #[inline]
     pub fn plan(&self) -> &Plan {
-        &self.roster.plan
+        &self.configs.plan
     }
 
     /// The scenario without a change.
     #[inline]
     pub fn baseline(&self) -> &Loaded {
-        &self.roster.baseline
+        &self.configs.baseline
     }
 
     #[inline]
     pub(super) fn load_all(&mut self, stop: &AtomicBool) {
-        self.offers.load(&Vec::from_iter(0..self.offers.all.len()), &mut self.roster, stop);
+        self.offers.load(&Vec::from_iter(0..self.offers.all.len()), &mut self.configs, stop);
         self.offers.all.retain(|offer| offer.state != State::Dropped);
     }
 }
@@ -105,21 +105,22 @@ impl Request {
         study.plan.points[0].label = "without change".to_owned();
         study.plan.points[0].fingerprint = for_advice(study.plan.points[0].fingerprint);
         let mut candidates = Candidates::new(study, self);
-        let Candidates { roster, offers } = &mut candidates;
+        let Candidates { configs, offers } = &mut candidates;
         let mut changes = Vec::new();
         for factor in own {
-            changes.extend(own_changes(factor, roster)?);
+            changes.extend(own_changes(factor, configs)?);
         }
-        changes.extend(offered(roster.base()));
+        changes.extend(offered(configs.base()));
         offers.all.extend(changes.into_iter().map(|change| Offer { change, state: State::Waiting }));
 
         let is_hours = |metric: &&Metric| **metric == ranking::replica_hours(&metric.subject);
-        let recorded: BTreeSet<&String> = roster.plan.metrics.iter().filter(is_hours).map(|one| &one.subject).collect();
-        let services = roster.base().services.keys().filter(|name| !recorded.contains(name));
+        let recorded: BTreeSet<&String> =
+            configs.plan.metrics.iter().filter(is_hours).map(|metric| &metric.subject).collect();
+        let services = configs.base().services.keys().filter(|name| !recorded.contains(name));
         let mut added: Vec<Metric> = services.map(|name| ranking::replica_hours(name)).collect();
-        added.extend(Some(goal::success_rate()).filter(|metric| !roster.plan.metrics.contains(metric)));
-        roster.plan.metrics.extend(added);
-        let Scenario { services, workloads, components, .. } = roster.base();
+        added.extend(Some(goal::success_rate()).filter(|metric| !configs.plan.metrics.contains(metric)));
+        configs.plan.metrics.extend(added);
+        let Scenario { services, workloads, components, .. } = configs.base();
         if offers.all.len() * (services.len() + workloads.len() + components.len()) <= SMALL {
             candidates.load_all(stop);
         }
@@ -129,12 +130,12 @@ impl Request {
 
 /// A change for each value of one of the user's factors.
 #[inline]
-fn own_changes(factor: &Factor, roster: &Roster) -> Result<Vec<Level>, Diagnostics> {
+fn own_changes(factor: &Factor, configs: &ConfigurationSet) -> Result<Vec<Level>, Diagnostics> {
     let spread = || (0..SPREAD).map(|at| factor.at(f64::from(at) / f64::from(SPREAD))).collect();
     let sets = factor.grid().unwrap_or_else(spread).into_iter().flat_map(|level| level.settings);
     let changes: Vec<Level> = sets.map(|set| Level { label: set.clone(), settings: vec![set] }).collect();
     // A factor without any valid value is a mistake in the command, such as a misspelt path.
-    let mut errors = changes.iter().map(|change| roster.apply(change.clone()).err());
+    let mut errors = changes.iter().map(|change| configs.apply(change.clone()).err());
     match errors.next().flatten() {
         Some(first) if errors.all(|error| error.is_some()) => Err(first),
         _ => Ok(changes),
@@ -144,25 +145,25 @@ fn own_changes(factor: &Factor, roster: &Roster) -> Result<Vec<Level>, Diagnosti
 impl Offers {
     /// Loads the offers at `indices` that are still waiting into `configs`, until `stop` is set.
     #[inline]
-    pub(super) fn load(&mut self, indices: &[usize], roster: &mut Roster, stop: &AtomicBool) {
+    pub(super) fn load(&mut self, indices: &[usize], configs: &mut ConfigurationSet, stop: &AtomicBool) {
         let waiting: Vec<usize> = indices.iter().copied().filter(|at| self.all[*at].state == State::Waiting).collect();
         // Only a few scenarios are in memory at once.
         for batch in waiting.chunks(2 * rayon::current_num_threads()) {
             let apply = |at: usize| {
-                let applied = roster.apply(self.all[batch[at]].change.clone());
+                let applied = configs.apply(self.all[batch[at]].change.clone());
                 let applied = applied.map_err(|errors| Reason::Invalid(errors.0[0].message.clone()))?;
-                changed_test(roster.base(), &applied.loaded.scenario)
+                changed_test(configs.base(), &applied.loaded.scenario)
                     .map_or(Ok(applied), |part| Err(Reason::ChangesTest(part)))
             };
             let Some(all) = in_parallel(batch.len(), stop, &apply) else { return };
             for (&index, applied) in batch.iter().zip(all) {
-                self.all[index].state = self.admit(index, applied, roster);
+                self.all[index].state = self.admit(index, applied, configs);
             }
         }
     }
 
     #[inline]
-    fn admit(&mut self, index: usize, applied: Result<Applied, Reason>, roster: &mut Roster) -> State {
+    fn admit(&mut self, index: usize, applied: Result<Applied, Reason>, configs: &mut ConfigurationSet) -> State {
         let Level { label, settings } = &self.all[index].change;
         let applied = match applied {
             Ok(applied) => applied,
@@ -179,7 +180,7 @@ impl Offers {
             // An earlier candidate changes the release in the same way, through the strategy of its service.
             return State::Dropped;
         }
-        match roster.add(applied) {
+        match configs.add(applied) {
             (point, true) => State::Loaded(point),
             (_, false) => State::Dropped,
         }
@@ -195,7 +196,7 @@ impl Offers {
 
 /// The description and the overrides of every change that a scenario offers.
 pub(super) fn offered(scenario: &Scenario) -> Vec<Level> {
-    let changes = scenario.levers().into_iter().chain(scenario.cpu_share_changes());
+    let changes = scenario.candidate_changes().into_iter().chain(scenario.cpu_share_changes());
     let all = changes.map(|change| vec![change]).chain(scenario.raised_limits());
     let describe = |changes: Vec<CandidateChange>| {
         let about: Vec<&str> = changes.iter().map(|change| change.about.as_str()).collect();

@@ -5,14 +5,14 @@
 
 use language::layout::Layout;
 use language::schema::{Bound, During, Expect, Scenario};
-use sim_core::figure::{Better, Metric, MetricValue};
 use sim_core::metric;
+use sim_core::metric_value::{Better, Metric, MetricValue};
 use sim_core::results::{Check, Verdict};
 
-use super::bench::mean;
 use super::criteria::record;
-use crate::derived::Row;
-use crate::figures::{self, Replication};
+use super::runner::mean;
+use crate::derived_metrics::Row;
+use crate::metrics::{self, Replication};
 use crate::study::Plan;
 
 /// The kind of the metrics that hold the value of a check. Only the cells of `advise` have them.
@@ -23,7 +23,7 @@ const GUARANTEES: &str = "violated consistency guarantees";
 /// The value of each check in one replication, as rows of its cell.
 #[inline]
 pub(in crate::study) fn check_values(scenario: &Scenario, replication: &Replication) -> Vec<Row> {
-    let checks = figures::checks(&Layout::of(scenario), std::slice::from_ref(replication));
+    let checks = metrics::checks(&Layout::of(scenario), std::slice::from_ref(replication));
     let row = |name: String, value: f64| ([CHECK.to_owned(), String::new(), name], value);
     let violated = checks.iter().filter(|check| check.guarantees_of().is_some()).count();
     // Latency is infinite if no request succeeded, which would make every mean useless.

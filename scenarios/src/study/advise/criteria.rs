@@ -3,15 +3,15 @@
 //! All comparisons are paired by replication.
 
 use language::schema::Scenario;
-use sim_core::figure::{Attention, Metric};
 use sim_core::harm::Harm;
 use sim_core::metric;
+use sim_core::metric_value::{Attention, Metric};
 use sim_core::results::{Results, Verdict};
 use sim_core::stats::Welford;
 
-use super::bench::{Bench, mean};
 use super::checks::{CheckRule, severity};
 use super::report::{CheckResult, Reason, Shift};
+use super::runner::{Runner, mean};
 use super::{INDIFFERENCE, evasion, rollouts};
 use crate::study::{Limit, Plan};
 
@@ -104,8 +104,9 @@ impl Criteria {
             metric.attention == Attention::Loss || [metric::DONE_AGAIN, metric::DEAD_LETTERS].contains(&&*metric.name)
         };
         let invariants =
-            known.iter().filter(|metric| is_invariant(metric)).map(|one| record(plan, one.clone())).collect();
-        let is_needed = |one: &&Metric| rollouts::is_outcome(one) || evasion::is_needed(one) || is_unprocessed(one);
+            known.iter().filter(|metric| is_invariant(metric)).map(|metric| record(plan, metric.clone())).collect();
+        let is_needed =
+            |metric: &&Metric| rollouts::is_outcome(metric) || evasion::is_needed(metric) || is_unprocessed(metric);
         for metric in known.iter().filter(is_needed) {
             record(plan, metric.clone());
         }
@@ -115,15 +116,15 @@ impl Criteria {
 
     /// Determines which kinds of harm the candidates should remove, once the baseline has run and the goal is set.
     #[inline]
-    pub(super) fn aim(&mut self, bench: &Bench<'_>, is_default_goal: bool) {
-        let goal = &bench.roster.plan.goal.as_ref().expect("the goal is set").metric;
+    pub(super) fn set_targets(&mut self, runner: &Runner<'_>, is_default_goal: bool) {
+        let goal = &runner.configs.plan.goal.as_ref().expect("the goal is set").metric;
         self.target = match goal.label().as_str() {
             _ if goal.attention == Attention::Loss => Some(Harm::LostWrites),
             metric::GOOD_SHARE | metric::OK_SHARE => Some(Harm::Requests),
             name => Harm::ALL.iter().copied().find(|harm| harm.metric() == name),
         };
         let is_present = |harm: &Harm| {
-            let sizes = bench.values(0, self.metric_of(*harm));
+            let sizes = runner.values(0, self.metric_of(*harm));
             2 * sizes.iter().filter(|size| **size > 0.0).count() > sizes.len()
         };
         self.present = Harm::ALL.iter().copied().filter(is_present).collect();
@@ -137,46 +138,46 @@ impl Criteria {
 
     /// The first replication of the baseline that has an incident.
     #[inline]
-    pub(super) fn first_incident(&self, bench: &Bench<'_>) -> Option<u32> {
-        bench.values(0, self.incidents).iter().position(|count| *count > 0.0).map(|index| index as u32)
+    pub(super) fn first_incident(&self, runner: &Runner<'_>) -> Option<u32> {
+        runner.values(0, self.incidents).iter().position(|count| *count > 0.0).map(|index| index as u32)
     }
 
     #[inline]
-    pub(super) fn has_incidents(&self, bench: &Bench<'_>, point: usize) -> bool {
-        bench.mean(point, self.incidents) > 0.0
+    pub(super) fn has_incidents(&self, runner: &Runner<'_>, point: usize) -> bool {
+        runner.mean(point, self.incidents) > 0.0
     }
 
     /// The metric of the first check that the baseline fails.
     #[inline]
-    pub(super) fn failed_check(&self, bench: &Bench<'_>) -> Option<usize> {
-        let fails = |rule: &&CheckRule| rule.judge(&bench.values(0, rule.metric), self.own).1 == Verdict::Fail;
+    pub(super) fn failed_check(&self, runner: &Runner<'_>) -> Option<usize> {
+        let fails = |rule: &&CheckRule| rule.judge(&runner.values(0, rule.metric), self.own).1 == Verdict::Fail;
         self.checks.iter().find(fails).map(|rule| rule.metric)
     }
 
     /// Why a replication of `point` has no metrics, if one has none.
     #[inline]
-    pub(super) fn failure(&self, bench: &Bench<'_>, point: usize) -> Option<Reason> {
-        let failed = bench.samples[point].iter().find(|sample| sample.values[self.incidents].is_nan())?;
+    pub(super) fn failure(&self, runner: &Runner<'_>, point: usize) -> Option<Reason> {
+        let failed = runner.samples[point].iter().find(|sample| sample.values[self.incidents].is_nan())?;
         Some(if failed.events == 0 { Reason::Panicked } else { Reason::TooLarge })
     }
 
     /// Compares `point`, which must have been run, with the baseline.
-    pub(super) fn score(&self, bench: &Bench<'_>, point: usize) -> Score {
-        let plan = &bench.roster.plan;
+    pub(super) fn score(&self, runner: &Runner<'_>, point: usize) -> Score {
+        let plan = &runner.configs.plan;
         let goal = plan.goal.as_ref().expect("the goal is set");
-        let (before, after) = bench.paired(point, plan.index_of(&goal.metric));
-        let gain = goal.worth(mean(&after) - mean(&before));
-        let excess = |limit: &Limit| limit.excess(bench.mean(point, plan.index_of(&limit.metric)));
-        let failure = self.failure(bench, point);
+        let (before, after) = runner.paired(point, plan.index_of(&goal.metric));
+        let gain = goal.score(mean(&after) - mean(&before));
+        let excess = |limit: &Limit| limit.excess(runner.mean(point, plan.index_of(&limit.metric)));
+        let failure = self.failure(runner, point);
         let is_within_limits =
             failure.is_none() && !gain.is_nan() && plan.limits.iter().all(|limit| excess(limit) <= 0.0);
-        let (tier, base) = (self.tier(bench, point, after.len()), self.tier(bench, 0, after.len()));
+        let (tier, base) = (self.tier(runner, point, after.len()), self.tier(runner, 0, after.len()));
         let is_gone = |harm: &Harm| {
-            let (before, after) = bench.paired(point, self.metric_of(*harm));
+            let (before, after) = runner.paired(point, self.metric_of(*harm));
             mean(&after) <= INDIFFERENCE * mean(&before)
         };
         Score {
-            reasons: failure.map_or_else(|| self.side_effects(bench, point, gain), |failure| vec![failure]),
+            reasons: failure.map_or_else(|| self.side_effects(runner, point, gain), |failure| vec![failure]),
             tier,
             gain: if gain.is_nan() { f64::NEG_INFINITY } else { gain },
             repairs: self.is_default_goal && tier < base,
@@ -187,8 +188,8 @@ impl Criteria {
 
     /// What `point` leaves unfixed in its first `replications`.
     #[inline]
-    fn tier(&self, bench: &Bench<'_>, point: usize, replications: usize) -> Tier {
-        let values = |point: usize, metric: usize| bench.values(point, metric)[..replications].to_vec();
+    fn tier(&self, runner: &Runner<'_>, point: usize, replications: usize) -> Tier {
+        let values = |point: usize, metric: usize| runner.values(point, metric)[..replications].to_vec();
         let fails = |rule: &&CheckRule| rule.judge(&values(point, rule.metric), self.own).1 == Verdict::Fail;
         let remaining = |harm: &Harm| {
             let [before, after] = [0, point].map(|point| mean(&values(point, self.metric_of(*harm))));
@@ -204,17 +205,17 @@ impl Criteria {
 
     /// The checks and the harm that are worse at `point` than in the baseline.
     #[inline]
-    fn side_effects(&self, bench: &Bench<'_>, point: usize, gain: f64) -> Vec<Reason> {
-        let metrics = &bench.roster.plan.metrics;
+    fn side_effects(&self, runner: &Runner<'_>, point: usize, gain: f64) -> Vec<Reason> {
+        let metrics = &runner.configs.plan.metrics;
         let shift = |name: String, metric: usize, before: &[f64], after: &[f64]| Shift {
             name,
             unit: metrics[metric].unit.clone(),
             before: mean(before),
             after: mean(after),
         };
-        let mut reasons = evasion::reasons(bench, point);
+        let mut reasons = evasion::reasons(runner, point);
         for rule in &self.checks {
-            let (before, after) = bench.paired(point, rule.metric);
+            let (before, after) = runner.paired(point, rule.metric);
             let of_first = |n: usize| shift(metrics[rule.metric].label(), rule.metric, &before[..n], &after[..n]);
             let breaks = |n: &usize| severity(rule.verdict(&after[..*n])) > severity(rule.verdict(&before[..*n]));
             let shortfalls = |values: &[f64]| values.iter().map(|value| rule.shortfall(*value)).collect::<Vec<_>>();
@@ -229,12 +230,12 @@ impl Criteria {
         let harms = guarded.map(|harm| (harm.label(), self.metric_of(*harm), harm.is_permanent()));
         let invariants = self.invariants.iter().map(|metric| (metrics[*metric].label(), *metric, true));
         for (name, metric, is_permanent) in harms.chain(invariants) {
-            let (before, after) = bench.paired(point, metric);
+            let (before, after) = runner.paired(point, metric);
             let grows = |n: &usize| mean(&after[..*n]) > (1.0 + INDIFFERENCE) * mean(&before[..*n]);
             let worse = match is_permanent {
                 true => [after.len(), after.len().min(self.own)].into_iter().find(grows),
-                false if self.replaces_bad_requests(bench, point, metric) => None,
-                false if self.uncovers_backlog(bench, point, metric) => None,
+                false if self.replaces_bad_requests(runner, point, metric) => None,
+                false if self.uncovers_backlog(runner, point, metric) => None,
                 false => increases(&before, &after).then_some(after.len()),
             };
             reasons.extend(worse.map(|n| Reason::IncreasesHarm(shift(name, metric, &before[..n], &after[..n]))));
@@ -245,9 +246,9 @@ impl Criteria {
     /// Whether `metric` counts degraded responses that the baseline also serves, and `point` adds no more of them than
     /// it removes failed or slow requests. An existing fallback that catches more failures is an improvement.
     #[inline]
-    fn replaces_bad_requests(&self, bench: &Bench<'_>, point: usize, metric: usize) -> bool {
+    fn replaces_bad_requests(&self, runner: &Runner<'_>, point: usize, metric: usize) -> bool {
         let increase = |harm: Harm| {
-            let (before, after) = bench.paired(point, self.metric_of(harm));
+            let (before, after) = runner.paired(point, self.metric_of(harm));
             mean(&after) - mean(&before)
         };
         metric == self.metric_of(Harm::DegradedResponses)
@@ -258,10 +259,10 @@ impl Criteria {
     /// Whether `metric` is the backlog, and `point` only makes it visible. Constant redeliveries raise a queue's normal
     /// delay, so the baseline can have more unprocessed messages than `point` and yet no backlog incident.
     #[inline]
-    fn uncovers_backlog(&self, bench: &Bench<'_>, point: usize, metric: usize) -> bool {
-        let levels = || bench.roster.plan.metrics.iter().enumerate().filter(|(_, level)| is_unprocessed(level));
+    fn uncovers_backlog(&self, runner: &Runner<'_>, point: usize, metric: usize) -> bool {
+        let levels = || runner.configs.plan.metrics.iter().enumerate().filter(|(_, level)| is_unprocessed(level));
         let increase = |(index, _): (usize, &Metric)| {
-            let (before, after) = bench.paired(point, index);
+            let (before, after) = runner.paired(point, index);
             mean(&after) - mean(&before)
         };
         let growth = |subject: &str| levels().filter(|(_, level)| level.subject == subject).map(increase).sum::<f64>();
@@ -273,11 +274,11 @@ impl Criteria {
 
     /// The result of each check at `point`. The implicit check is listed only if the baseline or `point` fails it.
     #[inline]
-    pub(super) fn check_results(&self, bench: &Bench<'_>, point: usize) -> Vec<CheckResult> {
+    pub(super) fn check_results(&self, runner: &Runner<'_>, point: usize) -> Vec<CheckResult> {
         let (implicit, explicit) = self.checks.split_last().expect("there is an implicit check");
-        let is_violated = [0, point].iter().any(|point| bench.mean(*point, implicit.metric) > 0.0);
+        let is_violated = [0, point].iter().any(|point| runner.mean(*point, implicit.metric) > 0.0);
         let result = |rule: &CheckRule| {
-            let (metric, values) = (&bench.roster.plan.metrics[rule.metric], bench.values(point, rule.metric));
+            let (metric, values) = (&runner.configs.plan.metrics[rule.metric], runner.values(point, rule.metric));
             let (value, verdict) = rule.judge(&values, self.own);
             CheckResult {
                 name: metric.label(),

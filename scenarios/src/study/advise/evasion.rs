@@ -1,10 +1,10 @@
 //! Detects candidates that avoid the harm only within the simulation: the fault misses, or the harm comes after the run.
 
-use sim_core::figure::Metric;
 use sim_core::metric::{DEAD_LETTERS, STRIKES, VICTIMS};
+use sim_core::metric_value::Metric;
 
-use super::bench::{Bench, mean};
 use super::report::{Reason, Shift};
+use super::runner::{Runner, mean};
 
 /// The metric of a queue for the mean number of messages that a consumer holds or that wait for their redelivery.
 const HELD: &str = "unacknowledged";
@@ -19,12 +19,13 @@ pub(super) fn is_needed(metric: &Metric) -> bool {
 }
 
 /// Why the candidate at `point` evades the test instead of passing it.
-pub(super) fn reasons(bench: &Bench<'_>, point: usize) -> Vec<Reason> {
-    let metrics = &bench.roster.plan.metrics;
+pub(super) fn reasons(runner: &Runner<'_>, point: usize) -> Vec<Reason> {
+    let metrics = &runner.configs.plan.metrics;
     let shift = |of: &Metric, name: &str| {
-        let index =
-            metrics.iter().position(|one| one.kind == of.kind && one.subject == of.subject && one.name == name)?;
-        let (before, after) = bench.paired(point, index);
+        let index = metrics
+            .iter()
+            .position(|other| other.kind == of.kind && other.subject == of.subject && other.name == name)?;
+        let (before, after) = runner.paired(point, index);
         let (name, unit) = (metrics[index].label(), metrics[index].unit.clone());
         Some(Shift { name, unit, before: mean(&before), after: mean(&after) })
     };
@@ -43,6 +44,6 @@ pub(super) fn reasons(bench: &Bench<'_>, point: usize) -> Vec<Reason> {
         }
         _ => None,
     };
-    let leaks = bench.roster.traits[point].postponed_leak.clone().map(Reason::PostponesLeak);
+    let leaks = runner.configs.differences[point].postponed_leak.clone().map(Reason::PostponesLeak);
     metrics.iter().filter(|metric| is_needed(metric)).filter_map(reason).chain(leaks).collect()
 }

@@ -3,14 +3,14 @@
 //! The first that applies is taken: data loss, the harm of the worst incident, a failed check, bad requests, and p99
 //! latency. Data loss comes first because request metrics count a lost but acknowledged write as a success.
 
-use sim_core::figure::{Attention, Better, Metric, MetricValue};
 use sim_core::harm::Harm;
 use sim_core::metric;
+use sim_core::metric_value::{Attention, Better, Metric, MetricValue};
 use sim_core::results::{DegradedPeriod, Results};
 
-use super::bench::Bench;
 use super::criteria::Criteria;
 use super::report::Standing;
+use super::runner::Runner;
 use crate::study::{Goal, Limit};
 
 /// The goal of a request that names none. [`choose`] may replace it.
@@ -20,9 +20,9 @@ const NEARLY_ALL: f64 = 99.9;
 
 /// Sets the goal of the plan, and returns the health of the baseline.
 #[inline]
-pub(super) fn choose(bench: &mut Bench<'_>, criteria: &Criteria, baseline: &Results) -> Standing {
-    let (plan, scenario) = (&bench.roster.plan, bench.roster.base());
-    let mean = |metric: &Metric| bench.mean(0, plan.index_of(metric));
+pub(super) fn choose(runner: &mut Runner<'_>, criteria: &Criteria, baseline: &Results) -> Standing {
+    let (plan, scenario) = (&runner.configs.plan, runner.configs.base());
+    let mean = |metric: &Metric| runner.mean(0, plan.index_of(metric));
     let good_share = plan.goal.as_ref().expect("the request has the default goal").metric.clone();
     let (good, ok) = (mean(&good_share), mean(&success_rate()));
     let worst = baseline.troubles.first().map(DegradedPeriod::harm);
@@ -30,7 +30,7 @@ pub(super) fn choose(bench: &mut Bench<'_>, criteria: &Criteria, baseline: &Resu
     let losses = plan.metrics.iter().filter(|metric| metric.attention == Attention::Loss && mean(metric) > 0.0);
     let loss = losses.max_by(|a, b| mean(a).total_cmp(&mean(b)));
     let harm = worst.filter(|harm| *harm != Harm::Requests).map(|harm| &plan.metrics[criteria.metric_of(harm)]);
-    let check = criteria.failed_check(bench).filter(|_| worst.is_none()).map(|index| &plan.metrics[index]);
+    let check = criteria.failed_check(runner).filter(|_| worst.is_none()).map(|index| &plan.metrics[index]);
     let p99 = plan.metrics.iter().find(|metric| metric.label() == metric::LATENCY_ALL_P99);
     let has_threshold = scenario.workloads.keys().any(|name| scenario.limit(name).is_some());
     // Without a threshold of its own, a system may be slow by design, or have worse problems than slow responses.
@@ -43,7 +43,7 @@ pub(super) fn choose(bench: &mut Bench<'_>, criteria: &Criteria, baseline: &Resu
         _ if is_slow => (success_rate(), Standing::Curable),
         _ => (good_share.clone(), Standing::Curable),
     };
-    let plan = &mut bench.roster.plan;
+    let plan = &mut runner.configs.plan;
     if standing == Standing::NearlyWell {
         let text = format!("{} > {NEARLY_ALL}%", good_share.label());
         plan.limits.push(Limit { metric: good_share, below: false, value: NEARLY_ALL, text });

@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use language::layout::Layout;
 use language::schema::{Scenario, Step, split_reference, walk};
 use language::text::key;
-use sim_core::figure::Better;
 use sim_core::metric;
+use sim_core::metric_value::Better;
 use sim_core::order::Order;
 use sim_core::results::Results;
 
 use super::candidates::{Offer, overrides};
-use super::roster::Roster;
+use super::configurations::ConfigurationSet;
 use super::suspects;
 use crate::study::Level;
 
@@ -43,9 +43,9 @@ enum Priority {
     Unrelated,
 }
 
-pub(super) fn by_cause(offers: &[Offer], roster: &Roster, baseline: &Results) -> Ordered {
-    let scenario = roster.base();
-    let (at_limit, suspects) = (at_limit(scenario, baseline), suspects::ranks(&roster.plan, scenario, baseline));
+pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &Results) -> Ordered {
+    let scenario = configs.base();
+    let (at_limit, suspects) = (at_limit(scenario, baseline), suspects::ranks(&configs.plan, scenario, baseline));
     let (parts, chain) = (parts_by_path(scenario), involved(scenario, baseline));
     let limits: BTreeSet<Vec<String>> = scenario.raised_limits().iter().map(|changes| overrides(changes)).collect();
     let shares: BTreeSet<Vec<String>> = scenario.cpu_share_changes().chunks(1).map(overrides).collect();
@@ -130,15 +130,19 @@ fn neighbours<'a>(scenario: &'a Scenario, name: &str) -> Vec<&'a str> {
 #[inline]
 fn at_limit<'a>(scenario: &Scenario, baseline: &'a Results) -> BTreeSet<&'a str> {
     let most = |name: &str| Some(scenario.services.get(name)?.autoscaler.limits()?.max);
-    let reached = baseline.figures.iter().filter(|one| match (one.metric.kind.as_str(), one.metric.name.as_str()) {
-        ("service", metric::UTILISATION | metric::CPU) => one.value >= BUSY,
-        ("service", metric::REPLICAS_DESIRED_MAX) => {
-            most(&one.metric.subject).is_some_and(|most| one.value >= f64::from(most))
+    let reached = baseline.figures.iter().filter(|measured| {
+        match (measured.metric.kind.as_str(), measured.metric.name.as_str()) {
+            ("service", metric::UTILISATION | metric::CPU) => measured.value >= BUSY,
+            ("service", metric::REPLICAS_DESIRED_MAX) => {
+                most(&measured.metric.subject).is_some_and(|most| measured.value >= f64::from(most))
+            }
+            ("component", _) => {
+                measured.metric.counted && measured.metric.better == Better::Lower && measured.value > 0.0
+            }
+            _ => false,
         }
-        ("component", _) => one.metric.counted && one.metric.better == Better::Lower && one.value > 0.0,
-        _ => false,
     });
-    reached.map(|one| one.metric.subject.as_str()).collect()
+    reached.map(|measured| measured.metric.subject.as_str()).collect()
 }
 
 /// The path and name of each service, component and workload. A call, connection or release has its service's name.
@@ -157,7 +161,7 @@ fn parts_by_path(scenario: &Scenario) -> BTreeMap<String, &str> {
     }
     parts.extend(scenario.components.keys().map(|name| (format!("components.{}", key(name)), name.as_str())));
     parts.extend(scenario.workloads.keys().map(|name| (format!("workloads.{}", key(name)), name.as_str())));
-    parts.extend(scenario.connection_uses().into_iter().map(|one| (one.path, one.to)));
+    parts.extend(scenario.connection_uses().into_iter().map(|usage| (usage.path, usage.to)));
     let releases = scenario.releases.iter().enumerate();
     parts.extend(releases.map(|(index, release)| (format!("releases[{index}]"), release.service.as_str())));
     parts

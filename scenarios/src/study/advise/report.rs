@@ -107,7 +107,7 @@ impl Outcome {
     #[inline]
     pub fn meets_slo(&self) -> Option<bool> {
         let objectives = self.checks.iter().filter(|check| check.is_slo);
-        objectives.map(|check| check.verdict == Verdict::Pass).reduce(|all, one| all && one)
+        objectives.map(|check| check.verdict == Verdict::Pass).reduce(|all, passes| all && passes)
     }
 }
 

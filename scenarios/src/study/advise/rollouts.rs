@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use std::io;
 
 use language::layout::Layout;
-use sim_core::figure::Metric;
 use sim_core::harm::Harm;
 use sim_core::metric::{PROMOTED, ROLLED_BACK};
+use sim_core::metric_value::Metric;
 
-use super::bench::{Bench, mean};
 use super::criteria::{Criteria, increases};
 use super::report::Reason;
+use super::runner::{Runner, mean};
 use crate::study::Level;
 
 /// Whether `metric` tells how a release ended.
@@ -24,7 +24,7 @@ pub(super) fn is_outcome(metric: &Metric) -> bool {
 
 /// The controls of the candidates.
 pub(super) struct Controls<'a> {
-    pub(super) bench: Bench<'a>,
+    pub(super) runner: Runner<'a>,
     /// The control of each candidate that was submitted. `None` if it could not be loaded.
     points: BTreeMap<usize, Option<usize>>,
     releases: Vec<ReleaseRule>,
@@ -50,22 +50,23 @@ struct Effect<'a> {
 
 impl<'a> Controls<'a> {
     #[inline]
-    pub(super) fn new(candidates: &Bench<'a>) -> Controls<'a> {
-        let metrics = &candidates.roster.plan.metrics;
+    pub(super) fn new(candidates: &Runner<'a>) -> Controls<'a> {
+        let metrics = &candidates.configs.plan.metrics;
         let rule = |(index, name): (usize, String)| {
-            let find =
-                |outcome| metrics.iter().position(|one| is_outcome(one) && one.subject == name && one.name == outcome);
+            let find = |outcome| {
+                metrics.iter().position(|metric| is_outcome(metric) && metric.subject == name && metric.name == outcome)
+            };
             Some(ReleaseRule { index, promoted: find(PROMOTED)?, rolled_back: find(ROLLED_BACK)?, name })
         };
-        let names = Layout::of(candidates.roster.base()).releases;
+        let names = Layout::of(candidates.configs.base()).releases;
         let releases = names.into_iter().enumerate().filter_map(rule).collect();
-        Controls { bench: candidates.emptied(), points: BTreeMap::new(), releases }
+        Controls { runner: candidates.emptied(), points: BTreeMap::new(), releases }
     }
 
     /// The releases whose strategy or outcome the candidate changes.
     #[inline]
-    fn effects(&self, candidates: &Bench<'_>, point: usize) -> Vec<Effect<'_>> {
-        let (base, traits) = (candidates.roster.base(), &candidates.roster.traits[point]);
+    fn effects(&self, candidates: &Runner<'_>, point: usize) -> Vec<Effect<'_>> {
+        let (base, traits) = (candidates.configs.base(), &candidates.configs.differences[point]);
         let means = |metric| {
             let (before, after) = candidates.paired(point, metric);
             (mean(&before), mean(&after))
@@ -92,7 +93,7 @@ impl<'a> Controls<'a> {
     #[inline]
     pub(super) fn test(
         &mut self,
-        (candidates, point): (&Bench<'_>, usize),
+        (candidates, point): (&Runner<'_>, usize),
         replications: u32,
         budget: u64,
     ) -> io::Result<()> {
@@ -101,20 +102,21 @@ impl<'a> Controls<'a> {
             return Ok(());
         }
         let control = *self.points.entry(point).or_insert_with(|| {
-            let releases = candidates.roster.base().releases.iter().enumerate();
-            let healthy = releases.map(|(at, one)| format!("releases[{at}].version=(name: {:?})", one.version.name));
+            let releases = candidates.configs.base().releases.iter().enumerate();
+            let healthy =
+                releases.map(|(at, release)| format!("releases[{at}].version=(name: {:?})", release.version.name));
             let change = candidates.change(point);
             let settings = change.settings.iter().cloned().chain(healthy).collect();
-            self.bench.add(Level { label: change.label.clone(), settings }).map(|(control, _)| control)
+            self.runner.add(Level { label: change.label.clone(), settings }).map(|(control, _)| control)
         });
         let Some(control) = control else { return Ok(()) };
-        let affordable = (0..=replications).rev().find(|each| self.bench.missing(&[control], *each) <= budget);
-        self.bench.extend(&[control], affordable.unwrap_or(0)).map(drop)
+        let affordable = (0..=replications).rev().find(|each| self.runner.missing(&[control], *each) <= budget);
+        self.runner.extend(&[control], affordable.unwrap_or(0)).map(drop)
     }
 
     /// Why the candidate at `point` is no fix for a release. A control counts once it has been [tested](Self::test).
     #[inline]
-    pub(super) fn reasons(&self, candidates: &Bench<'_>, criteria: &Criteria, point: usize) -> Vec<Reason> {
+    pub(super) fn reasons(&self, candidates: &Runner<'_>, criteria: &Criteria, point: usize) -> Vec<Reason> {
         let reason = |effect: Effect<'_>| {
             let name = effect.rule.name.clone();
             if effect.is_healthy {
@@ -124,17 +126,17 @@ impl<'a> Controls<'a> {
                 return Some(Reason::StallsRelease(name));
             }
             let has_run = |control: &usize| {
-                !self.bench.samples[*control].is_empty() && criteria.failure(&self.bench, *control).is_none()
+                !self.runner.samples[*control].is_empty() && criteria.failure(&self.runner, *control).is_none()
             };
             let Some(control) = self.points.get(&point)?.filter(has_run) else {
                 return Some(Reason::UntestedRelease(name));
             };
-            if self.bench.mean(control, effect.rule.promoted) < 1.0 {
+            if self.runner.mean(control, effect.rule.promoted) < 1.0 {
                 return Some(Reason::BlocksHealthyRelease(name));
             }
             let adds_harm = |harm: &Harm| {
                 let metric = criteria.metric_of(*harm);
-                increases(&self.bench.values(control, metric), &candidates.values(point, metric))
+                increases(&self.runner.values(control, metric), &candidates.values(point, metric))
             };
             let is_promoted = effect.has_new_strategy && candidates.mean(point, effect.rule.promoted) > 0.0;
             (is_promoted && Harm::ALL.iter().any(adds_harm)).then_some(Reason::PromotesHarmfulRelease(name))

@@ -4,12 +4,12 @@ use std::io;
 
 use super::candidates::State;
 use super::order::Ordered;
-use super::trial::Trial;
+use super::trial::CandidateSearch;
 
 /// The least number of candidates per thread between two revisions of the budget.
 const BATCH_MIN: usize = 2;
 
-impl Trial<'_> {
+impl CandidateSearch<'_> {
     /// Runs each candidate alone, with two thirds of the budget unless none helps. Returns the points that were run.
     #[inline]
     pub(super) fn screen(&mut self, ordered: Ordered, each: u32) -> io::Result<Vec<usize>> {
@@ -54,15 +54,15 @@ impl Trial<'_> {
         screened: &mut Vec<usize>,
     ) -> io::Result<()> {
         let (first, least) = (screened.len(), BATCH_MIN * rayon::current_num_threads());
-        while !offers.is_empty() && screened.len() < self.room(before) && !self.bench.is_stopped() {
+        while !offers.is_empty() && screened.len() < self.room(before) && !self.runner.is_stopped() {
             // Batches grow as the speed of the runs becomes known, and shrink as the room runs out.
             let room = self.room(before) - screened.len();
             let size = screened.len().min(room / 2).max(least).min(room).min(offers.len());
             let (batch, rest) = offers.split_at(size);
-            self.bench.grow(|roster, stop| self.offers.load(batch, roster, stop));
+            self.runner.grow(|roster, stop| self.offers.load(batch, roster, stop));
             let points = self.offers.points(batch);
             let affordable = (self.left() / size as u64).clamp(1, each.into()) as u32;
-            self.bench.extend(&points, affordable)?;
+            self.runner.extend(&points, affordable)?;
             screened.extend(points);
             self.revise();
             offers = rest;

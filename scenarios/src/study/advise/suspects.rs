@@ -41,8 +41,8 @@ pub(super) fn ranks<'a>(
             expect.metric.iter().flat_map(|text| [Some(text.as_str()), text.split_once('.').map(|(_, rest)| rest)]);
         named.extend(texts.flatten().flat_map(|text| text.match_indices('.').map(|(dot, _)| &text[..dot])));
     }
-    let aims = plan.goal.iter().map(|goal| &goal.metric).chain(plan.limits.iter().map(|limit| &limit.metric));
-    named.extend(aims.map(|metric| metric.subject.as_str()));
+    let objectives = plan.goal.iter().map(|goal| &goal.metric).chain(plan.limits.iter().map(|limit| &limit.metric));
+    named.extend(objectives.map(|metric| metric.subject.as_str()));
 
     let mut open: Vec<(&str, Involvement)> = named.into_iter().map(|name| (name, Involvement::Named)).collect();
     while let Some((name, involvement)) = open.pop() {
@@ -58,11 +58,13 @@ pub(super) fn ranks<'a>(
 #[inline]
 fn by_pressure<'a>(scenario: &'a Scenario, baseline: &Results) -> Vec<&'a str> {
     let mut all: Vec<(&str, f64, f64)> = scenario.services.keys().map(|name| (name.as_str(), 0.0, 0.0)).collect();
-    for one in baseline.figures.iter().filter(|one| one.metric.kind == "service" && !one.value.is_nan()) {
-        let Some(index) = scenario.services.get_index_of(&one.metric.subject) else { continue };
-        match one.metric.name.as_str() {
-            metric::OK_SHARE => all[index].1 = 100.0 - one.value,
-            metric::UTILISATION | metric::CPU => all[index].2 = all[index].2.max(one.value),
+    for measured in
+        baseline.figures.iter().filter(|measured| measured.metric.kind == "service" && !measured.value.is_nan())
+    {
+        let Some(index) = scenario.services.get_index_of(&measured.metric.subject) else { continue };
+        match measured.metric.name.as_str() {
+            metric::OK_SHARE => all[index].1 = 100.0 - measured.value,
+            metric::UTILISATION | metric::CPU => all[index].2 = all[index].2.max(measured.value),
             _ => {}
         }
     }

@@ -12,13 +12,13 @@ use sim_core::harm::Harm;
 use sim_core::order::Order;
 
 use super::INDIFFERENCE;
-use super::bench::{Bench, path, same_paths};
 use super::candidates::{Offers, offered};
 use super::criteria::{Criteria, Score};
 use super::order::Ordered;
 use super::ranking::LISTED;
 use super::report::{Reason, Rejection};
 use super::rollouts::Controls;
+use super::runner::{Runner, path, same_paths};
 use crate::study::tune::FIRST_STAGE;
 use crate::study::{Level, Search};
 
@@ -32,9 +32,9 @@ const ENLARGEMENTS: usize = 2;
 const RESERVE_MAX: u64 = 20;
 
 /// The candidates, their criteria and the budget. Point 0 is the baseline.
-pub(super) struct Trial<'a> {
+pub(super) struct CandidateSearch<'a> {
     pub(super) offers: Offers,
-    pub(super) bench: Bench<'a>,
+    pub(super) runner: Runner<'a>,
     pub(super) criteria: Criteria,
     controls: Controls<'a>,
     /// Returns the total number of runs that can be afforded, given the number that have been spent.
@@ -45,16 +45,16 @@ pub(super) struct Trial<'a> {
     pub(super) order: Vec<usize>,
 }
 
-impl<'a> Trial<'a> {
+impl<'a> CandidateSearch<'a> {
     #[inline]
     pub(super) fn new(
         offers: Offers,
-        bench: Bench<'a>,
+        runner: Runner<'a>,
         criteria: Criteria,
         budget: &'a dyn Fn(u64) -> u64,
-    ) -> Trial<'a> {
-        let (controls, runs) = (Controls::new(&bench), budget(bench.runs()));
-        Trial { offers, controls, bench, criteria, budget, runs, order: Vec::new() }
+    ) -> CandidateSearch<'a> {
+        let (controls, runs) = (Controls::new(&runner), budget(runner.runs()));
+        CandidateSearch { offers, controls, runner, criteria, budget, runs, order: Vec::new() }
     }
 
     /// Asks for the budget again, because a time limit depends on how long the runs have taken.
@@ -65,7 +65,7 @@ impl<'a> Trial<'a> {
 
     #[inline]
     pub(super) fn spent(&self) -> u64 {
-        self.bench.runs() + self.controls.bench.runs()
+        self.runner.runs() + self.controls.runner.runs()
     }
 
     #[inline]
@@ -82,20 +82,20 @@ impl<'a> Trial<'a> {
     /// The candidates that have been run.
     #[inline]
     pub(super) fn tested(&self) -> Vec<usize> {
-        (1..self.bench.samples.len()).filter(|point| !self.bench.samples[*point].is_empty()).collect()
+        (1..self.runner.samples.len()).filter(|point| !self.runner.samples[*point].is_empty()).collect()
     }
 
     /// The most replications that any of `points` has had.
     #[inline]
     pub(super) fn most(&self, points: &[usize]) -> u32 {
-        points.iter().map(|point| self.bench.samples[*point].len() as u32).max().unwrap_or(0)
+        points.iter().map(|point| self.runner.samples[*point].len() as u32).max().unwrap_or(0)
     }
 
     #[inline]
     pub(super) fn score(&self, point: usize) -> Score {
-        let mut score = self.criteria.score(&self.bench, point);
-        if self.criteria.failure(&self.bench, point).is_none() {
-            score.reasons.splice(0..0, self.controls.reasons(&self.bench, &self.criteria, point));
+        let mut score = self.criteria.score(&self.runner, point);
+        if self.criteria.failure(&self.runner, point).is_none() {
+            score.reasons.splice(0..0, self.controls.reasons(&self.runner, &self.criteria, point));
         }
         score
     }
@@ -104,10 +104,10 @@ impl<'a> Trial<'a> {
     #[inline]
     pub(super) fn extend(&mut self, points: &[usize], replications: u32) -> io::Result<bool> {
         let all = [&[0], points].concat();
-        let each = (0..=replications).rev().find(|each| self.bench.missing(&all, *each) <= self.left()).unwrap_or(0);
-        let is_complete = self.bench.extend(&all, each)? && each == replications;
+        let each = (0..=replications).rev().find(|each| self.runner.missing(&all, *each) <= self.left()).unwrap_or(0);
+        let is_complete = self.runner.extend(&all, each)? && each == replications;
         for point in self.sorted(points) {
-            if self.spare() > 0 && !self.bench.is_stopped() {
+            if self.spare() > 0 && !self.runner.is_stopped() {
                 self.control(&[point], 1)?;
             }
         }
@@ -119,9 +119,9 @@ impl<'a> Trial<'a> {
     #[inline]
     pub(super) fn control(&mut self, points: &[usize], replications: u32) -> io::Result<()> {
         for &point in points {
-            if !self.bench.samples[point].is_empty() && self.criteria.score(&self.bench, point).helps() {
+            if !self.runner.samples[point].is_empty() && self.criteria.score(&self.runner, point).helps() {
                 let budget = self.left();
-                self.controls.test((&self.bench, point), replications, budget)?;
+                self.controls.test((&self.runner, point), replications, budget)?;
             }
         }
         Ok(())
@@ -130,7 +130,7 @@ impl<'a> Trial<'a> {
     /// Those of `points` that have been run and are safe, best first.
     #[inline]
     fn sorted(&self, points: &[usize]) -> Vec<usize> {
-        let run = points.iter().filter(|point| !self.bench.samples[**point].is_empty());
+        let run = points.iter().filter(|point| !self.runner.samples[**point].is_empty());
         let mut safe: Vec<(usize, Score)> = run.map(|point| (*point, self.score(*point))).collect();
         safe.retain(|(_, score)| score.reasons.is_empty());
         safe.order_by(|(_, a), (_, b)| {
@@ -144,8 +144,8 @@ impl<'a> Trial<'a> {
     fn best(&self, points: &[usize], count: usize) -> Vec<usize> {
         let mut best: Vec<usize> = Vec::new();
         for point in self.sorted(points) {
-            let set = &self.bench.change(point).settings;
-            let is_new = !best.iter().any(|other| same_paths(set, &self.bench.change(*other).settings));
+            let set = &self.runner.change(point).settings;
+            let is_new = !best.iter().any(|other| same_paths(set, &self.runner.change(*other).settings));
             if best.len() < count && is_new && self.score(point).helps() {
                 best.push(point);
             }
@@ -164,12 +164,12 @@ impl<'a> Trial<'a> {
         let by_cause = [&ordered.related[..], &ordered.unrelated].concat();
         let screened = self.screen(ordered, each)?;
         self.order = self.offers.points(&by_cause);
-        if self.bench.is_stopped() {
+        if self.runner.is_stopped() {
             return Ok(None);
         }
         let (mut field, each) = self.halve(screened, each)?;
         for _ in 0..ENLARGEMENTS {
-            if !self.bench.is_stopped() && !self.has_complete_fix() {
+            if !self.runner.is_stopped() && !self.has_complete_fix() {
                 let larger = self.enlarge(&self.best(&field, 2));
                 field.extend(self.admit(larger, each)?);
             }
@@ -191,7 +191,7 @@ impl<'a> Trial<'a> {
         let mut field = self.sorted(&screened);
         while field.len() > FINALISTS {
             let half = &field[..field.len().div_ceil(2).max(FINALISTS)];
-            if self.left() < self.runs / 2 + self.bench.missing(half, 2 * each) || !self.extend(half, 2 * each)? {
+            if self.left() < self.runs / 2 + self.runner.missing(half, 2 * each) || !self.extend(half, 2 * each)? {
                 break;
             }
             (field, each) = (self.sorted(half), 2 * each);
@@ -205,7 +205,7 @@ impl<'a> Trial<'a> {
         let (mut added, room) = (Vec::new(), (self.left() / 3).min(self.spare()) / u64::from(each));
         for change in changes {
             if (added.len() as u64) < room
-                && let Some((point, true)) = self.bench.add(change)
+                && let Some((point, true)) = self.runner.add(change)
             {
                 added.push(point);
             }
@@ -218,8 +218,8 @@ impl<'a> Trial<'a> {
     #[inline]
     fn enlarge(&self, points: &[usize]) -> Vec<Level> {
         let steps = |point: &usize| {
-            let mut steps = offered(&self.bench.roster.configurations.get(*point).scenario);
-            steps.retain(|step| same_paths(&step.settings, &self.bench.change(*point).settings));
+            let mut steps = offered(&self.runner.configs.configurations.get(*point).scenario);
+            steps.retain(|step| same_paths(&step.settings, &self.runner.change(*point).settings));
             // The largest step is offered last.
             steps.pop()
         };
@@ -231,8 +231,8 @@ impl<'a> Trial<'a> {
     fn combine(&self, pairs: &[(usize, usize)]) -> Vec<Level> {
         let overlap = |a: &String, b: &String| path(a).starts_with(path(b)) || path(b).starts_with(path(a));
         let combined = |&(a, b): &(usize, usize)| {
-            let (a, b) = (self.bench.change(a), self.bench.change(b));
-            let are_apart = !a.settings.iter().any(|one| b.settings.iter().any(|other| overlap(one, other)));
+            let (a, b) = (self.runner.change(a), self.runner.change(b));
+            let are_apart = !a.settings.iter().any(|setting| b.settings.iter().any(|other| overlap(setting, other)));
             are_apart.then(|| Level {
                 label: format!("{}, and {}", a.label, b.label),
                 settings: [&a.settings[..], &b.settings].concat(),
@@ -245,18 +245,24 @@ impl<'a> Trial<'a> {
     #[inline]
     fn remedied(&mut self) -> Vec<(usize, usize)> {
         let metric = self.criteria.metric_of(Harm::RepeatedOperations);
-        let repeats = |point: &usize| self.bench.mean(*point, metric) > self.bench.mean(0, metric);
+        let repeats = |point: &usize| self.runner.mean(*point, metric) > self.runner.mean(0, metric);
         let gains = self.tested().into_iter().filter(repeats).map(|point| (point, self.score(point).gain));
         let Some((best, _)) = gains.filter(|(_, gain)| *gain > 0.0).max_by(|a, b| a.1.total_cmp(&b.1)) else {
             return Vec::new();
         };
-        let ledgers = self.bench.roster.base().components.iter().filter(|(_, one)| matches!(one, Component::Ledger(_)));
+        let ledgers = self
+            .runner
+            .configs
+            .base()
+            .components
+            .iter()
+            .filter(|(_, component)| matches!(component, Component::Ledger(_)));
         let paths: Vec<String> = ledgers.map(|(name, _)| format!("components.{}.", key(name))).collect();
         let is_of_ledger =
             |at: &usize| paths.iter().any(|path| self.offers.all[*at].change.settings[0].starts_with(path));
         let of_ledgers: Vec<usize> = (0..self.offers.all.len()).filter(is_of_ledger).collect();
-        self.bench.grow(|roster, stop| self.offers.load(&of_ledgers, roster, stop));
-        let traits = &self.bench.roster.traits;
+        self.runner.grow(|roster, stop| self.offers.load(&of_ledgers, roster, stop));
+        let traits = &self.runner.configs.differences;
         (1..traits.len())
             .filter(|point| traits[*point].idempotent > traits[0].idempotent)
             .map(|keys| (best, keys))
@@ -277,7 +283,7 @@ impl<'a> Trial<'a> {
         let search = Search::default();
         let affordable = u64::from(self.most(&finalists)) + self.left() / all;
         let search = Search { cap: affordable.min(search.cap.into()) as u32, ..search };
-        let selected = self.bench.race(|race| race.select(&finalists, &search))?;
+        let selected = self.runner.race(|race| race.select(&finalists, &search))?;
         self.extend(&[], self.most(&finalists))?;
         let is_upheld = |best: &usize| self.score(*best).helps() && self.score(*best).tier == top;
         let is_sure = selected.is_some_and(|(best, rivals)| rivals.is_empty() && best.as_ref().is_some_and(is_upheld));
@@ -292,14 +298,14 @@ impl<'a> Trial<'a> {
         all.order_by(|(_, a), (_, b)| b.gain.total_cmp(&a.gain));
         let scores = self.tested().into_iter().map(|point| self.score(point));
         let noise = INDIFFERENCE * scores.map(|score| score.gain).fold(0.0, f64::max);
-        let plan = &self.bench.roster.plan;
+        let plan = &self.runner.configs.plan;
         let goal = plan.index_of(&plan.goal.as_ref().expect("the goal is set").metric);
         let rejection = |(point, score): (usize, Score)| {
             let has_failed = matches!(score.reasons[..], [Reason::Panicked | Reason::TooLarge]);
             Rejection {
-                change: self.bench.change(point).label.clone(),
-                set: self.bench.change(point).settings.clone(),
-                value: Some(self.bench.mean(point, goal)).filter(|value| !has_failed && !value.is_nan()),
+                change: self.runner.change(point).label.clone(),
+                set: self.runner.change(point).settings.clone(),
+                value: Some(self.runner.mean(point, goal)).filter(|value| !has_failed && !value.is_nan()),
                 helps: score.improves() && (score.repairs || score.gain > noise),
                 reasons: score.reasons,
             }

@@ -8,7 +8,7 @@ use sim_core::results::Results;
 /// Runs a scenario's text.
 pub(crate) fn run(text: String) -> Results {
     let loaded = scenarios::parse(&Source::new("test.ron", text), Path::new(""));
-    let loaded = loaded.unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+    let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
     scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
@@ -17,6 +17,6 @@ pub(crate) fn value(results: &Results, kind: &str, subject: &str, name: &str) ->
 }
 
 /// Asserts that `found` is within the relative `tolerance` of `expected`.
-pub(crate) fn near(found: f64, expected: f64, part: f64) {
-    assert!((found - expected).abs() <= part * expected, "{found} is not {expected}");
+pub(crate) fn near(found: f64, expected: f64, tolerance: f64) {
+    assert!((found - expected).abs() <= tolerance * expected, "{found} is not {expected}");
 }

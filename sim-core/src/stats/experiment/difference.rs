@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rare_things_keep_a_sensible_interval() {
+    fn newcombe_intervals_match_published_values() {
         // Newcombe, Statistics in Medicine 17 (1998), table II, method 10: 56/70 less 48/80, and 10/10 less 0/20.
         for (variant, control, low, high) in [([56, 70], [48, 80], 0.0524, 0.3339), ([10, 10], [0, 20], 0.6791, 1.0)] {
             let found = newcombe(control, variant, 0.95).unwrap();

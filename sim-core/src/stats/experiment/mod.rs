@@ -6,14 +6,14 @@
 //!
 //! All tests are two-sided, and differences are the variant minus the control.
 
-mod aim;
 mod difference;
 mod ranks;
+mod sample_size;
 pub mod sequential;
 
-pub use aim::{Aim, rejects};
 pub use difference::{Difference, newcombe, pooled_z, slope, welch};
 pub use ranks::{mann_whitney, mann_whitney_exact};
+pub use sample_size::{Aim, rejects};
 
 use super::student::chi_square_p_value;
 
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ratios_of_several_arms_take_the_tabulated_chi_square() {
+    fn the_sample_ratio_test_matches_chi_square_tables() {
         // Abramowitz and Stegun, table 26.8: the 5 % points.
         for (df, x) in [(1, 3.841_46), (2, 5.991_46), (3, 7.814_73), (4, 9.487_73), (10, 18.307_0)] {
             let p = chi_square_p_value(df, x);

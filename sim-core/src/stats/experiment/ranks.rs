@@ -11,10 +11,10 @@ use crate::stats::normal_p_value;
 pub fn mann_whitney(control: &[f64], variant: &[f64]) -> (f64, f64) {
     let mut all: Vec<(f64, bool)> = control.iter().map(|value| (*value, false)).collect();
     all.extend(variant.iter().map(|value| (*value, true)));
-    all.sort_by(|one, other| one.0.total_cmp(&other.0));
+    all.sort_by(|left, right| left.0.total_cmp(&right.0));
     let (n, m) = (control.len() as f64, variant.len() as f64);
     let (mut u, mut below, mut ties) = (0.0, 0.0, 0.0);
-    for alike in all.chunk_by(|one, other| one.0 == other.0) {
+    for alike in all.chunk_by(|left, right| left.0 == right.0) {
         let count = alike.len() as f64;
         let variants = alike.iter().filter(|(_, is_variant)| *is_variant).count() as f64;
         u += variants * (below + (count - variants) / 2.0);
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_values_are_counted_one_by_one() {
+    fn small_samples_have_exact_p_values() {
         // Of the 20 ways to split six values into two arms of three, one gives U = 9 and one gives U = 0.
         let (control, variant) = ([1.0, 2.0, 3.0], [4.0, 5.0, 6.0]);
         assert_eq!(mann_whitney(&control, &variant).0, 9.0);

@@ -123,7 +123,7 @@ mod tests {
     use crate::ziggurat::normal;
 
     #[test]
-    fn planned_looks_cost_what_is_published() {
+    fn pocock_sample_size_inflation_matches_the_published_value() {
         // SAS/STAT, the SEQDESIGN procedure, example of a Pocock design: four looks, 5 %, a power of 90 % for a
         // difference of 0.4.
         let aim = Aim { alpha: 0.05, power: 0.9 };
@@ -134,18 +134,18 @@ mod tests {
     }
 
     #[test]
-    fn looking_at_any_time_fools_nobody() {
-        let mut draws = RequestRng::new(3);
-        let fooled = |_: &u32| {
+    fn continuous_testing_keeps_the_false_positive_rate() {
+        let mut rng = RequestRng::new(3);
+        let is_false_positive = |_: &u32| {
             let mut sum = 0.0;
             (1..=500).any(|count| {
-                sum += normal(&mut draws);
+                sum += normal(&mut rng);
                 let count = f64::from(count);
                 Difference { value: sum / count, error: 1.0 / count.sqrt() }.likelihood_ratio(0.1) > 20.0
             })
         };
-        let fooled = (0..2_000).filter(fooled).count();
+        let false_positives = (0..2_000).filter(is_false_positive).count();
         // A false positive rate of 5% allows at most 100 of the 2,000 experiments.
-        assert!((20..=100).contains(&fooled), "{fooled}");
+        assert!((20..=100).contains(&false_positives), "{false_positives}");
     }
 }

@@ -2,24 +2,24 @@
 
 use serde_json::json;
 
-use super::{Room, click, settle};
+use super::{PlayServer, click, settle};
 use crate::support::browser::Pointer::{Finger, Mouse};
-use crate::support::browser::{Browser, DESK, PHONE, key};
+use crate::support::browser::{Browser, DESKTOP, PHONE, key};
 use crate::support::large::Shape;
 use crate::support::scratch::Scratch;
 
 const FORTY: &str = include_str!("../../../incidents/forty.ron");
 
 /// Opens `scenario` and advances to `seconds`. Keep the returned server alive while the page is in use.
-fn open(browser: &Browser, name: &str, scenario: &str, seconds: u32) -> (Room, Scratch) {
+fn open(browser: &Browser, name: &str, scenario: &str, seconds: u32) -> (PlayServer, Scratch) {
     let scratch = Scratch::new(&format!("map-{name}"), "shop.ron", scenario);
-    let room = Room::start(&scratch);
-    browser.open(&room.address);
+    let server = PlayServer::start(&scratch);
+    browser.open(&server.address);
     settle(browser);
     browser.eval(&format!("room.goTo({seconds})"));
     settle(browser);
     browser.spot("#canvas", 0.5);
-    (room, scratch)
+    (server, scratch)
 }
 
 /// The number of elements that `selector` finds and that are not entirely within the map's frame.
@@ -45,7 +45,7 @@ fn assert_jumped_to(browser: &Browser, service: &str) {
 #[test]
 fn the_map_fits_zooms_and_pans() {
     let Some(browser) = Browser::start() else { return };
-    let _room = open(&browser, "forty", FORTY, 150);
+    let _server = open(&browser, "forty", FORTY, 150);
     let width = || card(&browser, "payments").1;
     let left = || card(&browser, "payments").0;
     let fitted = width();
@@ -97,9 +97,9 @@ fn the_map_fits_zooms_and_pans() {
 #[test]
 fn the_root_cause_is_found_among_two_hundred_services() {
     let Some(browser) = Browser::start() else { return };
-    for (shape, screen) in [(Shape::Deep, DESK), (Shape::Wide, PHONE), (Shape::Queues, DESK)] {
+    for (shape, screen) in [(Shape::Deep, DESKTOP), (Shape::Wide, PHONE), (Shape::Queues, DESKTOP)] {
         browser.screen(screen);
-        let _room =
+        let _server =
             open(&browser, &format!("{shape:?}"), &shape.scenario(), if shape == Shape::Queues { 140 } else { 50 });
         assert_eq!(outside(&browser, "#map .card, #pins button"), 0, "{shape:?}");
         assert!(card(&browser, "culprit").1 > 20.0, "{shape:?}");
@@ -115,7 +115,7 @@ fn the_root_cause_is_found_among_two_hundred_services() {
 #[test]
 fn hanging_requests_are_not_shown_as_healthy() {
     let Some(browser) = Browser::start() else { return };
-    let _room = open(&browser, "zone", include_str!("../../../incidents/zone.ron"), 150);
+    let _server = open(&browser, "zone", include_str!("../../../incidents/zone.ron"), 150);
     let served: f64 = browser.texts("#served")[0].trim_end_matches('%').parse().unwrap();
     // A request succeeds if both of its calls avoid the lost zone: 4 of 9 do.
     assert!((30.0..60.0).contains(&served), "{served}");

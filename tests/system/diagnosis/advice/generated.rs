@@ -28,7 +28,7 @@ fn damage(before: &Results, after: &Results) -> Vec<String> {
     let broken = checks.filter(|(old, new)| old.verdict != Verdict::Fail && new.verdict == Verdict::Fail);
     let grew = |harm: &&Harm| {
         let [old, new] = [before, after].map(|results| {
-            results.troubles.iter().filter(|one| one.harm() == **harm).map(DegradedPeriod::size).sum::<u64>()
+            results.troubles.iter().filter(|incident| incident.harm() == **harm).map(DegradedPeriod::size).sum::<u64>()
         });
         // Counts differ a little between configurations, even on identical traffic.
         (old == 0 || harm.is_permanent()) && 20 * new > 21 * old
@@ -46,9 +46,10 @@ fn meets_slo(results: &Results) -> bool {
 /// A safe candidate at the true root cause that restores the SLO, found by trying them all.
 fn missed_fix(case: &Case, baseline: &Results, rejected: &[Vec<&str>]) -> Option<Vec<String>> {
     let scenario = case.load(&case.harmed).scenario;
-    let all = scenario.levers().into_iter().map(|change| vec![change]).chain(scenario.raised_limits());
+    let all = scenario.candidate_changes().into_iter().map(|change| vec![change]).chain(scenario.raised_limits());
     let at_root = all.filter(|changes| case.places.iter().any(|place| changes[0].about.contains(place)));
-    let mut sets = at_root.map(|changes| changes.iter().map(|one| format!("{}={}", one.path, one.value)).collect());
+    let mut sets =
+        at_root.map(|changes| changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect());
     sets.find(|set: &Vec<String>| {
         let set: Vec<&str> = set.iter().map(String::as_str).collect();
         let fixes = |after: Results| meets_slo(&after) && damage(baseline, &after).is_empty();
@@ -71,7 +72,7 @@ fn fault(seed: u64) -> Option<String> {
     let is_visible =
         |reason: &Value| ["breaks_check", "worsens_check", "increases_harm"].iter().any(|kind| reason["kind"] == *kind);
     let rejected = advice["rejected"].as_array().unwrap().iter();
-    let rejected = rejected.filter(|one| !one["reasons"].as_array().unwrap().iter().all(is_visible));
+    let rejected = rejected.filter(|candidate| !candidate["reasons"].as_array().unwrap().iter().all(is_visible));
     let rejected: Vec<Vec<&str>> = rejected.map(overrides).collect();
     let fault = match after {
         _ if advice["is_well"] == true && !baseline.troubles.is_empty() => "it reports no harm".to_owned(),

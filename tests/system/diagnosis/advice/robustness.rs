@@ -3,12 +3,12 @@
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use scenarios::study::{CellName, Claim, Fingerprint, Piece, Progress, Reason, Request, Share, Store, Work};
+use scenarios::study::{CellName, Claim, Fingerprint, Progress, Reason, Record, Request, Share, Store, Work};
 
 use super::{SPIKE, Subject, is_recommended, reasons};
 
 #[test]
-fn a_change_to_the_test_is_no_fix() {
+fn changing_the_load_faults_or_checks_is_not_a_fix() {
     let fault = r#"faults=[(what: Slow(3.0), target: (service: "web"), when: At("30s"), lasts: "10s")]"#;
     let changes = ["workloads.users.rate=10/s", "faults[0].lasts=1s", "duration=45s", "expect[0].good=1%"];
     let arguments: Vec<&str> = changes.iter().flat_map(|change| ["--vary", change]).chain(["--set", fault]).collect();
@@ -35,12 +35,12 @@ fn invalid_and_oversized_candidates_are_reported() {
 }
 
 /// Panics during the simulation of one candidate. It needs a single thread.
-struct Saboteur {
+struct PanicInjector {
     target: Fingerprint,
     is_armed: AtomicBool,
 }
 
-impl Store for Saboteur {
+impl Store for PanicInjector {
     fn load(&self, _: CellName) -> Option<String> {
         None
     }
@@ -50,12 +50,12 @@ impl Store for Saboteur {
         Ok(Some(Box::new(())))
     }
 
-    fn save(&self, _: CellName, _: &dyn Piece) -> io::Result<()> {
+    fn save(&self, _: CellName, _: &dyn Record) -> io::Result<()> {
         Ok(())
     }
 }
 
-impl Progress for Saboteur {
+impl Progress for PanicInjector {
     fn advanced(&self, _: f64, _: u64) {
         assert!(!self.is_armed.load(Ordering::Relaxed), "this candidate is meant to panic");
     }
@@ -67,9 +67,9 @@ fn a_candidate_that_panics_is_reported() {
     let candidates = request.candidates(&[], &stop).unwrap();
     let (plan, best) = (candidates.plan().clone(), ["components.pool.max=51"]);
     let target = plan.points[1..].iter().find(|point| point.levels[0].settings == best).unwrap().fingerprint;
-    let saboteur = Saboteur { target, is_armed: AtomicBool::new(false) };
+    let injector = PanicInjector { target, is_armed: AtomicBool::new(false) };
     let work =
-        Work { plan: &plan, scenarios: &[], store: &saboteur, progress: &saboteur, stop: &stop, share: Share::ALL };
+        Work { plan: &plan, scenarios: &[], store: &injector, progress: &injector, stop: &stop, share: Share::ALL };
     let thread = rayon::ThreadPoolBuilder::new().num_threads(1).build().unwrap();
     let found = thread.install(|| request.recommend(candidates, &work, &|_, _| 30)).unwrap().unwrap();
     let rejection = found.rejected.iter().find(|rejection| rejection.set == best).unwrap();

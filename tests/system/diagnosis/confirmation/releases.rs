@@ -8,7 +8,7 @@ use crate::support::simulate;
 
 /// The harmed requests and the incidents of a release.
 fn blame(results: &Results, release: &str) -> (f64, f64) {
-    let value = |metric| results.figure("release", release, metric).map_or(0.0, |figure| figure.value);
+    let value = |metric| results.figure("release", release, metric).map_or(0.0, |found| found.value);
     (value("harmed"), value("incidents"))
 }
 
@@ -51,18 +51,18 @@ fn a_release_that_overloads_its_dependency_is_blamed() {
 fn a_release_that_is_slow_without_failing_is_blamed() {
     let results = confirmed(&shop(&release("shop", "latency: 1500.0")));
     assert_eq!(blame(&results, "shop v2").1, 1.0);
-    let said = summary(&results);
-    assert!(said.contains("triggered 1 incident (confirmed): failed or slow requests in buyers"), "{said}");
-    assert!(!said.contains("no requests affected"), "{said}");
+    let output = summary(&results);
+    assert!(output.contains("triggered 1 incident (confirmed): failed or slow requests in buyers"), "{output}");
+    assert!(!output.contains("no requests affected"), "{output}");
 }
 
 #[test]
 fn the_verdict_on_a_poison_record_includes_the_harm_to_messages_and_data() {
-    let said = summary(&run("poison-record", &[]));
-    let (_, verdict) = said.split_once("billing v2: promoted").expect("the release has a verdict");
+    let output = summary(&run("poison-record", &[]));
+    let (_, verdict) = output.split_once("billing v2: promoted").expect("the release has a verdict");
     assert!(
-        verdict.starts_with(", 993 requests affected; triggered ") && !said.contains("no requests affected"),
-        "{said}"
+        verdict.starts_with(", 993 requests affected; triggered ") && !output.contains("no requests affected"),
+        "{output}"
     );
-    assert!(verdict.contains("repeated operations in charges") && verdict.contains("backlog in events"), "{said}");
+    assert!(verdict.contains("repeated operations in charges") && verdict.contains("backlog in events"), "{output}");
 }

@@ -22,7 +22,7 @@ fn a_queue_and_its_consumer_are_degraded_during_a_backlog() {
         let fault = r#"faults=[(what: Slow(10.0), target: (service: "worker"), when: At("2min"), lasts: "2min")]"#;
         let overrides: &[&str] = if file == "rebalance-loop" { &[fault] } else { &[] };
         let results = run(file, overrides);
-        let incident = results.troubles.iter().find(|one| one.kind == "backlog").expect("a backlog");
+        let incident = results.troubles.iter().find(|incident| incident.kind == "backlog").expect("a backlog");
         let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(results.simulated_seconds));
         let rows = unhealthy(&results);
         for subject in subjects {
@@ -38,7 +38,7 @@ fn a_session_counts_a_request_when_it_passes_the_threshold() {
     let view = |stops: &[f64]| {
         let mut session = Session::open(&path("zone.ron"), &[]).unwrap();
         for seconds in stops {
-            session.obey(Command::GoTo(*seconds), &|| false).unwrap();
+            session.apply(Command::GoTo(*seconds), &|| false).unwrap();
         }
         session.view(&Value::Null)
     };
@@ -48,7 +48,7 @@ fn a_session_counts_a_request_when_it_passes_the_threshold() {
     let link = moment["links"].as_array().unwrap().iter().find(|link| link["from"] == "workloads.customers").unwrap();
     // A third of `web` and a third of `orders` are lost, so five of nine requests hang.
     assert!((0.35..0.75).contains(&(number(link, "failed") / number(link, "ended"))), "{link}");
-    let bad: f64 = moment["setbacks"].as_array().unwrap().iter().map(|one| number(one, "rate")).sum();
+    let bad: f64 = moment["setbacks"].as_array().unwrap().iter().map(|cause| number(cause, "rate")).sum();
     assert!((bad - number(link, "late")).abs() < 1e-9, "{moment}");
     let samples = direct["charts"][0].as_array().unwrap();
     assert!(samples[..120].iter().all(|sample| number(sample, "late") < 10.0));
@@ -60,7 +60,7 @@ fn a_session_counts_a_request_when_it_passes_the_threshold() {
 fn a_session_does_not_mark_a_system_that_is_slow_by_design() {
     let slow = r#"services.orders.endpoints.request=[Sleep("3s")]"#;
     let mut session = Session::open(&path("zone.ron"), &[slow, "expect=[]", "faults=[]"].map(str::to_owned)).unwrap();
-    session.obey(Command::GoTo(60.0), &|| false).unwrap();
+    session.apply(Command::GoTo(60.0), &|| false).unwrap();
     let moment = &session.view(&Value::Null)["moment"];
     let links = moment["links"].as_array().unwrap();
     assert!(links.iter().all(|link| link["failed"] == 0.0 && link["ended"].as_f64() > Some(40.0)), "{moment}");

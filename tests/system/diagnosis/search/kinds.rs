@@ -8,7 +8,7 @@ use super::Search;
 /// Asserts that a default search finds `fault`, and that the same search without its `kind` finds nothing.
 fn assert_only(name: &str, kind: &str, (harm, roots): (Harm, &[&str]), fault: &str) {
     let file = format!("search/{name}");
-    let search = Search::of(name, &file, &[]);
+    let search = Search::new(name, &file, &[]);
     search.assert_reproduces(harm, roots);
     assert_eq!(search.data["finding"]["faults"], json!([fault]));
 
@@ -18,8 +18,8 @@ fn assert_only(name: &str, kind: &str, (harm, roots): (Harm, &[&str]), fault: &s
     let unreached = unreached.iter().map(|kind| kind.as_str().unwrap().to_owned());
     let mut others: Vec<String> = kinds("injected").into_iter().chain(kinds("hit_nothing")).chain(unreached).collect();
     others.retain(|other| other != kind);
-    let without = Search::of(name, &file, &["--set", &format!("search.faults={others:?}"), "--runs", "80"]);
-    without.assert_says(0, &["Goals met"]);
+    let without = Search::new(name, &file, &["--set", &format!("search.faults={others:?}"), "--runs", "80"]);
+    without.assert_output(0, &["Goals met"]);
     assert!(without.data["scope"]["untested"]["excluded"].as_array().unwrap().contains(&json!(kind)));
 }
 
@@ -57,16 +57,16 @@ fn a_surge_finds_a_tight_rate_limit() {
 fn a_surge_is_added_to_the_scenarios_own_actions_and_is_remembered() {
     let own = r#"actions=[(do: Scale(service: "smtp", to: 3), when: At("5s"))]"#;
     let arguments = ["--set", own, "--set", r#"search.faults=["Load"]"#];
-    let search = Search::of("own-actions", "search/surge", &arguments);
+    let search = Search::new("own-actions", "search/surge", &arguments);
     let finding = search.scratch.read("out/finding-1.ron");
     assert!(finding.contains("(do: Scale(") && finding.contains("(do: Load("), "{finding}");
     let file = super::path("search/surge.ron");
-    let (code, again) = search.scratch.say(&[&["search", &file, "--out", "out"][..], &arguments].concat());
+    let (code, again) = search.scratch.code_and_output(&[&["search", &file, "--out", "out"][..], &arguments].concat());
     assert!(code == 99 && again.contains("Goal violated again"), "{again}");
 }
 
 #[test]
 fn an_outage_of_a_single_point_of_failure_is_not_held_against_an_slo() {
-    let search = Search::of("confined", "search/drain", &["--expect", "ok_share > 50%", "--runs", "4"]);
+    let search = Search::new("confined", "search/drain", &["--expect", "ok_share > 50%", "--runs", "4"]);
     assert_eq!(search.data["scope"]["untested"]["no_redundancy"], json!(["DnsFailure", "ExpiredCertificate"]));
 }

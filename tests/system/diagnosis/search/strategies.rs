@@ -60,7 +60,7 @@ fn random_and_guided_search_are_compared() {
         };
         let pairs = guided.iter().zip(&random);
         let logarithms: Vec<f64> = pairs.map(|(a, b)| (runs(a) as f64 / runs(b) as f64).log2()).collect();
-        by_seed.iter_mut().zip(&logarithms).for_each(|(mean, one)| *mean += one / WEAKNESSES.len() as f64);
+        by_seed.iter_mut().zip(&logarithms).for_each(|(mean, logarithm)| *mean += logarithm / WEAKNESSES.len() as f64);
         println!("| `{}` | {} | {} | {} |", weakness.0, describe(&random), describe(&guided), ratio(&logarithms));
     }
     println!("| All | | | | | {} |", ratio(&by_seed));
@@ -70,7 +70,7 @@ fn random_and_guided_search_are_compared() {
 fn guidance_changes_only_the_later_schedules() {
     let injected = |more: &[&str]| {
         let arguments = [&["--expect", "ok_share > 1%"], more].concat();
-        Search::of("guided", "search/cold-cache", &arguments).data["scope"].clone()
+        Search::new("guided", "search/cold-cache", &arguments).data["scope"].clone()
     };
     assert_eq!(injected(&["--runs", "12"]), injected(&["--runs", "12", "--guided"]));
     assert_ne!(injected(&["--runs", "40"]), injected(&["--runs", "40", "--guided"]));

@@ -19,7 +19,7 @@ fn detector(results: &Results) -> Option<&str> {
 }
 
 #[test]
-fn the_absence_of_what_is_not_simulated_is_not_applicable_and_pages_nobody() {
+fn an_absent_alert_on_an_unsimulated_series_does_not_page() {
     let gone = "{ alert: SchedulerGone, expr: 'absent(up{job=\"kube-scheduler\"} == 1)', for: 3m }";
     let results = run(&[gone, "{ alert: ShopGone, expr: 'absent(up{job=\"shop\"})' }"], &[]);
     let expected = ["SchedulerGone not_applicable no series of up has job=\"kube-scheduler\"", "ShopGone silent"];

@@ -76,7 +76,7 @@ fn problems_name_their_line_in_the_whole_file() {
 }
 
 #[test]
-fn what_promtool_rejects_is_rejected() {
+fn rules_that_promtool_rejects_are_rejected() {
     for (rule, message) in [
         ("alert: A, expr: up, annotations: { a: '{{ $lables.job }}' }", "undefined template variable $lables"),
         ("alert: A, expr: up, annotations: { a: '{{ $value | humanise }}' }", "unknown template function humanise"),
@@ -98,7 +98,7 @@ fn what_promtool_rejects_is_rejected() {
 }
 
 #[test]
-fn what_promtool_accepts_is_evaluated_or_reported_alone() {
+fn rules_that_promtool_accepts_are_evaluated_or_reported_individually() {
     let rules = [
         r#"{ alert: Braces, expr: 'http_requests_total{handler=~"/orders/{id}|buy",code="500"} > 0' }"#,
         r#"{ alert: Quoted, expr: 'http_requests_total{handler=~`\Qb.y\E`} > 0' }"#,

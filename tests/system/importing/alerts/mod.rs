@@ -32,13 +32,13 @@ fn file(rules: &[&str]) -> String {
 /// Loads [`OUTAGE`] with the text of a rule file and with overrides.
 fn load(text: &str, overrides: &[&str]) -> Result<Loaded, String> {
     let source = OUTAGE.replace("    faults:", &format!("    monitoring: (rules: [{text:?}]),\n    faults:"));
-    let set = |source: Source, one: &&str| source.set(one).unwrap_or_else(|wrong| panic!("{}", wrong.message));
+    let set = |source: Source, setting: &&str| source.set(setting).unwrap_or_else(|error| panic!("{}", error.message));
     let source = overrides.iter().fold(Source::new("outage.ron", &source), set);
-    scenarios::parse(&source, Path::new(".")).map_err(|wrong| wrong.to_string())
+    scenarios::parse(&source, Path::new(".")).map_err(|error| error.to_string())
 }
 
 fn run(rules: &[&str], overrides: &[&str]) -> Results {
-    crate::support::simulate(&load(&file(rules), overrides).unwrap_or_else(|wrong| panic!("{wrong}")))
+    crate::support::simulate(&load(&file(rules), overrides).unwrap_or_else(|error| panic!("{error}")))
 }
 
 /// The verdict and reason of one check, such as `metric: "A.rang", below: 1`.

@@ -44,9 +44,9 @@ fn the_delay_of_the_other_incidents_is_not_shown_as_the_result() {
     scratch.write("rules.yaml", &file(&[ERRORS]));
     let overrides = [faults("2min", "8min"), "duration=12min".to_owned(), format!("expect=[({PROMPT})]")];
     let mut arguments = vec!["run", "outage.ron", "--rules", "rules.yaml", "--out", "out"];
-    arguments.extend(overrides.iter().flat_map(|one| ["--set", one.as_str()]));
-    let (code, said) = scratch.say(&arguments);
-    assert!(code != 0 && said.contains("FAIL  pager.delay: not measured (target: below 2min)"), "{said}");
+    arguments.extend(overrides.iter().flat_map(|setting| ["--set", setting.as_str()]));
+    let (code, output) = scratch.code_and_output(&arguments);
+    assert!(code != 0 && output.contains("FAIL  pager.delay: not measured (target: below 2min)"), "{output}");
 }
 
 #[test]

@@ -16,8 +16,8 @@ fn hundreds_of_rules_are_summarised_in_the_terminal_and_listed_elsewhere() {
         "{ alert: Gone, expr: absent(x) }",
     ];
     scratch.write("rules.yaml", &file(&own.into_iter().chain(many.iter().map(String::as_str)).collect::<Vec<_>>()));
-    let said = scratch.expect(0, "run outage.ron --rules rules.yaml --out out");
-    let section = said.split("\n\n").find(|section| section.starts_with("MONITORING")).unwrap();
+    let output = scratch.expect(0, "run outage.ron --rules rules.yaml --out out");
+    let section = output.split("\n\n").find(|section| section.starts_with("MONITORING")).unwrap();
     insta::assert_snapshot!(section, @"
     MONITORING
       304 alerting rules: 1 fired, 1 fired without the fault, 1 silent, 300 not evaluable, 1 not
@@ -47,7 +47,7 @@ fn hundreds_of_rules_are_summarised_in_the_terminal_and_listed_elsewhere() {
 fn a_blank_line_ends_every_table_of_the_github_summary() {
     let mut results = super::run(&[ERRORS], &[r#"expect=[(metric: "Errors.rang", above: 0)]"#]);
     for kind in ["component", "shard"] {
-        results.figures.push(sim_core::figure::MetricValue::new(kind, "orders", "writes", "writes", 3.0));
+        results.figures.push(sim_core::metric_value::MetricValue::new(kind, "orders", "writes", "writes", 3.0));
     }
     let text = reports::markdown::summary(&results, "gameday run");
     assert!(text.contains("| component |") && text.contains("| shard |"), "{text}");

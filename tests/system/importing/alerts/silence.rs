@@ -14,7 +14,7 @@ fn alert(expression: &str) -> String {
 
 /// The result of a check for each expression, one in each line.
 fn checks(expressions: &[&str], overrides: &[&str], limit: &str) -> String {
-    expressions.iter().map(|one| check(&[&alert(one)], overrides, limit)).collect::<Vec<_>>().join("\n")
+    expressions.iter().map(|expression| check(&[&alert(expression)], overrides, limit)).collect::<Vec<_>>().join("\n")
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn an_alert_on_alerts_needs_all_of_them() {
 }
 
 #[test]
-fn what_prometheus_3_accepts_is_evaluated() {
+fn rules_valid_in_prometheus_3_are_evaluated() {
     let rules = [
         "{ alert: A, expr: up == 0, labels: { team-name: a }, annotations: { example.org/runbook: b } }",
         // The duplicates on the right do not matter while the left is empty.

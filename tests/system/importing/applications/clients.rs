@@ -159,7 +159,7 @@ fn other_names_of_a_service_are_its_aliases() {
 }
 
 #[test]
-fn nginx_retries_only_idempotent_requests_unless_it_is_told_otherwise() {
+fn nginx_retries_only_idempotent_requests_by_default() {
     let is_marked = |name: &str, text: &str| {
         let text = import(&[(name, text)]).text;
         let lines: Vec<&str> = text.lines().map(str::trim).collect();

@@ -70,7 +70,8 @@ fn shown(imported: &Imported, path: &str) -> String {
 
 /// The kinds of the components, in alphabetical order.
 fn components(imported: &Imported) -> Vec<&'static str> {
-    let mut kinds: Vec<&str> = imported.load(&[]).scenario.components.values().map(|one| one.name()).collect();
+    let mut kinds: Vec<&str> =
+        imported.load(&[]).scenario.components.values().map(|component| component.name()).collect();
     kinds.sort_unstable();
     kinds
 }
@@ -81,7 +82,7 @@ fn crash(service: &str, pod: u32) -> String {
 
 /// The sum of a metric over all workloads.
 fn total(results: &Results, name: &str) -> f64 {
-    results.of_kind("workload").filter(|one| one.metric.name == name).map(|one| one.value).sum()
+    results.of_kind("workload").filter(|result| result.metric.name == name).map(|result| result.value).sum()
 }
 
 fn failed(results: &Results) -> f64 {

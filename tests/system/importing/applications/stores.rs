@@ -61,7 +61,7 @@ fn the_usual_images_become_components_and_their_tools_do_not() {
 }
 
 #[test]
-fn a_client_command_is_no_store_and_a_name_or_port_is_weak_evidence() {
+fn a_client_command_is_not_a_store_and_a_name_or_port_is_weak_evidence() {
     let kinds = |line: &str| components(&web_with("", &[line]));
     assert_eq!(kinds("x: {image: postgres, command: psql -h db -f seed.sql}"), [""; 0]);
     assert_eq!(kinds("x: {image: apache/kafka, command: sh -c 'kafka-topics.sh --create; echo done'}"), [""; 0]);
@@ -215,7 +215,7 @@ fn a_server_that_nothing_can_call_consumes_what_others_publish() {
 }
 
 #[test]
-fn the_resources_of_operators_are_stores() {
+fn custom_resources_of_database_and_broker_operators_become_stores() {
     let imported = import(&[("operators.yaml", include_str!("operators.yaml"))]);
     assert_eq!(
         components(&imported),

@@ -8,7 +8,7 @@ fn calls_with(name: &str, value: &str) -> String {
 }
 
 #[test]
-fn own_addresses_are_certain_calls() {
+fn dependency_addresses_in_variables_become_calls() {
     for (name, value) in [
         ("API", "http://api/v1"),
         ("API", "api:80"),
@@ -27,7 +27,7 @@ fn own_addresses_are_certain_calls() {
 }
 
 #[test]
-fn other_addresses_are_no_calls() {
+fn addresses_that_are_not_dependencies_do_not_become_calls() {
     for (name, value) in [
         ("CORS_ORIGINS", "http://api:80"),
         ("ALLOWED_HOSTS", "api"),
@@ -88,7 +88,7 @@ fn variables_are_expanded_and_overridden_as_in_kubernetes() {
 }
 
 #[test]
-fn references_that_double_a_value_are_bounded() {
+fn exponential_variable_expansion_is_bounded() {
     let doubled = (1..60).map(|n| format!("{{name: V{n}, value: '$(V{0})$(V{0})'}},", n - 1)).collect::<String>();
     let imported = manifests(&[web(&format!("env: [{{name: V0, value: 'api:80 '}}, {doubled}]")), inner("api", "")]);
     assert_eq!(calls(&imported), "web>api");
@@ -124,9 +124,9 @@ fn a_missing_secret_for_a_store_is_weak_evidence() {
     let imported =
         manifests(&[web(container), inner("other", ""), inner("pg", "image: postgres"), inner("kv", "image: redis")]);
     assert_eq!(calls(&imported), "web>pg?");
-    assert!(says(&imported, "No caller of this store was found"), "{}", imported.text);
+    assert!(has_comment(&imported, "No caller of this store was found"), "{}", imported.text);
     let alone = manifests(&[web(container)]);
-    assert!(calls(&alone).starts_with("web>") && says(&alone, "Outside the imported files"), "{}", alone.text);
+    assert!(calls(&alone).starts_with("web>") && has_comment(&alone, "Outside the imported files"), "{}", alone.text);
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn compose_aliases_and_host_names_are_resolved() {
   c: {image: a}",
     );
     assert_eq!(calls(&imported), "web>a web>b web>c");
-    assert!(says(&imported, "gone (D_HOST), which is not started"), "{}", imported.text);
+    assert!(has_comment(&imported, "gone (D_HOST), which is not started"), "{}", imported.text);
 }
 
 #[test]
@@ -195,8 +195,13 @@ fn a_wrong_host_is_reported_before_other_omissions() {
         let own =
             web(&format!("env: [{{name: REQUEST_TIMEOUT, value: 5s}}, {{name: {variable}, value: '{address}'}}]"));
         let imported = manifests(&[own, inner("redis", "image: redis"), inner("postgres", "image: postgres")]);
-        let position = |field: &str| imported.draft.omissions().iter().position(|one| one.field.contains(field));
-        assert!(imported.omission(variable).is_some_and(|one| one.affects_traffic), "{address}: {}", imported.text);
+        let position =
+            |field: &str| imported.draft.omissions().iter().position(|omission| omission.field.contains(field));
+        assert!(
+            imported.omission(variable).is_some_and(|omission| omission.affects_traffic),
+            "{address}: {}",
+            imported.text
+        );
         assert!(position(variable) < position("REQUEST_TIMEOUT"), "{address}");
     }
     let typo =

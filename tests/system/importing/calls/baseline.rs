@@ -9,7 +9,7 @@ fn value(imported: &Imported, path: &str) -> String {
 }
 
 #[test]
-fn without_limits_the_guesses_are_the_usual_ones() {
+fn default_guesses_apply_when_no_limit_binds() {
     let imported = manifests(&[web(CALLS_API), inner("api", "resources: {limits: {cpu: 100m}}")]);
     assert_eq!(value(&imported, "workloads.customers.rate"), "\"10/s\"");
     assert_eq!(imported.text.matches(r#"Work("2ms")"#).count(), 2, "{}", imported.text);

@@ -22,7 +22,7 @@ fn a_proxy_gets_the_routes_that_are_built_into_its_image() {
     let built = [("web/Dockerfile", PROXY), ("web/default.conf.template", ROUTES)];
     let imported = from_repository(&[("k8s/all.yaml", objects.as_str()), built[0], built[1]]);
     assert_eq!(calls(&imported), "web>cart");
-    assert!(says(&imported, "assumed to be built from web/Dockerfile"), "{}", imported.text);
+    assert!(has_comment(&imported, "assumed to be built from web/Dockerfile"), "{}", imported.text);
     run_healthy(&imported, &[]);
     assert!(fails_without(&imported, "cart"));
 }
@@ -112,11 +112,11 @@ fn mail_servers_configuration_servers_and_inherited_stores_are_not_calls() {
   db: {image: postgres}"#,
     );
     assert_eq!(calls(&imported), "app>db? nginx>app?");
-    assert!(says(&imported, "Has the address of a mail server (EMAIL_HOST)"), "{}", imported.text);
+    assert!(has_comment(&imported, "Has the address of a mail server (EMAIL_HOST)"), "{}", imported.text);
 }
 
 #[test]
-fn source_code_shows_who_uses_a_shared_variable() {
+fn source_code_shows_which_service_uses_a_shared_variable() {
     let list = "data: {CART_URL: 'http://cart', USER_URL: 'http://user', PAY_URL: 'http://pay'}";
     let all = "envFrom: [{configMapRef: {name: all}}]";
     let others = ["cart", "user", "pay"].map(|name| inner(name, all)).concat();
@@ -146,7 +146,7 @@ fn an_application_that_copies_the_files_of_nginx_is_not_nginx() {
 fn a_file_that_is_only_named_like_a_dockerfile_builds_nothing() {
     let objects = web("image: acme/shop-py");
     let imported = from_repository(&[("all.yaml", &objects), ("lib/dockerfile.py", "from os import path")]);
-    assert!(!says(&imported, "assumed to be built"), "{}", imported.text);
+    assert!(!has_comment(&imported, "assumed to be built"), "{}", imported.text);
 }
 
 #[test]
@@ -179,7 +179,7 @@ impl import::FileSystem for Endless {
 }
 
 #[test]
-fn searches_are_bounded_and_say_so() {
+fn repository_searches_are_bounded_and_report_their_limits() {
     let (repository, mut options) = (Endless(0.into()), import::Options::default());
     options.repositories.push(String::new());
     let system = import::read_with(&files(&[("all.yaml", &web("image: acme/web"))]), &repository, &options).unwrap();

@@ -67,7 +67,7 @@ fn the_target_of_a_load_generator_is_an_entry_point() {
   flags: {image: b}",
     );
     assert_eq!((calls(&imported), traffic(&imported)), ("shop>flags".to_owned(), "customers>shop".to_owned()));
-    assert!(says(&imported, "Stands for the requests of load."));
+    assert!(has_comment(&imported, "Stands for the requests of load."));
 }
 
 #[test]

@@ -92,6 +92,6 @@ fn fails_without(imported: &Imported, service: &str) -> bool {
 }
 
 /// Whether the comments contain `words`, wherever their lines break.
-fn says(imported: &Imported, words: &str) -> bool {
+fn has_comment(imported: &Imported, words: &str) -> bool {
     imported.text.split_whitespace().filter(|word| *word != "//").collect::<Vec<_>>().join(" ").contains(words)
 }

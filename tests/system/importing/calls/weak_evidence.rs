@@ -19,7 +19,7 @@ fn assert_each_is_reached_once(imported: &Imported) {
 }
 
 #[test]
-fn a_shared_list_reaches_each_service_once() {
+fn a_shared_address_list_calls_each_service_once() {
     let services = |web: &str, own: &dyn Fn(&str) -> String| {
         let others = NAMES.map(|name| format!("  {name}: {{image: example/{name}, {}}}\n", own(name))).concat();
         format!("services:\n  web: {{image: example/web, ports: ['80:8080'], {web}}}\n{others}")
@@ -90,11 +90,11 @@ fn a_cycle_loses_its_weakest_call_or_the_one_back_to_the_entry_point() {
   web: {image: c, ports: ['80:80'], environment: {API: 'http://api'}}",
     );
     assert_eq!(calls(&imported), "api>stock web>api");
-    assert!(says(&imported, "The call to web (WEB) is not imported, because it would create a cycle."));
+    assert!(has_comment(&imported, "The call to web (WEB) is not imported, because it would create a cycle."));
 }
 
 #[test]
-fn layers_of_own_addresses_do_not_multiply() {
+fn layered_dependencies_do_not_multiply_calls_exponentially() {
     let service = |layer: usize, at: usize| {
         let next = (0..2).filter(|_| layer < 24).map(|to| format!("N{to}_{at}: 'http://s{}-{to}', ", layer + 1));
         format!("  s{layer}-{at}: {{image: a, environment: {{{}}}}}\n", next.collect::<String>())
@@ -120,7 +120,7 @@ fn a_store_without_a_known_caller_gets_a_guessed_one_or_a_note() {
         traffic(&imported),
         "carts-callers>carts orders-service-callers>orders-service sessions-callers>sessions"
     );
-    assert!(says(&imported, "No caller of this store was found"));
+    assert!(has_comment(&imported, "No caller of this store was found"));
 }
 
 #[test]

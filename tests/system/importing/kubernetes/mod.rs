@@ -39,7 +39,7 @@ fn deployment(name: &str, spec: &str, pod: &str, container: &str) -> String {
 }
 
 /// A LoadBalancer for the pods of `api`.
-fn entrance() -> String {
+fn load_balancer() -> String {
     object("v1", "Service", "api", "spec: { type: LoadBalancer, selector: { app: api }, ports: [{ port: 80 }] }")
 }
 
@@ -56,8 +56,8 @@ fn assert_has(imported: &Imported, setting: &str) {
 /// Asserts that a field whose path contains `field` is reported, for a reason that contains `reason`.
 #[track_caller]
 fn assert_reports(imported: &Imported, field: &str, reason: &str) {
-    let mut omissions = imported.draft.omissions().iter().filter(|one| one.field.contains(field));
-    let is_reported = omissions.any(|one| one.reason.as_deref().unwrap_or_default().contains(reason));
+    let mut omissions = imported.draft.omissions().iter().filter(|omission| omission.field.contains(field));
+    let is_reported = omissions.any(|omission| omission.reason.as_deref().unwrap_or_default().contains(reason));
     assert!(is_reported, "expected {field} ({reason}) in {:#?}", imported.draft.omissions());
 }
 
@@ -83,10 +83,10 @@ fn error_rate_of(results: &Results, workload: &str) -> f64 {
 
 /// The number of pods that waited for a node, on average.
 fn pending(results: &Results) -> f64 {
-    results.of_kind("cluster").find(|one| one.metric.name == "pods.pending").expect("a cluster has pods").value
+    results.of_kind("cluster").find(|result| result.metric.name == "pods.pending").expect("a cluster has pods").value
 }
 
 /// The nodes whose drain a budget has blocked.
 fn blocked_drains(results: &Results) -> f64 {
-    results.figures.iter().filter(|one| one.metric.name == "harm.blocked_drain").map(|one| one.value).sum()
+    results.figures.iter().filter(|result| result.metric.name == "harm.blocked_drain").map(|result| result.value).sum()
 }

@@ -10,7 +10,7 @@ fn services(imported: &Imported) -> Vec<String> {
 }
 
 #[test]
-fn what_the_api_server_adds_is_no_noise() {
+fn fields_added_by_the_api_server_are_not_reported() {
     let imported = manifests(&[EXPORTED]);
     assert_complete(&imported);
     assert_eq!(services(&imported), ["api"]);
@@ -55,7 +55,7 @@ fn other_kinds_are_reported_by_name_and_get_no_traffic() {
         assert_eq!(services(&imported), ["api"]);
         assert_reports(&imported, "", reason);
         assert_eq!(
-            imported.draft.omissions().iter().map(|one| one.affects_traffic).collect::<Vec<_>>(),
+            imported.draft.omissions().iter().map(|omission| omission.affects_traffic).collect::<Vec<_>>(),
             [affects_traffic]
         );
     }
@@ -68,7 +68,7 @@ fn a_bad_object_is_reported_and_the_others_are_imported() {
     let system = ::import::read_with(&inputs, &inputs.as_slice(), &Default::default()).unwrap();
     let errors: Vec<String> = system.errors.iter().map(ToString::to_string).collect();
     assert_eq!(errors, ["all.yaml:2: expected a whole number, found other text"]);
-    assert_eq!(system.workloads.iter().map(|one| one.name.as_str()).collect::<Vec<_>>(), ["api"]);
+    assert_eq!(system.workloads.iter().map(|workload| workload.name.as_str()).collect::<Vec<_>>(), ["api"]);
 }
 
 #[test]

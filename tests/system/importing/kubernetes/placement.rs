@@ -39,7 +39,7 @@ fn a_pinned_service_goes_down_with_its_zone_and_a_spread_one_survives() {
         "affinity: {{ nodeAffinity: {{ {REQUIRED}: {{ nodeSelectorTerms: [{{ matchExpressions: [
             {{ key: failure-domain.beta.kubernetes.io/zone, operator: In, values: [eu-west-1b] }}] }}] }} }} }}"
     );
-    let api = |pod: &str| manifests(&[&deployment("api", "replicas: 3", pod, ""), &entrance()]);
+    let api = |pod: &str| manifests(&[&deployment("api", "replicas: 3", pod, ""), &load_balancer()]);
     for pinned in [api(&format!("nodeSelector: {{ {ZONE}: eu-west-1b }}")), api(&affinity)] {
         assert_complete(&pinned);
         assert!(pinned.text.contains("Zone 0 is eu-west-1b") && pinned.text.contains("(zones: 3) }, // guess"));
@@ -84,7 +84,7 @@ fn guessed_nodes_hold_every_pod_at_the_maximum_and_in_a_release() {
 fn pod_affinity_follows_the_labels_of_other_workloads() {
     let near = |labels| apart(ZONE, labels).replace("podAntiAffinity", "podAffinity");
     let cache = deployment("cache", "", &format!("nodeSelector: {{ {ZONE}: a }}"), "").replace("app: cache", "role: c");
-    let imported = manifests(&[&cache, &deployment("api", "replicas: 3", &near("role: c"), ""), &entrance()]);
+    let imported = manifests(&[&cache, &deployment("api", "replicas: 3", &near("role: c"), ""), &load_balancer()]);
     assert_has(&imported, r#"services.api.pod.near=[(labels: { "app": "cache" }, on: Zone)]"#);
     assert_eq!(without_zone(&imported, 0), 1.0);
     let alone = manifests(&[&deployment("api", "", &near("role: c"), "")]);
@@ -111,7 +111,7 @@ fn node_objects_keep_their_size_zones_and_taints() {
         &node("n3", "b", "role: api", taint),
         &deployment("api", "replicas: 2", pod, REQUEST),
         &object("apps/v1", "DaemonSet", "agent", &format!("spec: {{ {} }}", template("agent", "", ""))),
-        &entrance(),
+        &load_balancer(),
     ]);
     assert_has(&imported, r#"regions={ "main": (zones: 2) }"#);
     assert_has(&imported, r#"nodes.nodes=(count: 2, cpu: "3920m", memory: "15GiB", pods: 58)"#);
@@ -136,7 +136,7 @@ fn a_karpenter_node_pool_limits_the_zones_and_the_growth() {
 #[test]
 fn a_daemon_set_has_one_pod_on_each_node() {
     let daemons = object("apps/v1", "DaemonSet", "api", &format!("spec: {{ {} }}", template("api", "", "")));
-    let imported = manifests(&[&daemons, &entrance()]);
+    let imported = manifests(&[&daemons, &load_balancer()]);
     let scenario = imported.load(&[]).scenario;
     assert_eq!(scenario.services["api"].replicas, Some(scenario.nodes["general"].count));
     assert_has(&imported, "services.api.rollout=Rolling(max_surge: 0, max_unavailable: 1)");
@@ -167,7 +167,7 @@ fn a_mounted_claim_ties_a_deployment_to_a_zone_unless_it_is_shared() {
         format!("{}, volumes: [{{ name: d, persistentVolumeClaim: {{ claimName: d }} }}]", spread(ZONE, "app: api"));
     let with = |mode: &str| {
         let claim = object("v1", "PersistentVolumeClaim", "d", &format!("spec: {{ accessModes: [{mode}] }}"));
-        manifests(&[&deployment("api", "replicas: 3", &pod, ""), &claim, &entrance()])
+        manifests(&[&deployment("api", "replicas: 3", &pod, ""), &claim, &load_balancer()])
     };
     let (zonal, shared) = (with("ReadWriteOnce"), with("ReadWriteMany"));
     assert_reports(&zonal, "persistentVolumeClaim", "attaches to one node");
@@ -177,7 +177,7 @@ fn a_mounted_claim_ties_a_deployment_to_a_zone_unless_it_is_shared() {
 
 #[test]
 fn a_run_warns_if_a_zone_loss_spares_a_single_pod() {
-    let imported = manifests(&[&deployment("api", "", "", ""), &entrance()]);
+    let imported = manifests(&[&deployment("api", "", "", ""), &load_balancer()]);
     let warnings = |zone: u32| {
         let fault = format!("faults=[(what: LoseZone, target: (zone: {zone}), when: At(\"0s\"))]");
         let loaded = imported.load(&[r#"regions={ "main": (zones: 3) }"#, &fault]);

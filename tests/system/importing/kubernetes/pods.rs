@@ -14,7 +14,7 @@ fn a_sidecar_without_limits_leaves_those_of_the_application() {
     let limits = "resources: { limits: { cpu: 200m, memory: 256Mi } } }, { name: logs, image: log-shipper";
     let hpa = "spec: { scaleTargetRef: { name: api }, minReplicas: 2, maxReplicas: 20 }";
     let hpa = object("autoscaling/v2", "HorizontalPodAutoscaler", "api", hpa);
-    let imported = manifests(&[&deployment("api", "replicas: 2", "", limits), &entrance(), &hpa]);
+    let imported = manifests(&[&deployment("api", "replicas: 2", "", limits), &load_balancer(), &hpa]);
     assert_has(&imported, "services.api.pod.cpu_limit=200m");
     assert_has(&imported, "services.api.memory.limit=256MiB");
     let load = [r#"services.api.endpoints.request=[Work("20ms")]"#, "workloads.customers.rate=40/s", "duration=1min"];
@@ -62,7 +62,7 @@ fn only_a_probe_that_sends_a_request_restarts_a_hung_process() {
             "ports: [{{ name: http, containerPort: 80 }}, {{ name: metrics, containerPort: 9000 }}],
             livenessProbe: {{ {handler}, periodSeconds: 1, initialDelaySeconds: 10, {more} }}"
         );
-        let imported = manifests(&[&deployment("api", "", "", &probe), &entrance()]);
+        let imported = manifests(&[&deployment("api", "", "", &probe), &load_balancer()]);
         let hang = r#"faults=[(what: Pause, target: (service: "api"), when: At("10s"), lasts: "2min")]"#;
         let timeout = r#"workloads.customers.policies=[Timeout("1s")]"#;
         let results = imported.run(&[hang, timeout, "duration=2min", "workloads.customers.rate=5/s"]);
@@ -96,7 +96,7 @@ fn a_limit_range_fills_in_what_a_container_lacks() {
 fn a_budget_selects_by_expressions_and_an_empty_selector_selects_all() {
     let api = deployment("api", "replicas: 3", "", REQUEST);
     let expression = "selector: { matchExpressions: [{ key: app, operator: In, values: [api, web] }] }";
-    let strict = manifests(&[&api, &entrance(), &budget("a", &format!("maxUnavailable: 0, {expression}"))]);
+    let strict = manifests(&[&api, &load_balancer(), &budget("a", &format!("maxUnavailable: 0, {expression}"))]);
     assert_complete(&strict);
     assert!(blocked_drains(&strict.run(&[NODES, DRAIN, "duration=20min", "workloads.customers.rate=1/s"])) > 0.0);
     let everything = budget("a", "minAvailable: 2, selector: {}");
@@ -121,7 +121,7 @@ fn unready_pods_block_a_drain_unless_they_can_always_be_evicted() {
             &format!("{REQUEST}, readinessProbe: {{ tcpSocket: {{ port: 80 }} }}"),
         );
         let budget = budget("a", &format!("minAvailable: 1, selector: {{}}, unhealthyPodEvictionPolicy: {policy}"));
-        let imported = manifests(&[&api, &entrance(), &budget]);
+        let imported = manifests(&[&api, &load_balancer(), &budget]);
         assert_complete(&imported);
         let broken = [NODES, DRAIN, "services.api.down=true", "duration=20min", "workloads.customers.rate=1/s"];
         blocked_drains(&imported.run(&broken)) > 0.0

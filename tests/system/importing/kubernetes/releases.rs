@@ -37,10 +37,10 @@ fn rolls_back(imported: &Imported, error_rate: &str) -> bool {
 fn a_background_analysis_rolls_a_bad_version_back() {
     let template =
         analysis(SUCCESS, "interval: 20s, successCondition: 'len(result) == 0 || result[0] >= {{ args.goal }}'");
-    let imported = manifests(&[&rollout(BACKGROUND), &template, &entrance()]);
+    let imported = manifests(&[&rollout(BACKGROUND), &template, &load_balancer()]);
     assert_complete(&imported);
     assert_eq!(["30%", "0%"].map(|rate| rolls_back(&imported, rate)), [true, false]);
-    let without = manifests(&[&rollout(BACKGROUND), &entrance()]);
+    let without = manifests(&[&rollout(BACKGROUND), &load_balancer()]);
     assert_reports(&without, "analysis.templates[0]", "never rolls a release back");
     assert!(!rolls_back(&without, "30%"));
 }
@@ -74,7 +74,7 @@ fn a_blue_green_rollout_takes_the_pods_of_its_deployment() {
         &deployment("api", "replicas: 0", "", &format!("{REQUEST}, {READY}")),
         &object("argoproj.io/v1alpha1", "Rollout", "api", spec),
         &analysis(SUCCESS, "interval: 10s, count: 3, successCondition: result > 0.95"),
-        &entrance(),
+        &load_balancer(),
     ]);
     assert_complete(&imported);
     assert_eq!(imported.load(&[]).scenario.services.len(), 1);

@@ -7,7 +7,7 @@ fn hpa(spec: &str) -> Imported {
         "spec: {{ scaleTargetRef: {{ kind: Deployment, name: api }}, minReplicas: 6, maxReplicas: 30, {spec} }}"
     );
     let hpa = object("autoscaling/v2", "HorizontalPodAutoscaler", "api", &spec);
-    manifests(&[&deployment("api", "", "", REQUEST), &entrance(), &hpa])
+    manifests(&[&deployment("api", "", "", REQUEST), &load_balancer(), &hpa])
 }
 
 fn custom(kind: &str, name: &str, target: &str) -> Imported {
@@ -20,7 +20,8 @@ fn scaled_object(name: &str, spec: &str) -> String {
 }
 
 fn knative(annotations: &[&str], spec: &str, more: &str) -> Imported {
-    let annotations: Vec<String> = annotations.iter().map(|one| format!("autoscaling.knative.dev/{one}")).collect();
+    let annotations: Vec<String> =
+        annotations.iter().map(|annotation| format!("autoscaling.knative.dev/{annotation}")).collect();
     let template = format!(
         "template: {{ metadata: {{ annotations: {{ {} }} }}, spec: {{ containers: [{{ image: fn, {REQUEST} }}], {spec} }} }}",
         annotations.join(", ")
@@ -73,7 +74,8 @@ fn the_behaviour_of_an_hpa_is_imported() {
 
 #[test]
 fn keda_scales_on_cpu_within_its_bounds() {
-    let with = |spec: &str| manifests(&[&deployment("api", "", "", REQUEST), &entrance(), &scaled_object("api", spec)]);
+    let with =
+        |spec: &str| manifests(&[&deployment("api", "", "", REQUEST), &load_balancer(), &scaled_object("api", spec)]);
     let cpu = "{ type: cpu, metricType: Utilization, metadata: { value: '60' } }";
     let imported = with(&format!("minReplicaCount: 4, maxReplicaCount: 20, triggers: [{cpu}]"));
     assert_complete(&imported);
@@ -92,7 +94,7 @@ fn keda_scales_a_consumer_on_the_backlog_of_its_queue() {
     let trigger = "{ type: rabbitmq, metadata: { queueName: tasks, mode: QueueLength, value: '2' } }";
     let imported = manifests(&[
         &deployment("api", "", "", address),
-        &entrance(),
+        &load_balancer(),
         &deployment("worker", "", "", address),
         &deployment("rabbitmq", "", "", "").replace("example/rabbitmq:1", "rabbitmq:3"),
         &object("v1", "Service", "rabbitmq", "spec: { selector: { app: rabbitmq }, ports: [{ port: 5672 }] }"),
@@ -155,7 +157,7 @@ fn a_keda_trigger_measures_a_store_of_its_own_kind() {
         let imported = manifests(&[&worker, &object("keda.sh/v1alpha1", "ScaledObject", "worker", &spec)]);
         imported.load(&[]);
         let mut values = imported.draft.values().into_iter();
-        let queue = values.find(|one| one.path.contains("autoscaler") && one.path.ends_with("queue")).unwrap();
+        let queue = values.find(|value| value.path.contains("autoscaler") && value.path.ends_with("queue")).unwrap();
         (queue.value.trim_matches('"').to_owned(), queue.is_guess())
     };
     assert_eq!(queue("redis", ""), ("jobs-worker".to_owned(), false));

@@ -26,9 +26,9 @@ fn tests_tools_and_monitoring_never_replace_the_application() {
         ("docker-compose.yml", STORES),
     ] {
         let scratch = repository("choice", &[(file, text)]);
-        let said = scratch.expect(1, "import .");
-        assert!(said.contains("To import one of these"), "{file}: {said}");
-        summary(&scratch, commands(&said)[0]);
+        let output = scratch.expect(1, "import .");
+        assert!(output.contains("To import one of these"), "{file}: {output}");
+        summary(&scratch, commands(&output)[0]);
 
         scratch.write("docker/compose.yaml", &compose("shop", 4));
         assert_eq!(services(&summary(&scratch, ".")), "shop=4", "{file}");
@@ -42,11 +42,11 @@ fn the_compose_file_with_the_application_is_added_to_the_stores() {
 }
 
 #[test]
-fn an_application_behind_a_profile_gives_the_command() {
+fn the_profile_option_is_suggested_for_an_application_behind_a_profile() {
     let text = format!("{STORES}  shop: {{ image: shop, profiles: [app] }}\n");
     let scratch = repository("profile-only", &[("compose.yaml", &text)]);
-    let said = scratch.expect(1, "import .");
-    assert_eq!(commands(&said), ["gameday import compose.yaml --profile app"]);
+    let output = scratch.expect(1, "import .");
+    assert_eq!(commands(&output), ["gameday import compose.yaml --profile app"]);
     scratch.write(".env", "COMPOSE_PROFILES=app\n");
     assert!(services(&summary(&scratch, ".")).contains("shop=1"));
 }
@@ -78,9 +78,9 @@ fn a_deployment_without_its_config_map_is_not_chosen_over_a_complete_one() {
     };
     let complete = api(1, "---\napiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: addresses\n");
     let scratch = repository("incomplete", &[("prod/api.yaml", &api(9, "")), ("staging/api.yaml", &complete)]);
-    let said = scratch.expect(1, "import .");
-    assert!(said.contains("lacks the ConfigMaps addresses"), "{said}");
-    let imported: Vec<String> = commands(&said).iter().map(|command| services(&summary(&scratch, command))).collect();
+    let output = scratch.expect(1, "import .");
+    assert!(output.contains("lacks the ConfigMaps addresses"), "{output}");
+    let imported: Vec<String> = commands(&output).iter().map(|command| services(&summary(&scratch, command))).collect();
     assert_eq!(imported, ["api=1", "api=9"]);
     scratch.write("prod/api.yaml", &api(9, "                optional: true\n"));
     assert_eq!(services(&summary(&scratch, ".")), "api=9");
@@ -93,10 +93,10 @@ fn the_merge_of_neighbouring_charts_is_listed_last() {
         scratch.write(&format!("charts/{name}/Chart.yaml"), &super::rendering::chart_file(name));
         scratch.write(&format!("charts/{name}/templates/{name}.yaml"), &deployment(name, 1));
     }
-    let said = scratch.expect(1, "import .");
+    let output = scratch.expect(1, "import .");
     assert_eq!(
-        commands(&said).iter().map(|one| one.matches("charts/").count()).collect::<Vec<_>>(),
+        commands(&output).iter().map(|command| command.matches("charts/").count()).collect::<Vec<_>>(),
         [1, 1, 2],
-        "{said}"
+        "{output}"
     );
 }

@@ -21,22 +21,22 @@ const SHOP: &str = "services:
 ";
 
 #[test]
-fn the_summary_shows_the_system_and_keeps_out_of_the_scenario() {
+fn the_import_summary_is_printed_separately_from_the_scenario() {
     let scratch = repository("summary", &[("compose.yaml", &format!("{SHOP}    unheard_of: 3\n"))]);
     let output = scratch.run(&["import", "."]);
-    let said = String::from_utf8(output.stderr).unwrap().split_whitespace().collect::<Vec<_>>().join(" ");
+    let message = String::from_utf8(output.stderr).unwrap().split_whitespace().collect::<Vec<_>>().join(" ");
     for part in
         ["api server, 3 replicas", "db PostgreSQL", "web -> api", "ENTRY POINTS (1)", "GUESSES", "compose.yaml:15"]
     {
-        assert!(said.contains(part), "{part} in {said}");
+        assert!(message.contains(part), "{part} in {message}");
     }
     std::fs::write(scratch.0.join("piped.ron"), &output.stdout).unwrap();
     scratch.expect(0, "check piped.ron");
 
     let output = scratch.run(&["import", ".", "--out", "shop.ron"]);
     assert!(String::from_utf8(output.stdout).unwrap().contains("SERVICES (2)"));
-    let said = scratch.expect(0, "import . --quiet --out quiet.ron");
-    assert!(said.starts_with("warning: ") && said.lines().count() == 1, "{said}");
+    let message = scratch.expect(0, "import . --quiet --out quiet.ron");
+    assert!(message.starts_with("warning: ") && message.lines().count() == 1, "{message}");
 
     let imported = summary(&scratch, ".");
     assert!(!imported.to_string().contains("hunter2"));
@@ -49,7 +49,7 @@ fn the_summary_shows_the_system_and_keeps_out_of_the_scenario() {
     assert_eq!(imported["entry_points"][0]["to"], json!(["web"]));
     let replicas = list(&imported, "values").iter().find(|value| value["path"] == "services.api.replicas").unwrap();
     assert_eq!(replicas["origins"], json!([{ "kind": "file", "file": "compose.yaml", "line": 10 }]));
-    let unknown = list(&imported, "left_out").iter().find(|one| one["field"] == "unheard_of").unwrap();
+    let unknown = list(&imported, "left_out").iter().find(|omission| omission["field"] == "unheard_of").unwrap();
     assert_eq!((&unknown["line"], &unknown["affects_traffic"]), (&json!(15), &json!(true)));
 }
 
@@ -57,8 +57,11 @@ fn the_summary_shows_the_system_and_keeps_out_of_the_scenario() {
 fn the_summary_of_a_large_system_is_bounded() {
     let object = |index| format!("---\n{}  unheardOf: 1\n", deployment(&format!("app{index}"), 2));
     let scratch = repository("large", &[("all.yaml", &(0..60).map(object).collect::<String>())]);
-    let said = scratch.expect(0, "import all.yaml --out short.ron");
-    assert!(said.lines().count() < 100 && said.contains("[and 59 similar]") && said.contains("--verbose"), "{said}");
+    let message = scratch.expect(0, "import all.yaml --out short.ron");
+    assert!(
+        message.lines().count() < 100 && message.contains("[and 59 similar]") && message.contains("--verbose"),
+        "{message}"
+    );
     assert_eq!(scratch.expect(0, "import all.yaml --out long.ron --verbose").matches("spec.unheardOf").count(), 60);
 }
 
@@ -67,8 +70,11 @@ fn strict_fails_on_a_setting_that_affects_traffic() {
     let scratch = repository("strict", &[("api.yaml", &deployment("api", 2))]);
     scratch.expect(0, "import api.yaml --strict --out complete.ron");
     scratch.replace("api.yaml", "  replicas: 2\n", "  replicas: 2\n  unheardOf: 1\n");
-    let said = scratch.expect(99, "import api.yaml --strict --out incomplete.ron");
-    assert!(said.contains("api.yaml:7") && said.contains("1 setting that affects traffic is not modelled"), "{said}");
+    let message = scratch.expect(99, "import api.yaml --strict --out incomplete.ron");
+    assert!(
+        message.contains("api.yaml:7") && message.contains("1 setting that affects traffic is not modelled"),
+        "{message}"
+    );
     assert!(!scratch.0.join("incomplete.ron").exists());
 }
 

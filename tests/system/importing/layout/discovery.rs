@@ -45,18 +45,18 @@ fn equal_choices_fail_with_a_command_for_each() {
         "ambiguous",
         &[("shop/compose.yaml", &compose("shop", 2)), ("blog/compose.yaml", &compose("blog", 3))],
     );
-    let said = scratch.expect(1, "import . --out x.ron");
+    let output = scratch.expect(1, "import . --out x.ron");
     assert_eq!(
-        commands(&said),
+        commands(&output),
         ["gameday import blog/compose.yaml --out x.ron", "gameday import shop/compose.yaml --out x.ron"]
     );
     assert!(!scratch.0.join("x.ron").exists());
 
     let scratch =
         repository("rivals", &[("k8s/eu/api.yaml", &deployment("api", 2)), ("k8s/us/api.yaml", &deployment("api", 5))]);
-    let said = scratch.expect(1, "import .");
+    let output = scratch.expect(1, "import .");
     let mut imported: Vec<String> =
-        commands(&said).iter().map(|command| services(&summary(&scratch, command))).collect();
+        commands(&output).iter().map(|command| services(&summary(&scratch, command))).collect();
     imported.sort();
     assert_eq!(imported, ["api=2", "api=5"]);
 }
@@ -108,7 +108,7 @@ fn compose_takes_profiles_and_variables() {
 }
 
 #[test]
-fn what_is_not_a_deployment_is_skipped_and_listed() {
+fn unrelated_and_unreadable_files_are_skipped_and_listed() {
     let definition = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata:\n  name: a.b\n";
     let scratch = repository(
         "skipped",
@@ -169,8 +169,8 @@ fn formats_are_detected_by_content() {
     }
     assert!(services(&summary(&scratch, "default")).contains("nginx="));
     assert!(services(&summary(&scratch, "lb.cfg")).contains("haproxy="));
-    let said = scratch.expect(1, "import metrics.json");
-    assert!(said.contains("metrics.json:1:45: invalid JSON: expected a key in quotes"), "{said}");
+    let output = scratch.expect(1, "import metrics.json");
+    assert!(output.contains("metrics.json:1:45: invalid JSON: expected a key in quotes"), "{output}");
 }
 
 #[test]
@@ -193,8 +193,8 @@ fn unsupported_products_are_named() {
     let chosen = summary(&scratch, ".");
     for (file, _, product) in cases {
         assert!(skipped(&chosen, file)["reason"].as_str().unwrap().contains(product), "{file}");
-        let said = scratch.expect(1, &format!("import {file}"));
-        assert!(said.contains(product) && said.contains("is not supported; "), "{said}");
+        let output = scratch.expect(1, &format!("import {file}"));
+        assert!(output.contains(product) && output.contains("is not supported; "), "{output}");
     }
 }
 

@@ -116,27 +116,27 @@ fn the_overlays_of_several_services_form_one_environment() {
 #[test]
 fn patches_and_templates_are_never_read_unrendered() {
     let scratch = overlays("patches");
-    let (code, said) = without_tools(&scratch, ".");
-    assert!(code == 1 && said.contains("kustomize build overlays/prod | gameday import -"), "{said}");
-    let said = scratch.expect(1, "import base/app.yaml overlays/prod/replicas.yaml");
-    assert_eq!(commands(&said), ["gameday import overlays/prod"]);
+    let (code, output) = without_tools(&scratch, ".");
+    assert!(code == 1 && output.contains("kustomize build overlays/prod | gameday import -"), "{output}");
+    let output = scratch.expect(1, "import base/app.yaml overlays/prod/replicas.yaml");
+    assert_eq!(commands(&output), ["gameday import overlays/prod"]);
 
     scratch.write("overlays/prod/kustomization.yaml", "resources: [../../base]\npatches: [{path: patches/a.yaml}]\n");
     scratch.write("overlays/prod/patches/a.yaml", &scratch.read("overlays/prod/replicas.yaml"));
     assert!(scratch.expect(1, "import overlays/prod/patches").contains("run `gameday import overlays/prod`"));
 
     let scratch = chart("templates");
-    let (code, said) = without_tools(&scratch, "chart");
-    assert!(code == 1 && said.contains("helm template shop chart --skip-tests | gameday import -"), "{said}");
+    let (code, output) = without_tools(&scratch, "chart");
+    assert!(code == 1 && output.contains("helm template shop chart --skip-tests | gameday import -"), "{output}");
     assert_eq!(commands(&scratch.expect(1, "import chart/templates/api.yaml")), ["gameday import chart"]);
-    let said = scratch.expect(1, "import chart/values-prod.yaml");
-    assert_eq!(commands(&said), ["gameday import chart --values chart/values-prod.yaml"]);
+    let output = scratch.expect(1, "import chart/values-prod.yaml");
+    assert_eq!(commands(&output), ["gameday import chart --values chart/values-prod.yaml"]);
 
     // No other project takes the place of a chart that cannot be rendered.
     scratch.write("k8s/api.yaml", &deployment("api", 3));
-    let (code, said) = without_tools(&scratch, ".");
-    assert!(code == 1 && said.contains("helm template shop chart"), "{said}");
-    assert_eq!(commands(&said), ["gameday import k8s"]);
+    let (code, output) = without_tools(&scratch, ".");
+    assert!(code == 1 && output.contains("helm template shop chart"), "{output}");
+    assert_eq!(commands(&output), ["gameday import k8s"]);
 }
 
 #[test]
@@ -157,8 +157,8 @@ fn anything_that_kustomize_would_download_is_refused_first() {
         ("helmCharts: [{name: a}]", "kustomize build --enable-helm overlays/prod | gameday import -"),
     ] {
         scratch.write("base/kustomization.yaml", field);
-        let (code, said) = without_tools(&scratch, "overlays/prod");
-        assert!(code == 1 && said.contains(expected) && !said.contains("hunter2"), "{field}: {said}");
+        let (code, output) = without_tools(&scratch, "overlays/prod");
+        assert!(code == 1 && output.contains(expected) && !output.contains("hunter2"), "{field}: {output}");
     }
 }
 
@@ -193,16 +193,16 @@ fn dependencies_are_never_downloaded_and_the_tree_is_not_modified() {
 
     let remote = "  - {name: redis, version: 1.0.0, repository: 'https://example.invalid'}\n";
     scratch.write("all/Chart.yaml", &(chart_file("all") + local + remote));
-    let said = scratch.expect(1, "import all");
-    assert!(said.contains("helm dependency build all"), "{said}");
-    assert_eq!(commands(&said), ["gameday import all --skip-missing-charts"]);
-    let partial = summary(&scratch, commands(&said)[0]);
+    let output = scratch.expect(1, "import all");
+    assert!(output.contains("helm dependency build all"), "{output}");
+    assert_eq!(commands(&output), ["gameday import all --skip-missing-charts"]);
+    let partial = summary(&scratch, commands(&output)[0]);
     assert_eq!(services(&partial), "api=6");
     assert_eq!(skipped(&partial, "all")["kind"], "not_rendered");
 
     scratch.write("all/templates/library.yaml", "{{ include \"redis.labels\" . }}");
-    let said = scratch.expect(1, "import all --skip-missing-charts");
-    assert!(said.contains("helm dependency build all") && !said.contains("Pass the values"), "{said}");
+    let output = scratch.expect(1, "import all --skip-missing-charts");
+    assert!(output.contains("helm dependency build all") && !output.contains("Pass the values"), "{output}");
 }
 
 #[test]
@@ -216,9 +216,9 @@ fn a_failed_rendering_gives_a_working_command_and_no_secret() {
         "chart/templates/check.yaml",
         "{{ if lt (int .Values.replicas) 3 }}{{ fail (cat \"is too weak:\" .Values.password) }}{{ end }}",
     );
-    let said = scratch.expect(1, "import chart");
-    assert!(said.contains("too weak: [hidden]") && !said.contains("hunter2"), "{said}");
-    assert_eq!(services(&summary(&scratch, commands(&said)[0])), "api=8");
+    let output = scratch.expect(1, "import chart");
+    assert!(output.contains("too weak: [hidden]") && !output.contains("hunter2"), "{output}");
+    assert_eq!(services(&summary(&scratch, commands(&output)[0])), "api=8");
 }
 
 #[test]

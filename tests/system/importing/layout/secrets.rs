@@ -18,7 +18,7 @@ fn import_without_leak(test: &str, code: i32, files: &[(&str, &str)]) -> String 
             // The name of the temporary folder has a process ID, which could be the number.
             let lower = output.replace(scratch.0.file_name().unwrap().to_str().unwrap(), "").to_lowercase();
             let mut lines =
-                lower.lines().filter(|line| [marker, "cxp4", "nzm1mtk"].iter().any(|one| line.contains(one)));
+                lower.lines().filter(|line| [marker, "cxp4", "nzm1mtk"].iter().any(|needle| line.contains(needle)));
             assert_eq!(lines.next(), None, "{files:?}");
         }
     }

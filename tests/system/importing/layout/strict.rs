@@ -81,15 +81,15 @@ fn a_skipped_file_that_can_shape_traffic_is_reported() {
 }
 
 #[test]
-fn a_slip_from_pasting_is_named() {
+fn copy_and_paste_errors_are_explained() {
     let api = deployment("api", 2);
     for (text, expected) in [
         (format!("```yaml\n{api}```\n"), "api.yaml:1: this is a Markdown code fence"),
         (api.replace("apiVersion: ", "apiVersion:\u{a0}"), "api.yaml:1: the line has a no-break space"),
         (api.replace("Deployment", "Ｄeployment"), "its kind must have only ASCII letters"),
     ] {
-        let said = repository("pasted", &[("api.yaml", &text)]).expect(1, "import api.yaml");
-        assert!(said.contains(expected), "{said}");
+        let output = repository("pasted", &[("api.yaml", &text)]).expect(1, "import api.yaml");
+        assert!(output.contains(expected), "{output}");
     }
     let scratch = repository("nameless", &[("api.yaml", &api.replace("  name: api\n", "  namespace: shop\n"))]);
     assert_reported(&scratch, ".", "Kubernetes refuses an object without a name");

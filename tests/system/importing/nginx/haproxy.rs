@@ -27,8 +27,9 @@ fn errors(imported: &Imported, overrides: &[&str]) -> f64 {
 }
 
 fn reported(imported: &Imported) -> Vec<(u32, &str)> {
-    let omissions = imported.draft.omissions().iter().filter(|one| one.kind == "haproxy" && one.affects_traffic);
-    omissions.map(|one| (one.location.line(), one.field.as_str())).collect()
+    let omissions =
+        imported.draft.omissions().iter().filter(|omission| omission.kind == "haproxy" && omission.affects_traffic);
+    omissions.map(|omission| (omission.location.line(), omission.field.as_str())).collect()
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn try_files_and_rewrites_lead_to_the_location_that_passes_the_request_on() {
 }
 
 #[test]
-fn return_comes_before_the_address() {
+fn return_takes_precedence_over_proxy_pass() {
     assert_eq!(errors(&composed("server { location / { proxy_pass http://alpha; return 503; } }"), &[]), 100.0);
     let redirected = composed(
         "server { listen 80; return 301 https://$host$request_uri; location / { proxy_pass http://alpha; } }
@@ -102,7 +102,7 @@ fn a_loop_back_to_the_proxy_is_reported() {
 }
 
 #[test]
-fn programs_and_patterns_have_braces_of_their_own() {
+fn braces_in_lua_blocks_and_regexes_are_parsed() {
     let imported = composed(
         "server { set $to ${host}:80;
            content_by_lua_block { -- it's { not

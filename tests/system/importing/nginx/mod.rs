@@ -2,7 +2,7 @@
 //!
 //! Expected statuses and error rates are those of nginx 1.22.1 and 1.31.1 with the same directives on loopback.
 
-mod accounting;
+mod directive_coverage;
 mod error_pages;
 mod failover;
 mod files;
@@ -93,6 +93,7 @@ fn assert_near(found: f64, expected: f64, tolerance: f64) {
 
 /// The line and the field of each omission of nginx that affects traffic.
 fn reported(imported: &Imported) -> Vec<(u32, &str)> {
-    let omissions = imported.draft.omissions().iter().filter(|one| one.kind == "nginx" && one.affects_traffic);
-    omissions.map(|one| (one.location.line(), one.field.as_str())).collect()
+    let omissions =
+        imported.draft.omissions().iter().filter(|omission| omission.kind == "nginx" && omission.affects_traffic);
+    omissions.map(|omission| (omission.location.line(), omission.field.as_str())).collect()
 }

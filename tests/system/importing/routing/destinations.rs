@@ -142,7 +142,7 @@ fn settings_without_a_model_are_reported() {
         ("connectionPool: { tcp: { maxConnectionDuration: 5s } }", "tcp"),
     ] {
         let imported = manifests(&[&web(), &app("api", 3), &destination_rule(policy)]);
-        assert!(imported.omission(field).is_some_and(|one| one.affects_traffic), "{}", imported.text);
+        assert!(imported.omission(field).is_some_and(|omission| omission.affects_traffic), "{}", imported.text);
         imported.load(&[]);
     }
 }

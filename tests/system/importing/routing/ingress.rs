@@ -5,7 +5,7 @@ use super::*;
 /// An Ingress of `class` for the path `/`, whose `annotations` get the prefix of that class.
 fn ingress(name: &str, class: &str, annotations: &[&str], backend: &str) -> String {
     let annotations: Vec<String> =
-        annotations.iter().map(|one| format!("{class}.ingress.kubernetes.io/{one}")).collect();
+        annotations.iter().map(|annotation| format!("{class}.ingress.kubernetes.io/{annotation}")).collect();
     let spec = format!(
         "ingressClassName: {class}, rules: [{{ host: shop.example.com,
             http: {{ paths: [{{ path: /, pathType: Prefix, backend: {{ service: {{ {backend} }} }} }}] }} }}]"

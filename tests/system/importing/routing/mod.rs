@@ -108,7 +108,8 @@ fn compact(text: &str) -> String {
 
 /// The fields of routing objects that are reported as affecting traffic.
 fn omitted(imported: &Imported) -> Vec<&str> {
-    let all = imported.draft.omissions().iter().filter(|one| one.affects_traffic && one.kind != "Deployment");
+    let all =
+        imported.draft.omissions().iter().filter(|omission| omission.affects_traffic && omission.kind != "Deployment");
     all.map(|omission| omission.field.as_str()).collect()
 }
 

@@ -29,8 +29,8 @@ const MIRROR: &str = r#"Scenario(
 )"#;
 
 fn load(text: &str, overrides: &[&str]) -> Loaded {
-    let source = overrides.iter().fold(Source::new("test", text), |source, one| source.set(one).unwrap());
-    scenarios::parse(&source, Path::new(".")).unwrap_or_else(|wrong| panic!("{wrong}"))
+    let source = overrides.iter().fold(Source::new("test", text), |source, setting| source.set(setting).unwrap());
+    scenarios::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]
@@ -88,7 +88,9 @@ fn steps_make_the_same_calls_before_and_after_a_mirror_or_a_balance() {
         r#"All([(to: "a"), (to: "b")])"#,
     ];
     let alone = steps.map(attempts);
-    for (first, second) in (0..4).flat_map(|one| (0..steps.len()).flat_map(move |other| [(one, other), (other, one)])) {
+    for (first, second) in
+        (0..4).flat_map(|left| (0..steps.len()).flat_map(move |right| [(left, right), (right, left)]))
+    {
         let both = format!("{}, {}", steps[first], steps[second]);
         let (found, expected) = (attempts(&both), [0, 1, 2].map(|at| alone[first][at] + alone[second][at]));
         // Two equal `Balance` steps share their round robin, which can move one call.

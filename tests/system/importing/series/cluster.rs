@@ -79,7 +79,7 @@ fn promtool_fires_the_same_alerts_on_the_export() {
         let mut arguments =
             vec!["run", "cluster.ron", "--rules", "rules.yaml", "--export", "openmetrics", "--out", "r"];
         let overrides = cases.iter().filter(|(name, ..)| names.contains(&&**name)).flat_map(|(_, set, _)| set);
-        overrides.for_each(|one| arguments.extend(["--set", one]));
+        overrides.for_each(|setting| arguments.extend(["--set", setting]));
         assert_eq!(scratch.code(&arguments), 0);
         let alerts = scratch.read("r/alerts.csv");
         let checks: Vec<Value> = (SCRAPE_S..=DURATION_S).step_by(SCRAPE_S).map(|at| firing_at(&alerts, at)).collect();

@@ -18,11 +18,14 @@ fn assert_has(errors: &str, expected: &str) {
 #[test]
 fn too_many_subquery_steps_are_refused_with_file_rule_and_limit() {
     let nested = |metric| format!("max_over_time(max_over_time({metric}[1h:1s])[1h:1s]) > 1");
-    let of = |expression: &str| errors("steps", r#"rules: ["x.yaml"]"#, &rules(&[("Deep", expression)]), "10h");
-    assert_has(&of(&nested("up")), "x.yaml:1: Deep: its subqueries exceed the limit of 100,000 steps per evaluation");
-    assert_has(&of("max_over_time(up[1d:1s]) > 1"), "exceed the limit of 100,000,000 steps per run");
+    let errors_for = |expression: &str| errors("steps", r#"rules: ["x.yaml"]"#, &rules(&[("Deep", expression)]), "10h");
+    assert_has(
+        &errors_for(&nested("up")),
+        "x.yaml:1: Deep: its subqueries exceed the limit of 100,000 steps per evaluation",
+    );
+    assert_has(&errors_for("max_over_time(up[1d:1s]) > 1"), "exceed the limit of 100,000,000 steps per run");
     // A rule that is never evaluated costs nothing.
-    assert_eq!(of(&nested("not_simulated")), "");
+    assert_eq!(errors_for(&nested("not_simulated")), "");
     let detector =
         |query: &str| errors("detector", &format!("anomalies: {{ \"Odd\": (query: {query:?}) }}"), "", "10h");
     assert_has(&detector(&nested("up")), "100,000 steps per evaluation");

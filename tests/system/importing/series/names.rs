@@ -38,8 +38,8 @@ fn a_mapping_that_would_do_nothing_is_rejected() {
         (r#"(rename: { "code": "le" })"#, "reserved"),
         (r#"(service: "shpo", labels: { "a": "b" })"#, "shpo"),
     ] {
-        let wrong = parse(OUTAGE, &[&format!("monitoring.mappings=[{mapping}]")], Path::new(".")).unwrap_err();
-        assert!(wrong.contains(message), "{mapping}: {wrong}");
+        let error = parse(OUTAGE, &[&format!("monitoring.mappings=[{mapping}]")], Path::new(".")).unwrap_err();
+        assert!(error.contains(message), "{mapping}: {error}");
     }
 }
 

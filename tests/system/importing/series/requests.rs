@@ -56,20 +56,28 @@ fn the_report_says_when_an_alert_depends_on_the_proxy() {
     let scratch = Scratch::new("series-proxy", "outage.ron", OUTAGE);
     scratch.write("rules.yaml", &rules(&[("Errors", &format!("{ratio} > 0.05")), ("Down", "up == 0")]));
     let run = |overrides: [&str; 2]| {
-        let said =
-            scratch.say(&["run", "outage.ron", "--rules", "rules.yaml", "--set", overrides[0], "--set", overrides[1]]);
-        said.1.split_whitespace().collect::<Vec<_>>().join(" ")
+        let output = scratch.code_and_output(&[
+            "run",
+            "outage.ron",
+            "--rules",
+            "rules.yaml",
+            "--set",
+            overrides[0],
+            "--set",
+            overrides[1],
+        ]);
+        output.1.split_whitespace().collect::<Vec<_>>().join(" ")
     };
-    let said = run(FROZEN);
-    assert_eq!(said.matches("only because a proxy counts").count(), 1, "{said}");
-    assert!(said.contains("Errors: fired only because a proxy counts"), "{said}");
+    let output = run(FROZEN);
+    assert_eq!(output.matches("only because a proxy counts").count(), 1, "{output}");
+    assert!(output.contains("Errors: fired only because a proxy counts"), "{output}");
     // A few calls time out here too, but the processes count enough errors themselves.
     let faults = r#"faults=[
         (what: Errors("50%"), target: (service: "shop"), when: At("2min"), lasts: "4min"),
         (what: Pause, target: (service: "shop", count: 1), when: At("4min"), lasts: "10s"),
     ]"#;
-    let said = run([faults, FROZEN[1]]);
-    assert!(said.contains("Errors fired") && !said.contains("only because"), "{said}");
+    let output = run([faults, FROZEN[1]]);
+    assert!(output.contains("Errors fired") && !output.contains("only because"), "{output}");
 }
 
 #[test]

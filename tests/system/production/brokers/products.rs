@@ -88,7 +88,7 @@ fn a_quorum_queue_dead_letters_after_21_deliveries_unless_the_limit_is_removed()
     let stated = run("quorum-queue", &[slow, "components.jobs.max_deliveries=21"]);
     assert_eq!(value(&results, "jobs", "delivered"), value(&stated, "jobs", "delivered"));
     let unlimited = run("quorum-queue", &[slow, "components.jobs.max_deliveries=None"]);
-    assert!(unlimited.figures.iter().all(|figure| figure.metric.name != "dead_letters"));
+    assert!(unlimited.figures.iter().all(|result| result.metric.name != "dead_letters"));
 }
 
 #[test]

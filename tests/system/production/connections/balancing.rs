@@ -2,7 +2,7 @@
 
 use models::outcome::Outcome;
 
-use super::{Run, assert_near, load, run};
+use super::{ConnectionRun, assert_near, load, run};
 use crate::support;
 
 /// Two replicas of a gateway call `api`.
@@ -74,7 +74,7 @@ fn new_pods_get_traffic_only_after_the_maximum_age() {
 }
 
 /// Ten users call a replica that takes `sleep` for each request.
-fn busy(server: &str, client: &str, sleep: &str) -> Run {
+fn busy(server: &str, client: &str, sleep: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "60s",
         services: {{ "api": (workers: None, server: ({server}), endpoints: {{ "get": [Sleep("{sleep}")] }}) }},
@@ -90,7 +90,7 @@ fn requests_are_reset_when_the_grace_period_ends() {
     let run = busy(r#"max_age: "1s", max_age_grace: "2s""#, "protocol: Grpc", "5s");
     assert_eq!(run.count(Outcome::Reset), run.responses.len());
     let (min, max) =
-        run.latencies(Outcome::Reset).fold((f64::MAX, 0.0), |(min, max), one| (one.min(min), one.max(max)));
+        run.latencies(Outcome::Reset).fold((f64::MAX, 0.0), |(min, max), latency| (latency.min(min), latency.max(max)));
     assert!((2_900.0..2_920.0).contains(&min) && (3_080.0..=3_100.0).contains(&max), "{min} to {max}");
 }
 

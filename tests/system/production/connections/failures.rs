@@ -2,10 +2,10 @@
 
 use models::outcome::Outcome;
 
-use super::{Run, assert_near, run};
+use super::{ConnectionRun, assert_near, run};
 
 /// One client calls two replicas with a round-trip time of 10ms. The fault starts after 10s.
-fn disturbed(client: &str, policies: &str, fault: &str) -> Run {
+fn disturbed(client: &str, policies: &str, fault: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "100s", network: (same_region: "5ms"),
         services: {{ "api": (replicas: 2, workers: None, pod: (termination: (pre_stop: "10s")),
@@ -153,7 +153,8 @@ fn an_abandoned_request_frees_its_slot_in_a_proxy() {
         workloads: { "users": (to: "api/get", rate: Steps([("0s", "60/s"), ("30s", "1/s")]),
             connection: (balancing: L7, clients: 1, max_connections: 2),
             policies: [Timeout("500ms"), Hedge(after: "100ms")]) }"#);
-    let late: Vec<Outcome> = run.responses.iter().filter(|one| one.0 > 45.0).map(|one| one.1).collect();
+    let late: Vec<Outcome> =
+        run.responses.iter().filter(|response| response.0 > 45.0).map(|response| response.1).collect();
     assert!(run.stats.waits > 100 && run.count(Outcome::Timeout) > 100, "{:?}", run.stats);
     assert!(late.iter().filter(|outcome| **outcome == Outcome::Ok).count() > 5, "{late:?}");
 }

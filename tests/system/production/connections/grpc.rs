@@ -2,10 +2,10 @@
 
 use models::outcome::Outcome;
 
-use super::{Run, run};
+use super::{ConnectionRun, run};
 
 /// Clients call ten replicas, which suffer a fault from the start.
-fn outage(load: &str, client: &str, fault: &str) -> Run {
+fn outage(load: &str, client: &str, fault: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "400s",
         services: {{ "api": (replicas: 10, endpoints: {{ "get": [Sleep("1ms")] }}) }},

@@ -2,10 +2,10 @@
 
 use models::outcome::Outcome;
 
-use super::{Run, assert_near, run};
+use super::{ConnectionRun, assert_near, run};
 
 /// Users with a mean think time of 1s call a server with a round-trip time of 100ms and an idle timeout of 1s.
-fn racing(client: &str, workload: &str) -> Run {
+fn racing(client: &str, workload: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "10min", network: (same_region: "50ms"),
         services: {{ "api": (workers: None, server: (idle_timeout: "1s"), endpoints: {{ "get": [Sleep("1ms")] }}) }},
@@ -70,7 +70,7 @@ fn only_a_new_connection_pays_for_the_handshake() {
 }
 
 /// One user sends eight parallel calls through a proxy, and then single calls, each second.
-fn bursts(client: &str, burst: &str) -> Run {
+fn bursts(client: &str, burst: &str) -> ConnectionRun {
     run(&format!(
         r#"duration: "20s",
         services: {{

@@ -97,8 +97,8 @@ fn advise_finds_the_usual_fixes() {
         let output = scratch.run(&["advise", "s.ron", "-q", "--runs", "100", "--format", "json"]);
         let advice: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         for fix in fixes {
-            let mut cures = advice["cures"].as_array().unwrap().iter().filter(|cure| cure["meets_slo"] == true);
-            assert!(cures.any(|cure| cure["set"][0].as_str().unwrap().starts_with(fix)), "{fix}: {advice:#}");
+            let mut changes = advice["cures"].as_array().unwrap().iter().filter(|change| change["meets_slo"] == true);
+            assert!(changes.any(|change| change["set"][0].as_str().unwrap().starts_with(fix)), "{fix}: {advice:#}");
         }
     }
 }

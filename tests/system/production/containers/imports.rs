@@ -97,7 +97,11 @@ fn init_containers_native_sidecars_and_hooks_are_kept_apart() {
             { name: migrate, command: [sh, -c, 'sleep 7'], resources: { limits: { cpu: 2 } } }],
         containers: [{ name: shop }, { name: logs, lifecycle: { preStop: { exec: { command: [/bin/sleep, '9'] } } } }] }";
     let pod = service(&deployment("shop", pod)).pod;
-    let kinds: Vec<_> = pod.containers.iter().map(|one| (one.name.as_str(), one.kind, one.work.is_some())).collect();
+    let kinds: Vec<_> = pod
+        .containers
+        .iter()
+        .map(|container| (container.name.as_str(), container.kind, container.work.is_some()))
+        .collect();
     assert_eq!(
         kinds,
         [
@@ -112,7 +116,7 @@ fn init_containers_native_sidecars_and_hooks_are_kept_apart() {
 }
 
 #[test]
-fn what_cannot_be_imported_is_reported() {
+fn invalid_and_missing_containers_are_reported() {
     let twice = try_import(&deployment("shop", "spec: { containers: [{ name: a }, { name: a }] }"));
     assert_eq!(twice.unwrap_err().message, "the pod has two containers called \"a\"");
     let misspelt = try_import(&deployment("shop", "spec: { initContainers: [{ name: a, restartPolicy: always }] }"));

@@ -10,8 +10,8 @@ use crate::support::scratch::Scratch;
 #[track_caller]
 fn assert_rejected(service: &str, rest: &str, words: &str) {
     let text = scenario(service, rest);
-    let Err(wrong) = scenarios::parse(&Source::new("containers", &text), Path::new(".")) else { panic!("{text}") };
-    assert!(wrong.to_string().contains(words), "{words:?} is not in {wrong}");
+    let Err(error) = scenarios::parse(&Source::new("containers", &text), Path::new(".")) else { panic!("{text}") };
+    assert!(error.to_string().contains(words), "{words:?} is not in {error}");
 }
 
 #[test]
@@ -61,7 +61,10 @@ fn check_warns_of_a_target_that_an_idle_sidecar_puts_out_of_reach() {
     let warns = |target: &str| {
         let pod = r#"pod: (cpu_limit: "500m", containers: [(name: "logs", cpu: "500m")])"#;
         let text = scenario(&format!(r#"autoscaler: Hpa(max: 2, cpu: "{target}"), {pod}"#), "");
-        Scratch::new("container-ceiling", "s.ron", &text).say(&["check", "s.ron"]).1.contains("cannot scale up")
+        Scratch::new("container-ceiling", "s.ron", &text)
+            .code_and_output(&["check", "s.ron"])
+            .1
+            .contains("cannot scale up")
     };
     // 50% is within the tolerance of a 46% target.
     assert_eq!([warns("65%"), warns("46%"), warns("45%")], [true, true, false]);
@@ -70,8 +73,9 @@ fn check_warns_of_a_target_that_an_idle_sidecar_puts_out_of_reach() {
 #[test]
 fn check_warns_of_a_missing_request_and_of_a_saturated_proxy() {
     let service = r#"autoscaler: Hpa(max: 2), pod: (containers: [(name: "proxy", work: "1s", threads: 1)])"#;
-    let (_, said) = Scratch::new("container-warnings", "s.ron", &scenario(service, "")).say(&["check", "s.ron"]);
-    let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(said.contains("the HPA of api cannot scale: container proxy has no CPU request"), "{said}");
-    assert!(said.contains("container proxy of api is saturated: load 10 req/s, capacity 2 req/s"), "{said}");
+    let (_, output) =
+        Scratch::new("container-warnings", "s.ron", &scenario(service, "")).code_and_output(&["check", "s.ron"]);
+    let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(output.contains("the HPA of api cannot scale: container proxy has no CPU request"), "{output}");
+    assert!(output.contains("container proxy of api is saturated: load 10 req/s, capacity 2 req/s"), "{output}");
 }

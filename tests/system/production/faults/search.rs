@@ -24,8 +24,8 @@ fn search(test: &str, bounds: &str, more: &[&str]) -> (i32, Value) {
     let bounds = format!(r#"search=(at_most: 1, lasts: "20s", {bounds})"#);
     let fixed = ["search", "shop.ron", "--runs", "24", "--format", "json", "-q", "--set", &bounds];
     let output = scratch.run(&[&fixed[..], more].concat());
-    let said = String::from_utf8_lossy(&output.stderr);
-    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).expect(&said))
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).expect(&stderr))
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Holding requests at zero replicas, and Knative's autoscaler.
 
 use models::pod::Phase;
-use models::scale::{Kpa, PodReading, Reading, ScaleSurroundings, Settings};
+use models::scale::{Kpa, PodReading, Reading, ScaleContext, Settings};
 use sim_core::{SimDuration, Time};
 
 use super::{assert_rejected, failed, is_offered, metric};
@@ -71,7 +71,7 @@ fn changes(settings: &Kpa, seconds: u64, concurrency: fn(u64) -> i64) -> Vec<(u6
         requests: None,
         sample: None,
     };
-    let mut autoscaler = settings.build(&ScaleSurroundings::default());
+    let mut autoscaler = settings.build(&ScaleContext::default());
     let (mut desired, mut changes) = (0, Vec::new());
     for second in 1..=seconds {
         let (pods, signals) = (vec![pod; desired as usize], [Some(1_000 * concurrency(second))]);

@@ -20,7 +20,7 @@ fn import(manifest: &str, overrides: &[&str]) -> (String, Loaded) {
     let text = import::read(&[file]).unwrap_or_else(|error| panic!("{error}")).scenario("store", &["store.yaml"]);
     let set = |source: Source, change: &&str| source.set(change).unwrap_or_else(|error| panic!("{}", error.message));
     let source = overrides.iter().fold(Source::new("store.ron", text.clone()), set);
-    (text, scenarios::parse(&source, Path::new(".")).unwrap_or_else(|wrong| panic!("{wrong}")))
+    (text, scenarios::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}")))
 }
 
 #[test]

@@ -14,8 +14,8 @@ fn action(what: &str, second: u32) -> String {
 /// When pod 1 is ready again, which must not depend on whether nodes are declared.
 fn recovery(overrides: &[&str]) -> Option<usize> {
     let [shared, dedicated] =
-        [&[][..], &DEDICATED].map(|nodes| Timeline::of(&[nodes, overrides].concat()).ready(121, 1));
-    let is_alike = shared.zip(dedicated).map_or(shared == dedicated, |(one, other)| one.abs_diff(other) <= 2);
+        [&[][..], &DEDICATED].map(|nodes| Timeline::new(&[nodes, overrides].concat()).ready(121, 1));
+    let is_alike = shared.zip(dedicated).map_or(shared == dedicated, |(left, right)| left.abs_diff(right) <= 2);
     assert!(is_alike, "{shared:?} with node pools, {dedicated:?} without");
     shared
 }
@@ -49,7 +49,7 @@ fn the_out_of_service_taint_frees_pod_and_volume_at_the_next_collection() {
     assert_at(recovery(&[LOST, &action("OutOfService", 125)]), 180 + 28);
     assert_at(recovery(&[LOST, "cluster.node_lifecycle.out_of_service_after=1min"]), 240 + 28);
     let both = r#"actions=[(do: ForceDeletePods, when: At("200s")), (do: OutOfService, when: At("300s"))]"#;
-    assert_at(Timeline::of(&[LOST, both]).ready(121, 1), 300 + 28);
+    assert_at(Timeline::new(&[LOST, both]).ready(121, 1), 300 + 28);
 }
 
 #[test]
@@ -60,19 +60,19 @@ fn a_deleted_node_is_quarantined_and_keeps_its_volume_for_six_minutes() {
 
 #[test]
 fn remedies_leave_healthy_pods_alone_and_also_help_deployments() {
-    let calm = Timeline::of(&["duration=3min"]);
+    let calm = Timeline::new(&["duration=3min"]);
     for what in ["OutOfService", "DeleteNodes", "ForceDeletePods"] {
-        assert_eq!(Timeline::of(&["duration=3min", &action(what, 60)]).0, calm.0, "{what}");
+        assert_eq!(Timeline::new(&["duration=3min", &action(what, 60)]).0, calm.0, "{what}");
     }
-    let deployment = Timeline::of(&[LOST, "services.db.stateful=None", &action("OutOfService", 200)]);
+    let deployment = Timeline::new(&[LOST, "services.db.stateful=None", &action("OutOfService", 200)]);
     assert_at(deployment.ready(121, 3), 200 + 18);
 }
 
 #[test]
 fn a_pod_that_outlives_the_spot_notice_does_not_unmount_its_volume() {
     let reclaim = r#"faults=[(what: Reclaim("20s"), target: (service: "db", pod: 1), when: At("2min"))]"#;
-    assert_at(Timeline::of(&[reclaim]).ready(121, 1), 120 + 28);
-    let slow = Timeline::of(&[reclaim, "services.db.pod.termination.pre_stop=25s"]);
+    assert_at(Timeline::new(&[reclaim]).ready(121, 1), 120 + 28);
+    let slow = Timeline::new(&[reclaim, "services.db.pod.termination.pre_stop=25s"]);
     assert_at(slow.ready(121, 1), 140 + 360 + 28);
 }
 

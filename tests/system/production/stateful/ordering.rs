@@ -29,20 +29,20 @@ fn is_updated(pod: Option<Pod>) -> bool {
 
 #[test]
 fn ordered_pods_are_created_one_by_one_and_parallel_ones_at_once() {
-    let ordered = Timeline::of(&["duration=4min", &scale(5)]);
+    let ordered = Timeline::new(&["duration=4min", &scale(5)]);
     assert_eq!(ordered.first(0, 3, exists), Some(60));
     assert_eq!(ordered.first(0, 4, exists), ordered.ready(0, 3));
-    assert_eq!(Timeline::of(&["duration=4min", &scale(5), PARALLEL]).first(0, 4, exists), Some(60));
-    let patient = r#"services.db.rollout=Rolling(max_surge: 0, max_unavailable: 1, min_ready: "30s")"#;
-    assert_at(Timeline::of(&["duration=4min", &scale(5), patient]).first(0, 4, exists), 60 + 28 + 30);
+    assert_eq!(Timeline::new(&["duration=4min", &scale(5), PARALLEL]).first(0, 4, exists), Some(60));
+    let min_ready = r#"services.db.rollout=Rolling(max_surge: 0, max_unavailable: 1, min_ready: "30s")"#;
+    assert_at(Timeline::new(&["duration=4min", &scale(5), min_ready]).first(0, 4, exists), 60 + 28 + 30);
 }
 
 #[test]
 fn scale_in_starts_at_the_highest_ordinal() {
     let overrides = ["duration=2min", &scale(1), "services.db.pod.termination.pre_stop=10s", PARALLEL];
     let gone = |timeline: Timeline| [0, 1, 2].map(|ordinal| timeline.first(0, ordinal, |pod| pod.is_none()));
-    assert_eq!(gone(Timeline::of(&overrides[..3])), [None, Some(80), Some(70)]);
-    assert_eq!(gone(Timeline::of(&overrides)), [None, Some(70), Some(70)]);
+    assert_eq!(gone(Timeline::new(&overrides[..3])), [None, Some(80), Some(70)]);
+    assert_eq!(gone(Timeline::new(&overrides)), [None, Some(70), Some(70)]);
 }
 
 #[test]
@@ -55,8 +55,8 @@ fn a_stuck_pod_stops_an_ordered_autoscaler() {
         "duration=6min",
         PARALLEL,
     ];
-    assert_eq!(Timeline::of(&overrides[..5]).last(3), None);
-    assert!(Timeline::of(&overrides).ready(0, 3).is_some());
+    assert_eq!(Timeline::new(&overrides[..5]).last(3), None);
+    assert!(Timeline::new(&overrides).ready(0, 3).is_some());
     let results = run(SCENARIO, &overrides[..5]);
     let waits = ["pod db-3 is not created until db-0 is ready (OrderedReady)"];
     assert!(results.entries("holdups", ["details"]).contains(&waits));
@@ -65,14 +65,14 @@ fn a_stuck_pod_stops_an_ordered_autoscaler() {
 #[test]
 fn an_update_replaces_one_pod_at_a_time_from_the_highest_ordinal() {
     for setting in ["seed=1", PARALLEL, r#"cluster.control_plane=Delay("1s")"#] {
-        let timeline = Timeline::of(&["duration=5min", RELEASE, setting]);
+        let timeline = Timeline::new(&["duration=5min", RELEASE, setting]);
         let [first, second, third] = [0, 1, 2].map(|ordinal| timeline.first(0, ordinal, is_updated).expect("updated"));
         assert!(third + 28 <= second && second + 28 <= first, "{setting}: {third}, {second}, {first}");
         let ready = |pods: &Vec<Pod>| pods.iter().filter(|pod| pod.state == PodState::Ready).count();
         assert!(timeline.0.iter().all(|pods| pods.len() <= 3 && ready(pods) >= 2), "{setting}");
     }
     assert_eq!(last_phase(&["duration=5min", RELEASE]), "promoted");
-    let two = Timeline::of(&[
+    let two = Timeline::new(&[
         "duration=5min",
         RELEASE,
         "services.db.rollout=Rolling(max_surge: 0, max_unavailable: 2)",
@@ -84,10 +84,10 @@ fn an_update_replaces_one_pod_at_a_time_from_the_highest_ordinal() {
 
 #[test]
 fn only_an_ordered_update_waits_for_min_ready() {
-    let patient = r#"services.db.rollout=Rolling(max_surge: 0, max_unavailable: 1, min_ready: "1min")"#;
+    let min_ready = r#"services.db.rollout=Rolling(max_surge: 0, max_unavailable: 1, min_ready: "1min")"#;
     for (setting, wait, warnings) in [("seed=1", 60, 0), (PARALLEL, 0, 1)] {
-        let overrides = ["duration=3min", RELEASE, patient, setting];
-        assert_at(Timeline::of(&overrides).first(0, 1, is_updated), 60 + 28 + wait);
+        let overrides = ["duration=3min", RELEASE, min_ready, setting];
+        assert_at(Timeline::new(&overrides).first(0, 1, is_updated), 60 + 28 + wait);
         assert_eq!(scenarios::validate::ignored_min_ready(&load(SCENARIO, &overrides).scenario).len(), warnings);
     }
 }
@@ -97,18 +97,18 @@ fn a_partition_and_on_delete_pause_the_release() {
     let delete = r#"actions=[(do: DeletePods, target: (service: "db", pod: 0), when: At("5min"))]"#;
     for (setting, versions) in [("partition=2", [0, 0, 1]), ("update=OnDelete", [1, 0, 0])] {
         let overrides = [RELEASE, UNDO, delete, &format!("services.db.stateful.{setting}")];
-        assert_eq!(Timeline::of(&overrides).versions(), versions.map(Some), "{setting}");
+        assert_eq!(Timeline::new(&overrides).versions(), versions.map(Some), "{setting}");
         assert_eq!(last_phase(&overrides), "paused", "{setting}");
     }
 }
 
 #[test]
 fn an_ordered_rollback_waits_until_the_broken_pod_is_deleted() {
-    assert_eq!(Timeline::of(&[RELEASE, BROKEN, UNDO]).versions(), [0, 0, 1].map(Some));
+    assert_eq!(Timeline::new(&[RELEASE, BROKEN, UNDO]).versions(), [0, 0, 1].map(Some));
     assert_eq!(last_phase(&[RELEASE, BROKEN, UNDO]), "stalled");
     assert_cause(&[RELEASE, BROKEN, UNDO], "the rollout of db v2 waits for pods to become ready");
     for fix in [PARALLEL, r#"actions=[(do: ForceDeletePods, when: At("10min"))]"#] {
-        assert_eq!(Timeline::of(&[RELEASE, BROKEN, UNDO, fix]).versions(), [Some(0); 3], "{fix}");
+        assert_eq!(Timeline::new(&[RELEASE, BROKEN, UNDO, fix]).versions(), [Some(0); 3], "{fix}");
         assert_eq!(last_phase(&[RELEASE, BROKEN, UNDO, fix]), "rolled_back", "{fix}");
     }
 }
@@ -119,7 +119,7 @@ fn a_release_can_be_scaled_and_superseded() {
         (service: "db", when: At("50s"), version: (name: "v2")),
         (service: "db", when: At("90s"), version: (name: "v3")),
     ]"#;
-    let timeline = Timeline::of(&["duration=6min", releases, &scale(4)]);
+    let timeline = Timeline::new(&["duration=6min", releases, &scale(4)]);
     assert_eq!(timeline.versions(), [Some(2); 3]);
     assert_eq!(timeline.last(3).map(|pod| (pod.version, pod.state)), Some((2, PodState::Ready)));
 }

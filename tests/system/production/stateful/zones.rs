@@ -14,11 +14,11 @@ fn a_pod_stays_pending_without_room_in_the_zone_of_its_volume() {
     // Zone 0 has a spare node, and the other zones have none.
     let four = "nodes.main.count=4";
     for ordinal in 0..3 {
-        let timeline = Timeline::of(&["duration=4min", four, &drain(ordinal)]);
+        let timeline = Timeline::new(&["duration=4min", four, &drain(ordinal)]);
         let home = timeline.pod(0, ordinal).and_then(|pod| pod.zone);
         assert_eq!(timeline.last(ordinal).map(|pod| pod.zone), Some(home.filter(|zone| *zone == 0)));
         let regional =
-            Timeline::of(&["duration=4min", four, &drain(ordinal), "services.db.stateful.volume.scope=Region"]);
+            Timeline::new(&["duration=4min", four, &drain(ordinal), "services.db.stateful.volume.scope=Region"]);
         assert_at(regional.ready(121, ordinal), 120 + 28);
     }
     let results = run(SCENARIO, &[THREE_NODES, &drain(0)]);
@@ -31,7 +31,7 @@ fn a_pod_stays_pending_without_room_in_the_zone_of_its_volume() {
 fn the_cluster_autoscaler_adds_one_node_in_the_zone_of_the_volume() {
     for ordinal in 0..3 {
         let overrides = ["duration=6min", THREE_NODES, "nodes.main.scale=(min: 3, max: 4)", &drain(ordinal)];
-        let timeline = Timeline::of(&overrides);
+        let timeline = Timeline::new(&overrides);
         assert_eq!(timeline.last(ordinal), timeline.pod(0, ordinal));
         // A scan within 10 s, and 60 s of provisioning.
         assert!(timeline.ready(121, ordinal).is_some_and(|second| (208..=222).contains(&second)));
@@ -41,9 +41,9 @@ fn the_cluster_autoscaler_adds_one_node_in_the_zone_of_the_volume() {
 #[test]
 fn the_cluster_autoscaler_keeps_the_last_node_in_the_zone_of_a_volume() {
     let overrides = [THREE_NODES, "nodes.main.scale=(min: 1, max: 3)", "services.db.pod.cpu=100m", "duration=30min"];
-    let timeline = Timeline::of(&overrides);
+    let timeline = Timeline::new(&overrides);
     assert!(timeline.0.iter().all(|pods| *pods == timeline.0[0]));
-    let movable = Timeline::of(&[&overrides[..], &["services.db.stateful.volume.scope=Region"]].concat());
+    let movable = Timeline::new(&[&overrides[..], &["services.db.stateful.volume.scope=Region"]].concat());
     assert!(movable.0.iter().any(|pods| *pods != movable.0[0]));
 }
 
@@ -54,7 +54,7 @@ fn a_claim_keeps_its_zone_while_it_is_scaled_in() {
         (do: Scale(service: "db", to: 3), when: At("2min")),
     ]"#;
     for nodes in ["nodes.main.count=9", "nodes.main.count=7"] {
-        let timeline = Timeline::of(&["duration=5min", scales, nodes]);
+        let timeline = Timeline::new(&["duration=5min", scales, nodes]);
         assert_eq!(timeline.pod(100, 0), None);
         (0..3).for_each(|ordinal| assert_eq!(timeline.last(ordinal), timeline.pod(0, ordinal)));
     }
@@ -70,7 +70,7 @@ fn only_a_regional_volume_survives_the_loss_of_its_zone_and_none_that_of_its_reg
             let fault = format!(r#"faults=[(what: Lose{what}, when: At("2min"), lasts: "10min")]"#);
             let scope = format!("services.db.stateful.volume.scope={scope}");
             let own = [nodes, two_regions, "services.db.replicas=6", &fault, &scope];
-            let timeline = Timeline::of(&[&fenced[..], &own].concat());
+            let timeline = Timeline::new(&[&fenced[..], &own].concat());
             let all_ready = |second: usize| (0..6).all(|ordinal| timeline.ready(second, ordinal) == Some(second));
             assert_eq!([130, 700, 800].map(all_ready), [false, recovers, true], "{own:?}");
         }
@@ -80,7 +80,7 @@ fn only_a_regional_volume_survives_the_loss_of_its_zone_and_none_that_of_its_reg
 #[test]
 fn a_local_volume_ties_its_pod_to_one_node() {
     let overrides = ["services.db.stateful.volume=(scope: Node)", &drain(1), "actions[0].lasts=5min"];
-    assert_at(Timeline::of(&overrides).ready(121, 1), 420 + 18);
+    assert_at(Timeline::new(&overrides).ready(121, 1), 420 + 18);
 }
 
 #[test]

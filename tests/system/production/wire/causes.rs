@@ -18,7 +18,7 @@ fn assert_diagnosed(overrides: &[&str], cause: &str, setting: &str) {
     let results = run("connection-causes", overrides);
     assert_eq!(results.checks[0].verdict, Verdict::Fail, "{overrides:?}");
     assert!(chain(&results).contains(cause), "{overrides:?}: {}", chain(&results));
-    let mut changes = load("connection-causes", overrides).scenario.levers();
+    let mut changes = load("connection-causes", overrides).scenario.candidate_changes();
     changes.retain(|change| change.path.ends_with(setting));
     let is_fixed = changes.iter().any(|change| {
         let set = format!("{}={}", change.path, change.value);
@@ -177,8 +177,8 @@ fn advise_finds_the_usual_fixes() {
         let output = scratch.run(&["advise", name, "-q", "--runs", "100", "--format", "json"]);
         let advice: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         for fix in usual {
-            let mut fixes = advice["cures"].as_array().unwrap().iter().filter(|cure| cure["meets_slo"] == true);
-            assert!(fixes.any(|cure| cure["set"][0].as_str().unwrap().starts_with(fix)), "{fix}: {advice:#}");
+            let mut fixes = advice["cures"].as_array().unwrap().iter().filter(|change| change["meets_slo"] == true);
+            assert!(fixes.any(|change| change["set"][0].as_str().unwrap().starts_with(fix)), "{fix}: {advice:#}");
         }
     }
 }

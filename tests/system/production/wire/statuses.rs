@@ -54,7 +54,7 @@ fn retry(classes: &str) -> String {
 }
 
 #[test]
-fn a_retry_tells_a_connection_failure_a_503_and_a_500_apart() {
+fn a_retry_distinguishes_a_connection_failure_a_503_and_a_500() {
     for (class, expected) in [
         ("ConnectFailure", [2.0, 1.0, 1.0, 1.0]),
         ("ConnectionError", [2.0, 1.0, 1.0, 1.0]),

@@ -2,10 +2,15 @@
 
 use super::{Reader, seconds};
 use crate::system::{Disruption, Injection, Selection};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 impl Reader<'_, '_> {
-    pub(super) fn network(&mut self, spec: &Node, selected: Vec<Selection>, template: &Injection) -> Result<(), Wrong> {
+    pub(super) fn network(
+        &mut self,
+        spec: &Node,
+        selected: Vec<Selection>,
+        template: &Injection,
+    ) -> Result<(), ParseError> {
         if !spec.key("externalTargets").is_null() && spec.key("target").is_null() {
             spec.omit("only traffic between pods can be selected");
             return Ok(());
@@ -18,9 +23,11 @@ impl Reader<'_, '_> {
         let direction = spec.key("direction");
         let is_one_sided = spec.key("target").is_null() && spec.key("action").peek() != Some("partition");
         if is_one_sided && direction.peek().is_some_and(|direction| direction != "to") {
-            return Err(direction.wrong("`to`, because Chaos Mesh rejects any other direction without a `target`"));
+            return Err(direction.error("`to`, because Chaos Mesh rejects any other direction without a `target`"));
         }
-        let is_part = |one: &Option<Selection>| one.as_ref().is_some_and(|one| one.count.or(one.percent).is_some());
+        let is_part = |selection: &Option<Selection>| {
+            selection.as_ref().is_some_and(|selection| selection.count.or(selection.percent).is_some())
+        };
         // A fault can select a subset of receivers but not of senders, so the partial selection becomes the receiver.
         // It matters little whether a call's request or its response is affected.
         let is_reversed = match direction.text().unwrap_or("to") {
@@ -28,20 +35,20 @@ impl Reader<'_, '_> {
             _ if peers.iter().any(is_part) => false,
             "from" => true,
             "to" | "both" => false,
-            _ => return Err(direction.wrong("to, from or both")),
+            _ => return Err(direction.error("to, from or both")),
         };
         if is_reversed && peers.iter().any(is_part) {
             spec.at("target.mode").omit("all pods of the target are affected");
         }
         let (senders, receivers) = if is_reversed { (&peers, &selected) } else { (&selected, &peers) };
-        for what in actions(spec)? {
+        for disruption in actions(spec)? {
             for (from, target) in senders.iter().flat_map(|from| receivers.iter().map(move |target| (from, target))) {
                 if from.as_ref().zip(target.as_ref()).is_some_and(|(from, target)| from.workload == target.workload) {
                     spec.key("target").omit("traffic between the pods of one workload is not modelled");
                     continue;
                 }
                 self.injections.push(Injection {
-                    what: what.clone(),
+                    what: disruption.clone(),
                     target: target.clone(),
                     from: from.as_ref().map(|from| from.workload.clone()),
                     is_both_ways: direction.text() == Some("both"),
@@ -53,7 +60,7 @@ impl Reader<'_, '_> {
     }
 }
 
-fn actions(spec: &Node) -> Result<Vec<Disruption>, Wrong> {
+fn actions(spec: &Node) -> Result<Vec<Disruption>, ParseError> {
     let action = spec.key("action");
     let parts: &[&str] = match action.text() {
         Some("partition") => return Ok(vec![Disruption::Partition]),
@@ -61,7 +68,7 @@ fn actions(spec: &Node) -> Result<Vec<Disruption>, Wrong> {
         Some(name @ ("delay" | "loss" | "corrupt" | "duplicate" | "bandwidth")) if !spec.key(name).is_null() => &[name],
         _ => {
             return Err(
-                action.wrong("partition, netem, or delay, loss, corrupt, duplicate or bandwidth with its settings")
+                action.error("partition, netem, or delay, loss, corrupt, duplicate or bandwidth with its settings")
             );
         }
     };
@@ -72,7 +79,7 @@ fn actions(spec: &Node) -> Result<Vec<Disruption>, Wrong> {
         }
         match name {
             "delay" => {
-                let delay = seconds(node.key("latency"))?.ok_or_else(|| node.wrong("a delay with a latency"))?;
+                let delay = seconds(node.key("latency"))?.ok_or_else(|| node.error("a delay with a latency"))?;
                 all.push(Disruption::Delay { seconds: delay, jitter: seconds(node.key("jitter"))?.unwrap_or(0.0) });
             }
             "duplicate" => node.omit("TCP discards duplicate packets"),
@@ -80,12 +87,13 @@ fn actions(spec: &Node) -> Result<Vec<Disruption>, Wrong> {
             "loss" | "corrupt" => {
                 let percent = |text: &str| text.parse().ok().filter(|percent| (0.0..=100.0).contains(percent));
                 let percent: f64 = node.key(name).read("a number from 0 to 100", percent)?.unwrap_or(0.0);
-                let what = if percent < 100.0 { Disruption::Loss(percent / 100.0) } else { Disruption::Partition };
-                all.extend((percent > 0.0).then_some(what));
+                let disruption =
+                    if percent < 100.0 { Disruption::Loss(percent / 100.0) } else { Disruption::Partition };
+                all.extend((percent > 0.0).then_some(disruption));
             }
             _ => {
                 let rate = node.key("rate").read("a rate, such as 1mbps or 10mbit", bytes_per_second)?;
-                let rate = rate.ok_or_else(|| node.wrong("a limit with a rate"))?;
+                let rate = rate.ok_or_else(|| node.error("a limit with a rate"))?;
                 all.push(Disruption::Bandwidth { rate, queue: node.key("limit").count()? });
             }
         }

@@ -9,7 +9,7 @@ use crate::kubernetes::mesh::{positive_count, positive_seconds};
 use crate::origin::Sourced;
 use crate::system::{Algorithm, Balancing, ConnectionPool, OutlierDetection, RetryOn, RetryPolicy, RouteRule};
 use crate::system::{TrafficPolicy, Warmup};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 const PRODUCT: &str = "Envoy Gateway";
 
@@ -44,7 +44,7 @@ impl Policy {
     }
 }
 
-pub(in crate::kubernetes) fn traffic_policy(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(in crate::kubernetes) fn traffic_policy(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     let (breaker, passive) = (spec.key("circuitBreaker"), spec.at("healthCheck.passive"));
     let pool = ConnectionPool {
@@ -72,21 +72,21 @@ pub(in crate::kubernetes) fn traffic_policy(object: &Object<'_>, reading: &mut R
     for target in spec.key("targetRefs").items()?.iter().chain([spec.key("targetRef")]) {
         let Some(name) = target.key("name").text() else { continue };
         target.key("group").accept();
-        let key = (target.key("kind").text_or(""), reading.called(name, &object.namespace()));
+        let key = (target.key("kind").text_or(""), reading.qualified_name(name, &object.namespace()));
         reading.kubernetes.routing.gateway.policies.entry(key).or_insert_with(|| policy.clone());
     }
     Ok(())
 }
 
 /// A limit of a circuit breaker. Zero would reject every request, which a scenario cannot express.
-fn limit(node: &Node) -> Result<Option<Sourced<u32>>, Wrong> {
+fn limit(node: &Node) -> Result<Option<Sourced<u32>>, ParseError> {
     if node.count()? == Some(0) {
         node.omit("imported as a limit of 1");
     }
     Ok(node.count_setting()?.map(|limit| limit.map(|limit| limit.max(1))))
 }
 
-fn balancing(node: &Node) -> Result<Balancing, Wrong> {
+fn balancing(node: &Node) -> Result<Balancing, ParseError> {
     let algorithm = node.key("type").setting("RoundRobin, Random, LeastRequest or ConsistentHash", |name| match name {
         "RoundRobin" => Some(Algorithm::RoundRobin),
         "Random" => Some(Algorithm::Random),
@@ -102,7 +102,7 @@ fn balancing(node: &Node) -> Result<Balancing, Wrong> {
     Ok(Balancing { algorithm: algorithm.unwrap_or_default(), warmup, ..Balancing::default() })
 }
 
-fn outliers(node: &Node) -> Result<OutlierDetection, Wrong> {
+fn outliers(node: &Node) -> Result<OutlierDetection, ParseError> {
     Ok(OutlierDetection {
         consecutive_errors: node.key("consecutive5XxErrors").count_setting()?.unwrap_or(default(5)),
         gateway_errors: positive_count(node.key("consecutiveGatewayErrors"))?,
@@ -114,7 +114,7 @@ fn outliers(node: &Node) -> Result<OutlierDetection, Wrong> {
     })
 }
 
-fn retry(node: &Node) -> Result<Option<RetryPolicy>, Wrong> {
+fn retry(node: &Node) -> Result<Option<RetryPolicy>, ParseError> {
     if node.is_null() {
         return Ok(None);
     }

@@ -9,11 +9,11 @@ mod rules;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) use self::envoy::traffic_policy;
-use super::{Object, is_together, mesh};
+use super::{Object, mesh, namespaces_match};
 use crate::Reading;
 use crate::origin::Sourced;
 use crate::system::{RouteRule, RouteTable, Router};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 #[derive(Debug, Default)]
 pub(super) struct State {
@@ -46,13 +46,13 @@ fn implementation(name: &str) -> Router {
     }
 }
 
-pub(super) fn class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let (name, controller) = (object.node.at("metadata.name"), object.node.at("spec.controllerName"));
     reading.kubernetes.routing.gateway.classes.insert(name.text_or(""), controller.text_or(""));
     Ok(())
 }
 
-pub(super) fn gateway(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn gateway(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let (name, spec) = (object.name(reading), object.node.key("spec"));
     let (class, state) = (spec.key("gatewayClassName").text_or(""), &mut reading.kubernetes.routing.gateway);
     let controller = state.classes.get(&class).unwrap_or(&class);
@@ -66,7 +66,7 @@ pub(super) fn gateway(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
 }
 
 /// Reads a ReferenceGrant, which lets routes of other namespaces use Services.
-pub(super) fn grant(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn grant(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     for from in spec.key("from").items()?.iter().filter(|from| from.key("kind").text_or("").ends_with("Route")) {
         for to in spec.key("to").items()?.iter().filter(|to| to.key("kind").text() == Some("Service")) {
@@ -78,23 +78,25 @@ pub(super) fn grant(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
 }
 
 /// Reads an HTTPRoute, GRPCRoute, TCPRoute or TLSRoute.
-pub(super) fn route(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn route(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let (name, namespace) = (object.name(reading), object.namespace());
     let source = format!("{} {name}", object.kind());
     let (mut has_gateway, mut services) = (false, BTreeSet::new());
     for parent in object.node.at("spec.parentRefs").items()? {
         let own = parent.key("namespace").text_or(&namespace);
-        let target = reading.called(&parent.key("name").text_or(""), &own);
+        let target = reading.qualified_name(&parent.key("name").text_or(""), &own);
         match parent.key("kind").text().unwrap_or("Gateway") {
             "Service" | "ServiceEntry" if services.insert(target.clone()) => {
                 // A route in another namespace than its Service applies only to the callers there.
-                let namespaces = Vec::from_iter((!is_together(&own, &namespace)).then(|| namespace.clone()));
+                let namespaces = Vec::from_iter((!namespaces_match(&own, &namespace)).then(|| namespace.clone()));
                 let port = parent.key("port").text().map(str::to_owned);
                 attach(object, reading, &target, namespaces, port)?;
             }
             "Gateway" | "ListenerSet" | "XListenerSet" if !has_gateway => {
                 let gateway = reading.kubernetes.routing.gateway.gateways.get(&target);
-                if gateway.is_some_and(|one| !one.is_shared && !is_together(&one.namespace, &namespace)) {
+                if gateway
+                    .is_some_and(|gateway| !gateway.is_shared && !namespaces_match(&gateway.namespace, &namespace))
+                {
                     let text =
                         format!("the Gateway {target} does not accept the {source}, which is in another namespace");
                     reading.system.note(&name, text);
@@ -122,7 +124,7 @@ fn gateway_rules(
     reading: &mut Reading<'_>,
     parent: &str,
     router: Router,
-) -> Result<(Vec<RouteRule>, Router), Wrong> {
+) -> Result<(Vec<RouteRule>, Router), ParseError> {
     let policies = &reading.kubernetes.routing.gateway.policies;
     let own = policies.get(&(object.kind().to_owned(), object.name(reading)));
     let policy = own.or_else(|| policies.get(&("Gateway".to_owned(), parent.to_owned()))).cloned();
@@ -146,7 +148,7 @@ fn attach(
     service: &str,
     namespaces: Vec<String>,
     port: Option<String>,
-) -> Result<(), Wrong> {
+) -> Result<(), ParseError> {
     let name = object.name(reading);
     let source = format!("{} {name}", object.kind());
     if reading.system.destination(service).is_none() {
@@ -154,7 +156,7 @@ fn attach(
     }
     let router = if reading.system.network.has_istio { Router::Istio } else { Router::Other };
     let mut rules = rules::rules(object, reading, router, false)?;
-    rules.iter_mut().flat_map(|rule| &mut rule.matches).for_each(|one| one.port.clone_from(&port));
+    rules.iter_mut().flat_map(|rule| &mut rule.matches).for_each(|request_match| request_match.port.clone_from(&port));
     let tables = reading.system.network.mesh_routes.entry(service);
     match tables.iter_mut().find(|table| table.router == Router::Other && table.namespaces == namespaces) {
         Some(table) => table.rules = mesh::by_precedence([std::mem::take(&mut table.rules), rules].concat()),

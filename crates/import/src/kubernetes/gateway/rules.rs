@@ -2,10 +2,10 @@
 
 use crate::Reading;
 use crate::kubernetes::mesh::{self, percentage, positive_seconds};
-use crate::kubernetes::{Object, is_together};
+use crate::kubernetes::{Object, namespaces_match};
 use crate::origin::Sourced;
 use crate::system::{Backend, PathMatch, RequestMatch, RetryOn, RetryPolicy, RouteRule, Router};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 const PRODUCT: &str = "Gateway API";
 
@@ -15,7 +15,7 @@ pub(super) fn rules(
     reading: &mut Reading<'_>,
     router: Router,
     needs_grant: bool,
-) -> Result<Vec<RouteRule>, Wrong> {
+) -> Result<Vec<RouteRule>, ParseError> {
     let spec = object.node.key("spec");
     let by =
         ["HTTPRoute", "GRPCRoute", "TCPRoute"].into_iter().find(|kind| *kind == object.kind()).unwrap_or("TLSRoute");
@@ -33,7 +33,11 @@ pub(super) fn rules(
     Ok(mesh::by_precedence(mesh::drop_header_matches(rules)))
 }
 
-fn rule(node: &Node, router: Router, backend: &dyn Fn(&Node, Sourced<f64>) -> Backend) -> Result<RouteRule, Wrong> {
+fn rule(
+    node: &Node,
+    router: Router,
+    backend: &dyn Fn(&Node, Sourced<f64>) -> Backend,
+) -> Result<RouteRule, ParseError> {
     let mut rule = RouteRule {
         matches: node.key("matches").items()?.iter().map(request_match).collect::<Result<_, _>>()?,
         timeout: node.at("timeouts.request").seconds_setting()?,
@@ -84,12 +88,12 @@ fn backend(
     let namespace = node.key("namespace").text_or(&own);
     node.key("group").accept();
     let host = match node.key("kind").text().unwrap_or("Service") {
-        "Service" => reading.called(&name, &namespace),
+        "Service" => reading.qualified_name(&name, &namespace),
         kind => reading.system.external_host(&name).map_or_else(|| format!("{kind} {name}"), str::to_owned),
     };
     let grants = &reading.kubernetes.routing.gateway.grants;
     let is_granted = |name: &str| grants.contains(&(own.clone(), namespace.clone(), name.to_owned()));
-    let is_allowed = !needs_grant || is_together(&own, &namespace) || is_granted("") || is_granted(&name);
+    let is_allowed = !needs_grant || namespaces_match(&own, &namespace) || is_granted("") || is_granted(&name);
     Backend {
         port: node.key("port").text().map(str::to_owned),
         rejection: (!is_allowed)
@@ -100,14 +104,14 @@ fn backend(
     }
 }
 
-fn mirrored_percent(mirror: &Node) -> Result<Sourced<f64>, Wrong> {
+fn mirrored_percent(mirror: &Node) -> Result<Sourced<f64>, ParseError> {
     let denominator = mirror.at("fraction.denominator").count()?.unwrap_or(100).max(1);
     let fraction = mirror.at("fraction.numerator").count_setting()?;
     let fraction = fraction.map(|count| count.map(|count| 100.0 * f64::from(count) / f64::from(denominator)));
     Ok(percentage(mirror.key("percent"))?.or(fraction).unwrap_or(Sourced::default_of(PRODUCT, 100.0)))
 }
 
-fn request_match(node: &Node) -> Result<RequestMatch, Wrong> {
+fn request_match(node: &Node) -> Result<RequestMatch, ParseError> {
     let (value, method) = (node.at("path.value"), node.key("method"));
     let text = value.text_or("/");
     let path = match node.at("path.type").text() {
@@ -128,7 +132,7 @@ fn request_match(node: &Node) -> Result<RequestMatch, Wrong> {
 }
 
 /// Reads `retry`. The API asks for retries after connection errors too, and makes `backoff` a minimum.
-fn retry(node: &Node, router: Router) -> Result<Option<RetryPolicy>, Wrong> {
+fn retry(node: &Node, router: Router) -> Result<Option<RetryPolicy>, ParseError> {
     if node.is_null() {
         return Ok(None);
     }
@@ -145,7 +149,7 @@ fn retry(node: &Node, router: Router) -> Result<Option<RetryPolicy>, Wrong> {
 }
 
 /// Reads a list of statuses that are retried.
-pub(super) fn statuses(node: &Node) -> Result<Vec<Sourced<RetryOn>>, Wrong> {
+pub(super) fn statuses(node: &Node) -> Result<Vec<Sourced<RetryOn>>, ParseError> {
     let status = |code: &Node| {
         let on = code.peek().and_then(RetryOn::status);
         if on.is_none() {

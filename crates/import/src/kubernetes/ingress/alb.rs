@@ -6,7 +6,7 @@ use crate::Reading;
 use crate::kubernetes::Object;
 use crate::origin::Sourced;
 use crate::system::{Algorithm, Backend, Balancing, ConnectionPool, RouteRule, TrafficPolicy, Warmup};
-use crate::yaml::{self, Node, Wrong};
+use crate::yaml::{self, Node, ParseError};
 
 pub(super) const PREFIX: &str = "alb.ingress.kubernetes.io/";
 const PRODUCT: &str = "AWS ALB";
@@ -35,13 +35,13 @@ fn find<'a>(pairs: &[(&str, &'a str)], name: &str) -> Option<&'a str> {
 }
 
 /// A number of seconds in an attribute; `None` for zero.
-fn seconds(node: &Node, text: Option<&str>) -> Result<Option<Sourced<f64>>, Wrong> {
-    let count = text.map(str::parse::<u32>).transpose().map_err(|_| node.wrong("a whole number of seconds"))?;
+fn seconds(node: &Node, text: Option<&str>) -> Result<Option<Sourced<f64>>, ParseError> {
+    let count = text.map(str::parse::<u32>).transpose().map_err(|_| node.error("a whole number of seconds"))?;
     Ok(count.filter(|count| *count > 0).map(|count| node.sourced(f64::from(count))))
 }
 
 /// Reads the target group settings from the annotations of an Ingress or a Service.
-fn target_group(annotations: &Node) -> Result<TrafficPolicy, Wrong> {
+fn target_group(annotations: &Node) -> Result<TrafficPolicy, ParseError> {
     const KNOWN: [&str; 2] = ["load_balancing.algorithm.type", "slow_start.duration_seconds"];
     let (target, node) = (get(annotations, "target-type"), get(annotations, "target-group-attributes"));
     let pairs = attributes(node, &KNOWN);
@@ -54,7 +54,8 @@ fn target_group(annotations: &Node) -> Result<TrafficPolicy, Wrong> {
     };
     let warmup =
         seconds(node, find(&pairs, KNOWN[1]))?.map(|window| Warmup { window, aggression: None, minimum_percent: None });
-    let balancing = Balancing { algorithm: algorithm.map(|one| node.sourced(one)), warmup, ..Balancing::default() };
+    let balancing =
+        Balancing { algorithm: algorithm.map(|algorithm| node.sourced(algorithm)), warmup, ..Balancing::default() };
     for name in [
         "healthcheck-interval-seconds",
         "healthcheck-timeout-seconds",
@@ -72,7 +73,7 @@ fn target_group(annotations: &Node) -> Result<TrafficPolicy, Wrong> {
 }
 
 /// Reads a Service's annotations for an ALB, an AWS network load balancer or Google's load balancer.
-pub(in crate::kubernetes) fn service_policy(annotations: &Node) -> Result<TrafficPolicy, Wrong> {
+pub(in crate::kubernetes) fn service_policy(annotations: &Node) -> Result<TrafficPolicy, ParseError> {
     let mut policy = target_group(annotations)?;
     for (name, value) in [
         ("service.beta.kubernetes.io/aws-load-balancer-nlb-target-type", "ip"),
@@ -88,7 +89,7 @@ pub(in crate::kubernetes) fn service_policy(annotations: &Node) -> Result<Traffi
     Ok(policy)
 }
 
-pub(super) fn apply(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn apply(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading<'_>) -> Result<(), ParseError> {
     const IDLE: &str = "idle_timeout.timeout_seconds";
     let annotations = object.node.at("metadata.annotations");
     if rule.backends[0].port.as_deref() == Some("use-annotation") {
@@ -116,21 +117,21 @@ pub(super) fn apply(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading
 
 /// Replaces the backend of `rule` with the action that it names. A missing action is assumed to be added at run time by
 /// a controller such as Argo Rollouts.
-fn action(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading<'_>) -> Result<(), Wrong> {
+fn action(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading<'_>) -> Result<(), ParseError> {
     let own = rule.backends[0].host.as_str();
     let names = [own, own.strip_suffix(&format!("-{}", object.namespace())).unwrap_or(own)];
     let annotations = object.node.at("metadata.annotations");
     let mut nodes = names.iter().map(|name| get(annotations, &format!("actions.{name}")));
     let Some(node) = nodes.find(|node| !node.is_null()) else { return Ok(()) };
-    let wrong = || node.wrong("an action in JSON");
-    let documents = yaml::documents(object.file, node.text().ok_or_else(wrong)?).map_err(|_| wrong())?;
-    let action = documents.first().ok_or_else(wrong)?;
+    let parse_error = || node.error("an action in JSON");
+    let documents = yaml::documents(object.file, node.text().ok_or_else(parse_error)?).map_err(|_| parse_error())?;
+    let action = documents.first().ok_or_else(parse_error)?;
     rule.backends.clear();
     match member(action, "type").peek() {
         Some("redirect") => rule.response = Some(Sourced::new(301, node.place())),
         Some("fixed-response") => {
             let status = member(member(action, "fixedResponseConfig"), "statusCode").peek();
-            rule.response = Some(node.sourced(status.and_then(|text| text.parse().ok()).ok_or_else(wrong)?));
+            rule.response = Some(node.sourced(status.and_then(|text| text.parse().ok()).ok_or_else(parse_error)?));
         }
         _ => {}
     }
@@ -138,13 +139,13 @@ fn action(object: &Object<'_>, rule: &mut RouteRule, reading: &Reading<'_>) -> R
     if member(member(forward, "targetGroupStickinessConfig"), "enabled").is_true() {
         node.omit("each request chooses its own target group, without stickiness; the weights are imported");
     }
-    for group in member(forward, "targetGroups").items().map_err(|_| wrong())? {
+    for group in member(forward, "targetGroups").items().map_err(|_| parse_error())? {
         let Some(name) = member(group, "serviceName").peek() else {
             node.omit("a target group outside the cluster is left out, so the Services get its requests");
             continue;
         };
-        let weight = member(group, "weight").count().map_err(|_| wrong())?.unwrap_or(1);
-        let backend = Backend::new(reading.called(name, &object.namespace()), node.sourced(f64::from(weight)));
+        let weight = member(group, "weight").count().map_err(|_| parse_error())?.unwrap_or(1);
+        let backend = Backend::new(reading.qualified_name(name, &object.namespace()), node.sourced(f64::from(weight)));
         rule.backends.push(Backend { port: member(group, "servicePort").peek().map(str::to_owned), ..backend });
     }
     if rule.backends.is_empty() && rule.response.is_none() {

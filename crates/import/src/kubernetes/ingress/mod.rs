@@ -4,18 +4,18 @@
 
 mod alb;
 mod nginx;
-mod others;
+mod other_controllers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(super) use self::alb::service_policy;
-pub(super) use self::others::{contour, default_timeout, openshift, traefik};
+pub(super) use self::other_controllers::{contour, default_timeout, openshift, traefik};
 use super::{Object, expose, mesh};
 use crate::Reading;
 use crate::origin::Sourced;
 use crate::system::{Backend, PathMatch, RequestMatch, Route, RouteRule, RouteTable, Router};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The namespace, host and path of a rule.
 type PathKey = (String, Option<String>, Option<String>);
@@ -51,7 +51,7 @@ fn controller(name: &str) -> Router {
     }
 }
 
-pub(super) fn class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let name = object.node.at("spec.controller").text_or("");
     let controllers = &mut reading.kubernetes.routing.ingress.controllers;
     if object.node.at("metadata.annotations").key("ingressclass.kubernetes.io/is-default-class").is_true() {
@@ -62,10 +62,10 @@ pub(super) fn class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
 }
 
 /// Keeps the data of ingress-nginx's ConfigMap, which has the defaults of the annotations.
-pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let (name, data) = (object.node.at("metadata.name").text_or(""), object.node.key("data"));
-    let is_it = name.ends_with("ingress-nginx-controller") || name == "nginx-configuration";
-    if is_it && !data.entries()?.is_empty() {
+    let is_controller_config = name.ends_with("ingress-nginx-controller") || name == "nginx-configuration";
+    if is_controller_config && !data.entries()?.is_empty() {
         // The copy is audited under its own kind, because the keys of ordinary ConfigMaps have no defined meaning.
         data.accept();
         reading.kubernetes.routing.ingress.config = Some((name, Arc::new(data.clone())));
@@ -101,7 +101,7 @@ fn router(object: &Object<'_>, state: &State) -> Router {
     }
 }
 
-fn paths<'a>(object: &Object<'a>) -> Result<Vec<IngressPath<'a>>, Wrong> {
+fn paths<'a>(object: &Object<'a>) -> Result<Vec<IngressPath<'a>>, ParseError> {
     let spec = object.node.key("spec");
     let mut paths = Vec::new();
     for rule in spec.key("rules").items()? {
@@ -122,13 +122,14 @@ fn paths<'a>(object: &Object<'a>) -> Result<Vec<IngressPath<'a>>, Wrong> {
     let fallback = |backend| IngressPath { host: None, path: None, condition: RequestMatch::default(), backend };
     paths.extend([spec.key("defaultBackend"), spec.key("backend")].map(fallback));
     // Before `networking.k8s.io/v1`, the field was `serviceName` instead of `service.name`.
-    paths.retain(|one| !one.backend.key("service").is_null() || !one.backend.key("serviceName").is_null());
+    paths.retain(|path| !path.backend.key("service").is_null() || !path.backend.key("serviceName").is_null());
     Ok(paths)
 }
 
 fn backend(node: &Node, object: &Object<'_>, reading: &Reading<'_>) -> Backend {
     let first = |paths: &[&str]| paths.iter().find_map(|path| node.at(path).text()).map(str::to_owned);
-    let host = reading.called(&first(&["service.name", "serviceName"]).unwrap_or_default(), &object.namespace());
+    let host =
+        reading.qualified_name(&first(&["service.name", "serviceName"]).unwrap_or_default(), &object.namespace());
     let port = first(&["service.port.number", "service.port.name", "servicePort"]);
     Backend {
         port,
@@ -146,7 +147,7 @@ fn record(rule: &RouteRule, path: &IngressPath<'_>, object: &Object<'_>, router:
     }
 }
 
-pub(super) fn ingress(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn ingress(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let state = &reading.kubernetes.routing.ingress;
     let (name, annotations) = (object.name(reading), object.node.at("metadata.annotations"));
     let (router, config) = (router(object, state), state.config.as_ref().map(|(_, data)| Arc::clone(data)));
@@ -177,7 +178,7 @@ pub(super) fn ingress(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
 }
 
 /// Reads a canary of ingress-nginx, which takes a part of the requests of the Ingress with the same host and path.
-pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let (name, annotations) = (object.name(reading), object.node.at("metadata.annotations"));
     if router(object, &reading.kubernetes.routing.ingress) != Router::IngressNginx || !nginx::is_canary(annotations) {
         return Ok(());
@@ -188,10 +189,13 @@ pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
         let backend = backend(path.backend, object, reading);
         let rule = RouteRule { backends: vec![backend.clone()], ..RouteRule::default() };
         record(&rule, &path, object, Router::IngressNginx, reading);
-        let workloads = reading.system.service(&backend.host).map(|one| one.workloads.clone()).unwrap_or_default();
+        let workloads =
+            reading.system.service(&backend.host).map(|service| service.workloads.clone()).unwrap_or_default();
         let table = reading.kubernetes.routing.ingress.tables.get(&(object.namespace(), path.host, path.path));
         let rules = table.map(|at| &mut reading.system.network.gateways[*at].rules);
-        let is_same = |one: &RequestMatch| one.path == path.condition.path && one.scope == path.condition.scope;
+        let is_same = |request_match: &RequestMatch| {
+            request_match.path == path.condition.path && request_match.scope == path.condition.scope
+        };
         match rules.into_iter().flatten().find(|rule| rule.matches.iter().any(is_same) && rule.backends.len() == 1) {
             Some(rule) => {
                 settings.add_canary(rule, backend);

@@ -8,35 +8,35 @@ mod routes;
 pub(super) use self::policy::destination_rule;
 pub(super) use self::routes::{State, delegate, virtual_service};
 use super::mesh::positive_seconds;
-use super::{Object, is_together};
+use super::{Object, namespaces_match};
 use crate::Reading;
 use crate::origin::Sourced;
 use crate::system::{Access, MeshConfig, Port, Protocol, Service};
-use crate::yaml::{self, Node, Wrong};
+use crate::yaml::{self, Node, ParseError};
 
 /// Resolves `host` to the imported name of a Service or external host. An unknown host is returned unchanged.
 fn destination_of(host: &str, object: &Object<'_>, reading: &Reading<'_>) -> String {
     let labels: Vec<&str> = host.split('.').collect();
     let namespace = labels.get(1).map_or_else(|| object.namespace(), |namespace| (*namespace).to_owned());
-    let is_it = |service: &&Service| match labels[1..] {
-        [] | [_, "svc", ..] => is_together(&service.access.namespace, &namespace),
+    let is_in_namespace = |service: &&Service| match labels[1..] {
+        [] | [_, "svc", ..] => namespaces_match(&service.access.namespace, &namespace),
         [_] => service.access.namespace == namespace,
         _ => false,
     };
-    let service = reading.system.service(&reading.called(labels[0], &namespace)).filter(is_it);
+    let service = reading.system.service(&reading.qualified_name(labels[0], &namespace)).filter(is_in_namespace);
     let external = || reading.system.network.external_hosts.get(host.trim_start_matches('*'));
     service.map(|service| &service.name).or_else(external).map_or_else(|| host.to_owned(), String::clone)
 }
 
 /// The namespaces in an object's `exportTo`. An empty list means all namespaces.
-fn exported_to(object: &Object<'_>) -> Result<Vec<String>, Wrong> {
+fn exported_to(object: &Object<'_>) -> Result<Vec<String>, ParseError> {
     let names: Vec<&str> = object.node.at("spec.exportTo").items()?.iter().filter_map(Node::text).collect();
     let namespace = |name: &&str| if *name == "." { object.namespace() } else { (*name).to_owned() };
     Ok(if names.contains(&"*") { Vec::new() } else { names.iter().map(namespace).collect() })
 }
 
 /// Records that Istio is in use, and reports the object's settings as not modelled.
-pub(super) fn other(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn other(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     reading.system.network.has_istio = true;
     let spec = object.node.key("spec");
     spec.entries()?;
@@ -50,7 +50,7 @@ pub(super) fn other(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
 }
 
 /// Reads a ServiceEntry: hosts outside the cluster, which get a service if something calls them.
-pub(super) fn service_entry(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn service_entry(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     let (mut ports, mut protocols) = (Vec::new(), Vec::new());
     for node in spec.key("ports").items()? {
@@ -82,13 +82,13 @@ pub(super) fn service_entry(object: &Object<'_>, reading: &mut Reading<'_>) -> R
 }
 
 /// Reads the MeshConfig of an IstioOperator.
-pub(super) fn operator(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn operator(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     reading.system.network.has_istio = true;
     mesh_config(object.node.at("spec.meshConfig"), &mut reading.system.network.mesh_config)
 }
 
 /// Reads the MeshConfig in istiod's ConfigMap.
-pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let (name, node) = (object.name(reading), object.node.at("data.mesh"));
     let Some(text) = node.text().filter(|_| name == "istio" || name.starts_with("istio-")) else { return Ok(()) };
     node.accept();
@@ -102,7 +102,7 @@ pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Resu
     Ok(())
 }
 
-fn mesh_config(node: &Node, config: &mut MeshConfig) -> Result<(), Wrong> {
+fn mesh_config(node: &Node, config: &mut MeshConfig) -> Result<(), ParseError> {
     if node.is_null() {
         return Ok(());
     }

@@ -7,14 +7,17 @@ use crate::kubernetes::{Object, labels};
 use crate::origin::Sourced;
 use crate::system::{Algorithm, Balancing, ConnectionPool, DestinationRule, OutlierDetection, PortPolicies, Subset};
 use crate::system::{TrafficPolicy, Warmup};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The largest hash ring that Envoy and a scenario accept.
 const RING_MAX: u32 = 8_388_608;
 /// The largest Maglev table.
 const MAGLEV_MAX: u32 = 5_000_011;
 
-pub(in crate::kubernetes) fn destination_rule(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(in crate::kubernetes) fn destination_rule(
+    object: &Object<'_>,
+    reading: &mut Reading<'_>,
+) -> Result<(), ParseError> {
     let (name, spec) = (object.name(reading), object.node.key("spec"));
     let host = destination_of(&spec.key("host").text_or(""), object, reading);
     let top = spec.key("trafficPolicy");
@@ -33,7 +36,7 @@ pub(in crate::kubernetes) fn destination_rule(object: &Object<'_>, reading: &mut
         let has_labels = |name: &&String| {
             system
                 .workload(name)
-                .is_some_and(|one| wanted.iter().all(|(key, value)| one.labels.get(key) == Some(value)))
+                .is_some_and(|workload| wanted.iter().all(|(key, value)| workload.labels.get(key) == Some(value)))
         };
         subsets.push(Subset { host: host.clone(), subset, workloads: behind.filter(has_labels).cloned().collect() });
     }
@@ -50,13 +53,14 @@ pub(in crate::kubernetes) fn destination_rule(object: &Object<'_>, reading: &mut
     }
     let policies = rule.policy.iter().chain(rule.subsets.values());
     let mut policies = policies.flat_map(|policies| policies.ports.values().chain([&policies.all]));
-    system.network.has_hashing |= policies.any(|policy| policy.algorithm().is_some_and(|one| one.value.is_hash()));
+    system.network.has_hashing |=
+        policies.any(|policy| policy.algorithm().is_some_and(|algorithm| algorithm.value.is_hash()));
     drop(policies);
     system.network.destination_rules.entry(&host).push(rule);
     Ok(())
 }
 
-fn port_policies(node: &Node) -> Result<PortPolicies, Wrong> {
+fn port_policies(node: &Node) -> Result<PortPolicies, ParseError> {
     let mut policies = PortPolicies { all: traffic_policy(node)?, ..PortPolicies::default() };
     for port in node.key("portLevelSettings").items()? {
         let policy = traffic_policy(port)?;
@@ -65,9 +69,9 @@ fn port_policies(node: &Node) -> Result<PortPolicies, Wrong> {
     Ok(policies)
 }
 
-pub(super) fn traffic_policy(node: &Node) -> Result<TrafficPolicy, Wrong> {
+pub(super) fn traffic_policy(node: &Node) -> Result<TrafficPolicy, ParseError> {
     let block = |key: &str| Some(node.key(key)).filter(|block| !block.is_null());
-    let budget = |budget: &Node| -> Result<_, Wrong> {
+    let budget = |budget: &Node| -> Result<_, ParseError> {
         let least = positive_count(budget.key("minRetryConcurrency"))?.unwrap_or(Sourced::default_of("Istio", 3));
         Ok((percentage(budget.key("percent"))?.unwrap_or(Sourced::default_of("Istio", 20.0)), least))
     };
@@ -80,7 +84,7 @@ pub(super) fn traffic_policy(node: &Node) -> Result<TrafficPolicy, Wrong> {
     })
 }
 
-fn balancing(node: &Node) -> Result<Balancing, Wrong> {
+fn balancing(node: &Node) -> Result<Balancing, ParseError> {
     let (simple, hash) = (node.key("simple"), node.key("consistentHash"));
     let mut balancing =
         Balancing { locality: node.at("localityLbSetting.enabled").flag_setting()?, ..Balancing::default() };
@@ -110,7 +114,7 @@ fn balancing(node: &Node) -> Result<Balancing, Wrong> {
     Ok(balancing)
 }
 
-fn pool(node: &Node) -> Result<ConnectionPool, Wrong> {
+fn pool(node: &Node) -> Result<ConnectionPool, ParseError> {
     let (tcp, http) = (node.key("tcp"), node.key("http"));
     let idle = if http.key("idleTimeout").is_null() { tcp.key("idleTimeout") } else { http.key("idleTimeout") };
     Ok(ConnectionPool {
@@ -135,7 +139,7 @@ pub(super) fn upgrades(node: &Node) -> Option<Sourced<bool>> {
     }
 }
 
-fn outliers(node: &Node) -> Result<OutlierDetection, Wrong> {
+fn outliers(node: &Node) -> Result<OutlierDetection, ParseError> {
     node.key("consecutiveErrors").omit("Istio ignores this deprecated field; write `consecutive5xxErrors`");
     if node.key("splitExternalLocalOriginErrors").peek() == Some("false") {
         node.key("splitExternalLocalOriginErrors").accept();

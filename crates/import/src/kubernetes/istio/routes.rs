@@ -8,14 +8,14 @@ use crate::kubernetes::mesh::{self, percentage, positive_seconds};
 use crate::kubernetes::{Object, labels};
 use crate::origin::Sourced;
 use crate::system::{Backend, PathMatch, RequestMatch, RetryOn, RetryPolicy, RouteRule, RouteTable, Router};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The rules of the VirtualServices that others delegate to, by their names in the description.
 #[derive(Debug, Default)]
 pub(in crate::kubernetes) struct State(BTreeMap<String, Vec<RouteRule>>);
 
 /// Reads a delegate VirtualService, which has no hosts and is used only by other VirtualServices.
-pub(in crate::kubernetes) fn delegate(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(in crate::kubernetes) fn delegate(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     if object.node.at("spec.hosts").items().is_ok_and(<[Node]>::is_empty) {
         let (name, rules) = (object.name(reading), rules(object, &[], reading)?);
         reading.kubernetes.routing.istio.0.insert(name, rules);
@@ -23,7 +23,7 @@ pub(in crate::kubernetes) fn delegate(object: &Object<'_>, reading: &mut Reading
     Ok(())
 }
 
-pub(in crate::kubernetes) fn virtual_service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(in crate::kubernetes) fn virtual_service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     let hosts = spec.key("hosts").items()?.iter().filter_map(Node::text);
     let hosts: Vec<String> = hosts.map(|host| destination_of(host, object, reading)).collect();
@@ -51,8 +51,9 @@ pub(in crate::kubernetes) fn virtual_service(object: &Object<'_>, reading: &mut 
         }
     }
     if gateways.iter().any(|gateway| *gateway != "mesh") {
-        let is_for_gateway =
-            |one: &RequestMatch| one.gateways.is_empty() || one.gateways.iter().any(|name| name != "mesh");
+        let is_for_gateway = |request_match: &RequestMatch| {
+            request_match.gateways.is_empty() || request_match.gateways.iter().any(|name| name != "mesh")
+        };
         let mut table = table;
         table.rules.retain(|rule| rule.matches.is_empty() || rule.matches.iter().any(is_for_gateway));
         mesh::add_gateway(system, table);
@@ -61,7 +62,7 @@ pub(in crate::kubernetes) fn virtual_service(object: &Object<'_>, reading: &mut 
 }
 
 /// All rules in order, with delegates expanded inline.
-fn rules(object: &Object<'_>, hosts: &[String], reading: &mut Reading<'_>) -> Result<Vec<RouteRule>, Wrong> {
+fn rules(object: &Object<'_>, hosts: &[String], reading: &mut Reading<'_>) -> Result<Vec<RouteRule>, ParseError> {
     let name = object.name(reading);
     let (source, mut all) = (format!("VirtualService {name}"), Vec::new());
     for protocol in ["http", "tls", "tcp"] {
@@ -86,7 +87,8 @@ fn rules(object: &Object<'_>, hosts: &[String], reading: &mut Reading<'_>) -> Re
                 rules.push((rule, node, node.key("match").items()?));
                 continue;
             };
-            let delegate = reading.called(delegate, &node.at("delegate.namespace").text_or(&object.namespace()));
+            let delegate =
+                reading.qualified_name(delegate, &node.at("delegate.namespace").text_or(&object.namespace()));
             match reading.kubernetes.routing.istio.0.get(&delegate).filter(|_| !hosts.is_empty()) {
                 Some(inner) => rules.extend(inner.iter().map(|inner| (merge(&rule, inner.clone()), node, &[][..]))),
                 None => {
@@ -134,7 +136,7 @@ fn merge(root: &RouteRule, mut rule: RouteRule) -> RouteRule {
     rule
 }
 
-fn rule(node: &Node, object: &Object<'_>, reading: &Reading<'_>) -> Result<RouteRule, Wrong> {
+fn rule(node: &Node, object: &Object<'_>, reading: &Reading<'_>) -> Result<RouteRule, ParseError> {
     let backend = |node: &Node, weight| Backend {
         subset: node.key("subset").text().map(str::to_owned),
         port: node.at("port.number").text().map(str::to_owned),
@@ -174,12 +176,12 @@ fn rule(node: &Node, object: &Object<'_>, reading: &Reading<'_>) -> Result<Route
     Ok(rule)
 }
 
-fn status(node: &Node) -> Result<Option<Sourced<u16>>, Wrong> {
+fn status(node: &Node) -> Result<Option<Sourced<u16>>, ParseError> {
     node.setting("an HTTP status", |text| text.parse().ok().filter(|status| (200..600).contains(status)))
 }
 
 /// Reads injected faults. Without a percentage they affect no request.
-fn fault(node: &Node, rule: &mut RouteRule) -> Result<(), Wrong> {
+fn fault(node: &Node, rule: &mut RouteRule) -> Result<(), ParseError> {
     let (delay, abort) = (node.key("delay"), node.key("abort"));
     let none = || Sourced::default_of("Istio", 0.0);
     if let Some(seconds) = delay.key("fixedDelay").seconds_setting()? {
@@ -202,7 +204,7 @@ fn fault(node: &Node, rule: &mut RouteRule) -> Result<(), Wrong> {
     Ok(())
 }
 
-fn request_match(node: &Node) -> Result<RequestMatch, Wrong> {
+fn request_match(node: &Node) -> Result<RequestMatch, ParseError> {
     let mut found = RequestMatch {
         port: node.key("port").text().map(str::to_owned),
         source_labels: labels(node.key("sourceLabels"))?.into_iter().collect(),
@@ -233,7 +235,7 @@ fn words(conditions: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Reads `retries`. A policy without `attempts` turns retries off.
-pub(super) fn retry(node: &Node) -> Result<Option<RetryPolicy>, Wrong> {
+pub(super) fn retry(node: &Node) -> Result<Option<RetryPolicy>, ParseError> {
     if node.is_null() {
         return Ok(None);
     }

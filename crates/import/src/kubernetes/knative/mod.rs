@@ -14,13 +14,13 @@ use super::workload::{REPLICAS_MAX, with_pods};
 use super::{Object, Role};
 use crate::Reading;
 use crate::system::{Autoscaler, Knative, Probe, Workload};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The kind of the workload.
 pub(super) const KNATIVE_SERVICE: &str = "KnativeService";
 const KNATIVE: &str = "Knative";
 
-pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let template = object.node.at("spec.template");
     let spec = template.key("spec");
     let mut workload = with_pods(object, KNATIVE_SERVICE, template, reading)?;
@@ -47,7 +47,8 @@ pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
     workload.knative = Some(Knative { timeout, concurrency });
     let revisions = traffic::revisions(object, &workload.name, reading)?;
     let name = workload.name.clone();
-    let earlier: Vec<String> = revisions.iter().map(|(one, _)| one.clone()).filter(|one| *one != name).collect();
+    let earlier: Vec<String> =
+        revisions.iter().map(|(revision, _)| revision.clone()).filter(|revision| *revision != name).collect();
     // Earlier revisions are assumed to have the same template as the latest one.
     for revision in std::iter::once(name.clone()).chain(earlier) {
         reading.system.add_workload(Workload { name: revision.clone(), ..workload.clone() });
@@ -61,8 +62,12 @@ pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
 /// Gives the main container the readiness probe of the queue proxy, which retries at once unless a period is set.
 fn probe_eagerly(spec: &Node, workload: &mut Workload) {
     let Some(main) = workload.members.iter_mut().find(|member| member.role == Role::Main) else { return };
-    let mut periods =
-        spec.key("containers").items().unwrap_or_default().iter().map(|one| one.at("readinessProbe.periodSeconds"));
+    let mut periods = spec
+        .key("containers")
+        .items()
+        .unwrap_or_default()
+        .iter()
+        .map(|container| container.at("readinessProbe.periodSeconds"));
     if periods.any(|period| period.peek().is_some_and(|text| text != "0")) {
         return;
     }

@@ -10,7 +10,7 @@ use crate::kubernetes::settings::{Given, OrDefault, choice, count, from, number,
 use crate::kubernetes::workload::REPLICAS_MAX;
 use crate::origin::Sourced;
 use crate::system::{Autoscaler, Behavior, Controller, Kpa, Metric, ScalerDetails};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 const PREFIX: &str = "autoscaling.knative.dev/";
 const KPA: &str = "kpa.autoscaling.knative.dev";
@@ -23,7 +23,7 @@ const UNLIMITED: u32 = 1_000;
 pub(in crate::kubernetes) type Defaults = BTreeMap<String, Node>;
 
 /// Keeps the data of Knative's ConfigMap `config-autoscaler`.
-pub(in crate::kubernetes) fn defaults(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(in crate::kubernetes) fn defaults(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     if object.own_name() == "config-autoscaler" {
         reading.kubernetes.knative.extend(object.node.key("data").entries()?.iter().cloned());
     }
@@ -39,9 +39,9 @@ pub(super) struct Settings<'a> {
 impl<'a> Settings<'a> {
     /// The annotation `name` in any of its spellings, or else the cluster's `default`.
     pub(super) fn get(&self, name: &str, default: &str) -> &'a Node {
-        let is_it = |key: &str| key.replace('-', "").eq_ignore_ascii_case(&name.replace('-', ""));
+        let matches_name = |key: &str| key.replace('-', "").eq_ignore_ascii_case(&name.replace('-', ""));
         let mut annotations = self.annotations.entries().unwrap_or_default().iter();
-        let own = annotations.find(|(key, _)| key.strip_prefix(PREFIX).is_some_and(is_it)).map(|(_, node)| node);
+        let own = annotations.find(|(key, _)| key.strip_prefix(PREFIX).is_some_and(matches_name)).map(|(_, node)| node);
         own.or_else(|| self.defaults.get(default)).unwrap_or(self.annotations.key(""))
     }
 
@@ -55,7 +55,7 @@ pub(super) fn autoscaler(
     settings: &Settings<'_>,
     concurrency: &Sourced<u32>,
     name: &str,
-) -> Result<(Autoscaler, ScalerDetails), Wrong> {
+) -> Result<(Autoscaler, ScalerDetails), ParseError> {
     let mut details = ScalerDetails::default();
     let class = choice(settings.get("class", "pod-autoscaler-class"), &[KPA, HPA])?.or_default_of(KNATIVE, KPA);
     let is_hpa = details.origins.keep("", class) == HPA;
@@ -77,7 +77,11 @@ pub(super) fn autoscaler(
     Ok((Autoscaler { name, target, min_replicas, max_replicas, metrics, behavior }, details))
 }
 
-fn hpa_metric(settings: &Settings<'_>, behavior: &mut Behavior, details: &mut ScalerDetails) -> Result<Metric, Wrong> {
+fn hpa_metric(
+    settings: &Settings<'_>,
+    behavior: &mut Behavior,
+    details: &mut ScalerDetails,
+) -> Result<Metric, ParseError> {
     if let Some(window) = seconds(settings.get("window", ""), 0.0..=3_600.0)? {
         details.has_behavior = true;
         behavior.scale_up.stabilization_window_seconds = details.origins.keep("scale_up.window", window.clone());
@@ -102,7 +106,7 @@ fn kpa_metric(
     settings: &Settings<'_>,
     concurrency: &Sourced<u32>,
     details: &mut ScalerDetails,
-) -> Result<Metric, Wrong> {
+) -> Result<Metric, ParseError> {
     let node = settings.get("metric", "");
     let name = choice(node, &["concurrency", "rps"])?.or_default_of(KNATIVE, "concurrency");
     let utilization =

@@ -6,13 +6,13 @@ use crate::calls::Known;
 use crate::kubernetes::{Object, expose};
 use crate::origin::Sourced;
 use crate::system::{Backend, Port, RouteRule, RouteTable, Router, Service, Subset};
-use crate::yaml::Wrong;
+use crate::yaml::ParseError;
 
 /// The workload of a revision, and its percentage of the traffic.
 type Revision = (String, Sourced<f64>);
 
 /// The revisions that get traffic if there are several; otherwise none. `latest` is the workload of the template.
-pub(super) fn revisions(object: &Object<'_>, latest: &str, reading: &Reading<'_>) -> Result<Vec<Revision>, Wrong> {
+pub(super) fn revisions(object: &Object<'_>, latest: &str, reading: &Reading<'_>) -> Result<Vec<Revision>, ParseError> {
     let own = object.node.at("spec.template.metadata.name").text();
     let mut all = Vec::new();
     for target in object.node.at("spec.traffic").items()? {
@@ -22,7 +22,7 @@ pub(super) fn revisions(object: &Object<'_>, latest: &str, reading: &Reading<'_>
         if earlier.is_some() {
             target.omit("the revision is not in the files, so it is taken to be like the latest one");
         }
-        let name = earlier.map(|name| reading.called(name, &object.namespace()));
+        let name = earlier.map(|name| reading.qualified_name(name, &object.namespace()));
         let name = name.filter(|name| reading.system.workload(name).is_none()).unwrap_or_else(|| latest.to_owned());
         match all.iter_mut().find(|(known, _): &&mut Revision| *known == name) {
             Some((_, share)) => share.value += f64::from(percent),
@@ -34,7 +34,7 @@ pub(super) fn revisions(object: &Object<'_>, latest: &str, reading: &Reading<'_>
 
 /// Adds the Service `name`, which leads to the workload of that name or to `revisions`.
 pub(super) fn route(object: &Object<'_>, name: String, revisions: Vec<Revision>, reading: &mut Reading<'_>) {
-    let earlier = revisions.iter().map(|(one, _)| one.clone()).filter(|one| *one != name);
+    let earlier = revisions.iter().map(|(revision, _)| revision.clone()).filter(|revision| *revision != name);
     let workloads: Vec<String> = std::iter::once(name.clone()).chain(earlier).collect();
     let labels = object.node.at("metadata.labels");
     let keys = ["networking.knative.dev/visibility", "serving.knative.dev/visibility"];
@@ -43,10 +43,15 @@ pub(super) fn route(object: &Object<'_>, name: String, revisions: Vec<Revision>,
     if is_public {
         expose(system, &workloads, &source);
     }
-    let subset = |(one, _): &Revision| Subset { host: name.clone(), subset: one.clone(), workloads: vec![one.clone()] };
+    let subset = |(revision, _): &Revision| Subset {
+        host: name.clone(),
+        subset: revision.clone(),
+        workloads: vec![revision.clone()],
+    };
     let subsets = revisions.iter().map(subset).collect();
     if !revisions.is_empty() {
-        let backend = |(one, percent): Revision| Backend { subset: Some(one), ..Backend::new(name.clone(), percent) };
+        let backend =
+            |(revision, percent): Revision| Backend { subset: Some(revision), ..Backend::new(name.clone(), percent) };
         let rule = RouteRule { backends: revisions.into_iter().map(backend).collect(), ..RouteRule::default() };
         let table = RouteTable { source, router: Router::Other, rules: vec![rule], ..RouteTable::default() };
         system.network.gateways.extend(is_public.then(|| table.clone()));

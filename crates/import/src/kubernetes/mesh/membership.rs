@@ -21,7 +21,7 @@ const MESHES: &[(Membership, &str, &[&str])] = &[
 pub(super) fn read(objects: &[Object<'_>], system: &mut System) {
     let namespaces = objects.iter().filter(|object| object.kind() == "Namespace");
     let namespaces: BTreeMap<String, &Node> =
-        namespaces.map(|one| (one.node.at("metadata.name").text_or(""), one.node)).collect();
+        namespaces.map(|object| (object.node.at("metadata.name").text_or(""), object.node)).collect();
     // An object without a namespace is assigned to a Namespace only if the files define exactly one.
     let namespace_of = |name: &str| match namespaces.values().next() {
         Some(only) if name.is_empty() && namespaces.len() == 1 => Some(*only),
@@ -46,8 +46,9 @@ pub(super) fn read(objects: &[Object<'_>], system: &mut System) {
             continue;
         }
         let referenced = object.node.at("spec.workloadRef.name").peek().map_or(own, str::to_owned);
-        let is_it = |name: &String| system.workload(name).is_some_and(|workload| workload.namespace == namespace);
-        if let Some(name) = names.into_iter().find(is_it)
+        let is_in_namespace =
+            |name: &String| system.workload(name).is_some_and(|workload| workload.namespace == namespace);
+        if let Some(name) = names.into_iter().find(is_in_namespace)
             && let Some(template) = templates.get(&(namespace.clone(), referenced))
         {
             system.network.members.insert(name, membership(template, namespace_of(&namespace)));
@@ -74,7 +75,7 @@ fn membership(pod: &Node, namespace: Option<&Node>) -> Option<Sourced<Membership
     };
     let (mut found, mut outside) = (None, None);
     for (mesh, container, keys) in MESHES {
-        let proxy = containers.iter().copied().flatten().find(|one| one.key("name").peek() == Some(container));
+        let proxy = containers.iter().copied().flatten().find(|node| node.key("name").peek() == Some(container));
         let (own, inherited) = (switch(pod, keys), namespace.and_then(|namespace| switch(namespace, keys)));
         // Istio injects no sidecar if the Namespace disables injection, or if the pod uses the host network.
         let is_forbidden = inherited.as_ref().is_some_and(|is_on| !is_on.value) && *mesh == Membership::Istio;

@@ -9,7 +9,7 @@ use super::{CORE, Kinds, Object, expose, gateway, ingress, istio, read_kinds};
 use crate::Reading;
 use crate::origin::Sourced;
 use crate::system::{Abort, Delay, PathMatch, RequestMatch, Retries, Route, RouteRule, RouteTable, Share, System};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 const ISTIO: &[&str] = &["networking.istio.io"];
 const GATEWAY: &[&str] = &["gateway.networking.k8s.io"];
@@ -61,22 +61,22 @@ pub(super) fn read(objects: &[Object<'_>], reading: &mut Reading<'_>) {
 }
 
 /// A count for which zero means that it is not set.
-pub(super) fn positive_count(node: &Node) -> Result<Option<Sourced<u32>>, Wrong> {
+pub(super) fn positive_count(node: &Node) -> Result<Option<Sourced<u32>>, ParseError> {
     Ok(node.count()?.filter(|count| *count > 0).map(|count| node.sourced(count)))
 }
 
 /// A duration for which zero means that it is not set.
-pub(super) fn positive_seconds(node: &Node) -> Result<Option<Sourced<f64>>, Wrong> {
+pub(super) fn positive_seconds(node: &Node) -> Result<Option<Sourced<f64>>, ParseError> {
     let seconds = node.read("a duration, such as 30s", crate::units::seconds)?;
     Ok(seconds.filter(|seconds| *seconds > 0.0).map(|seconds| node.sourced(seconds)))
 }
 
-pub(super) fn percentage(node: &Node) -> Result<Option<Sourced<f64>>, Wrong> {
+pub(super) fn percentage(node: &Node) -> Result<Option<Sourced<f64>>, ParseError> {
     node.setting("a number from 0 to 100", |text| text.parse().ok().filter(|value| (0.0..=100.0).contains(value)))
 }
 
 /// The weight of a backend, which is `default` if it is missing.
-pub(super) fn weight(node: &Node, product: &'static str, default: f64) -> Result<Sourced<f64>, Wrong> {
+pub(super) fn weight(node: &Node, product: &'static str, default: f64) -> Result<Sourced<f64>, ParseError> {
     Ok(node.count_setting()?.map_or(Sourced::default_of(product, default), |weight| weight.map(f64::from)))
 }
 
@@ -84,7 +84,9 @@ pub(super) fn weight(node: &Node, product: &'static str, default: f64) -> Result
 /// matches are mostly for testers. Each rule comes with its own YAML node and the nodes of its matches.
 pub(super) fn drop_header_matches(rules: Vec<(RouteRule, &Node, &[Node])>) -> Vec<RouteRule> {
     const REASON: &str = "only requests with this header or query parameter match, and none is assumed to have it";
-    let is_open = |rule: &RouteRule| rule.matches.is_empty() || rule.matches.iter().any(|one| !one.needs_header);
+    let is_open = |rule: &RouteRule| {
+        rule.matches.is_empty() || rule.matches.iter().any(|request_match| !request_match.needs_header)
+    };
     let has_open = rules.iter().any(|(rule, ..)| is_open(rule));
     let mut kept = Vec::new();
     for (mut rule, node, matches) in rules {
@@ -96,9 +98,9 @@ pub(super) fn drop_header_matches(rules: Vec<(RouteRule, &Node, &[Node])>) -> Ve
             matches
                 .iter()
                 .zip(&rule.matches)
-                .filter(|(_, one)| one.needs_header)
+                .filter(|(_, request_match)| request_match.needs_header)
                 .for_each(|(node, _)| node.omit(REASON));
-            rule.matches.retain(|one| !one.needs_header);
+            rule.matches.retain(|request_match| !request_match.needs_header);
         }
         kept.push(rule);
     }
@@ -111,8 +113,11 @@ pub(super) fn by_precedence(rules: Vec<RouteRule>) -> Vec<RouteRule> {
     for mut rule in rules {
         let mut matches = std::mem::take(&mut rule.matches);
         matches.resize_with(matches.len().max(1), RequestMatch::default);
-        for one in matches {
-            ordered.insert((one.precedence(), ordered.len()), RouteRule { matches: vec![one], ..rule.clone() });
+        for request_match in matches {
+            ordered.insert(
+                (request_match.precedence(), ordered.len()),
+                RouteRule { matches: vec![request_match], ..rule.clone() },
+            );
         }
     }
     ordered.into_values().collect()
@@ -120,7 +125,8 @@ pub(super) fn by_precedence(rules: Vec<RouteRule>) -> Vec<RouteRule> {
 
 /// Adds the routes of a gateway, and marks the workloads behind them as reachable from outside.
 pub(super) fn add_gateway(system: &mut System, table: RouteTable) {
-    let hosts: BTreeSet<&String> = table.rules.iter().flat_map(|rule| &rule.backends).map(|one| &one.host).collect();
+    let hosts: BTreeSet<&String> =
+        table.rules.iter().flat_map(|rule| &rule.backends).map(|backend| &backend.host).collect();
     for host in hosts {
         let workloads = system.service(host).map(|service| service.workloads.clone()).unwrap_or_default();
         expose(system, &workloads, &table.source);
@@ -136,7 +142,7 @@ pub(super) fn summary(rule: &RouteRule, by: &'static str, hosts: Vec<String>) ->
         subset: backend.subset.clone(),
         percent: if total > 0.0 { backend.weight.value / total * 100.0 } else { 0.0 },
     };
-    let path = rule.matches.first().and_then(|one| match &one.path {
+    let path = rule.matches.first().and_then(|request_match| match &request_match.path {
         PathMatch::Any => None,
         PathMatch::Prefix(path) | PathMatch::Exact(path) | PathMatch::Regex(path) => Some(path.clone()),
     });

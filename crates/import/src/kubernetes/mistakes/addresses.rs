@@ -61,7 +61,7 @@ pub(super) fn check(system: &System, evidence: &mut Evidence) -> Vec<Omission> {
         let name = &service.name;
         let cause = if service.access.is_headless {
             let mut workloads = service.workloads.iter().filter_map(|name| system.workload(name));
-            let is_target = service.ports.iter().any(|one| one.target_port.parse() == Ok(port));
+            let is_target = service.ports.iter().any(|service_port| service_port.target_port.parse() == Ok(port));
             (!is_target && !workloads.any(|workload| evidence.may_listen(workload, port, "TCP")))
                 .then(|| format!("the pods of the headless Service {name} do not declare port {port}"))
         } else {
@@ -78,7 +78,7 @@ pub(super) fn check(system: &System, evidence: &mut Evidence) -> Vec<Omission> {
 }
 
 fn has_port(service: &Service, port: u16) -> bool {
-    service.ports.iter().any(|one| one.port.parse() == Ok(port))
+    service.ports.iter().any(|service_port| service_port.port.parse() == Ok(port))
 }
 
 /// The port in `DB_PORT` for an address in `DB_HOSTNAME`.
@@ -94,9 +94,9 @@ fn implied_port(address: &UsedAddress, caller: &Workload, service: &Service) -> 
         let mut values = variable.into_iter().chain(program.arguments());
         let port = url_port(&values.find(|value| value.origin == address.origin)?.value, &service.access.host)?;
         let is_supplied = || {
-            let ports = program.all_variables().filter(|one| one.name.to_ascii_uppercase().ends_with("PORT"));
-            let mut ports = ports.filter(|one| !OWN_PORTS.contains(&one.name.as_str()));
-            ports.any(|one| one.value.value.parse().is_ok_and(|port| has_port(service, port)))
+            let ports = program.all_variables().filter(|variable| variable.name.to_ascii_uppercase().ends_with("PORT"));
+            let mut ports = ports.filter(|variable| !OWN_PORTS.contains(&variable.name.as_str()));
+            ports.any(|variable| variable.value.value.parse().is_ok_and(|port| has_port(service, port)))
         };
         (has_port(service, port) || !is_supplied()).then_some(port)
     })
@@ -107,7 +107,7 @@ fn url_port(text: &str, host: &str) -> Option<u16> {
     text.match_indices("://").find_map(|(at, _)| {
         let scheme = text[..at].rsplit(|letter: char| !letter.is_ascii_alphanumeric() && letter != '+').next()?;
         let authority = text[at + 3..].split(['/', '?', ',', ';', ' ', '\n', '"', '\'']).next()?.rsplit('@').next()?;
-        let is_it = authority.split('.').next() == Some(host) && !authority.contains([':', '$', '{', '%']);
-        default_port(scheme).filter(|_| is_it)
+        let is_match = authority.split('.').next() == Some(host) && !authority.contains([':', '$', '{', '%']);
+        default_port(scheme).filter(|_| is_match)
     })
 }

@@ -50,8 +50,9 @@ type Conditions = Vec<(String, Vec<String>)>;
 pub(super) fn read(objects: &[Object<'_>], reading: &mut Reading<'_>) -> Policies {
     let mut policies: BTreeMap<Scope, Vec<Policy>> = BTreeMap::new();
     // The ALLOW policies of gateways, which are rarely among the workloads.
-    let mut of_gateways = Vec::new();
-    for object in objects.iter().filter(|one| (one.group(), one.kind()) == ("security.istio.io", "AuthorizationPolicy"))
+    let mut gateway_policies = Vec::new();
+    for object in
+        objects.iter().filter(|object| (object.group(), object.kind()) == ("security.istio.io", "AuthorizationPolicy"))
     {
         let spec = object.node.key("spec");
         let node = if spec.is_null() { object.node } else { spec };
@@ -70,10 +71,10 @@ pub(super) fn read(objects: &[Object<'_>], reading: &mut Reading<'_>) -> Policie
         let policy = Policy { place: object.field(&node.location, reading), action, rules };
         let scope = scope(object);
         let is_attached = !spec.key("targetRef").is_null() || !spec.key("targetRefs").is_null();
-        let is_for_gateway =
-            is_attached || scope.1.iter().flat_map(|one| &one.values).any(|name| name.contains("ingress"));
+        let is_for_gateway = is_attached
+            || scope.1.iter().flat_map(|requirement| &requirement.values).any(|name| name.contains("ingress"));
         if is_for_gateway && action == Action::Allow {
-            of_gateways.push((object.namespace(), policy.rules.is_empty().then(|| policy.place.clone())));
+            gateway_policies.push((object.namespace(), policy.rules.is_empty().then(|| policy.place.clone())));
         }
         let is_default_denial = is_for_gateway && action == Action::Allow && policy.rules.is_empty();
         if !is_attached && !is_default_denial {
@@ -82,8 +83,9 @@ pub(super) fn read(objects: &[Object<'_>], reading: &mut Reading<'_>) -> Policie
     }
     // A policy without rules is the usual default denial, to which others make exceptions.
     let open: BTreeSet<&String> =
-        of_gateways.iter().filter(|(_, denial)| denial.is_none()).map(|(namespace, _)| namespace).collect();
-    for denial in of_gateways.iter().filter(|(namespace, _)| !open.contains(namespace)).filter_map(|one| one.1.clone())
+        gateway_policies.iter().filter(|(_, denial)| denial.is_none()).map(|(namespace, _)| namespace).collect();
+    for denial in
+        gateway_policies.iter().filter(|(namespace, _)| !open.contains(namespace)).filter_map(|entry| entry.1.clone())
     {
         reading.system.ledger.report_as_is(denial.reason("without rules, it denies all requests to its target"));
     }
@@ -107,7 +109,7 @@ impl Policies {
 
     pub(super) fn check(&self, system: &System, connections: &[Connection<'_>]) -> Vec<Omission> {
         report(connections, |connection| {
-            let own = self.0.of(connection.callee).filter(|_| !is_outside_mesh(connection.callee, system));
+            let own = self.0.for_workload(connection.callee).filter(|_| !is_outside_mesh(connection.callee, system));
             let with = |action: Action| own.clone().filter(move |policy| policy.action == action);
             let is_plaintext = is_plaintext(connection, system);
             let matches = |policy: &Policy| {
@@ -128,9 +130,9 @@ impl Rule {
         let is_tcp = !connection.ports.is_empty() && connection.ports.iter().all(|port| TCP_PORTS.contains(port));
         let value = |field: &str, pattern: &str| match (field, connection.client) {
             ("ports", _) if !connection.ports.is_empty() => {
-                let is_it = |port: &u16| pattern.parse() == Ok(*port);
-                let all = if connection.ports.iter().all(is_it) { Match::Yes } else { Match::Maybe };
-                all.when(connection.ports.iter().any(is_it))
+                let matches_port = |port: &u16| pattern.parse() == Ok(*port);
+                let all = if connection.ports.iter().all(matches_port) { Match::Yes } else { Match::Maybe };
+                all.when(connection.ports.iter().any(matches_port))
             }
             ("paths" | "methods" | "hosts", _) if matches!(pattern, "*" | "/*") => Match::Yes,
             ("principals" | "namespaces" | "serviceaccounts", _) if is_plaintext => Match::No,

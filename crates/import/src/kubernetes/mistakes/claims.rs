@@ -15,7 +15,7 @@ pub(super) struct Claims<'a> {
 }
 
 fn templates<'a>(object: &Object<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
-    items(object.node.at("spec.volumeClaimTemplates")).iter().filter_map(|one| one.at("metadata.name").peek())
+    items(object.node.at("spec.volumeClaimTemplates")).iter().filter_map(|template| template.at("metadata.name").peek())
 }
 
 impl<'a> Claims<'a> {

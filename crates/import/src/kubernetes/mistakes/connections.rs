@@ -73,7 +73,12 @@ fn calls(system: &System) -> Vec<Connection<'_>> {
             pairs.extend(callees.map(|callee| (caller.as_str(), callee.as_str(), edge.origins.first())));
         }
     }
-    pairs.extend(system.store_uses.iter().map(|one| (one.caller.as_str(), one.store.as_str(), Some(&one.origin))));
+    pairs.extend(
+        system
+            .store_uses
+            .iter()
+            .map(|store_use| (store_use.caller.as_str(), store_use.store.as_str(), Some(&store_use.origin))),
+    );
     let mut all = Vec::new();
     for (caller, callee, origin) in pairs {
         let Some(pod) = system.workload(caller).filter(|pod| !pod.members.is_empty()) else { continue };
@@ -82,16 +87,16 @@ fn calls(system: &System) -> Vec<Connection<'_>> {
         let mut ports = Vec::new();
         if let Some(server) = server {
             // A guess has no port, and must not widen the ports of a stated address.
-            let has_stated = known.iter().any(|(_, one)| !one.is_guess);
-            for (service, address) in known.iter().filter(|(_, one)| !(has_stated && one.is_guess)) {
+            let has_stated = known.iter().any(|(_, used)| !used.is_guess);
+            for (service, address) in known.iter().filter(|(_, used)| !(has_stated && used.is_guess)) {
                 ports.extend(pod_ports(service, address.port.map(|port| port.to_string()).as_deref(), server));
             }
             if known.is_empty() {
                 ports.extend(system.services_of(callee).flat_map(|service| pod_ports(service, None, server)));
             }
         }
-        let address = origin.into_iter().chain(known.iter().map(|(_, one)| &one.origin)).find_map(Origin::location);
-        let is_guess = !known.is_empty() && known.iter().all(|(_, one)| one.is_guess) && !system.is_proxy(caller);
+        let address = origin.into_iter().chain(known.iter().map(|(_, used)| &used.origin)).find_map(Origin::location);
+        let is_guess = !known.is_empty() && known.iter().all(|(_, used)| used.is_guess) && !system.is_proxy(caller);
         let connection = |ports| Connection { client: Client::Pod(pod), callee, server, ports, address, is_guess };
         match system.graph.outside_ports.get(&(caller.to_owned(), callee.to_owned())) {
             // Every port that appears in one of the caller's addresses must be reachable.
@@ -107,23 +112,23 @@ fn calls(system: &System) -> Vec<Connection<'_>> {
 fn entries(system: &System) -> Vec<Connection<'_>> {
     let arrivals: BTreeMap<&str, &Arrival> =
         system.graph.traffic.iter().map(|entry| (entry.workload.as_str(), &entry.arrival)).collect();
-    let mut ways = Vec::new();
+    let mut entry_paths = Vec::new();
     let mut routed = BTreeSet::new();
     for table in &system.network.gateways {
-        for backend in table.rules.iter().flat_map(|rule| &rule.backends).filter(|one| one.weight.value > 0.0) {
+        for backend in table.rules.iter().flat_map(|rule| &rule.backends).filter(|backend| backend.weight.value > 0.0) {
             let Some(service) = system.service(&backend.host) else { continue };
             routed.insert(&service.name);
-            ways.push((Client::Gateway(&table.source), service, backend.port.as_deref(), Arrival::Exposed));
+            entry_paths.push((Client::Gateway(&table.source), service, backend.port.as_deref(), Arrival::Exposed));
         }
     }
     for service in system.services.iter().filter(|service| !routed.contains(&service.name)) {
-        ways.push(match service.kind.as_str() {
+        entry_paths.push(match service.kind.as_str() {
             "LoadBalancer" | "NodePort" => (Client::Outside(service), service, None, Arrival::Exposed),
             _ => (Client::Unknown, service, None, Arrival::UnknownCallers),
         });
     }
     let mut all = Vec::new();
-    for (client, service, port, arrival) in ways {
+    for (client, service, port, arrival) in entry_paths {
         let entered = service.workloads.iter().filter(|name| arrivals.get(name.as_str()) == Some(&&arrival));
         for server in entered.filter_map(|name| system.workload(name)) {
             let ports = pod_ports(service, port, server);

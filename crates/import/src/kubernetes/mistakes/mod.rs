@@ -66,8 +66,9 @@ pub(super) fn check_objects<'a>(objects: &[Object<'a>], all: &[Object<'a>], read
     let claims = claims::Claims::new(objects);
     let selected = services::Selection::new(objects, &reading.system);
     let workloads = reading.system.workloads.iter().enumerate();
-    let positions: BTreeMap<Location, usize> =
-        workloads.filter_map(|(at, one)| Some((one.origins.of("").next()?.location()?.clone(), at))).collect();
+    let positions: BTreeMap<Location, usize> = workloads
+        .filter_map(|(at, workload)| Some((workload.origins.of("").next()?.location()?.clone(), at)))
+        .collect();
     // Skip objects that are accepted as a whole: they are either not imported or duplicates.
     for object in objects.iter().filter(|object| object.node.used() != Use::Accepted) {
         let mut found = Findings::default();

@@ -38,7 +38,8 @@ pub(super) fn scope(object: &Object<'_>) -> Scope {
 
 pub(super) fn read(objects: &[Object<'_>], reading: &Reading<'_>) -> Policies {
     let mut modes: BTreeMap<Scope, Vec<Mode>> = BTreeMap::new();
-    for object in objects.iter().filter(|one| (one.group(), one.kind()) == ("security.istio.io", "PeerAuthentication"))
+    for object in
+        objects.iter().filter(|object| (object.group(), object.kind()) == ("security.istio.io", "PeerAuthentication"))
     {
         let (spec, scope) = (object.node.key("spec"), scope(object));
         let (has_namespace, has_selector) = (scope.0.is_some(), !scope.1.is_empty());
@@ -95,7 +96,7 @@ impl Policies {
             if !is_member || connection.server.is_some_and(is_gateway) {
                 return None;
             }
-            let own = self.0.of(connection.callee);
+            let own = self.0.for_workload(connection.callee);
             let strict = |port: Option<u16>| {
                 let modes = own.clone().filter(|mode| mode.port.is_none() || mode.port == port);
                 let narrowest = modes.max_by_key(|mode| (mode.port, mode.has_selector, mode.has_namespace));

@@ -13,10 +13,10 @@ use super::peer_index::PeerIndex;
 use super::policies::{ByWorkload, Match, Obstacle, Scope, report};
 use super::ports::{number, protocol};
 use crate::Reading;
-use crate::kubernetes::is_together;
+use crate::kubernetes::namespaces_match;
 use crate::ledger::Omission;
 use crate::system::{Membership, Operator, Requirement, System, Workload};
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 const NAME_LABEL: &str = "kubernetes.io/metadata.name";
 /// Parts of the names of namespaces that no application is installed into.
@@ -96,12 +96,16 @@ pub(super) fn read(objects: &[Object<'_>], reading: &mut Reading<'_>) -> Policie
         }
     }
     let [ingress, egress] = directions.map(|policies: BTreeMap<Scope, Policy>| {
-        ByWorkload::new(policies.into_iter().map(|(scope, one)| (scope, vec![one.indexed()])).collect(), reading)
+        ByWorkload::new(policies.into_iter().map(|(scope, policy)| (scope, vec![policy.indexed()])).collect(), reading)
     });
     Policies { ingress, egress, namespaces }
 }
 
-fn policy(object: &Object<'_>, all: &mut [BTreeMap<Scope, Policy>; 2], reading: &Reading<'_>) -> Result<(), Wrong> {
+fn policy(
+    object: &Object<'_>,
+    all: &mut [BTreeMap<Scope, Policy>; 2],
+    reading: &Reading<'_>,
+) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     let scope = (Some(object.namespace()), selector(spec.key("podSelector"))?.unwrap_or_default());
     let types: Vec<&str> = spec.key("policyTypes").items()?.iter().filter_map(Node::text).collect();
@@ -126,7 +130,7 @@ fn policy(object: &Object<'_>, all: &mut [BTreeMap<Scope, Policy>; 2], reading: 
     Ok(())
 }
 
-fn rule(node: &Node, peers: &str) -> Result<Rule, Wrong> {
+fn rule(node: &Node, peers: &str) -> Result<Rule, ParseError> {
     let peer = |node: &Node| {
         let block = node.key("ipBlock");
         let Some(range) = block.key("cidr").text() else {
@@ -145,7 +149,7 @@ fn rule(node: &Node, peers: &str) -> Result<Rule, Wrong> {
         PortRange { protocol: protocol(node).to_owned(), first, last: number(node.key("endPort")) }
     };
     let ports = node.key("ports").items()?.iter().map(port).collect();
-    Ok(Rule { peers: node.key(peers).items()?.iter().map(peer).collect::<Result<_, Wrong>>()?, ports })
+    Ok(Rule { peers: node.key(peers).items()?.iter().map(peer).collect::<Result<_, ParseError>>()?, ports })
 }
 
 impl Policy {
@@ -177,7 +181,7 @@ impl Policy {
         let has_port = |rule: &Rule| rule.ports.is_empty() || rule.ports.iter().any(port);
         let Some(pod) = pod.filter(|pod| !pod.ports.is_on_host) else {
             let rules = self.rules.iter().filter(|rule| has_port(rule));
-            return Match::any(rules.map(|rule| Match::any_listed(&rule.peers, |one| peer(one, self))));
+            return Match::any(rules.map(|rule| Match::any_listed(&rule.peers, |candidate| peer(candidate, self))));
         };
         let found = self.peers.candidates(&pod.labels).map(|(at, number)| (&self.rules[*at], number));
         let found = found.filter(|(rule, _)| has_port(rule));
@@ -212,7 +216,7 @@ impl Policies {
     }
 
     pub(super) fn check(&self, system: &System, connections: &[Connection<'_>]) -> Vec<Omission> {
-        let is_controller = |one: &&Workload| CONTROLLERS.iter().any(|part| one.image.contains(part));
+        let is_controller = |workload: &&Workload| CONTROLLERS.iter().any(|part| workload.image.contains(part));
         let controllers: Vec<&Workload> = system.workloads.iter().filter(is_controller).collect();
         let stores = system.external_stores.iter().map(|((host, _), store)| (&store.name, host));
         let hosts: BTreeMap<&str, &str> =
@@ -240,7 +244,7 @@ impl Policies {
                     Client::Pod(caller) => self.has_pod(peer, policy, caller),
                     Client::Gateway(source) => Match::Yes.when(
                         has_gateway(peer, policy, source)
-                            || controllers.iter().any(|one| self.has_pod(peer, policy, one) == Match::Yes),
+                            || controllers.iter().any(|workload| self.has_pod(peer, policy, workload) == Match::Yes),
                     ),
                     Client::Outside(_) => Match::Yes.when(matches!(peer, Peer::Addresses { .. })),
                     Client::Unknown => Match::Yes,
@@ -258,11 +262,13 @@ impl Policies {
             Peer::Addresses { may_have_pods } => Match::Maybe.when(*may_have_pods),
             // Network plug-ins differ in how they treat a pod on the network of its node.
             Peer::Pods { .. } if pod.ports.is_on_host => Match::Maybe,
-            Peer::Pods { pods, .. } if !pods.iter().all(|one| one.is_met(&pod.labels)) => Match::No,
-            Peer::Pods { namespaces: None, .. } => Match::Yes.when(is_together(&policy.namespace, &pod.namespace)),
-            Peer::Pods { namespaces: Some(all), .. } => {
-                all.iter().map(|one| self.has_namespace(one, &pod.namespace)).min().unwrap_or(Match::Yes)
-            }
+            Peer::Pods { pods, .. } if !pods.iter().all(|requirement| requirement.is_met(&pod.labels)) => Match::No,
+            Peer::Pods { namespaces: None, .. } => Match::Yes.when(namespaces_match(&policy.namespace, &pod.namespace)),
+            Peer::Pods { namespaces: Some(all), .. } => all
+                .iter()
+                .map(|requirement| self.has_namespace(requirement, &pod.namespace))
+                .min()
+                .unwrap_or(Match::Yes),
         }
     }
 
@@ -293,7 +299,7 @@ fn obstacle<'a>(
     allows: &dyn Fn(&Policy) -> Match,
     detail: &'static str,
 ) -> Option<Obstacle<'a>> {
-    let own = policies.of(&pod.name);
+    let own = policies.for_workload(&pod.name);
     let allowed = Match::any(own.clone().map(allows));
     if allowed == Match::Yes || pod.ports.is_on_host {
         return None;
@@ -311,9 +317,10 @@ fn has_dns(peer: &Peer, policy: &Policy) -> Match {
         Peer::Addresses { may_have_pods } => *may_have_pods,
         Peer::Pods { namespaces: None, .. } => is_dns(&policy.namespace),
         Peer::Pods { namespaces: Some(all), pods } => {
-            let is_other =
-                |one: &Requirement| one.operator == Operator::In && !one.values.iter().any(|name| is_dns(name));
-            !all.iter().any(|one| names_only(one, |name| !is_dns(name)))
+            let is_other = |requirement: &Requirement| {
+                requirement.operator == Operator::In && !requirement.values.iter().any(|name| is_dns(name))
+            };
+            !all.iter().any(|requirement| names_only(requirement, |name| !is_dns(name)))
                 && (pods.is_empty() || !pods.iter().all(is_other))
         }
     })
@@ -332,10 +339,12 @@ fn has_outside_host(peer: &Peer, host: &str) -> Match {
 fn has_gateway(peer: &Peer, policy: &Policy, source: &str) -> bool {
     let Peer::Pods { namespaces, pods } = peer else { return true };
     // A Gateway's proxy can run in the application's namespace. An ingress controller runs in a separate one.
-    let is_gateway = |one: &Requirement| one.values.iter().chain([&one.key]).any(|text| text.contains("gateway"));
+    let is_gateway = |requirement: &Requirement| {
+        requirement.values.iter().chain([&requirement.key]).any(|text| text.contains("gateway"))
+    };
     let is_beside = !has_controller(source) && (pods.is_empty() || pods.iter().any(is_gateway));
     let is_other = |name: &str| {
         (name == policy.namespace && !is_beside) || name.contains("monitoring") || name.contains("prometheus")
     };
-    namespaces.as_ref().map_or(is_beside, |all| !all.iter().any(|one| names_only(one, is_other)))
+    namespaces.as_ref().map_or(is_beside, |all| !all.iter().any(|requirement| names_only(requirement, is_other)))
 }

@@ -15,10 +15,17 @@ pub(super) struct PeerIndex<T> {
 impl<T: Copy> PeerIndex<T> {
     pub(super) fn new(items: &[(T, &[Requirement])]) -> PeerIndex<T> {
         let mut counts: BTreeMap<&Requirement, usize> = BTreeMap::new();
-        items.iter().flat_map(|(_, selector)| *selector).for_each(|one| *counts.entry(one).or_default() += 1);
+        items
+            .iter()
+            .flat_map(|(_, selector)| *selector)
+            .for_each(|requirement| *counts.entry(requirement).or_default() += 1);
         let mut index = PeerIndex { by_label: BTreeMap::new(), others: Vec::new() };
         for (item, selector) in items {
-            match selector.iter().filter(|one| one.operator == Operator::In).min_by_key(|one| counts[one]) {
+            match selector
+                .iter()
+                .filter(|requirement| requirement.operator == Operator::In)
+                .min_by_key(|requirement| counts[requirement])
+            {
                 Some(Requirement { key, values, .. }) => {
                     let by_value = index.by_label.entry(key.clone()).or_default();
                     values.iter().for_each(|value| by_value.entry(value.clone()).or_default().push(*item));

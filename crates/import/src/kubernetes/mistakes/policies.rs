@@ -25,7 +25,7 @@ impl Match {
     }
 
     pub(super) fn any(mut all: impl Iterator<Item = Match>) -> Match {
-        let best = all.try_fold(Match::No, |best, one| (one != Match::Yes).then_some(best.max(one)));
+        let best = all.try_fold(Match::No, |best, next| (next != Match::Yes).then_some(best.max(next)));
         best.unwrap_or(Match::Yes)
     }
 
@@ -76,7 +76,7 @@ impl<T> ByWorkload<T> {
         self.positions.is_empty()
     }
 
-    pub(super) fn of(&self, workload: &str) -> impl Iterator<Item = &T> + Clone {
+    pub(super) fn for_workload(&self, workload: &str) -> impl Iterator<Item = &T> + Clone {
         self.positions.get(workload).into_iter().flatten().flat_map(|at| &self.groups[*at])
     }
 }
@@ -99,10 +99,12 @@ pub(super) fn report<'a>(
 ) -> Vec<Omission> {
     let judged: Vec<_> = connections.iter().map(|connection| (connection, obstacle(connection))).collect();
     // A caller that gets through on one port of a host outside the files can be blocked on another.
-    let stopped = judged.iter().filter(|(one, obstacle)| one.server.is_none() && obstacle.is_some());
-    let stopped: BTreeSet<String> = stopped.map(|(one, _)| one.to_string()).collect();
-    let open = judged.iter().filter(|(one, obstacle)| obstacle.is_none() && !stopped.contains(&one.to_string()));
-    let open: BTreeSet<_> = open.flat_map(|(one, _)| [(one.address, one.callee), (None, one.callee)]).collect();
+    let stopped = judged.iter().filter(|(connection, obstacle)| connection.server.is_none() && obstacle.is_some());
+    let stopped: BTreeSet<String> = stopped.map(|(connection, _)| connection.to_string()).collect();
+    let open =
+        judged.iter().filter(|(connection, obstacle)| obstacle.is_none() && !stopped.contains(&connection.to_string()));
+    let open: BTreeSet<_> =
+        open.flat_map(|(connection, _)| [(connection.address, connection.callee), (None, connection.callee)]).collect();
     let mut blocked: BTreeMap<_, (&Omission, BTreeSet<String>)> = BTreeMap::new();
     for (connection, obstacle) in judged {
         let Some(Obstacle { policy, is_certain, detail }) = obstacle else { continue };

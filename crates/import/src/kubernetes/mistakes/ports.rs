@@ -72,7 +72,7 @@ impl PodPorts {
 
     /// The number of a port that is given by its number or its name.
     pub(super) fn resolve(&self, port: &str) -> Option<u16> {
-        port.parse().ok().or_else(|| self.declared.iter().find(|one| one.name == port)?.number)
+        port.parse().ok().or_else(|| self.declared.iter().find(|declared| declared.name == port)?.number)
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -122,7 +122,7 @@ impl Evidence {
         let remote = remote_prefixes(&program.variables);
         let is_own =
             |name: &str| matches!(name.strip_suffix("PORT"), Some(start @ ("" | "SERVER_")) if !remote.contains(start));
-        let variable = program.variables.iter().find(|one| is_own(&one.name))?;
+        let variable = program.variables.iter().find(|variable| is_own(&variable.name))?;
         let other = variable.value.value.parse().ok().filter(|other| *other != number)?;
         let is_only = workload.ports.declared.len() <= 1 && !workload.ports.declares(other, "TCP");
         (is_only && !self.suggests(workload, number)).then_some(other)
@@ -153,7 +153,9 @@ impl Evidence {
 
     fn suggests(&mut self, workload: &Workload, number: u16) -> bool {
         let mut programs = workload.process.containers.iter().filter(|program| !program.is_init);
-        workload.ports.is_on_host || INJECTED.contains(&number) || programs.any(|one| self.has_port(one, number))
+        workload.ports.is_on_host
+            || INJECTED.contains(&number)
+            || programs.any(|program| self.has_port(program, number))
     }
 
     fn has_port(&mut self, program: &Program, number: u16) -> bool {

@@ -34,7 +34,8 @@ impl<'a> Index<'a> {
     /// Builds the index. The keys of the Secrets in `generated` are treated as unknown, because operators add more.
     pub(super) fn new(objects: &[Object<'a>], generated: &[Object<'a>]) -> Index<'a> {
         let mut index = Index { objects: BTreeMap::new(), unused: BTreeMap::new() };
-        for object in objects.iter().filter(|one| matches!(one.kind(), "ConfigMap" | "Secret" | "ServiceAccount")) {
+        for object in objects.iter().filter(|object| matches!(object.kind(), "ConfigMap" | "Secret" | "ServiceAccount"))
+        {
             let namespaces = index.objects.entry((object.kind(), object.own_name())).or_default();
             let namespace = if is_copied(object) { String::new() } else { object.namespace() };
             namespaces.insert(namespace, keys(object));
@@ -44,7 +45,9 @@ impl<'a> Index<'a> {
         }
         let (mut used, mut is_any_missing) = (BTreeSet::new(), false);
         for object in objects {
-            for Reference { kind, name, .. } in object.template().into_iter().flat_map(|one| all(one.key("spec"))) {
+            for Reference { kind, name, .. } in
+                object.template().into_iter().flat_map(|template| all(template.key("spec")))
+            {
                 match index.find(kind, name, &object.namespace()).is_empty() {
                     true => is_any_missing = true,
                     false => used.extend([(kind, name)]),
@@ -143,7 +146,9 @@ fn all(pod: &Node) -> Vec<Reference<'_>> {
             nodes.extend([("ConfigMap", source.key("configMap")), ("Secret", source.key("secret"))]);
         }
     }
-    nodes.extend(Some(("ServiceAccount", pod.key("serviceAccountName"))).filter(|one| one.1.peek() != Some("default")));
+    nodes.extend(
+        Some(("ServiceAccount", pod.key("serviceAccountName"))).filter(|account| account.1.peek() != Some("default")),
+    );
     nodes.into_iter().filter_map(|(kind, node)| reference(kind, node)).collect()
 }
 

@@ -29,7 +29,7 @@ fn note(system: &mut System, name: &str, source: &str, backend: &Backend) {
     match (system.destination(host), &backend.subset, backend.rejection) {
         (None, ..) => system.note(name, format!("the {source} routes to {host}, which is not in the files")),
         (_, _, Some(reason)) => system.note(host, format!("the {source} cannot route to {host}: {reason}")),
-        (Some(service), Some(subset), _) if !service.subsets.iter().any(|one| one.subset == *subset) => {
+        (Some(service), Some(subset), _) if !service.subsets.iter().any(|known| known.subset == *subset) => {
             system.note(host, format!("the {source} routes to subset {subset}, which no DestinationRule defines"));
         }
         _ => {}
@@ -39,11 +39,11 @@ fn note(system: &mut System, name: &str, source: &str, backend: &Backend) {
 fn defect(backend: &Backend, takes_target: bool, system: &System) -> Option<String> {
     let Backend { host, port, subset, rejection, .. } = backend;
     let Some(service) = system.destination(host) else {
-        let is_generated = port.as_deref() == Some("use-annotation") || is_flaggers(host, system);
+        let is_generated = port.as_deref() == Some("use-annotation") || is_created_by_flagger(host, system);
         return (!is_generated)
             .then(|| format!("{host} is not in the files; import it if it exists, since requests fail otherwise"));
     };
-    let subset = subset.as_ref().map(|name| (name, service.subsets.iter().find(|one| one.subset == *name)));
+    let subset = subset.as_ref().map(|name| (name, service.subsets.iter().find(|known| known.subset == *name)));
     let cause = match (rejection, subset, port) {
         (Some(reason), ..) => format!("{host} is not used: {reason}"),
         (_, Some((name, None)), _) => format!("no DestinationRule defines the subset {name} of {host}"),
@@ -61,15 +61,16 @@ fn defect(backend: &Backend, takes_target: bool, system: &System) -> Option<Stri
 fn has_port(service: &Service, port: &str, takes_target: bool, system: &System) -> bool {
     let is_target = |target: &str| {
         let mut workloads = service.workloads.iter().filter_map(|name| system.workload(name));
-        target == port || workloads.any(|one| one.ports.resolve(target).is_some_and(|own| port.parse() == Ok(own)))
+        target == port
+            || workloads.any(|workload| workload.ports.resolve(target).is_some_and(|own| port.parse() == Ok(own)))
     };
     super::is_placeholder(port)
         || (0..service.ports.len()).any(|at| is_port(service, at, port))
-        || (takes_target && service.ports.iter().any(|one| is_target(&one.target_port)))
+        || (takes_target && service.ports.iter().any(|service_port| is_target(&service_port.target_port)))
 }
 
 /// Whether Flagger creates the Service `host` for one of its canaries.
-fn is_flaggers(host: &str, system: &System) -> bool {
+fn is_created_by_flagger(host: &str, system: &System) -> bool {
     let service = ["-primary", "-canary"].iter().find_map(|suffix| system.service(host.strip_suffix(suffix)?));
     let workload = service.and_then(|service| system.workload(service.workloads.first()?));
     workload.is_some_and(|workload| matches!(workload.strategy, Some(Strategy::Progressive { .. })))

@@ -49,9 +49,10 @@ impl Selection {
                 targets.entry(name.clone()).or_default().extend(ports);
             }
         }
-        let others = || system.workloads.iter().filter(|one| !targets.contains_key(&one.name));
-        let unselected = others().flat_map(|one| one.labels.values().chain([&one.own_name]).cloned()).collect();
-        let has_unselected_server = others().any(|one| !one.ports.is_empty() || system.workloads.len() == 1);
+        let others = || system.workloads.iter().filter(|workload| !targets.contains_key(&workload.name));
+        let unselected =
+            others().flat_map(|workload| workload.labels.values().chain([&workload.own_name]).cloned()).collect();
+        let has_unselected_server = others().any(|workload| !workload.ports.is_empty() || system.workloads.len() == 1);
         let jobs = objects.iter().filter(|object| object.group() == "batch").filter_map(Object::template);
         let job_labels = jobs.flat_map(|job| labels(job.at("metadata.labels")).unwrap_or_default()).collect();
         Selection { targets, unselected, has_unselected_server, job_labels }
@@ -120,7 +121,8 @@ fn single_pod(
     reading: &Reading<'_>,
 ) -> Option<Omission> {
     let mut labels = [POD_NAME, POD_INDEX].into_iter().map(|key| object.node.at("spec.selector").key(key));
-    let label = labels.find(|label| !label.is_null()).filter(|_| workloads.iter().any(|one| one.replicas > 1))?;
+    let label =
+        labels.find(|label| !label.is_null()).filter(|_| workloads.iter().any(|workload| workload.replicas > 1))?;
     let reason = "it selects one pod of a StatefulSet, but the scenario spreads its requests over all of them";
     let is_exposed = matches!(service.kind.as_str(), "LoadBalancer" | "NodePort");
     Some(Omission { affects_traffic: is_exposed, ..object.field(&label.location, reading).reason(reason) })
@@ -135,12 +137,16 @@ fn target_port(
     evidence: &mut Evidence,
 ) -> Option<(String, Option<u16>)> {
     let protocol = protocol(port);
-    let moved = workloads.iter().map(|one| evidence.moved_port(one, one.ports.resolve(target)?));
+    let moved = workloads.iter().map(|workload| evidence.moved_port(workload, workload.ports.resolve(target)?));
     if let Some(other) = moved.collect::<Option<Vec<u16>>>().and_then(|all| all.first().copied()) {
         return Some((format!("a variable moves the selected pods to port {other}, so connections are refused"), None));
     }
     match target.parse::<u16>() {
-        Ok(number) if number == 0 || workloads.iter().any(|one| evidence.may_listen(one, number, protocol)) => None,
+        Ok(number)
+            if number == 0 || workloads.iter().any(|workload| evidence.may_listen(workload, number, protocol)) =>
+        {
+            None
+        }
         Ok(number) => Some((
             format!(
                 "nothing suggests that the selected pods listen on port {number}, so connections are refused; add it \
@@ -148,7 +154,11 @@ fn target_port(
             ),
             Some(number),
         )),
-        Err(_) if is_placeholder(target) || workloads.iter().any(|one| one.ports.has_name(target, protocol)) => None,
+        Err(_)
+            if is_placeholder(target) || workloads.iter().any(|workload| workload.ports.has_name(target, protocol)) =>
+        {
+            None
+        }
         Err(_) => {
             Some((format!("no selected pod has a {protocol} port named {target}, so connections are refused"), None))
         }
@@ -228,7 +238,8 @@ pub(super) fn without_replicas(system: &System) -> Vec<Omission> {
                 || served.contains(workload.name.as_str()) && system.first_autoscaler(&workload.name).is_none())
     };
     let report = |workload: &Workload| {
-        let location = workload.origins.of("replicas").chain(workload.origins.of("")).find_map(|one| one.location())?;
+        let location =
+            workload.origins.of("replicas").chain(workload.origins.of("")).find_map(|origin| origin.location())?;
         let omission = Omission::new(location.clone(), &workload.kind, &workload.name, "spec.replicas");
         Some(omission.reason(match has_disabled_hpa(workload) {
             true => "it runs no pods, because an HPA is disabled at 0 replicas; the scenario runs the HPA's minimum",

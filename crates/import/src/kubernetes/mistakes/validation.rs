@@ -126,7 +126,7 @@ fn own_selector(object: &Object<'_>, template: &Node, found: &mut Findings) {
     let is_required = object.node.key("apiVersion").peek() == Some("apps/v1");
     match requirements {
         Ok(Some(all)) if all.is_empty() && is_required => found.reject(node, "the selector must have `matchLabels`"),
-        Ok(Some(all)) if !all.iter().all(|one| one.is_met(&own)) => {
+        Ok(Some(all)) if !all.iter().all(|requirement| requirement.is_met(&own)) => {
             found.reject(node, "the selector does not match the labels of the pod template");
         }
         Ok(None) if is_required => found.reject(object.node.key("spec"), "it must have a `selector`"),

@@ -14,7 +14,10 @@ fn is_exclusive(workload: &Workload) -> bool {
     let mut rules = placement.neighbours.iter().map(|rule| &rule.value);
     // The scheduler puts the pods of a local volume on its node.
     let is_on_one_node = volume.reach == Reach::Node
-        || placement.terms().iter().all(|term| term.iter().any(|one| one.key == HOST && one.values.len() == 1))
+        || placement
+            .terms()
+            .iter()
+            .all(|term| term.iter().any(|requirement| requirement.key == HOST && requirement.values.len() == 1))
         || rules.any(|rule| !rule.is_apart && rule.on == Scope::Node && rule.weight.is_none());
     volume.sharing == Sharing::OnePod || (volume.sharing == Sharing::OneNode && !is_on_one_node)
 }
@@ -54,9 +57,10 @@ pub(super) fn report(system: &mut System) {
 /// Keeps each Deployment with a zonal volume in one zone, unless it has rules of its own for zones or other pods.
 pub(super) fn pin(workloads: &mut [Workload], zones: usize) {
     let mut turns = (0..zones).cycle();
-    for workload in workloads.iter_mut().filter(|one| one.stateful.is_none() && one.kind != "DaemonSet") {
+    for workload in workloads.iter_mut().filter(|workload| workload.stateful.is_none() && workload.kind != "DaemonSet")
+    {
         let placement = &mut workload.placement;
-        let is_free = !placement.requirements().any(|one| one.key == ZONE || one.key == HOST)
+        let is_free = !placement.requirements().any(|requirement| requirement.key == ZONE || requirement.key == HOST)
             && placement.neighbours.iter().all(|rule| rule.value.weight.is_some());
         if is_free && placement.claim.as_ref().is_some_and(|claim| claim.value.reach <= Reach::Zone) {
             let zone = turns.next().unwrap_or(0);
@@ -68,7 +72,8 @@ pub(super) fn pin(workloads: &mut [Workload], zones: usize) {
 
 /// Lets only one pod run at a time where a volume blocks a release. Anti-affinity for the whole region does that.
 pub(super) fn keep_exclusive(system: &mut System) {
-    for (position, workload) in system.workloads.iter_mut().enumerate().filter(|(_, one)| blocks_release(one)) {
+    for (position, workload) in system.workloads.iter_mut().enumerate().filter(|(_, workload)| blocks_release(workload))
+    {
         let rule = Neighbours {
             is_apart: true,
             on: Scope::Region,

@@ -62,7 +62,8 @@ pub(super) fn plan(reading: &mut Reading<'_>) {
 
 fn needs_nodes(workload: &Workload) -> bool {
     let placement = &workload.placement;
-    let is_usual = |one: &Requirement| usual_value(&one.key).is_some_and(|value| one.accepts(Some(value)));
+    let is_usual =
+        |requirement: &Requirement| usual_value(&requirement.key).is_some_and(|value| requirement.accepts(Some(value)));
     let volume = workload.stateful.as_ref().and_then(|stateful| stateful.volume.as_ref());
     workload.kind == "DaemonSet"
         || claims::blocks_release(workload)
@@ -76,7 +77,7 @@ fn without_nodes(system: &mut System) {
     for workload in &mut system.workloads {
         let placement = &mut workload.placement;
         let (selector, required) = (placement.selector.drain(..), placement.required.drain(..));
-        for origin in selector.map(|one| one.origin).chain(required.map(|one| one.origin)) {
+        for origin in selector.map(|setting| setting.origin).chain(required.map(|setting| setting.origin)) {
             system.ledger.accept(&origin);
         }
         for toleration in placement.tolerations.drain(..) {
@@ -87,7 +88,8 @@ fn without_nodes(system: &mut System) {
 
 /// Applies `tolerationSeconds` if all workloads have the same, since a scenario has one for the whole cluster.
 fn evictions(system: &mut System) {
-    let longest = |one: &Workload| one.placement.eviction_seconds.iter().map(|time| time.value).reduce(f64::max);
+    let longest =
+        |workload: &Workload| workload.placement.eviction_seconds.iter().map(|time| time.value).reduce(f64::max);
     let evicted = || system.workloads.iter().filter(|workload| workload.kind != "DaemonSet");
     let mut times = evicted().map(|workload| longest(workload).unwrap_or(EVICTION_SECONDS));
     let common = times.next().filter(|first| first.is_finite() && times.all(|time| time == *first));
@@ -108,18 +110,24 @@ fn evictions(system: &mut System) {
 /// The zones named in the files, in alphabetical order. Adds unnamed zones if the files do not describe the nodes.
 fn zones(system: &mut System, machines: &[Machine], blueprints: &[Blueprint]) -> Sourced<Vec<String>> {
     let is_zone = |requirement: &&Requirement| requirement.key == ZONE;
-    let of_machines = machines.iter().filter_map(|machine| machine.labels.get(ZONE));
-    let of_pools = blueprints.iter().flat_map(|one| &one.requirements).filter(is_zone);
-    let of_pools = of_pools.filter(|one| one.operator == Operator::In).flat_map(|one| &one.values);
-    let mut names: BTreeSet<String> = of_machines.chain(of_pools).cloned().collect();
-    let is_open = |one: &Blueprint| !one.requirements.iter().any(|one| one.key == ZONE && one.operator == Operator::In);
+    let machine_zones = machines.iter().filter_map(|machine| machine.labels.get(ZONE));
+    let pool_zones = blueprints.iter().flat_map(|blueprint| &blueprint.requirements).filter(is_zone);
+    let pool_zones = pool_zones
+        .filter(|requirement| requirement.operator == Operator::In)
+        .flat_map(|requirement| &requirement.values);
+    let mut names: BTreeSet<String> = machine_zones.chain(pool_zones).cloned().collect();
+    let is_open =
+        |item: &Blueprint| !item.requirements.iter().any(|item| item.key == ZONE && item.operator == Operator::In);
     let described = match machines.first() {
         Some(machine) => Some(machine.origin.clone()),
-        None => blueprints.first().and_then(|one| one.origin.clone()).filter(|_| !blueprints.iter().any(is_open)),
+        None => blueprints
+            .first()
+            .and_then(|blueprint| blueprint.origin.clone())
+            .filter(|_| !blueprints.iter().any(is_open)),
     };
     for workload in &mut system.workloads {
-        let named = workload.placement.requirements().filter(|one| one.key == ZONE);
-        names.extend(named.flat_map(|one| one.values.iter().cloned()));
+        let named = workload.placement.requirements().filter(|requirement| requirement.key == ZONE);
+        names.extend(named.flat_map(|requirement| requirement.values.iter().cloned()));
     }
     // Required zone anti-affinity implies at least as many zones as the workload has replicas.
     let apart = |(position, workload): (usize, &Workload)| {
@@ -154,7 +162,7 @@ fn rename_places(system: &mut System, machines: &mut [Machine], blueprints: &mut
         _ => {}
     };
     system.workloads.iter_mut().flat_map(|workload| workload.placement.requirements()).for_each(rename);
-    blueprints.iter_mut().flat_map(|one| &mut one.requirements).for_each(rename);
+    blueprints.iter_mut().flat_map(|blueprint| &mut blueprint.requirements).for_each(rename);
     for machine in machines {
         let zone = machine.labels.get(ZONE).and_then(|name| zones.get(name)).cloned();
         machine.labels.insert(ZONE.to_owned(), zone.unwrap_or_else(|| zone_label(0)));

@@ -14,7 +14,7 @@ use crate::ledger::Omission;
 use crate::origin::{Origin, Sourced};
 use crate::system::{Requirement, Taint};
 use crate::units::quantity;
-use crate::yaml::{Node, Wrong};
+use crate::yaml::{Node, ParseError};
 
 /// The labels by which providers name the pool of a node.
 const POOL_LABELS: [&str; 4] =
@@ -47,7 +47,7 @@ pub(in crate::kubernetes) struct Blueprint {
     pub(super) origin: Option<Origin>,
 }
 
-pub(in crate::kubernetes) fn node(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(in crate::kubernetes) fn node(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let node = object.node;
     let mut labels = node_labels(node.at("metadata.labels"))?;
     labels.entry(HOST.to_owned()).or_insert_with(|| object.own_name().to_owned());
@@ -56,9 +56,9 @@ pub(in crate::kubernetes) fn node(object: &Object<'_>, reading: &mut Reading<'_>
         let all = ["status.allocatable", "status.capacity"].map(|path| node.at(path).key(name));
         let given = all.into_iter().find(|value| !value.is_null()).unwrap_or(all[0]);
         let value = given.read("a quantity", quantity)?.filter(|value| *value > 0.0);
-        let most = if name == "memory" { (1_u64 << 47) as f64 } else { 100_000.0 };
-        if value.is_some_and(|value| value > most) {
-            return Err(given.wrong("at most 100,000 cores or pods, or 128TiB"));
+        let max = if name == "memory" { (1_u64 << 47) as f64 } else { 100_000.0 };
+        if value.is_some_and(|value| value > max) {
+            return Err(given.error("at most 100,000 cores or pods, or 128TiB"));
         }
         Ok(value.map(|value| Sourced::new(value, given.place())))
     };
@@ -75,7 +75,7 @@ pub(in crate::kubernetes) fn node(object: &Object<'_>, reading: &mut Reading<'_>
     Ok(())
 }
 
-pub(in crate::kubernetes) fn node_pool(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), Wrong> {
+pub(in crate::kubernetes) fn node_pool(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
     let (template, own_labels, limits) = match object.kind() {
         "Provisioner" => (spec, spec.key("labels"), spec.at("limits.resources")),
@@ -122,16 +122,16 @@ fn report_defaults(object: &Object<'_>, requirements: &[Requirement], reading: &
     }
 }
 
-fn node_labels(node: &Node) -> Result<BTreeMap<String, String>, Wrong> {
+fn node_labels(node: &Node) -> Result<BTreeMap<String, String>, ParseError> {
     Ok(labels(node)?.into_iter().map(|(key, value)| (label_key(&key).to_owned(), value)).collect())
 }
 
-fn taints(node: &Node) -> Result<Vec<Taint>, Wrong> {
+fn taints(node: &Node) -> Result<Vec<Taint>, ParseError> {
     let mut all = Vec::new();
     for item in node.items()? {
-        let effect = choice(item.key("effect"), EFFECTS)?.ok_or_else(|| item.wrong("a taint with an effect"))?;
+        let effect = choice(item.key("effect"), EFFECTS)?.ok_or_else(|| item.error("a taint with an effect"))?;
         let key =
-            item.key("key").peek().filter(|key| !key.is_empty()).ok_or_else(|| item.wrong("a taint with a key"))?;
+            item.key("key").peek().filter(|key| !key.is_empty()).ok_or_else(|| item.error("a taint with a key"))?;
         item.accept();
         if key.starts_with("node.kubernetes.io/") {
             item.omit("all nodes are healthy when the scenario starts");

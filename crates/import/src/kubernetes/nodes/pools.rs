@@ -14,26 +14,26 @@ type Labels = BTreeMap<String, String>;
 /// The pools of the scenario: those of `machines`, then those that `blueprints` allow, and then guessed ones.
 pub(super) fn pools(system: &mut System, machines: &[Machine], blueprints: &[Blueprint]) -> Vec<Pool> {
     let requirements = system.workloads.iter_mut().flat_map(|workload| workload.placement.requirements());
-    let keys: BTreeSet<String> = requirements.map(|one| one.key.clone()).filter(|key| !is_place(key)).collect();
+    let keys: BTreeSet<String> =
+        requirements.map(|requirement| requirement.key.clone()).filter(|key| !is_place(key)).collect();
     let zones = system.cluster.zones.value.len();
-    let mut pools = of_machines(machines, &keys, zones);
+    let mut pools = from_machines(machines, &keys, zones);
     let guessed = Blueprint { name: "general".to_owned(), ..Blueprint::default() };
     let blueprints: Vec<&Blueprint> = blueprints.iter().chain([&guessed]).collect();
     let mut added: BTreeMap<(usize, Labels), Vec<Demand>> = BTreeMap::new();
-    let (mut homeless, mut unplaced) = (Vec::new(), Vec::new());
+    let (mut notes, mut unplaced) = (Vec::new(), Vec::new());
     for workload in &system.workloads {
-        let mut demand = Demand::of(workload, system);
+        let mut demand = Demand::for_workload(workload, system);
         let is_daemon = workload.kind == "DaemonSet";
         if pools.iter().any(|pool| demand.fits(pool) && eligible(pool, zones, workload) > 0) {
             continue;
         }
         let (blueprint, labels, allowed) = choose(workload, &blueprints, &keys, zones).unwrap_or_else(|| {
-            homeless.push((workload.name.clone(), "no node can meet its node selector and affinity"));
+            notes.push((workload.name.clone(), "no node can meet its node selector and affinity"));
             (blueprints.len() - 1, Labels::new(), (0..zones).collect())
         });
         if blueprint + 1 == blueprints.len() && (blueprint > 0 || !machines.is_empty()) && !is_daemon {
-            homeless
-                .push((workload.name.clone(), "no Node or NodePool in the files can run its pods; nodes are guessed"));
+            notes.push((workload.name.clone(), "no Node or NodePool in the files can run its pods; nodes are guessed"));
             unplaced.extend(workload.origins.of("").find_map(Origin::location).map(|location| {
                 let reason = "no Node or NodePool in the files can run its pods, so they stay Pending without others";
                 Omission::new(location.clone(), &workload.kind, &workload.name, "spec").reason(reason)
@@ -42,8 +42,12 @@ pub(super) fn pools(system: &mut System, machines: &[Machine], blueprints: &[Blu
         demand.zones = allowed;
         added.entry((blueprint, labels)).or_default().push(demand);
     }
-    let daemons: Vec<Demand> =
-        system.workloads.iter().filter(|one| one.kind == "DaemonSet").map(|one| Demand::of(one, system)).collect();
+    let daemons: Vec<Demand> = system
+        .workloads
+        .iter()
+        .filter(|workload| workload.kind == "DaemonSet")
+        .map(|workload| Demand::for_workload(workload, system))
+        .collect();
     let used: BTreeSet<usize> = added.keys().map(|(blueprint, _)| *blueprint).collect();
     for ((blueprint, labels), demands) in added {
         pools.push(add(blueprints[blueprint], labels, &demands, &daemons, zones));
@@ -52,7 +56,7 @@ pub(super) fn pools(system: &mut System, machines: &[Machine], blueprints: &[Blu
         unused.limits.iter().flatten().for_each(|limit| system.ledger.accept(&limit.origin));
         unused.origin.iter().for_each(|origin| system.ledger.omit(origin, "no workload needs its nodes at the start"));
     }
-    homeless.into_iter().for_each(|(name, text)| system.note(&name, text));
+    notes.into_iter().for_each(|(name, text)| system.note(&name, text));
     unplaced.into_iter().for_each(|omission| system.ledger.report_as_is(omission));
     make_names_unique(&mut pools);
     pools
@@ -63,7 +67,7 @@ fn is_place(key: &str) -> bool {
 }
 
 /// A pool for each set of machines that differ only in their zone and in labels that are not among `keys`.
-fn of_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) -> Vec<Pool> {
+fn from_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) -> Vec<Pool> {
     let mut pools: Vec<Pool> = Vec::new();
     let mut positions = BTreeMap::new();
     for machine in machines {
@@ -75,7 +79,7 @@ fn of_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) -> V
             machine.memory_bytes.clone().unwrap_or_else(|| guess(cpu_millis.value * sizing::BYTES_PER_MILLICORE));
         // Nodes of one type differ by a few pages of memory.
         let size =
-            (cpu_millis.value as u64, memory_bytes.value as u64 >> 26, machine.pods.as_ref().map(|one| one.value));
+            (cpu_millis.value as u64, memory_bytes.value as u64 >> 26, machine.pods.as_ref().map(|pods| pods.value));
         let position = *positions.entry((&machine.pool, size, labels.clone(), &machine.taints)).or_insert(pools.len());
         if position == pools.len() {
             let (name, taints, pods) = (machine.pool.clone(), machine.taints.clone(), machine.pods.clone());
@@ -105,7 +109,8 @@ fn choose(
     zones: usize,
 ) -> Option<(usize, Labels, Vec<usize>)> {
     let terms = workload.placement.terms();
-    let mut usable = blueprints.iter().enumerate().filter(|(_, one)| workload.placement.tolerates(&one.taints));
+    let mut usable =
+        blueprints.iter().enumerate().filter(|(_, blueprint)| workload.placement.tolerates(&blueprint.taints));
     usable.find_map(|(index, blueprint)| {
         let pool = Pool { labels: terms.iter().find_map(|term| labels(term, blueprint, keys))?, ..Pool::default() };
         let is_allowed =
@@ -116,29 +121,32 @@ fn choose(
 }
 
 fn has_zone(blueprint: &Blueprint, zone: usize) -> bool {
-    blueprint.requirements.iter().all(|one| one.key != ZONE || one.accepts(Some(&zone_label(zone))))
+    blueprint
+        .requirements
+        .iter()
+        .all(|requirement| requirement.key != ZONE || requirement.accepts(Some(&zone_label(zone))))
 }
 
 /// The values of `keys` with which a node of `blueprint` meets `term`, if there are any.
 fn labels(term: &[Requirement], blueprint: &Blueprint, keys: &BTreeSet<String>) -> Option<Labels> {
-    let all = || term.iter().chain(&blueprint.requirements).filter(|one| keys.contains(&one.key));
+    let all = || term.iter().chain(&blueprint.requirements).filter(|requirement| keys.contains(&requirement.key));
     let usual = ["kubernetes.io/os", "kubernetes.io/arch", "beta.kubernetes.io/os", "beta.kubernetes.io/arch"];
     let usual = usual.into_iter().filter(|key| keys.contains(*key));
     let mut labels = Labels::new();
-    for key in all().map(|one| one.key.as_str()).chain(usual) {
-        let own = || all().filter(|one| one.key == key);
+    for key in all().map(|requirement| requirement.key.as_str()).chain(usual) {
+        let own = || all().filter(|requirement| requirement.key == key);
         // Karpenter sets only well-known labels, and those that the NodePool lists.
         let can_set = blueprint.origin.is_none()
             || key != HOST && (key.contains("kubernetes.io/") || key.contains("karpenter."))
-            || blueprint.requirements.iter().any(|one| one.key == key);
-        let next = |one: &Requirement| {
-            let step = if one.operator == Operator::Gt { 1 } else { -1 };
-            Some(one.values.first()?.parse::<i64>().ok()?.saturating_add(step).to_string())
+            || blueprint.requirements.iter().any(|requirement| requirement.key == key);
+        let next = |requirement: &Requirement| {
+            let step = if requirement.operator == Operator::Gt { 1 } else { -1 };
+            Some(requirement.values.first()?.parse::<i64>().ok()?.saturating_add(step).to_string())
         };
-        let values = own().flat_map(|one| one.values.iter().cloned()).chain(own().filter_map(next));
+        let values = own().flat_map(|requirement| requirement.values.iter().cloned()).chain(own().filter_map(next));
         let values = values.chain(["true".to_owned()]).filter(|_| can_set).map(Some);
         let mut candidates = [usual_value(key).map(str::to_owned)].into_iter().chain(values);
-        let value = candidates.find(|value| own().all(|one| one.accepts(value.as_deref())))?;
+        let value = candidates.find(|value| own().all(|requirement| requirement.accepts(value.as_deref())))?;
         labels.extend(value.map(|value| (key.to_owned(), value)));
     }
     Some(labels)
@@ -146,7 +154,9 @@ fn labels(term: &[Requirement], blueprint: &Blueprint, keys: &BTreeSet<String>) 
 
 /// A pool of `blueprint` with `labels` that is large enough for `demands`.
 fn add(blueprint: &Blueprint, labels: Labels, demands: &[Demand], daemons: &[Demand], zones: usize) -> Pool {
-    let is_given = |key: &String| blueprint.requirements.iter().any(|one| one.key == *key && one.values.len() == 1);
+    let is_given = |key: &String| {
+        blueprint.requirements.iter().any(|requirement| requirement.key == *key && requirement.values.len() == 1)
+    };
     let special = labels.iter().filter(|(key, value)| usual_value(key) != Some(value) && !is_given(key));
     let mut words = special.map(|(key, value)| match value.as_str() {
         "" | "true" => key.rsplit('/').next().unwrap_or(key),

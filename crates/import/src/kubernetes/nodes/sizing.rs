@@ -38,15 +38,15 @@ pub(super) struct Demand {
 }
 
 impl Demand {
-    pub(super) fn of(workload: &Workload, system: &System) -> Demand {
+    pub(super) fn for_workload(workload: &Workload, system: &System) -> Demand {
         let requests = |is_init: bool| {
             let members = workload.members.iter().filter(move |member| (member.role == Role::Init) == is_init);
-            members.map(|one| [one.container.requests.cpu_millis, one.container.requests.memory_bytes])
+            members.map(|member| [member.container.requests.cpu_millis, member.container.requests.memory_bytes])
         };
         // Native sidecars run beside init containers, so this errs on the large side.
         let total = |index: usize| {
-            let running: f64 = requests(false).filter_map(|one| one[index]).sum();
-            let first = requests(true).filter_map(|one| one[index]).fold(0.0, f64::max);
+            let running: f64 = requests(false).filter_map(|request| request[index]).sum();
+            let first = requests(true).filter_map(|request| request[index]).fold(0.0, f64::max);
             let has_native = workload.members.iter().any(|member| member.role == Role::NativeSidecar);
             if has_native { running + first } else { running.max(first) }
         };
@@ -71,11 +71,11 @@ fn peak(workload: &Workload, system: &System) -> f64 {
     if workload.kind == "DaemonSet" {
         return 0.0;
     }
-    let most = system.autoscaler(workload).map_or(0, |scaler| match system.is_bounded(scaler) {
+    let max_replicas = system.autoscaler(workload).map_or(0, |scaler| match system.is_bounded(scaler) {
         true => scaler.max_replicas,
         false => scaler.max_replicas.min(UNBOUNDED_REPLICAS),
     });
-    let replicas = f64::from(most.max(system.replicas(workload)));
+    let replicas = f64::from(max_replicas.max(system.replicas(workload)));
     let surge = match &workload.strategy {
         Some(Strategy::Recreate | Strategy::OnDelete) => "0",
         Some(Strategy::RollingUpdate { max_surge, .. }) => max_surge,
@@ -96,15 +96,16 @@ pub(super) fn pool(
 ) -> Pool {
     let load = |index: usize| {
         let in_zone = |zone: &usize| -> f64 {
-            let here = demands.iter().filter(|one| one.zones.contains(zone));
-            here.map(|one| one.pod[index] * one.pods / if is_single { 1.0 } else { one.zones.len() as f64 }).sum()
+            let here = demands.iter().filter(|demand| demand.zones.contains(zone));
+            here.map(|demand| demand.pod[index] * demand.pods / if is_single { 1.0 } else { demand.zones.len() as f64 })
+                .sum()
         };
         zones.iter().map(in_zone).fold(0.0, f64::max)
     };
     let reserved = |index: usize| daemons.iter().map(|daemon| daemon.pod[index]).sum::<f64>();
     let limit = |index: usize| blueprint.limits[index].as_ref().map_or(f64::INFINITY, |limit| limit.value);
     let size = |index: usize, usual: f64, unit: f64| {
-        let largest = demands.iter().map(|one| one.pod[index]).fold(0.0, f64::max);
+        let largest = demands.iter().map(|demand| demand.pod[index]).fold(0.0, f64::max);
         let needed = (if is_single { load(index) } else { largest } + reserved(index)) * HEADROOM;
         let usual = usual.min(limit(index) / NODES_PER_ZONE_MIN / zones.len() as f64);
         (needed / unit).ceil().max((usual / unit).floor()).max(1.0) * unit
@@ -113,7 +114,7 @@ pub(super) fn pool(
     let node = [cpu, size(1, cpu * BYTES_PER_MILLICORE, GIB), PODS];
     let by_requests = (0..3).map(|index| load(index) * HEADROOM / (node[index] - reserved(index)).max(1.0));
     // Add a spare node to take the pod from a drained node.
-    let by_spread = demands.iter().map(|one| (one.nodes + 1.0) / one.zones.len().max(1) as f64);
+    let by_spread = demands.iter().map(|demand| (demand.nodes + 1.0) / demand.zones.len().max(1) as f64);
     let per_zone = by_requests.chain(by_spread).fold(NODES_PER_ZONE_MIN, f64::max).ceil();
     let allowed = (limit(0) / node[0]).min(limit(1) / node[1]).floor().clamp(1.0, NODES_MAX);
     let count = if is_single { 1 } else { (per_zone * zones.len() as f64).min(allowed) as u32 };

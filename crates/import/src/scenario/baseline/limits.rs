@@ -12,7 +12,7 @@ pub(super) const TARGET_SHARE: f64 = 0.5;
 
 /// The limits that apply to a call or a workload.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::scenario) struct Limits {
+pub(in crate::scenario) struct LoadLimits {
     /// The rate that must not be reached.
     pub(in crate::scenario) rate_per_second: Option<f64>,
     /// Whether the rate limit rejects requests that arrive close together.
@@ -24,17 +24,17 @@ pub(in crate::scenario) struct Limits {
     pub(in crate::scenario) added_seconds: f64,
 }
 
-impl Limits {
+impl LoadLimits {
     /// A rate limit that lets `burst` more requests through at once.
-    pub(in crate::scenario) fn bucket(rate_per_second: f64, burst: u32, per_key: bool) -> Limits {
+    pub(in crate::scenario) fn bucket(rate_per_second: f64, burst: u32, per_key: bool) -> LoadLimits {
         let rate = if per_key { rate_per_second * f64::from(CLIENTS) * safe_share(burst) } else { rate_per_second };
-        Limits { rate_per_second: Some(rate), needs_even_arrivals: !per_key && burst < 5, ..Limits::default() }
+        LoadLimits { rate_per_second: Some(rate), needs_even_arrivals: !per_key && burst < 5, ..LoadLimits::default() }
     }
 
     /// Combines two sets of limits, keeping the tighter value of each and adding the injected delays.
-    pub(in crate::scenario) fn and(self, other: Limits) -> Limits {
-        let least = |one: Option<f64>, other: Option<f64>| one.into_iter().chain(other).reduce(f64::min);
-        Limits {
+    pub(in crate::scenario) fn and(self, other: LoadLimits) -> LoadLimits {
+        let least = |left: Option<f64>, right: Option<f64>| left.into_iter().chain(right).reduce(f64::min);
+        LoadLimits {
             rate_per_second: least(self.rate_per_second, other.rate_per_second),
             needs_even_arrivals: self.needs_even_arrivals || other.needs_even_arrivals,
             concurrency: least(self.concurrency, other.concurrency),
@@ -45,7 +45,7 @@ impl Limits {
 
     /// The mean number of in-flight requests at which almost none is rejected.
     pub(super) fn safe_concurrency(&self) -> f64 {
-        self.concurrency.map_or(f64::INFINITY, |most| most * safe_share((most as u32).saturating_sub(1)))
+        self.concurrency.map_or(f64::INFINITY, |limit| limit * safe_share((limit as u32).saturating_sub(1)))
     }
 }
 
@@ -68,22 +68,22 @@ pub(super) struct Capacity {
     pub(super) cores: f64,
     /// The mean number of requests in progress that all replicas together may have.
     pub(super) in_progress: f64,
-    pub(super) limits: Limits,
+    pub(super) limits: LoadLimits,
 }
 
 impl Capacity {
-    pub(super) fn of(system: &System, workload: &Workload) -> Capacity {
+    pub(super) fn for_workload(system: &System, workload: &Workload) -> Capacity {
         let replicas = f64::from(system.replicas(workload));
         let cpu_limit = workload.main().and_then(|main| main.effective_limits().cpu_millis).map(|millis| millis / 1e3);
         let cores = replicas * cpu_limit.unwrap_or(1.0).min(1.0) * UTILISATION;
         let timeout = workload.application.capacity.timeout_seconds.as_ref().map(|timeout| timeout.value);
         let resting = |measure| scaling_point(system, workload, measure).map_or(f64::INFINITY, |at| at * TARGET_SHARE);
-        let own = Limits {
+        let own = LoadLimits {
             rate_per_second: scaling_point(system, workload, Measure::RequestRate),
             timeout_seconds: timeout.filter(|seconds| *seconds > 0.0),
-            ..Limits::default()
+            ..LoadLimits::default()
         };
-        let knative = workload.knative.as_ref().map(|knative| knative.concurrency.value).filter(|most| *most > 0);
+        let knative = workload.knative.as_ref().map(|knative| knative.concurrency.value).filter(|limit| *limit > 0);
         let slots = concurrency(workload).into_iter().chain(knative).min();
         let limits = own.and(proxy_limits(system, workload)).and(sidecar_limits(workload, replicas));
         let workers = slots.map_or(f64::INFINITY, |each| f64::from(each) * replicas * UTILISATION);
@@ -107,27 +107,30 @@ fn scaling_point(system: &System, workload: &Workload, measure: Measure) -> Opti
         let of_request = target.average_utilization.and_then(|percent| Some(request? * f64::from(percent) / 100.0));
         of_request.or(target.average()).map(|each| each * least).or(target.total()).filter(|point| *point > 0.0)
     };
-    let metrics = system.metrics(workload).map(|(metric, _)| metric).filter(|one| one.measure() == Some(measure));
+    let metrics = system.metrics(workload).map(|(metric, _)| metric).filter(|metric| metric.measure() == Some(measure));
     metrics.filter_map(point).reduce(f64::min)
 }
 
 /// The rate at which a proxy sidecar uses up its CPU limit.
-fn sidecar_limits(workload: &Workload, replicas: f64) -> Limits {
+fn sidecar_limits(workload: &Workload, replicas: f64) -> LoadLimits {
     let proxies = workload.members.iter().filter(|member| member.is_proxy());
     let millis = proxies.filter_map(|member| member.container.effective_limits().cpu_millis).reduce(f64::min);
-    Limits { rate_per_second: millis.map(|millis| replicas * millis / 1e3 / super::PROXY_SECONDS), ..Limits::default() }
+    LoadLimits {
+        rate_per_second: millis.map(|millis| replicas * millis / 1e3 / super::PROXY_SECONDS),
+        ..LoadLimits::default()
+    }
 }
 
 /// The tightest limits of the locations of a proxy. A limit that locations share is divided among them.
-fn proxy_limits(system: &System, workload: &Workload) -> Limits {
-    let Some(proxy) = system.proxies.get(&workload.name) else { return Limits::default() };
+fn proxy_limits(system: &System, workload: &Workload) -> LoadLimits {
+    let Some(proxy) = system.proxies.get(&workload.name) else { return LoadLimits::default() };
     let timeouts = proxy.forwards().map(|forward| forward.timeout_seconds.value);
     let timeout_seconds = timeouts.filter(|seconds| seconds.is_finite()).reduce(f64::min);
     // Each request takes two connections.
     let connections = f64::from(proxy.connections.value) * f64::from(proxy.processes.value) / 2.0;
     let servers = proxy.pools.iter().flat_map(|pool| &pool.servers).map(|server| server.max_conns.value);
-    let concurrency = servers.map(f64::from).chain([connections]).filter(|most| *most > 0.0).reduce(f64::min);
-    let mut all = Limits { timeout_seconds, concurrency, ..Limits::default() };
+    let concurrency = servers.map(f64::from).chain([connections]).filter(|limit| *limit > 0.0).reduce(f64::min);
+    let mut all = LoadLimits { timeout_seconds, concurrency, ..LoadLimits::default() };
     for limit in proxy.endpoints.iter().flat_map(|endpoint| &endpoint.limits) {
         all = all.and(match &limit.allowance {
             Allowance::Rate { rate, burst, no_delay, .. } => {
@@ -135,7 +138,7 @@ fn proxy_limits(system: &System, workload: &Workload) -> Limits {
                 // Without `nodelay`, the requests of a burst wait, and a long wait misses the SLO too.
                 let burst = if no_delay.is_some() { burst.value } else { burst.value.min((rate / 2.0) as u32) };
                 let parts = proxy.endpoints.iter().filter(|endpoint| !endpoint.limits.is_empty()).count() as u32;
-                let mut limits = Limits::bucket(rate, burst.div_ceil(parts), limit.per_key);
+                let mut limits = LoadLimits::bucket(rate, burst.div_ceil(parts), limit.per_key);
                 // Splitting traffic among locations makes even arrivals uneven, so the total rate must fit one
                 // location's part.
                 if limits.needs_even_arrivals {
@@ -143,8 +146,8 @@ fn proxy_limits(system: &System, workload: &Workload) -> Limits {
                 }
                 limits
             }
-            Allowance::Concurrency(most) | Allowance::Backlog(most) => {
-                Limits { concurrency: Some(f64::from(*most)), ..Limits::default() }
+            Allowance::Concurrency(limit) | Allowance::Backlog(limit) => {
+                LoadLimits { concurrency: Some(f64::from(*limit)), ..LoadLimits::default() }
             }
         });
     }

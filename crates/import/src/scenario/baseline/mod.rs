@@ -6,7 +6,7 @@
 
 mod limits;
 
-pub(super) use self::limits::{CLIENTS, Limits};
+pub(super) use self::limits::{CLIENTS, LoadLimits};
 use self::limits::{Capacity, TARGET_SHARE, UTILISATION};
 use super::stores::Stores;
 use crate::system::System;
@@ -29,7 +29,7 @@ pub(super) struct Path {
     pub(super) callees: Vec<(f64, usize)>,
     /// The calls per request.
     pub(super) share: f64,
-    pub(super) limits: Limits,
+    pub(super) limits: LoadLimits,
     pub(super) is_external: bool,
 }
 
@@ -104,7 +104,7 @@ impl<'a> Model<'a> {
             node.paths.push(Path {
                 callees: vec![(1.0, store)],
                 share: 1.0,
-                limits: Limits::default(),
+                limits: LoadLimits::default(),
                 is_external: false,
             });
         }
@@ -160,7 +160,7 @@ impl<'a> Model<'a> {
 
     /// Shrinks the service times behind each timeout, SLO and concurrency limit by the factor that it needs.
     fn fit_latency(&mut self) {
-        let budget = |limits: &Limits, load: f64| {
+        let budget = |limits: &LoadLimits, load: f64| {
             limits
                 .timeout_seconds
                 .map_or(f64::INFINITY, |timeout| timeout * UTILISATION)
@@ -188,13 +188,13 @@ impl<'a> Model<'a> {
     /// The rate of each stream: at most what the tightest limit behind it allows. Before the service times are known,
     /// only rate limits count.
     fn guesses(&self, has_times: bool) -> Vec<StreamGuess> {
-        let allowed = |limits: &Limits, load: f64, seconds: f64| {
+        let allowed = |limits: &LoadLimits, load: f64, seconds: f64| {
             let in_progress =
                 if has_times { limits.safe_concurrency() / (seconds + limits.added_seconds) } else { f64::INFINITY };
             let rate = limits.rate_per_second.map_or(f64::INFINITY, |rate| rate * TARGET_SHARE);
             (rate.min(in_progress) / load, limits.needs_even_arrivals)
         };
-        let tighter = |one: (f64, bool), other: (f64, bool)| (one.0.min(other.0), one.1 || other.1);
+        let tighter = |left: (f64, bool), right: (f64, bool)| (left.0.min(right.0), left.1 || right.1);
         let behind = |path: &Path, load: f64, bounds: &[(f64, bool)]| {
             let own = allowed(&path.limits, load * path.share, self.seconds(path));
             path.callees.iter().map(|(_, to)| bounds[*to]).fold(own, tighter)
@@ -205,9 +205,9 @@ impl<'a> Model<'a> {
             let node = &self.nodes[at];
             let mut bound = tighter(bounds[at], allowed(&node.capacity.limits, node.load, node.latency_seconds));
             if has_times {
-                let most =
+                let max_rate =
                     (node.capacity.cores / node.work_seconds).min(node.capacity.in_progress / node.latency_seconds);
-                bound.0 = bound.0.min(most / node.load);
+                bound.0 = bound.0.min(max_rate / node.load);
             }
             bounds[at] = node.paths.iter().map(|path| behind(path, node.load, &bounds)).fold(bound, tighter);
             node.queues.iter().for_each(|queue| bounds[*queue] = tighter(bounds[*queue], bounds[at]));
@@ -236,7 +236,7 @@ impl Node {
             paths.push(Path {
                 callees: positions(callees, 1.0),
                 share: 1.0,
-                limits: Limits::default(),
+                limits: LoadLimits::default(),
                 is_external: false,
             });
         } else if let Some(outgoing) = outgoing {
@@ -244,9 +244,9 @@ impl Node {
                 Path {
                     callees: positions(&edge.callees, outgoing.share()),
                     share: outgoing.share(),
-                    limits: Limits {
+                    limits: LoadLimits {
                         timeout_seconds: super::clients::timeout_seconds(workload, edge),
-                        ..Limits::default()
+                        ..LoadLimits::default()
                     }
                     .and(system.call_limits(Some(workload), &edge.host)),
                     is_external: edge.is_external,
@@ -262,7 +262,7 @@ impl Node {
             paths,
             queues: Vec::new(),
             is_router: outgoing.is_some_and(|outgoing| outgoing.is_router),
-            capacity: Capacity::of(system, workload),
+            capacity: Capacity::for_workload(system, workload),
             work_seconds,
             is_work_fixed: routed.is_some(),
             fixed_seconds: stores.seconds(workload),

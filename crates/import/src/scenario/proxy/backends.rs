@@ -58,8 +58,8 @@ impl System {
         let backend = self.proxies.backends.get(workload)?;
         let mut settings = Vec::new();
         if let Some((limit, timeout)) = backend.queue.as_ref().filter(|(limit, _)| limit.value > 0) {
-            let copies = self.workload(&backend.proxy).map_or(1, |proxy| self.replicas(proxy).max(1));
-            settings.push(setting("maxconn", limit, |limit| plain(limit.saturating_mul(copies))));
+            let proxy_replicas = self.workload(&backend.proxy).map_or(1, |proxy| self.replicas(proxy).max(1));
+            settings.push(setting("maxconn", limit, |limit| plain(limit.saturating_mul(proxy_replicas))));
             settings.push(setting("queue_timeout", timeout, |seconds| span(seconds.min(QUEUE_SECONDS_MAX))));
         }
         if let Some(ActiveCheck { interval_seconds, fall, rise, origin }) = &backend.check {
@@ -81,7 +81,8 @@ impl System {
                 field("replicas", plain(servers.len())).origins(addresses()).implied(servers.len() == 1)
             }
             _ => {
-                let weights = whole_weights(&servers.iter().map(|one| f64::from(one.weight.value)).collect::<Vec<_>>());
+                let weights =
+                    whole_weights(&servers.iter().map(|server| f64::from(server.weight.value)).collect::<Vec<_>>());
                 let group = |(server, weight): (&PoolServer, u32)| {
                     let weight = field("weight", plain(weight)).origin(&server.weight.origin);
                     element(fields("", vec![field("replicas", plain(1)), weight])).origin(&server.address.origin)
@@ -121,14 +122,15 @@ impl Writer<'_> {
     fn front_differences(&self, pool: &ServerPool, target: &PoolTarget) -> Vec<Entry> {
         let backend = self.system.proxies.backends.get(&target.workload).filter(|_| !target.is_cluster_ip);
         let values = |check: &ActiveCheck| (check.interval_seconds.value, check.fall.value, check.rise.value);
-        let written = backend.map_or((None, 0), |one| {
-            (one.check.as_ref().map(values), one.queue.as_ref().map_or(0, |(limit, _)| limit.value))
+        let written = backend.map_or((None, 0), |backend| {
+            (backend.check.as_ref().map(values), backend.queue.as_ref().map_or(0, |(limit, _)| limit.value))
         });
         let mut entries = Vec::new();
         for server in target.servers.iter().map(|index| &pool.servers[*index]) {
             let checks = server.check.iter();
-            let origins =
-                checks.flat_map(|one| [&one.origin, &one.interval_seconds.origin, &one.fall.origin, &one.rise.origin]);
+            let origins = checks.flat_map(|check| {
+                [&check.origin, &check.interval_seconds.origin, &check.fall.origin, &check.rise.origin]
+            });
             entries.extend(origins.map(cite));
             let reason = if (server.check.as_ref().map(values), server.max_conns.value) != written {
                 "its `check` and `maxconn` are not imported: they must be those of each replica of the service"

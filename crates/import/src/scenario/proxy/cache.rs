@@ -43,7 +43,7 @@ impl System {
     /// The entries of `components` for the caches of all proxies.
     pub(in crate::scenario) fn proxy_components(&self) -> Vec<Entry> {
         let endpoints =
-            self.proxies.iter().flat_map(|(name, proxy)| proxy.endpoints.iter().map(move |one| (name, one)));
+            self.proxies.iter().flat_map(|(name, proxy)| proxy.endpoints.iter().map(move |endpoint| (name, endpoint)));
         let cached = endpoints.filter(|(_, endpoint)| endpoint.failure.is_none());
         let component = |(proxy, endpoint): (&str, &ProxyEndpoint)| {
             let cache = endpoint.cache.as_ref()?;

@@ -35,16 +35,16 @@ fn numbers(values: impl IntoIterator<Item = u32>) -> Ron {
 }
 
 /// Returns a single step unchanged, and wraps several in a weighted `Branch`.
-fn one_of(mut ways: Vec<(f64, Entry)>) -> Option<Entry> {
-    if ways.len() < 2 {
-        return ways.pop().map(|(_, step)| step);
+fn one_of(mut arms: Vec<(f64, Entry)>) -> Option<Entry> {
+    if arms.len() < 2 {
+        return arms.pop().map(|(_, step)| step);
     }
-    let all: f64 = ways.iter().map(|(weight, _)| weight).sum();
-    let way = |(weight, step): (f64, Entry)| {
+    let all: f64 = arms.iter().map(|(weight, _)| weight).sum();
+    let arm = |(weight, step): (f64, Entry)| {
         let percent = number((100.0 * weight / all).max(0.01));
         element(fields("", vec![field("weight", percent), field("steps", list(vec![step]))]))
     };
-    Some(element(fields("Branch", vec![element(list(ways.into_iter().map(way).collect()))])))
+    Some(element(fields("Branch", vec![element(list(arms.into_iter().map(arm).collect()))])))
 }
 
 impl<'a> Writer<'a> {
@@ -92,12 +92,12 @@ impl<'a> Writer<'a> {
 
     fn alternatives(&self, forwards: &[Forward], limits: &[ProxyLimit], recovery: Option<&Recovery>) -> Option<Entry> {
         let all: f64 = forwards.iter().map(|forward| forward.share).sum();
-        let way = |forward: &Forward| {
+        let arm = |forward: &Forward| {
             let pool = &self.proxy.pools[forward.pool];
             let step = self.step(forward, pool, Limited(limits, forward.share / all), recovery)?;
             Some((forward.share, step.origins(forward.origins.iter().chain(&pool.origins))))
         };
-        one_of(forwards.iter().filter_map(way).collect())
+        one_of(forwards.iter().filter_map(arm).collect())
     }
 
     fn step(
@@ -110,11 +110,11 @@ impl<'a> Writer<'a> {
         if is_balanced(pool) {
             return Some(self.balance(forward, pool, limited, recovery));
         }
-        let way = |target: &PoolTarget| {
+        let arm = |target: &PoolTarget| {
             let call = self.call(forward, target, Limited(limited.0, limited.1 * share(pool, target)));
             (target.weight, self.recover(call, recovery))
         };
-        one_of(pool.targets.iter().map(way).collect())
+        one_of(pool.targets.iter().map(arm).collect())
     }
 
     /// The fields of a call to one workload.
@@ -128,11 +128,9 @@ impl<'a> Writer<'a> {
         let seconds = forward.timeout_seconds.value;
         let timeout =
             seconds.is_finite().then(|| fields("Timeout", vec![element(span(seconds.max(TIMEOUT_SECONDS_MIN)))]));
-        policies.push(
-            timeout.map_or(cite(&forward.timeout_seconds.origin), |one| {
-                element(one).origin(&forward.timeout_seconds.origin)
-            }),
-        );
+        policies.push(timeout.map_or(cite(&forward.timeout_seconds.origin), |policy| {
+            element(policy).origin(&forward.timeout_seconds.origin)
+        }));
         vec![field("to", text(self.reference(&target.workload))), field("policies", list(policies)).optional()]
     }
 
@@ -170,8 +168,9 @@ impl<'a> Writer<'a> {
         };
         let mut settings = vec![field("of", list(targets.iter().map(call).collect()))];
         let weights = whole_weights(&targets.iter().map(|target| target.weight).collect::<Vec<_>>());
-        settings
-            .extend(weights.iter().any(|one| *one != weights[0]).then(|| field("weights", numbers(weights.clone()))));
+        settings.extend(
+            weights.iter().any(|weight| *weight != weights[0]).then(|| field("weights", numbers(weights.clone()))),
+        );
         let backups = targets.iter().filter(|target| target.is_backup).count();
         settings.extend((backups > 0).then(|| field("backups", plain(backups))));
         settings.extend(self.max_conns(pool));
@@ -194,8 +193,8 @@ impl<'a> Writer<'a> {
     /// The connection limits of a pool. Each replica of the proxy has its own, and so has each process without a zone.
     fn max_conns(&self, pool: &ServerPool) -> Option<Entry> {
         let processes = if pool.is_shared { 1 } else { self.proxy.processes.value };
-        let copies = processes.saturating_mul(self.system.replicas(self.workload).max(1));
-        let limits = pool.targets.iter().map(|target| connection_limit(pool, target).saturating_mul(copies));
+        let instances = processes.saturating_mul(self.system.replicas(self.workload).max(1));
+        let limits = pool.targets.iter().map(|target| connection_limit(pool, target).saturating_mul(instances));
         let origins = pool.servers.iter().map(|server| &server.max_conns.origin);
         let origins = origins.chain((!pool.is_shared).then_some(&self.proxy.processes.origin));
         has_connection_limits(pool).then(|| field("max_conns", numbers(limits)).origins(origins))

@@ -76,9 +76,10 @@ impl System {
     pub(crate) fn proxy_needs_keys(&self, workload: &str) -> bool {
         let Some(proxy) = self.forwarding_proxy(workload) else { return false };
         let has_keys =
-            |endpoint: &ProxyEndpoint| endpoint.cache.is_some() || endpoint.limits.iter().any(|one| one.per_key);
+            |endpoint: &ProxyEndpoint| endpoint.cache.is_some() || endpoint.limits.iter().any(|limit| limit.per_key);
         let hashes = |method| matches!(method, Method::IpHash | Method::Hash | Method::ConsistentHash);
-        proxy.endpoints.iter().any(has_keys) || proxy.forwards().any(|one| hashes(proxy.pools[one.pool].method.value))
+        proxy.endpoints.iter().any(has_keys)
+            || proxy.forwards().any(|forward| hashes(proxy.pools[forward.pool].method.value))
     }
 
     /// The fields `workers`, `server` and `statuses` of a workload that runs a proxy.
@@ -96,13 +97,14 @@ impl System {
 
     /// Whether another proxy or a mesh can act on the statuses of a workload. Otherwise `check` warns about them.
     fn has_status_reader(&self, workload: &str) -> bool {
-        let is_in_cluster = self.workload(workload).is_some_and(|one| !matches!(&*one.kind, "Container" | "Proxy"));
+        let is_in_cluster = self.workload(workload).is_some_and(|proxy| !matches!(&*proxy.kind, "Container" | "Proxy"));
         let has_mesh = || self.routes.iter().any(|route| !matches!(route.by, "nginx" | "stream" | "Ingress"));
         let has_status = |failures: &[Failure]| failures.iter().any(|failure| matches!(failure, Failure::Status(_)));
         let reads = |proxy: &Proxy, endpoint: &ProxyEndpoint| {
             let recovers = endpoint.recovery.as_ref().is_some_and(|recovery| has_status(&recovery.on));
-            let mut forwards = endpoint.all_forwards().filter(|one| recovers || has_status(&one.retry_on.value));
-            forwards.any(|one| proxy.pools[one.pool].targets.iter().any(|target| target.workload == workload))
+            let mut forwards =
+                endpoint.all_forwards().filter(|forward| recovers || has_status(&forward.retry_on.value));
+            forwards.any(|forward| proxy.pools[forward.pool].targets.iter().any(|target| target.workload == workload))
         };
         (is_in_cluster && has_mesh())
             || self.proxies.iter().any(|(_, proxy)| proxy.endpoints.iter().any(|endpoint| reads(proxy, endpoint)))

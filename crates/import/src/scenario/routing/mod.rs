@@ -9,8 +9,8 @@ mod steps;
 use std::collections::BTreeSet;
 
 use self::steps::Plan;
-pub(super) use self::steps::accounts;
-use super::baseline::Limits;
+pub(super) use self::steps::citations_only;
+use super::baseline::LoadLimits;
 use super::span;
 use crate::origin::Origin;
 use crate::ron::{Entry, element, entry, field, fields, list, map, plain, text};
@@ -71,13 +71,13 @@ impl System {
     }
 
     /// The workloads of the Service `host`, each with its percentage of the pods.
-    pub(super) fn ways(&self, host: &str) -> Vec<(f64, String)> {
+    pub(super) fn backend_percentages(&self, host: &str) -> Vec<(f64, String)> {
         let pods = self.service(host).map(|service| self.pods_behind(service, None)).unwrap_or_default();
         pods.into_iter().map(|(share, name)| (100.0 * share, name)).collect()
     }
 
     /// The tightest limits on calls from `caller` to `host`. Without a caller, uses the inbound traffic at `host`.
-    pub(super) fn call_limits(&self, caller: Option<&Workload>, host: &str) -> Limits {
+    pub(super) fn call_limits(&self, caller: Option<&Workload>, host: &str) -> LoadLimits {
         let routes = match caller {
             Some(caller) => self.resolve(Caller::Pod(caller), host),
             None => {
@@ -87,14 +87,17 @@ impl System {
         };
         let longest = routes.iter().filter_map(|route| route.rule.delay.as_ref()).filter(|delay| delay.1.value > 0.0);
         let added_seconds = longest.map(|(seconds, _)| seconds.value).fold(0.0, f64::max);
-        routes.iter().map(policies::limits_of).fold(Limits { added_seconds, ..Limits::default() }, Limits::and)
+        routes
+            .iter()
+            .map(policies::limits_of)
+            .fold(LoadLimits { added_seconds, ..LoadLimits::default() }, LoadLimits::and)
     }
 
     /// The routes for inbound traffic to `workload`, and the name of the Service at which it enters.
     fn inbound_routes(&self, workload: &str, front: &str) -> (Vec<ResolvedRoute>, String) {
         let routes = self.gateway_routes(workload);
         let backends = routes.iter().flat_map(|route| &route.rule.backends);
-        match backends.filter_map(|backend| self.service(&backend.host)).find(|one| !one.workloads.is_empty()) {
+        match backends.filter_map(|backend| self.service(&backend.host)).find(|service| !service.workloads.is_empty()) {
             Some(service) => (routes.to_vec(), service.name.clone()),
             None => (self.resolve(self.unseen_caller(front), front), front.to_owned()),
         }
@@ -102,7 +105,8 @@ impl System {
 
     /// The sender of requests to a Service that have no caller in the files.
     pub(super) fn unseen_caller(&self, front: &str) -> Caller<'_> {
-        let is_open = self.service(front).is_some_and(|one| matches!(one.kind.as_str(), "LoadBalancer" | "NodePort"));
+        let is_open =
+            self.service(front).is_some_and(|service| matches!(service.kind.as_str(), "LoadBalancer" | "NodePort"));
         if is_open { Caller::Outside } else { Caller::Unknown }
     }
 
@@ -135,7 +139,7 @@ impl System {
     /// Whether these routes, or any call in the files, use a balancer that hashes the client.
     fn uses_hashing(&self, routes: &[ResolvedRoute]) -> bool {
         let mut own = routes.iter().flat_map(ResolvedRoute::all_legs).filter_map(Leg::server);
-        own.any(|(_, cluster)| cluster.policy.algorithm().is_some_and(|one| one.value.is_hash()))
+        own.any(|(_, cluster)| cluster.policy.algorithm().is_some_and(|algorithm| algorithm.value.is_hash()))
             || self.network.has_hashing
     }
 
@@ -174,7 +178,7 @@ impl System {
             let sleep = element(fields("Sleep", vec![element(span(EXTERNAL_SECONDS))]));
             let sleep = sleep.guessed("the files do not give the response time of an external host");
             let mut all =
-                vec![super::aliases::of_host(name, Some(&service.access.host)), field("workers", plain("None"))];
+                vec![super::aliases::for_host(name, Some(&service.access.host)), field("workers", plain("None"))];
             all.extend(self.balancing_fields(name, false, false));
             all.push(field("endpoints", map(vec![entry("request", list(vec![sleep]))])));
             let comment = format!("{} is outside the cluster.", service.access.host);

@@ -2,7 +2,7 @@
 
 use crate::origin::Sourced;
 use crate::ron::{Entry, cite, element, field, fields, left_out, list, plain, setting, text};
-use crate::scenario::baseline::Limits;
+use crate::scenario::baseline::LoadLimits;
 use crate::scenario::span;
 use crate::scenario::values::IDEMPOTENT_ONLY;
 use crate::system::{Cluster, ConnectionPool, Protocol, RateLimit, RetryOn, RetryPolicy, RouteRule};
@@ -33,7 +33,7 @@ pub(super) fn policies(rule: &RouteRule, cluster: &Cluster, part: f64, callee: O
 }
 
 /// The limits of a route that a healthy baseline must stay within.
-pub(super) fn limits_of(route: &ResolvedRoute) -> Limits {
+pub(super) fn limits_of(route: &ResolvedRoute) -> LoadLimits {
     let rule = &route.rule;
     let timeouts = rule.timeout.iter().chain(&rule.attempt_timeout).map(|timeout| timeout.value);
     let pools = route.legs.iter().filter_map(Leg::server).filter_map(|(_, cluster)| {
@@ -41,16 +41,16 @@ pub(super) fn limits_of(route: &ResolvedRoute) -> Limits {
         let connections = pool.connections.as_ref().filter(|_| !cluster.is_multiplexed());
         connections.into_iter().chain(&pool.requests).map(|limit| f64::from(limit.value)).reduce(f64::min)
     });
-    let own = Limits {
+    let own = LoadLimits {
         timeout_seconds: timeouts.filter(|seconds| *seconds > 0.0).reduce(f64::min),
         concurrency: pools.reduce(f64::min),
-        ..Limits::default()
+        ..LoadLimits::default()
     };
     let bucket = |limit: &RateLimit| {
         let seconds = if limit.is_per_minute { 60.0 } else { 1.0 };
-        Limits::bucket(f64::from(limit.requests.value) / seconds, limit.burst.value, true)
+        LoadLimits::bucket(f64::from(limit.requests.value) / seconds, limit.burst.value, true)
     };
-    rule.rate_limits.iter().map(bucket).fold(own, Limits::and)
+    rule.rate_limits.iter().map(bucket).fold(own, LoadLimits::and)
 }
 
 /// A `Timeout` policy. A value of zero disables the timeout.
@@ -99,20 +99,27 @@ fn retry(policy: &RetryPolicy, cluster: &Cluster) -> Vec<Entry> {
     settings.extend(budget(cluster));
     let retry =
         element(fields("Retry", settings)).comments(policy.is_idempotent_only.then(|| IDEMPOTENT_ONLY.to_owned()));
-    if retries.value == 0 || seen.is_empty() { super::accounts(vec![retry]) } else { vec![retry] }
+    if retries.value == 0 || seen.is_empty() { super::citations_only(vec![retry]) } else { vec![retry] }
 }
 
 /// Envoy's limit on concurrent retries. A budget replaces `maxRetries`.
 fn budget(cluster: &Cluster) -> Vec<Entry> {
-    let most = cluster.policy.pool.as_ref().and_then(|pool| pool.retries.as_ref());
-    let settings = match (&cluster.policy.retry_budget, most) {
-        (Some((percent, least)), _) => {
-            vec![setting("share", percent, |percent| text(format!("{percent}%"))), setting("min", least, plain)]
+    let max_retries = cluster.policy.pool.as_ref().and_then(|pool| pool.retries.as_ref());
+    let settings = match (&cluster.policy.retry_budget, max_retries) {
+        (Some((percent, min_concurrency)), _) => {
+            vec![
+                setting("share", percent, |percent| text(format!("{percent}%"))),
+                setting("min", min_concurrency, plain),
+            ]
         }
-        (None, Some(most)) => vec![field("share", text("0%")), setting("min", most, plain)],
+        (None, Some(max_retries)) => vec![field("share", text("0%")), setting("min", max_retries, plain)],
         (None, None) => return Vec::new(),
     };
-    most.map(|most| cite(&most.origin)).into_iter().chain([field("budget", fields("AtOnce", settings))]).collect()
+    max_retries
+        .map(|max_retries| cite(&max_retries.origin))
+        .into_iter()
+        .chain([field("budget", fields("AtOnce", settings))])
+        .collect()
 }
 
 /// Envoy's circuit breakers: requests queue for a connection, and those over the limit on requests are rejected.

@@ -80,14 +80,14 @@ impl<'a> Plan<'a> {
 
     pub(super) fn steps(&self) -> Vec<Entry> {
         let group_steps = |group: &Vec<&ResolvedRoute>| {
-            let others = group[1..].iter().flat_map(|route| accounts(self.route_steps(route)));
+            let others = group[1..].iter().flat_map(|route| citations_only(self.route_steps(route)));
             others.chain(self.route_steps(group[0])).collect::<Vec<Entry>>()
         };
         let mut steps = match &self.groups[..] {
             [only] => group_steps(only),
             groups => {
-                let way = |group| way(field("weight", plain(1)).guessed(PATH_SHARES), group_steps(group));
-                vec![branch(groups.iter().map(|group| way(group).comments([label(group)])).collect())]
+                let arm = |group| arm(field("weight", plain(1)).guessed(PATH_SHARES), group_steps(group));
+                vec![branch(groups.iter().map(|group| arm(group).comments([label(group)])).collect())]
             }
         };
         if self.groups.len() == 1 {
@@ -101,7 +101,8 @@ impl<'a> Plan<'a> {
     pub(super) fn comments(&self) -> Vec<String> {
         let is_for_all = |group: &&Vec<&ResolvedRoute>| {
             let mut matches = group.iter().flat_map(|route| &route.rule.matches);
-            self.groups.len() == 1 && matches.all(|one| one.path == PathMatch::Any && !one.needs_header)
+            self.groups.len() == 1
+                && matches.all(|request_match| request_match.path == PathMatch::Any && !request_match.needs_header)
         };
         self.groups.iter().filter(|group| !is_for_all(group)).map(|group| label(group)).collect()
     }
@@ -119,7 +120,7 @@ impl<'a> Plan<'a> {
             let (mut settings, comments) = found.pop()?;
             let first = list(settings.clone()).line();
             let same = others.into_iter().filter(|(other, _)| list(other.clone()).line() == first);
-            settings.extend(same.flat_map(|(other, _)| accounts(other)));
+            settings.extend(same.flat_map(|(other, _)| citations_only(other)));
             Some((name.to_owned(), entry(name, fields("", settings)).comments(comments)))
         };
         all.into_iter().filter_map(upstream).collect()
@@ -146,13 +147,13 @@ impl<'a> Plan<'a> {
                 let line = list(own.clone()).line();
                 match &first {
                     None => (all, first) = (own, Some(line)),
-                    Some(first) if *first == line => all.extend(accounts(own)),
+                    Some(first) if *first == line => all.extend(citations_only(own)),
                     Some(_) => return None,
                 }
             }
         }
         // Also record the remaining settings in the ledger, such as matches and faults that affect no request.
-        all.extend(self.routes().flat_map(|route| accounts(self.route_steps(route))));
+        all.extend(self.routes().flat_map(|route| citations_only(self.route_steps(route))));
         Some(all)
     }
 
@@ -165,7 +166,7 @@ impl<'a> Plan<'a> {
 
     fn route_steps(&self, route: &ResolvedRoute) -> Vec<Entry> {
         let rule = &route.rule;
-        let origins = rule.matches.iter().flat_map(|one| &one.origins).chain(&rule.origins);
+        let origins = rule.matches.iter().flat_map(|request_match| &request_match.origins).chain(&rule.origins);
         let mut steps: Vec<Entry> = origins.map(cite).collect();
         if let Some((seconds, percent)) = &rule.delay {
             let sleep = element(fields("Sleep", vec![element(span(seconds.value))])).origin(&seconds.origin);
@@ -193,7 +194,7 @@ impl<'a> Plan<'a> {
             Some((status, percent)) if percent.value > 0.0 => {
                 let abort = vec![failure(status, &format!("{} injects this status", route.source))];
                 let share = |value: f64| field("weight", weight(value)).origin(&percent.origin);
-                steps.push(branch(vec![way(share(percent.value), abort), way(share(100.0 - percent.value), forward)]));
+                steps.push(branch(vec![arm(share(percent.value), abort), arm(share(100.0 - percent.value), forward)]));
             }
             Some((status, percent)) => {
                 steps.extend([cite(&status.origin), cite(&percent.origin)].into_iter().chain(forward))
@@ -220,7 +221,7 @@ impl<'a> Plan<'a> {
 
 /// The requests that a group of routes is for.
 fn label(group: &[&ResolvedRoute]) -> String {
-    let labels = group.iter().flat_map(|route| &route.rule.matches).map(|one| one.label());
+    let labels = group.iter().flat_map(|route| &route.rule.matches).map(|request_match| request_match.label());
     format!("{}: {}", group[0].source, labels.collect::<Vec<_>>().join(", "))
 }
 
@@ -232,13 +233,13 @@ fn split(legs: &[Leg], call: &dyn Fn(&Leg, &str, &Cluster) -> Entry) -> Vec<Entr
         LegTarget::Server(name, cluster) => call(leg, name, cluster),
         LegTarget::Failure(status, reason) => failure(status, reason),
     };
-    let way =
-        |leg: &&Leg| way(field("weight", weight(100.0 * leg.share.value)).origin(&leg.share.origin), vec![step(leg)]);
+    let arm =
+        |leg: &&Leg| arm(field("weight", weight(100.0 * leg.share.value)).origin(&leg.share.origin), vec![step(leg)]);
     match used[..] {
         [] => {}
         [only] if only.server().is_some() => steps.extend([cite(&only.share.origin), step(only)]),
         // A failure stays in a branch, because no step may follow it.
-        _ => steps.push(branch(used.iter().map(way).collect())),
+        _ => steps.push(branch(used.iter().map(arm).collect())),
     }
     steps
 }
@@ -247,16 +248,16 @@ fn split(legs: &[Leg], call: &dyn Fn(&Leg, &str, &Cluster) -> Entry) -> Vec<Entr
 fn sometimes(percent: &Sourced<f64>, steps: Vec<Entry>) -> Vec<Entry> {
     let share = |value: f64| field("weight", weight(value)).origin(&percent.origin);
     let steps = match percent.value {
-        ..=0.0 => accounts(steps),
+        ..=0.0 => citations_only(steps),
         100.0.. => steps,
-        value => vec![branch(vec![way(share(value), steps), way(share(100.0 - value), Vec::new())])],
+        value => vec![branch(vec![arm(share(value), steps), arm(share(100.0 - value), Vec::new())])],
     };
     std::iter::once(cite(&percent.origin)).chain(steps).collect()
 }
 
 /// The proxy's own response, as a step that others may follow.
 fn respond(status: &Sourced<u16>, reason: &str) -> Entry {
-    branch(vec![way(field("weight", plain(100)), vec![failure(status, reason)])])
+    branch(vec![arm(field("weight", plain(100)), vec![failure(status, reason)])])
 }
 
 /// Fails the request, unless the status is that of a success or a redirect.
@@ -269,11 +270,11 @@ fn failure(status: &Sourced<u16>, reason: &str) -> Entry {
     element(step).origin(&status.origin).comments([format!("Status {}: {reason}.", status.value)])
 }
 
-fn branch(ways: Vec<Entry>) -> Entry {
-    element(fields("Branch", vec![element(list(ways))]))
+fn branch(arms: Vec<Entry>) -> Entry {
+    element(fields("Branch", vec![element(list(arms))]))
 }
 
-fn way(weight: Entry, steps: Vec<Entry>) -> Entry {
+fn arm(weight: Entry, steps: Vec<Entry>) -> Entry {
     element(fields("", vec![weight, field("steps", list(steps))]))
 }
 
@@ -283,7 +284,7 @@ pub(super) fn weight(value: f64) -> Ron {
 }
 
 /// Records the settings in `entries` in the ledger without writing them, for entries that are redundant.
-pub(in crate::scenario) fn accounts(entries: Vec<Entry>) -> Vec<Entry> {
+pub(in crate::scenario) fn citations_only(entries: Vec<Entry>) -> Vec<Entry> {
     let mut citations = Citations::default();
     entries.iter().for_each(|entry| entry.citations(&mut citations));
     let modelled = citations.modelled.into_iter().map(|at| cite(&Origin::File(at.clone())));

@@ -67,11 +67,11 @@ impl Stores<'_> {
         if self.plans[link.usage.store.as_str()].store.topology.value == Topology::ReadReplicas {
             return read.guessed("each request is assumed to make one query");
         }
-        let way = |weight: u32, step| {
+        let arm = |weight: u32, step| {
             element(fields("", vec![field("weight", plain(weight)), field("steps", list(vec![step]))]))
         };
-        let ways = list(vec![way(9, read), way(1, pooled("write"))]);
-        element(fields("Branch", vec![element(ways)])).guessed("one query per request, and one write in ten queries")
+        let arms = list(vec![arm(9, read), arm(1, pooled("write"))]);
+        element(fields("Branch", vec![element(arms)])).guessed("one query per request, and one write in ten queries")
     }
 
     /// The pool through which a caller queries a database. The pools of a replica's processes are added up.

@@ -105,7 +105,7 @@ impl<'a> Stores<'a> {
 
     fn add_store(&mut self, name: &'a str, application: &'a Application, replicas: u32) {
         let Some(store) = &application.store else { return };
-        let layout = Layout::of(store, application.role.value, replicas);
+        let layout = Layout::for_store(store, application.role.value, replicas);
         let data = layout.and_then(|layout| Some((self.component_name(format!("{name}-data"))?, layout)));
         let (queues, caches, accesses) = Default::default();
         self.plans
@@ -191,11 +191,12 @@ impl<'a> Stores<'a> {
     fn unnamed_consumers(&self, by_caller: &BTreeMap<&str, Vec<&'a StoreUse>>) -> Vec<&'a StoreUse> {
         let system = self.system;
         // Compose gives every service a host name, so only its ports can show that it listens.
-        let is_deaf =
-            |one: &Workload| one.kind == "Container" && one.process.main().is_none_or(|main| main.ports.is_empty());
+        let has_no_ports = |workload: &Workload| {
+            workload.kind == "Container" && workload.process.main().is_none_or(|main| main.ports.is_empty())
+        };
         let is_idle = |entry: &&EntryPoint| match entry.arrival {
             Arrival::Background => true,
-            Arrival::UnknownCallers => system.workload(&entry.workload).is_some_and(is_deaf),
+            Arrival::UnknownCallers => system.workload(&entry.workload).is_some_and(has_no_ports),
             Arrival::Exposed | Arrival::Generated(_) => false,
         };
         let idle: BTreeSet<&String> =
@@ -218,7 +219,8 @@ impl<'a> Stores<'a> {
             edges.insert(caller.clone(), system.graph.callees(caller).map(str::to_owned).collect());
         }
         let mut consumers = Vec::new();
-        for (caller, link) in self.links.iter().flat_map(|(caller, links)| links.iter().map(move |one| (*caller, one)))
+        for (caller, link) in
+            self.links.iter().flat_map(|(caller, links)| links.iter().map(move |link| (*caller, link)))
         {
             match link.access {
                 Access::Publish => edges.entry(caller.to_owned()).or_default().push(link.usage.store.clone()),
@@ -237,7 +239,9 @@ impl<'a> Stores<'a> {
             {
                 link.component = Some(name.clone());
             }
-            self.plan_mut(store).queues.extend(system.workload(consumer).map(|one| (name, Consumer::Workload(one))));
+            self.plan_mut(store)
+                .queues
+                .extend(system.workload(consumer).map(|workload| (name, Consumer::Workload(workload))));
         }
         let lacks_queue = |plan: &&Plan<'_>| plan.is_queue() && plan.queues.is_empty();
         for store in self.plans.values().filter(lacks_queue).map(|plan| plan.name).collect::<Vec<_>>() {

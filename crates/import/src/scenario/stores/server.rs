@@ -14,7 +14,7 @@ use crate::system::{Engine, Role, Store, Topology, Workload};
 const QUERY_SECONDS: f64 = 1e-3;
 const OPERATION_SECONDS: f64 = 1e-4;
 const SHARDS_MAX: u32 = 256;
-const COPIES_MAX: u32 = 100;
+const SHARD_REPLICAS_MAX: u32 = 100;
 /// The most drives in one of MinIO's erasure sets.
 const ERASURE_SET_MAX: u32 = 16;
 
@@ -23,12 +23,12 @@ const ERASURE_SET_MAX: u32 = 16;
 pub(super) struct Layout {
     pub(super) shards: u32,
     /// The number of replicas per shard.
-    copies: u32,
+    replicas_per_shard: u32,
 }
 
 impl Layout {
     /// Computes the layout of a store. Returns `None` if every replica can serve every request.
-    pub(super) fn of(store: &Store, role: Role, replicas: u32) -> Option<Layout> {
+    pub(super) fn for_store(store: &Store, role: Role, replicas: u32) -> Option<Layout> {
         let factor = store.replication.as_ref().map_or(1, |factor| factor.value);
         let shards = match store.topology.value {
             Topology::ReadReplicas => return None,
@@ -43,7 +43,8 @@ impl Layout {
             Topology::RedisCluster | Topology::Independent => replicas / factor,
         };
         let shards = shards.clamp(1, SHARDS_MAX);
-        Some(Layout { shards, copies: replicas / shards }).filter(|layout| layout.copies <= COPIES_MAX)
+        Some(Layout { shards, replicas_per_shard: replicas / shards })
+            .filter(|layout| layout.replicas_per_shard <= SHARD_REPLICAS_MAX)
     }
 }
 
@@ -72,7 +73,7 @@ impl Stores<'_> {
         let plans = stores.filter_map(|((host, _), store)| Some((host, self.plans.get(store.name.as_str())?)));
         let service = |(host, plan): (&String, &Plan<'_>)| {
             let mut all = vec![
-                crate::scenario::aliases::of_host(plan.name, Some(host)),
+                crate::scenario::aliases::for_host(plan.name, Some(host)),
                 field("replicas", plain(1)).guessed("the files do not show whether it has a standby"),
             ];
             all.extend(capacity_of(plan.application, None, None));
@@ -147,24 +148,24 @@ impl Plan<'_> {
         if layout.shards > 1 {
             let kind = if topology.value == Topology::RedisCluster { "Slots" } else { "Modulo" };
             all.push(field("sharding", fields(kind, vec![field("shards", plain(layout.shards))])).origin(origin));
-            comment = (layout.copies == 1).then(|| {
+            comment = (layout.replicas_per_shard == 1).then(|| {
                 format!("Each replica of {} has data that no other has, so none can stand in for another.", self.name)
             });
         }
-        if topology.value == Topology::ErasureCoded && layout.copies > 1 {
-            let (read, write) = erasure_quorums(layout.copies);
+        if topology.value == Topology::ErasureCoded && layout.replicas_per_shard > 1 {
+            let (read, write) = erasure_quorums(layout.replicas_per_shard);
             let quorum = fields("Quorum", vec![field("write", plain(write)), field("read", plain(read))]);
             all.push(field("replication", quorum).guessed("MinIO's default parity, with one drive per replica"));
             return entry(name, fields("Database", all)).origin(origin);
         }
         let mut leader = Vec::new();
         match synchronous {
-            Some(count) if (1..layout.copies).contains(&count.value) => {
+            Some(count) if (1..layout.replicas_per_shard).contains(&count.value) => {
                 leader.push(setting("synchronous", count, |count| fields("Any", vec![element(plain(count))])));
             }
             Some(count) if count.value == 0 => leader.push(cite(&count.origin)),
             Some(count) => leader.push(left_out(&count.origin, "this workload has too few replicas to confirm writes")),
-            None if topology.value == Topology::Majority && layout.copies > 1 => {
+            None if topology.value == Topology::Majority && layout.replicas_per_shard > 1 => {
                 leader.push(field("synchronous", plain("Majority")).origin(origin));
             }
             None => {}
@@ -176,7 +177,7 @@ impl Plan<'_> {
 
     fn failover(&self, layout: Layout) -> Entry {
         let seconds = match (self.store.topology.value, self.store.engine) {
-            _ if layout.copies == 1 => return field("failover", plain("Manual")),
+            _ if layout.replicas_per_shard == 1 => return field("failover", plain("Manual")),
             (Topology::RedisCluster, _) => return field("failover", fields("RedisCluster", Vec::new())),
             (_, Engine::RabbitMq) => 5.0,
             (_, Engine::Kafka) => 9.0,
@@ -228,7 +229,8 @@ impl Plan<'_> {
             Consumer::Placeholder(service) => (to(service, "request").guessed(missing), None),
         };
         // With one replica of the broker, there is nothing to replicate.
-        let single = self.store.replication.iter().filter(|factor| factor.value == 1).map(|one| cite(&one.origin));
+        let single =
+            self.store.replication.iter().filter(|factor| factor.value == 1).map(|factor| cite(&factor.origin));
         let value: Ron = match &self.store.partitions {
             Some(partitions) => {
                 let partitions = setting("partitions", partitions, |count| plain(count.min(10_000)));

@@ -132,7 +132,7 @@ impl<T> ByHost<T> {
         let exact = self.exact.get(&service.name).map(|all| (usize::MAX, all));
         let hosts = wildcards.map(|(suffix, all)| (suffix.len(), all)).chain(exact);
         let best = hosts.filter(|(_, all)| all.iter().any(applies)).max_by_key(|(length, _)| *length);
-        best.into_iter().flat_map(|(_, all)| all).filter(|one| applies(one)).collect()
+        best.into_iter().flat_map(|(_, all)| all).filter(|object| applies(object)).collect()
     }
 }
 

@@ -5,7 +5,7 @@
 use super::match_index::MatchIndex;
 use super::{Backend, Membership, Protocol, RequestMatch, RetryPolicy, RouteRule, RouteTable, Router};
 use super::{Service, TrafficPolicy};
-use crate::kubernetes::is_together;
+use crate::kubernetes::namespaces_match;
 use crate::origin::{Origin, Sourced};
 use crate::system::{System, Workload};
 
@@ -96,7 +96,7 @@ impl Caller<'_> {
 
     fn sees(self, namespaces: &[String]) -> bool {
         let Caller::Pod(pod) = self else { return true };
-        namespaces.is_empty() || namespaces.iter().any(|namespace| is_together(namespace, &pod.namespace))
+        namespaces.is_empty() || namespaces.iter().any(|namespace| namespaces_match(namespace, &pod.namespace))
     }
 
     /// Whether its requests to `port` can meet `condition`. A gateway's ports are those of its listeners.
@@ -108,7 +108,8 @@ impl Caller<'_> {
         if !condition.gateways.is_empty() {
             return condition.gateways.iter().any(|gateway| (gateway != "mesh") == is_gateway);
         }
-        let is_in = |namespace: &String| matches!(self, Caller::Pod(pod) if is_together(namespace, &pod.namespace));
+        let is_in =
+            |namespace: &String| matches!(self, Caller::Pod(pod) if namespaces_match(namespace, &pod.namespace));
         self.has_labels(&condition.source_labels) && condition.source_namespace.as_ref().is_none_or(is_in)
     }
 }
@@ -167,7 +168,8 @@ impl System {
 
     pub(super) fn is_served(&self, rule: &RouteRule) -> bool {
         let is_known = |service: &Service| service.access.is_external || !service.workloads.is_empty();
-        rule.response.is_none() && rule.backends.iter().any(|one| self.destination(&one.host).is_some_and(is_known))
+        rule.response.is_none()
+            && rule.backends.iter().any(|backend| self.destination(&backend.host).is_some_and(is_known))
     }
 
     /// The positions of the ports of `service` that are in the addresses of `caller`.
@@ -263,7 +265,8 @@ impl System {
         if let Some(reason) = backend.rejection {
             return failure(*missing_status, true, format!("{host} is not used: {reason}"));
         }
-        if let Some(subset) = subset.as_ref().filter(|name| !service.subsets.iter().any(|one| one.subset == **name)) {
+        if let Some(subset) = subset.as_ref().filter(|name| !service.subsets.iter().any(|known| known.subset == **name))
+        {
             return failure(503, true, format!("no DestinationRule defines the subset {subset} of {host}"));
         }
         let servers = match service.access.is_external {
@@ -288,7 +291,7 @@ impl System {
 
     /// The workloads of a Service or of one of its subsets, each with its share of the pods.
     pub(crate) fn pods_behind(&self, service: &Service, subset: Option<&str>) -> Vec<(f64, String)> {
-        let part = service.subsets.iter().find(|one| Some(one.subset.as_str()) == subset);
+        let part = service.subsets.iter().find(|known| Some(known.subset.as_str()) == subset);
         let names = part.map_or(&service.workloads, |part| &part.workloads);
         let pods = |name: &String| Some((f64::from(self.replicas(self.workload(name)?)), name.clone()));
         let all: Vec<(f64, String)> = names.iter().filter_map(pods).filter(|(pods, _)| *pods > 0.0).collect();
@@ -336,8 +339,9 @@ impl System {
 
 /// Whether the only destination is balanced by a hash, so that Istio retries on the same pod.
 fn is_hashed(legs: &[Leg]) -> bool {
-    let is_hash =
-        |leg: &Leg| leg.server().and_then(|(_, to)| to.policy.algorithm()).is_some_and(|one| one.value.is_hash());
+    let is_hash = |leg: &Leg| {
+        leg.server().and_then(|(_, to)| to.policy.algorithm()).is_some_and(|algorithm| algorithm.value.is_hash())
+    };
     !legs.is_empty() && legs.iter().all(is_hash)
 }
 

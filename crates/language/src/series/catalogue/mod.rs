@@ -63,7 +63,7 @@ pub(super) enum Need {
 
 impl Need {
     /// The message for a scenario that does not meet this requirement.
-    pub(super) fn lack(self) -> &'static str {
+    pub(super) fn unmet_message(self) -> &'static str {
         match self {
             Need::Nothing => "the scenario has no such service",
             Need::Deployment | Need::ReplicaSets => "no service is a Deployment",

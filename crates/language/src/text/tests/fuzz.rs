@@ -14,7 +14,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1024))]
 
     #[test]
-    fn no_text_makes_it_panic(edits in proptest::collection::vec((0..GOOD.len(), 0_usize..6, 0..FRAGMENTS.len()), 1..4)) {
+    fn corrupted_files_never_panic(edits in proptest::collection::vec((0..GOOD.len(), 0_usize..6, 0..FRAGMENTS.len()), 1..4)) {
         let mut text = GOOD.to_owned();
         for (at, cut, fragment) in edits {
             let start = text.floor_char_boundary(at.min(text.len()));
@@ -29,7 +29,7 @@ proptest! {
     }
 
     #[test]
-    fn no_override_makes_it_panic(path in "[a-z.\\[\\]\"0-9]{0,12}", value in "[a-z0-9(){}\\[\\]\",:/%é ]{0,12}") {
+    fn random_overrides_never_panic(path in "[a-z.\\[\\]\"0-9]{0,12}", value in "[a-z0-9(){}\\[\\]\",:/%é ]{0,12}") {
         for path in [path.as_str(), "services.shop.replicas", "workloads.new", "services.stock.balancer.x"] {
             if let Err(diagnostic) = set(&[&format!("{path}={value}")]) {
                 prop_assert!(diagnostic.line.is_some(), "{}", diagnostic.render(false));

@@ -1,12 +1,12 @@
 //! Tests of parsing and diagnostics, against a small schema that resembles a scenario.
 
-mod form;
 mod fuzz;
+mod locations;
 mod names;
 mod overrides;
-mod places;
-mod reading;
 mod shorthands;
+mod syntax;
+mod unreadable_files;
 mod values;
 
 use std::collections::BTreeMap;

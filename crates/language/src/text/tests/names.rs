@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::*;
 
 #[test]
-fn names() {
+fn unknown_and_missing_names_are_explained() {
     let mut all = String::new();
     for (from, to) in [
         ("duration:", "duratoin:"),

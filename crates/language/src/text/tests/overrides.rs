@@ -39,7 +39,7 @@ fn overrides_change_and_add_values() {
 }
 
 #[test]
-fn overrides_that_fit_nothing() {
+fn invalid_overrides_are_explained() {
     let mut all = String::new();
     for argument in [
         "servces.shop.replicas=3",

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn shorthands_mean_what_they_stand_for() {
+fn shorthands_equal_their_long_forms() {
     let long = GOOD
         .replace("balancer: LeastConnections", "balancer: LeastConnections()")
         .replace("Work(\"5ms\")", "Work(Constant(\"5ms\"))")
@@ -18,7 +18,7 @@ fn shorthands_mean_what_they_stand_for() {
 }
 
 #[test]
-fn what_is_written_reads_the_same() {
+fn written_scenarios_round_trip_and_mark_defaults() {
     let source = Source::new("shop.ron", GOOD);
     let scenario: Scenario = deserialize(&source).unwrap();
     let text = write_explained("Scenario", &scenario, &source);
@@ -35,7 +35,7 @@ fn what_is_written_reads_the_same() {
 }
 
 #[test]
-fn many_shorthands_cost_few_readings() {
+fn many_shorthands_are_expanded_in_few_passes() {
     // Repairing these 20,000 shorthands one at a time would take hours.
     let steps = "Work(\"5ms\"), ".repeat(20_000);
     let text = GOOD.replace("Work(\"5ms\"), ", &steps);

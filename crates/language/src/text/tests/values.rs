@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::*;
 
 #[test]
-fn values() {
+fn wrong_types_ranges_and_units_are_explained() {
     let mut all = String::new();
     for (from, to) in [
         ("replicas: 40", "replicas: \"40\""),

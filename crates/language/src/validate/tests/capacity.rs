@@ -22,32 +22,33 @@ fn warnings(changes: &[(&str, &str)]) -> Vec<String> {
     };
     let text = changes.iter().fold(MAIL.to_owned(), change);
     let loaded = crate::parse(&Source::new("mail.ron", text), Path::new(""))
-        .unwrap_or_else(|wrong| panic!("{}", wrong.render(false)));
+        .unwrap_or_else(|errors| panic!("{}", errors.render(false)));
     let found = crate::validate::overloads(&loaded.scenario, &loaded.inputs);
     found.into_iter().map(|problem| format!("{}; {}", problem.message, problem.help.unwrap_or_default())).collect()
 }
 
 #[test]
-fn who_is_asked_for_too_much_is_told() {
-    let told = "mailer is saturated: load 190 req/s, capacity 40 req/s; for 20% headroom, use 12 replicas instead of 2";
-    assert_eq!(warnings(&[]), [told]);
+fn saturated_service_gets_a_warning() {
+    let expected =
+        "mailer is saturated: load 190 req/s, capacity 40 req/s; for 20% headroom, use 12 replicas instead of 2";
+    assert_eq!(warnings(&[]), [expected]);
     // The publisher does not wait for the consumer, but the consumer gets the same load.
-    assert_eq!(warnings(&[("Call(to: \"mailer\")", "Use(of: \"mails\")")]), [told]);
-    assert_eq!(warnings(&[("workers: 4", "workers: None, discipline: Sharing(cores: 1)")]), [told]);
+    assert_eq!(warnings(&[("Call(to: \"mailer\")", "Use(of: \"mails\")")]), [expected]);
+    assert_eq!(warnings(&[("workers: 4", "workers: None, discipline: Sharing(cores: 1)")]), [expected]);
     // A limit of one core gives the capacity of one core, whatever the number of workers.
-    assert_eq!(warnings(&[("workers: 4", "workers: 4, pod: (cpu_limit: \"1\")")]), [told]);
+    assert_eq!(warnings(&[("workers: 4", "workers: 4, pod: (cpu_limit: \"1\")")]), [expected]);
 }
 
 #[test]
-fn a_peak_has_its_time() {
+fn warning_gives_the_time_of_the_peak() {
     let steps = "Steps([(\"0s\", \"30/s\"), (\"5min\", \"80/s\"), (\"6min\", \"20/s\")])";
-    let told =
+    let expected =
         "mailer is saturated at 5min: load 80 req/s, capacity 40 req/s; for 20% headroom, use 5 replicas instead of 2";
-    assert_eq!(warnings(&[("\"190/s\"", steps)]), [told]);
+    assert_eq!(warnings(&[("\"190/s\"", steps)]), [expected]);
 }
 
 #[test]
-fn what_does_not_get_through_is_not_asked_further_down() {
+fn saturated_caller_limits_downstream_load() {
     // One web replica handles 4 workers / 5 ms = 800 req/s, so it passes on no more than that.
     let changes =
         [("replicas: 10", "replicas: 1"), ("Call(to: \"mailer\")", "Use(of: \"mails\")"), ("190/s", "1600/s")];
@@ -63,7 +64,7 @@ fn what_does_not_get_through_is_not_asked_further_down() {
 }
 
 #[test]
-fn what_is_not_certain_is_not_told() {
+fn no_warning_unless_saturation_is_certain() {
     for (from, to) in [
         ("190/s", "38/s"),
         ("workers: 4", "workers: None"),
@@ -77,8 +78,8 @@ fn what_is_not_certain_is_not_told() {
 }
 
 #[test]
-fn models_add_up_only_where_they_share_gpus() {
-    let told = |gpus: &str, on: &str| {
+fn model_loads_add_up_only_on_shared_gpus() {
+    let warnings_with = |gpus: &str, on: &str| {
         let batcher = format!("Batcher(time: [(1, \"10ms\")]{on})");
         warnings(&[
             ("\"mails\": Queue(to: \"mailer\")", &format!("{gpus}\"a\": {batcher}, \"b\": {batcher}")),
@@ -87,8 +88,8 @@ fn models_add_up_only_where_they_share_gpus() {
             ("190/s", "80/s"),
         ])
     };
-    assert_eq!(told("", ""), [""; 0]);
-    let shared = told("\"gpus\": Gpus(), ", ", on: \"gpus\", memory: \"10%\", load_time: \"1s\"");
+    assert_eq!(warnings_with("", ""), [""; 0]);
+    let shared = warnings_with("\"gpus\": Gpus(), ", ", on: \"gpus\", memory: \"10%\", load_time: \"1s\"");
     assert_eq!(
         shared,
         ["web is saturated: load 80 req/s, capacity 50 req/s; for 20% headroom, use 2 replicas instead of 1"]

@@ -7,20 +7,20 @@ const FAULT: &str = "(what: Drain, target: (pool: \"small\", count: 1), when: At
 
 /// Asserts that replacing [`FAULT`] with `fault` gives an error with `message` at the relative path `at`.
 #[track_caller]
-fn says(fault: &str, at: &str, message: &str) {
-    let said = complaints(&GOOD.replace(FAULT, fault)).unwrap_or_else(|| panic!("{fault} should be wrong"));
-    assert!(format!("{said}\n").contains(&format!("at faults[2]{at}\n")) || at.is_empty(), "{said}");
-    assert!(said.contains(message), "{said}");
+fn assert_rejected(fault: &str, at: &str, message: &str) {
+    let output = rendered_errors(&GOOD.replace(FAULT, fault)).unwrap_or_else(|| panic!("{fault} should be wrong"));
+    assert!(format!("{output}\n").contains(&format!("at faults[2]{at}\n")) || at.is_empty(), "{output}");
+    assert!(output.contains(message), "{output}");
 }
 
 #[track_caller]
-fn fine(fault: &str) {
-    assert_eq!(complaints(&GOOD.replace(FAULT, fault)), None, "{fault}");
+fn assert_valid(fault: &str) {
+    assert_eq!(rendered_errors(&GOOD.replace(FAULT, fault)), None, "{fault}");
 }
 
 #[test]
-fn settings() {
-    let one = |what: &str| format!("(what: {what}, when: At(\"1min\")),");
+fn fault_settings_are_validated() {
+    let fault = |what: &str| format!("(what: {what}, when: At(\"1min\")),");
     for what in [
         "Pause",
         "Slow(5.0)",
@@ -45,7 +45,7 @@ fn settings() {
         "ExpiredCertificate",
         "Script(answers: [Fail, Fail])",
     ] {
-        fine(&one(what));
+        assert_valid(&fault(what));
     }
     for (what, message) in [
         ("Slow(0.5)", "the factor must be greater than 1, found 0.5"),
@@ -60,17 +60,17 @@ fn settings() {
         ("Script(answers: [Pass])", "must contain at least one Fail"),
         ("Latency(delay: Exponential(mean: \"0s\"))", "mean"),
     ] {
-        says(&one(what), "", message);
+        assert_rejected(&fault(what), "", message);
     }
 }
 
 #[test]
-fn who_can_be_hit() {
+fn targets_must_suit_the_kind_of_fault() {
     let on = |what: &str, rest: &str| format!("(what: {what}, {rest}, when: At(\"1min\")),");
-    fine(&on("Partition", "from: (workload: \"crowd\"), target: (service: \"shop\", percent: \"50%\")"));
-    fine(&on("DnsFailure", "target: (service: \"stock\")"));
-    fine(&on("Slow(2.0)", "target: (labels: { \"app\": \"shop\" }, pod: 1)"));
-    fine(&on("LoseZone", "target: (region: \"us\", count: 2)"));
+    assert_valid(&on("Partition", "from: (workload: \"crowd\"), target: (service: \"shop\", percent: \"50%\")"));
+    assert_valid(&on("DnsFailure", "target: (service: \"stock\")"));
+    assert_valid(&on("Slow(2.0)", "target: (labels: { \"app\": \"shop\" }, pod: 1)"));
+    assert_valid(&on("LoseZone", "target: (region: \"us\", count: 2)"));
     for (what, rest, at, message) in [
         (
             "Slow(2.0)",
@@ -111,48 +111,52 @@ fn who_can_be_hit() {
         ),
         ("LoseZone", "lasts: \"0s\"", ".lasts", "`lasts` must be greater than 0s"),
     ] {
-        says(&on(what, rest), at, message);
+        assert_rejected(&on(what, rest), at, message);
     }
 }
 
 #[test]
-fn only_an_api_with_a_limit_is_drowned() {
+fn greedy_agents_require_valid_api_server_settings() {
     let fault = "(what: GreedyAgents(every: \"10s\"), when: At(\"1min\"), lasts: \"1min\"),";
-    says(fault, ".what", "the API server has unlimited capacity");
+    assert_rejected(fault, ".what", "the API server has unlimited capacity");
     let api = |text: &str| {
-        complaints(&GOOD.replace("endpoint_lag:", &format!("api: ({text}), endpoint_lag:")).replace(FAULT, fault))
+        rendered_errors(&GOOD.replace("endpoint_lag:", &format!("api: ({text}), endpoint_lag:")).replace(FAULT, fault))
     };
     assert_eq!(api("servers: 5, dns: (serve_stale: \"1h\")"), None);
-    for (wrong, field, message) in [
+    for (invalid, field, message) in [
         ("servers: 0", "servers", "must be at least 1"),
         ("at_once: 0", "at_once", "must be at least 1"),
         ("request: \"0s\"", "request", "must be greater than 0s"),
         ("patience: \"0s\"", "patience", "must be greater than 0s"),
         ("dns: (ttl: \"0s\")", "dns.ttl", "must be greater than 0s"),
     ] {
-        let said = api(wrong).unwrap_or_else(|| panic!("{wrong} should be wrong"));
-        assert!(said.contains(message) && said.contains(&format!("at cluster.api.{field}")), "{said}");
+        let output = api(invalid).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        assert!(output.contains(message) && output.contains(&format!("at cluster.api.{field}")), "{output}");
     }
 }
 
 #[test]
-fn only_a_control_plane_with_members_loses_some() {
+fn lose_members_requires_a_raft_control_plane() {
     let fault = |rest: &str| format!("(what: LoseMembers, {rest}),");
-    says(&fault("when: At(\"1min\")"), ".what", "requires a consensus group, but the control plane has none");
-    let members = |fault: String| complaints(&GOOD.replace("Delay(\"300ms\")", "Raft").replace(FAULT, &fault));
+    assert_rejected(
+        &fault("when: At(\"1min\")"),
+        ".what",
+        "requires a consensus group, but the control plane has none",
+    );
+    let members = |fault: String| rendered_errors(&GOOD.replace("Delay(\"300ms\")", "Raft").replace(FAULT, &fault));
     assert_eq!(members(fault("target: (count: 3), when: At(\"1min\"), lasts: \"1min\"")), None);
-    for (wrong, message) in [
+    for (invalid, message) in [
         ("target: (count: 4), when: At(\"1min\")", "at most 3, the number of members of the control plane"),
         ("target: (service: \"shop\"), when: At(\"1min\")", "accepts only `component`, `region`, `zone` and `count`"),
         ("when: Monkey(level: 0.1, every: \"1min\")", "Monkey selects targets at random"),
     ] {
-        let said = members(fault(wrong)).unwrap_or_else(|| panic!("{wrong} should be wrong"));
-        assert!(said.contains(message), "{said}");
+        let output = members(fault(invalid)).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        assert!(output.contains(message), "{output}");
     }
 }
 
 #[test]
-fn schedules() {
+fn fault_schedules_are_validated() {
     let when = |when: &str| format!("(what: Slow(2.0), target: (service: \"shop\"), when: {when}),");
     for good in [
         "Times([\"1min\", \"2min\"])",
@@ -167,9 +171,9 @@ fn schedules() {
         "On(fact: Scaled(\"stock\"))",
         "BusinessHours(mean: \"1h\", day: Friday, hour: 14)",
     ] {
-        fine(&when(good));
+        assert_valid(&when(good));
     }
-    for (wrong, at, message) in [
+    for (invalid, at, message) in [
         ("Times([])", ".when", "must have at least one time"),
         ("Times([\"2min\", \"1min\"])", ".when", "times must be in ascending order"),
         ("Times([\"2min\", \"1h\"])", ".when", "1h must be before the end of the run (30min)"),
@@ -200,25 +204,25 @@ fn schedules() {
         ("On(fact: Ends(\"LoseNodes eu zone 2\"))", ".when.fact", "unknown fault"),
         ("On(fact: Breaks(\"served\"))", ".when.fact", "unknown check"),
     ] {
-        says(&when(wrong), at, message);
+        assert_rejected(&when(invalid), at, message);
     }
-    says(
+    assert_rejected(
         "(name: \"me\", what: Slow(2.0), when: On(fact: Begins(\"me\"))),",
         ".when.fact",
         "this trigger waits for itself",
     );
-    says(
+    assert_rejected(
         "(what: Slow(2.0), when: Monkey(level: \"1%\", every: \"1min\")),",
         ".when.level",
         "expected a number, found the string \"1%\"",
     );
-    says("(what: Slow(2.0), when: Monkey(level: \"7%\", every: \"1min\")),", "", "help: write 0.07");
-    says(
+    assert_rejected("(what: Slow(2.0), when: Monkey(level: \"7%\", every: \"1min\")),", "", "help: write 0.07");
+    assert_rejected(
         "(what: Crash, target: (count: 1), when: Monkey(level: 0.1, every: \"1min\")),",
         ".target",
         "selects each target independently",
     );
-    says(
+    assert_rejected(
         "(what: Partition, when: Monkey(level: 0.1, every: \"1min\")),",
         ".when",
         "Monkey cannot schedule network faults",
@@ -226,40 +230,40 @@ fn schedules() {
 }
 
 #[test]
-fn names() {
-    let twice = |one: &str, other: &str| {
+fn fault_names_must_be_unique_and_not_empty() {
+    let twice = |first: &str, second: &str| {
         let fault =
             |name: &str, at: &str| format!("({name}what: Crash, target: (service: \"stock\"), when: At(\"{at}\")),");
-        [fault(one, "1min"), fault(other, "2min")].concat()
+        [fault(first, "1min"), fault(second, "2min")].concat()
     };
     // The second unnamed fault gets the default name "Crash stock (2)".
     let waits = "(what: Slow(2.0), when: On(fact: Begins(\"Crash stock (2)\"))),";
-    fine(&(twice("", "") + waits));
-    fine(&twice("name: \"a\", ", "name: \"b\", "));
-    says(&twice("name: \"a\", ", "name: \"a\", "), ".name", "duplicate fault name \"a\"");
-    says(&twice("name: \"\", ", ""), ".name", "`name` must not be empty");
+    assert_valid(&(twice("", "") + waits));
+    assert_valid(&twice("name: \"a\", ", "name: \"b\", "));
+    assert_rejected(&twice("name: \"a\", ", "name: \"a\", "), ".name", "duplicate fault name \"a\"");
+    assert_rejected(&twice("name: \"\", ", ""), ".name", "`name` must not be empty");
 }
 
 #[test]
-fn whole_places_need_regions() {
+fn zone_and_region_loss_require_regions() {
     let (before, rest) = GOOD.split_once("    regions:").expect("there are regions");
     let (_, after) = rest.split_once('\n').expect("they are one line");
     let nowhere = format!("{before}{after}").replace(", regions: [\"eu\"]", "").replace("region: \"eu\", zone: 1", "");
-    assert_eq!(complaints(&nowhere), None);
+    assert_eq!(rendered_errors(&nowhere), None);
     for what in ["LoseZone", "LoseRegion"] {
-        let said = complaints(&nowhere.replace("what: LoseNodes", &format!("what: {what}"))).unwrap_or_default();
-        assert!(said.contains(&format!("{what} requires `regions`, but the scenario declares none")), "{said}");
-        assert!(said.contains("at faults[0].what\n") && said.contains("regions: { \"here\""), "{said}");
+        let output = rendered_errors(&nowhere.replace("what: LoseNodes", &format!("what: {what}"))).unwrap_or_default();
+        assert!(output.contains(&format!("{what} requires `regions`, but the scenario declares none")), "{output}");
+        assert!(output.contains("at faults[0].what\n") && output.contains("regions: { \"here\""), "{output}");
     }
 }
 
 #[test]
-fn numbers_of_pods_and_nodes() {
+fn pod_and_node_numbers_must_be_in_range() {
     // In this scenario, no pod or node is ever replaced.
     let still = GOOD.replace("what: LoseNodes", "what: Slow(2.0)").replace(FAULT, "FAULT");
-    let said = |target: &str| {
+    let errors_for = |target: &str| {
         let fault = format!("(what: Pause, target: ({target}), when: At(\"1min\")),");
-        complaints(&still.replace("FAULT", &fault)).unwrap_or_default() + "\n"
+        rendered_errors(&still.replace("FAULT", &fault)).unwrap_or_default() + "\n"
     };
     for (target, at, message) in [
         ("service: \"shop\", pod: 10", "pod", "pods are numbered from 0 to 9"),
@@ -267,36 +271,39 @@ fn numbers_of_pods_and_nodes() {
         ("pod: 100", "pod", "pods are numbered from 0 to 99"),
         ("node: 12", "node", "nodes are numbered from 0 to 11"),
     ] {
-        let said = said(target);
-        assert!(said.contains(message) && said.contains(&format!("at faults[2].target.{at}\n")), "{said}");
+        let output = errors_for(target);
+        assert!(output.contains(message) && output.contains(&format!("at faults[2].target.{at}\n")), "{output}");
     }
     for target in ["service: \"shop\", pod: 9", "service: \"stock\", pod: 1", "node: 11"] {
-        assert_eq!(said(target), "\n", "{target}");
+        assert_eq!(errors_for(target), "\n", "{target}");
     }
     // Replacement pods get new numbers, so any number is valid if pods can be replaced.
-    fine("(what: Pause, target: (pod: 100), when: At(\"1min\")),");
+    assert_valid("(what: Pause, target: (pod: 100), when: At(\"1min\")),");
 }
 
 #[test]
-fn circles_of_faults() {
+fn trigger_cycles_are_reported_once() {
     let on = |name: &str, fact: &str| format!("(name: \"{name}\", what: Slow(2.0), when: On(fact: {fact})),");
-    fine(&[on("a", "Begins(\"b\")"), on("b", "Ends(\"c\")"), on("c", "NodeLost")].concat());
-    let circle = [on("a", "Begins(\"b\")"), on("b", "Ends(\"c\")"), on("c", "Begins(\"b\")")].concat();
-    let said = complaints(&GOOD.replace(FAULT, &circle)).unwrap_or_default();
-    assert!(said.contains("none of them fires: b -> c -> b") && said.contains("at faults[3].when.fact\n"), "{said}");
-    assert_eq!(said.matches("error").count(), 1, "{said}");
+    assert_valid(&[on("a", "Begins(\"b\")"), on("b", "Ends(\"c\")"), on("c", "NodeLost")].concat());
+    let cycle = [on("a", "Begins(\"b\")"), on("b", "Ends(\"c\")"), on("c", "Begins(\"b\")")].concat();
+    let output = rendered_errors(&GOOD.replace(FAULT, &cycle)).unwrap_or_default();
+    assert!(
+        output.contains("none of them fires: b -> c -> b") && output.contains("at faults[3].when.fact\n"),
+        "{output}"
+    );
+    assert_eq!(output.matches("error").count(), 1, "{output}");
 }
 
 #[test]
-fn checks() {
+fn steady_state_checks_are_validated() {
     let with = |checks: &str| GOOD.replace("    faults: [", &format!("    {checks},\n    faults: ["));
     for good in [
         "guard: true, steady_state: { \"a\": (workload: \"crowd\", good: \"99%\", within: \"1s\", window: \"5s\") }",
         "steady_state: { \"a\": (service: \"shop\", ready: 3) }",
     ] {
-        assert_eq!(complaints(&with(good)), None, "{good}");
+        assert_eq!(rendered_errors(&with(good)), None, "{good}");
     }
-    for (wrong, message) in [
+    for (invalid, message) in [
         ("guard: true", "`guard` requires at least one entry in `steady_state`"),
         ("steady_state: { \"a\": () }", "must set exactly one of `workload` and `service`"),
         ("steady_state: { \"a\": (workload: \"crwd\", good: \"9%\") }", "did you mean `crowd`?"),
@@ -314,7 +321,7 @@ fn checks() {
         ("steady_state: { \"a\": (service: \"shop\") }", "a service check requires `ready`"),
         ("steady_state: { \"a\": (service: \"shop\", ready: 1, good: \"9%\") }", "use a separate check"),
     ] {
-        let said = complaints(&with(wrong)).unwrap_or_else(|| panic!("{wrong} should be wrong"));
-        assert!(said.contains(message), "{said}");
+        let output = rendered_errors(&with(invalid)).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        assert!(output.contains(message), "{output}");
     }
 }

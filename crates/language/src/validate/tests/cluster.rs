@@ -5,8 +5,8 @@ use insta::assert_snapshot;
 use super::*;
 
 #[test]
-fn settings_of_the_cluster() {
-    let said = changed(&[
+fn invalid_cluster_settings_are_rejected() {
+    let output = errors_after(&[
         ("Delay(\"300ms\")", "Delay(\"30min\")"),
         ("Exponential(mean: \"1s\")", "Exponential(mean: \"0s\")"),
         ("Exponential(mean: \"1s\")", "Empirical(file: \"no-lag.csv\")"),
@@ -15,7 +15,7 @@ fn settings_of_the_cluster() {
         ("crash_loop: (max: \"1min\")", "crash_loop: (max: \"10min\")"),
         ("monitor_period: \"5s\"", "monitor_period: \"1min\""),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E007]: the control plane delay must be shorter than the run (30min), found 30min
      --> shop.ron:6:24
       |
@@ -61,8 +61,8 @@ fn settings_of_the_cluster() {
 }
 
 #[test]
-fn pods() {
-    let said = changed(&[
+fn invalid_pod_settings_are_rejected() {
+    let output = errors_after(&[
         ("cpu_limit: \"2\"", "cpu_limit: \"0\""),
         ("cpu_limit: \"2\"", "cpu_limit: \"0.5\""),
         ("workers: None", "workers: None, cores: 0"),
@@ -70,7 +70,7 @@ fn pods() {
         ("pull: \"5s\"", "pull: Empirical(file: \"no-pulls.csv\")"),
         ("cv: 0.5", "cv: -1"),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E007]: `cpu_limit` must be greater than 0; omit it for no limit
       --> shop.ron:17:40
        |
@@ -110,8 +110,8 @@ fn pods() {
 }
 
 #[test]
-fn probes_and_budgets() {
-    let said = changed(&[
+fn invalid_probes_and_disruption_budgets_are_rejected() {
+    let output = errors_after(&[
         ("liveness: (endpoint: \"health\")", "liveness: (endpoint: \"helth\")"),
         ("deep: (endpoint: \"buy\")", "deep: (period: \"5s\")"),
         ("readiness: (period: \"2s\")", "readiness: (period: \"0s\")"),
@@ -121,7 +121,7 @@ fn probes_and_budgets() {
         ("liveness: (endpoint: \"health\")", "liveness: (success_threshold: 2)"),
         ("MinAvailable(\"80%\")", "MinAvailable(\"800%\")"),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E008]: unknown probe endpoint "helth"
       --> shop.ron:20:38
        |
@@ -177,8 +177,8 @@ fn probes_and_budgets() {
 }
 
 #[test]
-fn members_of_the_control_plane() {
-    let with = |members: &str| complaints(&GOOD.replace("Delay(\"300ms\")", members));
+fn control_plane_raft_settings_are_validated() {
+    let with = |members: &str| rendered_errors(&GOOD.replace("Delay(\"300ms\")", members));
     for good in [
         "Raft",
         "Raft(members: 1)",
@@ -187,7 +187,7 @@ fn members_of_the_control_plane() {
     ] {
         assert_eq!(with(good), None, "{good}");
     }
-    for (wrong, at, message) in [
+    for (invalid, at, message) in [
         ("Raft(members: 0)", "members", "`members` must be at least 1"),
         ("Raft(members: 11)", "members", "must be at most 9, found 11"),
         ("Raft(regions: [\"asia\"])", "regions[0]", "unknown region \"asia\""),
@@ -198,14 +198,14 @@ fn members_of_the_control_plane() {
         ("Raft(raft: (election_timeout: (\"1s\", \"2min\")))", "raft.election_timeout", "must be at most 50s"),
         ("Raft(raft: (trailing: 9))", "raft.trailing", "not supported for the control plane"),
     ] {
-        let said = with(wrong).unwrap_or_else(|| panic!("{wrong} should be wrong"));
-        assert!(format!("{said}\n").contains(&format!("{at}\n")) && said.contains(message), "{said}");
+        let output = with(invalid).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        assert!(format!("{output}\n").contains(&format!("{at}\n")) && output.contains(message), "{output}");
     }
 }
 
 #[test]
-fn services_that_need_one_another_are_told_of_and_run() {
-    let said = |web: &str, api: &str, db: &str| {
+fn circular_startup_dependencies_are_only_a_warning() {
+    let messages_for = |web: &str, api: &str, db: &str| {
         let service = |pod: &str| format!("(pod: ({pod}), endpoints: {{ \"get\": [] }})");
         let [web, api, db] = [web, api, db].map(service);
         let text = format!(
@@ -215,13 +215,13 @@ fn services_that_need_one_another_are_told_of_and_run() {
         );
         match crate::parse(&Source::new("order.ron", text), Path::new("")) {
             Ok(loaded) => crate::validate::deadlocks(&loaded.scenario).into_iter().map(|found| found.message).collect(),
-            Err(wrong) => vec![wrong.0[0].message.clone()],
+            Err(errors) => vec![errors.0[0].message.clone()],
         }
     };
-    assert_eq!(said("needs: [\"api\", \"db\"]", "needs: [\"db\"]", ""), [""; 0]);
-    let circle = "circular startup dependency: api -> db -> api";
-    assert_eq!(said("needs: [\"db\"]", "needs: [\"db\"]", "needs: [\"api\"]"), [circle]);
-    assert_eq!(said("", "", "needs: [\"db\"]"), ["circular startup dependency: db -> db"]);
-    assert_eq!(said("needs: [\"dv\"]", "", ""), ["unknown service \"dv\""]);
-    assert_eq!(said("waits: true", "", ""), ["`waits` requires at least one service in `needs`"]);
+    assert_eq!(messages_for("needs: [\"api\", \"db\"]", "needs: [\"db\"]", ""), [""; 0]);
+    let cycle = "circular startup dependency: api -> db -> api";
+    assert_eq!(messages_for("needs: [\"db\"]", "needs: [\"db\"]", "needs: [\"api\"]"), [cycle]);
+    assert_eq!(messages_for("", "", "needs: [\"db\"]"), ["circular startup dependency: db -> db"]);
+    assert_eq!(messages_for("needs: [\"dv\"]", "", ""), ["unknown service \"dv\""]);
+    assert_eq!(messages_for("waits: true", "", ""), ["`waits` requires at least one service in `needs`"]);
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::complaints;
+use super::rendered_errors;
 
 const GOOD: &str = r#"Scenario(
     name: "components", duration: "1min",
@@ -29,8 +29,8 @@ const GOOD: &str = r#"Scenario(
 )"#;
 
 #[test]
-fn components_are_used_for_what_they_are_there_for() {
-    assert_eq!(complaints(GOOD), None);
+fn invalid_components_and_uses_are_rejected() {
+    assert_eq!(rendered_errors(GOOD), None);
     let mut all = String::new();
     for (from, to) in [
         (r#"Cache(entries: 10)"#, r#"Cache(entries: 0)"#),
@@ -75,8 +75,8 @@ fn components_are_used_for_what_they_are_there_for() {
         (r#"do: Reshard("rows")"#, r#"do: Restore("rows")"#),
     ] {
         assert_eq!(GOOD.matches(from).count(), 1, "{from} must be unique");
-        let said = complaints(&GOOD.replace(from, to)).unwrap_or_else(|| panic!("{to} should be wrong"));
-        writeln!(all, "{said}\n").unwrap();
+        let output = rendered_errors(&GOOD.replace(from, to)).unwrap_or_else(|| panic!("{to} should be wrong"));
+        writeln!(all, "{output}\n").unwrap();
     }
     insta::assert_snapshot!(all);
 }
@@ -84,12 +84,12 @@ fn components_are_used_for_what_they_are_there_for() {
 #[test]
 fn the_name_of_a_pool_does_not_change_the_path_of_its_error() {
     let text = GOOD.replace("\"connections\"", "\"tokens\"").replace("max: 8", r#"connect: "packers/pack""#);
-    let errors = complaints(&text).unwrap_or_default();
+    let errors = rendered_errors(&text).unwrap_or_default();
     assert!(errors.contains("at components.tokens.connect"), "{errors}");
 }
 
 #[test]
-fn models_share_gpus_that_there_are() {
+fn invalid_gpu_sharing_is_rejected() {
     const MODELS: &str = r#"Scenario(
         name: "models", duration: "1min",
         nodes: { "gpus": (count: 2, cpu: "8", memory: "32GiB", gpus: 1) },
@@ -100,8 +100,8 @@ fn models_share_gpus_that_there_are() {
         services: { "all": (workers: None, endpoints: { "ask": [Use(of: "fraud"), Use(of: "chat")] }) },
         workloads: { "people": (to: "all", rate: "1/s") },
     )"#;
-    assert_eq!(complaints(MODELS), None);
-    for (from, to, wrong) in [
+    assert_eq!(rendered_errors(MODELS), None);
+    for (from, to, expected) in [
         (r#"Llm(on: "gpus")"#, r#"Llm(on: "gpu")"#, "unknown component \"gpu\""),
         (r#"Llm(on: "gpus")"#, r#"Llm(on: "fraud")"#, "must name a Gpus component, but \"fraud\" is a Batcher"),
         (r#"Llm(on: "gpus")"#, r#"Llm(keep_alive: "1h")"#, "applies only to a model on shared GPUs"),
@@ -116,7 +116,7 @@ fn models_share_gpus_that_there_are() {
         ),
         (r#""gpus": Gpus()"#, r#""gpus": Gpus(), "idle": Gpus()"#, "no model runs on these GPUs"),
     ] {
-        let said = complaints(&MODELS.replace(from, to)).unwrap_or_else(|| panic!("{to} should be wrong"));
-        assert!(said.contains(wrong), "{to}: {said}");
+        let output = rendered_errors(&MODELS.replace(from, to)).unwrap_or_else(|| panic!("{to} should be wrong"));
+        assert!(output.contains(expected), "{to}: {output}");
     }
 }

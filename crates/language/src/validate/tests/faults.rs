@@ -5,8 +5,8 @@ use insta::assert_snapshot;
 use super::*;
 
 #[test]
-fn targets() {
-    let said = changed(&[
+fn invalid_fault_targets_are_rejected() {
+    let output = errors_after(&[
         ("service: \"shop\", percent", "service: \"shpo\", percent"),
         ("region: \"eu\", zone: 1", "region: \"eo\", zone: 1"),
         ("pool: \"small\"", "pool: \"smal\""),
@@ -17,7 +17,7 @@ fn targets() {
         ("percent: \"50%\"", "percent: \"150%\""),
         ("percent: \"50%\"", "percent: \"50%\", count: 2"),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E008]: unknown service "shpo"
       --> shop.ron:37:41
        |
@@ -83,8 +83,8 @@ fn targets() {
 }
 
 #[test]
-fn times() {
-    let said = changed(&[
+fn invalid_fault_times_are_rejected() {
+    let output = errors_after(&[
         ("At(\"5min\")", "At(\"30min\")"),
         ("lasts: \"5min\"", "lasts: \"0s\""),
         ("when: At(\"10min\")", "when: At(\"10min\"), lasts: \"1min\""),
@@ -93,7 +93,7 @@ fn times() {
             "what: Reclaim(\"30s\"), when: At(\"10min\"), lasts: \"5min\"",
         ),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E007]: 30min must be before the end of the run (30min)
       --> shop.ron:36:66
        |

@@ -12,7 +12,7 @@ mod pipelines;
 mod releases;
 mod scaling;
 mod shorthands;
-mod slips;
+mod typos;
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -22,25 +22,25 @@ use crate::text::Source;
 /// A valid scenario that uses every kind of cluster setting.
 const GOOD: &str = include_str!("good.ron");
 
-fn complaints(text: &str) -> Option<String> {
-    let wrong = crate::parse(&Source::new("shop.ron", text), Path::new("../../scenarios"));
-    wrong.err().map(|diagnostics| diagnostics.render(false))
+fn rendered_errors(text: &str) -> Option<String> {
+    let result = crate::parse(&Source::new("shop.ron", text), Path::new("../../scenarios"));
+    result.err().map(|diagnostics| diagnostics.render(false))
 }
 
 /// The rendered errors for `GOOD` with each of these replacements, applied one at a time.
-fn changed(changes: &[(&str, &str)]) -> String {
+fn errors_after(changes: &[(&str, &str)]) -> String {
     let mut all = String::new();
     for (from, to) in changes {
         assert_eq!(GOOD.matches(from).count(), 1, "{from} must be unique");
-        let said = complaints(&GOOD.replace(from, to)).unwrap_or_else(|| panic!("{to} should be wrong"));
-        writeln!(all, "{said}\n").unwrap();
+        let output = rendered_errors(&GOOD.replace(from, to)).unwrap_or_else(|| panic!("{to} should be wrong"));
+        writeln!(all, "{output}\n").unwrap();
     }
     all
 }
 
 #[test]
-fn what_is_right_is_let_through() {
-    assert_eq!(complaints(GOOD), None);
+fn valid_scenarios_are_accepted() {
+    assert_eq!(rendered_errors(GOOD), None);
     for (from, to) in [
         // Kubernetes brings a replica count back within the autoscaler's limits.
         ("replicas: 4", "replicas: 400"),
@@ -48,6 +48,6 @@ fn what_is_right_is_let_through() {
         ("(replicas: 2, autoscaler", "(replicas: 0, autoscaler"),
         ("MinAvailable(\"80%\")", "MaxUnavailable(0)"),
     ] {
-        assert_eq!(complaints(&GOOD.replace(from, to)), None, "{to}");
+        assert_eq!(rendered_errors(&GOOD.replace(from, to)), None, "{to}");
     }
 }

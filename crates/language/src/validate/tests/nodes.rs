@@ -5,8 +5,8 @@ use insta::assert_snapshot;
 use super::*;
 
 #[test]
-fn nodes_and_what_fits_on_them() {
-    let said = changed(&[
+fn invalid_node_pools_and_oversized_pods_are_rejected() {
+    let output = errors_after(&[
         ("cpu: \"8\"", "cpu: 8"),
         ("cpu: \"8\"", "cpu: \"0\""),
         ("memory: \"8GiB\"", "memory: \"8GiB\", pods: 0, price: -1"),
@@ -14,7 +14,7 @@ fn nodes_and_what_fits_on_them() {
         ("pod: (cpu: \"1\", cpu_limit: \"2\"", "pod: (cpu: \"9\", cpu_limit: \"10\""),
         ("count: 9, cpu: \"8\"", "count: 999999, cpu: \"8\""),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E005]: expected cores as text, such as "2" or "500m", found the number 8
       --> shop.ron:12:37
        |
@@ -66,8 +66,8 @@ fn nodes_and_what_fits_on_them() {
 }
 
 #[test]
-fn nodes_that_come_and_go() {
-    let said = changed(&[
+fn invalid_node_scaling_labels_and_taints_are_rejected() {
+    let output = errors_after(&[
         ("cpu: \"8\", memory: \"32GiB\"", "cpu: \"8\", memory: \"32GiB\", scale: (min: 5, max: 3)"),
         ("cpu: \"8\", memory: \"32GiB\"", "cpu: \"8\", memory: \"32GiB\", scale: (max: 0)"),
         (
@@ -79,7 +79,7 @@ fn nodes_that_come_and_go() {
         ("cpu: \"8\", memory: \"32GiB\"", "cpu: \"8\", memory: \"32GiB\", taints: [(key: \"\", effect: NoSchedule)]"),
         ("crash_loop: (max: \"1min\")", "node_autoscaler: (scan_interval: \"0s\")"),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E007]: `max` must be at least `min` (5), found 3
       --> shop.ron:12:80
        |
@@ -125,8 +125,8 @@ fn nodes_that_come_and_go() {
 }
 
 #[test]
-fn wishes_of_pods() {
-    let said = changed(&[
+fn invalid_placement_and_scheduler_settings_are_rejected() {
+    let output = errors_after(&[
         ("pull: \"5s\"", "labels: {\"app\": \"shop\"}"),
         ("pull: \"5s\"", "spread: [(over: Zone, max_skew: 0)]"),
         ("pull: \"5s\"", "near: [(labels: {\"app\": \"stock\"}, on: Node, weight: 101)]"),
@@ -141,7 +141,7 @@ fn wishes_of_pods() {
             "scheduler: (scores: [(plugin: NodeResourcesFit(strategy: RequestedToCapacityRatio([(50, 3), (20, 9)])), weight: 0)])",
         ),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E007]: label `app` is reserved for the service name; use another key
       --> shop.ron:17:79
        |
@@ -195,11 +195,11 @@ fn wishes_of_pods() {
 }
 
 #[test]
-fn what_a_provider_has_and_what_is_reserved() {
+fn provider_capacity_and_reservations_are_validated() {
     let nodes =
-        |text: &str| complaints(&GOOD.replace("\"big\": (count: 9, ", &format!("\"big\": (count: 9, {text}, ")));
+        |text: &str| rendered_errors(&GOOD.replace("\"big\": (count: 9, ", &format!("\"big\": (count: 9, {text}, ")));
     assert_eq!(nodes("capacity: 12, scale: (max: 20), reserved: (count: 9, price: 0.1)"), None);
-    for (wrong, message) in [
+    for (invalid, message) in [
         ("capacity: 8, scale: (max: 20)", "must be at least the pool's `count` (9), found 8"),
         ("capacity: 12", "no effect on a pool that does not autoscale"),
         (
@@ -209,16 +209,16 @@ fn what_a_provider_has_and_what_is_reserved() {
         ("reserved: (count: 0, price: 0.1)", "omit `reserved` to reserve no nodes"),
         ("reserved: (count: 2, price: -1.0)", "the price per node-hour must be between 0 and"),
     ] {
-        let said = nodes(wrong).unwrap_or_else(|| panic!("{wrong} should be wrong"));
-        assert!(said.contains(message), "{said}");
+        let output = nodes(invalid).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        assert!(output.contains(message), "{output}");
     }
     let provider =
-        |text: &str| complaints(&GOOD.replace("endpoint_lag:", &format!("provider: ({text}), endpoint_lag:")));
+        |text: &str| rendered_errors(&GOOD.replace("endpoint_lag:", &format!("provider: ({text}), endpoint_lag:")));
     assert_eq!(provider("launches: \"30/min\""), None);
-    for (wrong, field, message) in
+    for (invalid, field, message) in
         [("launches: \"0/s\"", "launches", "must be greater than 0/s"), ("burst: 0", "burst", "must be at least 1")]
     {
-        let said = provider(wrong).unwrap_or_else(|| panic!("{wrong} should be wrong"));
-        assert!(said.contains(message) && said.contains(&format!("at cluster.provider.{field}")), "{said}");
+        let output = provider(invalid).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        assert!(output.contains(message) && output.contains(&format!("at cluster.provider.{field}")), "{output}");
     }
 }

@@ -12,7 +12,7 @@ fn set(argument: &str) -> Result<crate::schema::Scenario, String> {
 }
 
 #[test]
-fn parts_that_the_file_does_not_mention_are_made() {
+fn overrides_create_missing_parent_structs() {
     let grace = set("services.shop.pod.termination.grace_period=1s").unwrap();
     assert_eq!(grace.services["shop"].pod.termination.grace_period.to_string(), "1s");
     let probe = set("services.stock.probes.liveness.period=2s").unwrap();
@@ -31,9 +31,9 @@ fn quantities_need_no_quotes() {
 }
 
 #[test]
-fn parts_that_do_not_exist_are_refused_with_what_there_is() {
-    let said = ["services.shop.pod.terminaton.grace_period=1s", "services.shop.pod.termination.grace=1s"];
-    assert_snapshot!(said.map(|argument| set(argument).expect_err(argument)).join("\n\n"), @"
+fn unknown_fields_are_rejected_with_suggestions() {
+    let arguments = ["services.shop.pod.terminaton.grace_period=1s", "services.shop.pod.termination.grace=1s"];
+    assert_snapshot!(arguments.map(|argument| set(argument).expect_err(argument)).join("\n\n"), @"
     error[E001]: unexpected field `terminaton` in `Pod`
      --> --set:1:19
       |

@@ -15,17 +15,18 @@ const GOOD_PIPELINE: &str = r#"
 
 /// The error messages for the pipeline with `from` replaced by `to`, without locations or the error about the `stock`
 /// release.
-fn said(from: &str, to: &str) -> String {
+fn errors_for(from: &str, to: &str) -> String {
     assert!(GOOD_PIPELINE.contains(from), "{from}");
-    let said = complaints(&GOOD.replace("    faults: [", &GOOD_PIPELINE.replacen(from, to, 1))).unwrap_or_default();
-    let errors = said.lines().filter(|line| line.starts_with("error") && !line.contains("several groups"));
+    let output =
+        rendered_errors(&GOOD.replace("    faults: [", &GOOD_PIPELINE.replacen(from, to, 1))).unwrap_or_default();
+    let errors = output.lines().filter(|line| line.starts_with("error") && !line.contains("several groups"));
     errors.collect::<Vec<_>>().join("\n")
 }
 
 #[test]
-fn what_is_wrong_is_said() {
-    assert_eq!(said("", ""), "");
-    for (from, to, complaint) in [
+fn invalid_pipelines_are_rejected() {
+    assert_eq!(errors_for("", ""), "");
+    for (from, to, expected) in [
         ("Every(interval: \"5min\")", "On(fact: NodeLost)", "must be a time-based schedule"),
         ("{ \"shop v2\": 1 }", "{ \"shop v3\": 1 }", "unknown release \"shop v3\""),
         ("{ \"shop v2\": 1 }", "{}", "must be greater than 0, or the team never pushes a change"),
@@ -49,7 +50,7 @@ fn what_is_wrong_is_said() {
             "pipeline \"shop\" already deploys the same service",
         ),
     ] {
-        let said = said(from, to);
-        assert!(said.contains(complaint), "{to}: {said}");
+        let output = errors_for(from, to);
+        assert!(output.contains(expected), "{to}: {output}");
     }
 }

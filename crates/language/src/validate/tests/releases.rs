@@ -7,16 +7,16 @@ fn with(release: &str) -> String {
 }
 
 /// The error messages for a scenario with this release, without their locations.
-fn said(release: &str) -> String {
-    let said = complaints(&with(release)).unwrap_or_default();
-    said.lines().filter(|line| line.starts_with("error")).collect::<Vec<_>>().join("\n")
+fn release_errors(release: &str) -> String {
+    let output = rendered_errors(&with(release)).unwrap_or_default();
+    output.lines().filter(|line| line.starts_with("error")).collect::<Vec<_>>().join("\n")
 }
 
 #[test]
-fn what_is_wrong_is_said() {
+fn invalid_releases_are_rejected() {
     let good = "(service: \"shop\", when: At(\"1min\"), version: (name: \"v2\"))";
-    assert_eq!(said(good), "");
-    for (from, to, complaint) in [
+    assert_eq!(release_errors(good), "");
+    for (from, to, expected) in [
         ("\"shop\"", "\"shpo\"", "error[E008]: unknown service \"shpo\""),
         ("1min", "40min", "error[E007]: the release must start before the run ends (30min), found 40min"),
         ("\"v2\"", "\"v1\"", "error[E007]: \"shop\" already runs version \"v1\""),
@@ -36,38 +36,40 @@ fn what_is_wrong_is_said() {
             "error[E007]: step 1: the weight must be at most 100, found 101",
         ),
     ] {
-        assert_eq!(said(&good.replace(from, to)), complaint, "{to}");
+        assert_eq!(release_errors(&good.replace(from, to)), expected, "{to}");
     }
-    let groups = said("(service: \"stock\", when: At(\"1min\"), version: (name: \"v2\"))");
+    let groups = release_errors("(service: \"stock\", when: At(\"1min\"), version: (name: \"v2\"))");
     assert!(groups.contains("has several groups"), "{groups}");
 }
 
 #[test]
-fn a_version_that_comes_again_is_what_it_was() {
-    let of = |versions: &[&str]| {
+fn reused_version_names_must_keep_their_settings() {
+    let errors_for = |versions: &[&str]| {
         let release = |version: &&str| format!("(service: \"shop\", when: At(\"1min\"), version: ({version}))");
-        said(&versions.iter().map(release).collect::<Vec<_>>().join(", "))
+        release_errors(&versions.iter().map(release).collect::<Vec<_>>().join(", "))
     };
     let (slow, back) = (r#"name: "v2", latency: 2.0"#, r#"name: "v1""#);
-    assert_eq!(of(&[slow, back, r#"name: "v2""#, slow, back]), "");
+    assert_eq!(errors_for(&[slow, back, r#"name: "v2""#, slow, back]), "");
     assert_eq!(
-        of(&[slow, r#"name: "v2", latency: 3.0"#]),
+        errors_for(&[slow, r#"name: "v2", latency: 3.0"#]),
         "error[E007]: \"shop\" already has a version \"v2\" with different settings"
     );
     assert_eq!(
-        of(&[slow, r#"name: "v1", latency: 3.0"#]),
+        errors_for(&[slow, r#"name: "v1", latency: 3.0"#]),
         "error[E007]: \"shop\" already has a version \"v1\" with different settings"
     );
 }
 
 #[test]
-fn analyses_get_the_requests_that_they_need() {
-    let said = |rollout: &str| {
+fn analyses_with_too_little_traffic_are_rejected() {
+    let rollout_errors = |rollout: &str| {
         let release = format!("(service: \"shop\", when: At(\"1min\"), version: (name: \"v2\"), rollout: {rollout})");
-        complaints(&with(&release)).unwrap_or_default()
+        rendered_errors(&with(&release)).unwrap_or_default()
     };
     let step = |weight: u32, rest: &str| {
-        said(&format!("Canary(steps: [SetWeight({weight}), Analysis(checks: [ErrorRate(max: \"2%\")], {rest})])"))
+        rollout_errors(&format!(
+            "Canary(steps: [SetWeight({weight}), Analysis(checks: [ErrorRate(max: \"2%\")], {rest})])"
+        ))
     };
     insta::assert_snapshot!(step(1, r#"interval: "30s""#), @r#"
     error[E007]: too little traffic for the analysis: 1% of 10 req/s is 3 requests in 30s, but 20 are required
@@ -81,30 +83,30 @@ fn analyses_get_the_requests_that_they_need() {
     assert_eq!(step(7, r#"interval: "30s""#), "");
     assert_eq!(step(1, r#"interval: "30s", count: 2, inconclusive_limit: 2"#), "", "nothing waits for these");
     let background = |pause: &str| {
-        said(&format!(
+        rollout_errors(&format!(
             "Canary(steps: [SetWeight(1), Pause(\"{pause}\"), SetWeight(50)], analysis: (checks: [ErrorRate(max: \"2%\")]))"
         ))
     };
     assert!(background("1min").contains("1% of 10 req/s is 6 requests in 1min, but 20 are required"));
     assert_eq!(background("30s"), "", "half of the time it has more");
     assert!(
-        said("Progressive(checks: [ErrorRate(max: \"2%\")], min_requests: 80)")
+        rollout_errors("Progressive(checks: [ErrorRate(max: \"2%\")], min_requests: 80)")
             .contains("10% of 10 req/s is 60 requests")
     );
     // The sample size that an A/B test needs is known in advance.
-    let thin = said("AbTest(effect: \"0.5%\")");
+    let thin = rollout_errors("AbTest(effect: \"0.5%\")");
     assert!(
         thin.contains("50% of 10 req/s is 3000 requests in 10min") && thin.contains("increase `duration` to"),
         "{thin}"
     );
-    assert_eq!(said("AbTest(effect: \"2%\")"), "");
+    assert_eq!(rollout_errors("AbTest(effect: \"2%\")"), "");
 }
 
 #[test]
-fn strategies_that_could_not_be() {
-    let said = |rollout: &str| {
+fn invalid_rollout_strategies_are_rejected() {
+    let rollout_errors = |rollout: &str| {
         let release = format!("(service: \"shop\", when: At(\"1min\"), version: (name: \"v2\"), rollout: {rollout})");
-        complaints(&with(&release)).unwrap_or_default() + "\n"
+        rendered_errors(&with(&release)).unwrap_or_default() + "\n"
     };
     let analysis = |rest: &str| format!("Rolling(undo: true, analysis: (checks: [ErrorRate(max: \"2%\")], {rest}))");
     for fine in [
@@ -116,7 +118,7 @@ fn strategies_that_could_not_be() {
         &analysis("count: 1, failure_limit: -1"),
         &analysis("count: None, failure_limit: 50"),
     ] {
-        assert_eq!(said(fine), "\n", "{fine}");
+        assert_eq!(rollout_errors(fine), "\n", "{fine}");
     }
     let checks = |check: &str| format!("Progressive(checks: [ErrorRate(max: \"2%\"), {check}])");
     for (rollout, at, message) in [
@@ -158,23 +160,23 @@ fn strategies_that_could_not_be() {
             "must be at most `count` (2), found 3",
         ),
     ] {
-        let said = said(rollout);
-        assert!(said.contains(message), "{rollout}: {said}");
-        assert!(said.contains(&format!("at releases[0].rollout{at}\n")), "{rollout}: {said}");
+        let output = rollout_errors(rollout);
+        assert!(output.contains(message), "{rollout}: {output}");
+        assert!(output.contains(&format!("at releases[0].rollout{at}\n")), "{rollout}: {output}");
     }
 }
 
 #[test]
-fn releases_begin_once() {
+fn each_release_must_be_deployed_exactly_once() {
     let release = |when: &str| format!("(service: \"shop\", {when}version: (name: \"v2\"))");
     let deploy = |when: &str| format!("(what: Deploy(\"shop v2\"), when: {when}),");
-    let of = |releases: &str, faults: &str| {
+    let errors_for = |releases: &str, faults: &str| {
         let text = with(releases).replace("    faults: [", &format!("    faults: [{faults}"));
-        complaints(&text).unwrap_or_default() + "\n"
+        rendered_errors(&text).unwrap_or_default() + "\n"
     };
     let none = release("");
     for when in ["At(\"1min\")", "Times([\"1min\"])", "On(fact: NodeLost)"] {
-        assert_eq!(of(&none, &deploy(when)), "\n", "{when}");
+        assert_eq!(errors_for(&none, &deploy(when)), "\n", "{when}");
     }
     for (releases, faults, at, message) in [
         (&none, String::new(), "releases[0]", "this release is never deployed"),
@@ -188,7 +190,7 @@ fn releases_begin_once() {
         (&none, deploy("On(fact: NodeLost, times: 2)"), "faults[0].when.times", "deployed only once, not 2 times"),
         (&none, deploy("On(fact: Phase(\"shop v2\", Promoted))"), "faults[0].when.fact", "waits for itself"),
     ] {
-        let said = of(releases, &faults);
-        assert!(said.contains(message) && said.contains(&format!("at {at}\n")), "{said}");
+        let output = errors_for(releases, &faults);
+        assert!(output.contains(message) && output.contains(&format!("at {at}\n")), "{output}");
     }
 }

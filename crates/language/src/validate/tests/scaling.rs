@@ -5,8 +5,8 @@ use insta::assert_snapshot;
 use super::*;
 
 #[test]
-fn limits() {
-    let said = changed(&[
+fn invalid_autoscaler_limits_are_rejected() {
+    let output = errors_after(&[
         ("Hpa(max: 10", "Hpa(max: 10, min: 11"),
         ("Hpa(max: 10", "Hpa(max: 1000000"),
         ("Hpa(max: 10", "Hpa(max: 10, sync_period: \"0s\""),
@@ -15,7 +15,7 @@ fn limits() {
         ("(replicas: 2, autoscaler: QueueLength(average: 5, queue: \"shop\"))", "(replicas: 0)"),
         ("replicas: 4", "replicas: 0"),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E007]: must be at least `min` (11), found 10
       --> shop.ron:24:34
        |
@@ -61,15 +61,15 @@ fn limits() {
 }
 
 #[test]
-fn what_is_measured() {
-    let said = changed(&[
+fn invalid_autoscaler_metrics_are_rejected() {
+    let output = errors_after(&[
         ("QueueLength(average: 5, queue: \"shop\")", "Hpa(max: 4)"),
         ("QueueLength(average: 5, queue: \"shop\")", "Hpa(max: 4, metrics: [Cpu(utilization: \"50%\")])"),
         ("QueueLength(average: 5, queue: \"shop\")", "Threshold(max: 4)"),
         ("QueueLength(average: 5, queue: \"shop\")", "Hpa(max: 4, memory: \"50%\")"),
         ("cpu: \"70%\"", "cpu: \"70.5%\""),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E007]: scaling on CPU utilisation requires a CPU request, but the pods have none
       --> shop.ron:30:48
        |
@@ -111,8 +111,8 @@ fn what_is_measured() {
 }
 
 #[test]
-fn signals() {
-    let said = changed(&[
+fn unknown_names_in_signals_are_rejected() {
+    let output = errors_after(&[
         ("queue: \"shop\"", "queue: \"shpo\""),
         ("Waiting(\"stock\")", "Rate(\"stok\")"),
         ("Waiting(\"stock\")", "Workload(\"crowds\")"),
@@ -122,7 +122,7 @@ fn signals() {
             "Predictive(max: 9, per_replica: \"5/s\", load: Workload(\"bots\"))",
         ),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E008]: unknown service "shpo"
       --> shop.ron:30:79
        |
@@ -164,8 +164,8 @@ fn signals() {
 }
 
 #[test]
-fn histories() {
-    let said = changed(&[
+fn invalid_history_files_are_rejected() {
+    let output = errors_after(&[
         (
             "QueueLength(average: 5, queue: \"shop\")",
             "Predictive(max: 9, per_replica: \"5/s\", history: (file: \"no-history.csv\"))",
@@ -179,7 +179,7 @@ fn histories() {
             "Predictive(max: 9, per_replica: \"5/s\", history: (file: \"data/worldcup98.csv\", until: \"9999h\"))",
         ),
     ]);
-    assert_snapshot!(said, @r#"
+    assert_snapshot!(output, @r#"
     error[E016]: ../../scenarios/no-history.csv: cannot be read: No such file or directory (os error 2)
       --> shop.ron:30:103
        |

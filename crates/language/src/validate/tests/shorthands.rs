@@ -7,34 +7,34 @@ use models::scale::Autoscaler;
 
 fn read(text: &str, overrides: &[&str]) -> Scenario {
     let source = overrides.iter().fold(Source::new("shop.ron", text), |source, set| source.set(set).unwrap());
-    crate::parse(&source, Path::new("../../scenarios")).unwrap_or_else(|wrong| panic!("{wrong}")).scenario
+    crate::parse(&source, Path::new("../../scenarios")).unwrap_or_else(|errors| panic!("{errors}")).scenario
 }
 
 /// Asserts that replacing `original` in `GOOD` with `short` or with `long` gives the same scenario.
-fn same(of: &str, short: &str, long: &str) {
-    assert_eq!(GOOD.matches(of).count(), 1, "{of} must be unique");
-    assert_eq!(read(&GOOD.replace(of, short), &[]), read(&GOOD.replace(of, long), &[]), "{short}");
+fn assert_equivalent(original: &str, short: &str, long: &str) {
+    assert_eq!(GOOD.matches(original).count(), 1, "{original} must be unique");
+    assert_eq!(read(&GOOD.replace(original, short), &[]), read(&GOOD.replace(original, long), &[]), "{short}");
 }
 
 #[test]
-fn what_has_defaults_may_be_left_out() {
+fn shorthands_equal_their_long_forms() {
     let scaler =
         "Hpa(max: 10, cpu: \"70%\", memory: \"80%\", metrics: [External(signal: Waiting(\"stock\"), average: 9)])";
-    same(scaler, "None", "None()");
-    same(scaler, "Hpa(max: 10)", "Hpa(max: 10, min: 1)");
-    same("Delay(\"300ms\")", "Instant", "Instant");
-    same("Exponential(mean: \"1s\")", "\"1s\"", "Constant(\"1s\")");
-    same("MinAvailable(\"80%\")", "MinAvailable(\"80%\")", "Some(MinAvailable(\"80%\"))");
-    same("readiness: (period: \"2s\")", "readiness: (period: \"2s\")", "readiness: Some(period: \"2s\")");
-    same("pull: \"5s\"", "pull: \"5s\"", "pull: Some(Constant(\"5s\"))");
-    same("lasts: \"5min\"", "lasts: \"5min\"", "lasts: Some(\"5min\")");
-    same("(pool: \"small\", count: 1)", "(service: \"shop\")", "(service: Some(\"shop\"))");
-    same("(replicas: 1)", "(replicas: 1, autoscaler: None)", "(replicas: 1)");
+    assert_equivalent(scaler, "None", "None()");
+    assert_equivalent(scaler, "Hpa(max: 10)", "Hpa(max: 10, min: 1)");
+    assert_equivalent("Delay(\"300ms\")", "Instant", "Instant");
+    assert_equivalent("Exponential(mean: \"1s\")", "\"1s\"", "Constant(\"1s\")");
+    assert_equivalent("MinAvailable(\"80%\")", "MinAvailable(\"80%\")", "Some(MinAvailable(\"80%\"))");
+    assert_equivalent("readiness: (period: \"2s\")", "readiness: (period: \"2s\")", "readiness: Some(period: \"2s\")");
+    assert_equivalent("pull: \"5s\"", "pull: \"5s\"", "pull: Some(Constant(\"5s\"))");
+    assert_equivalent("lasts: \"5min\"", "lasts: \"5min\"", "lasts: Some(\"5min\")");
+    assert_equivalent("(pool: \"small\", count: 1)", "(service: \"shop\")", "(service: Some(\"shop\"))");
+    assert_equivalent("(replicas: 1)", "(replicas: 1, autoscaler: None)", "(replicas: 1)");
 }
 
 /// `autoscaler: None` differs from omitting the field, which inherits the service's autoscaler.
 #[test]
-fn a_group_may_refuse_its_services_autoscaler() {
+fn group_can_disable_the_service_autoscaler() {
     let with = |text: &str| {
         read(
             &GOOD
@@ -49,7 +49,7 @@ fn a_group_may_refuse_its_services_autoscaler() {
 }
 
 #[test]
-fn overrides_reach_the_cluster() {
+fn cluster_settings_can_be_overridden() {
     for (set, text) in
         [("services.shop.autoscaler=None", "None"), ("services.shop.autoscaler=Hpa(max: 10)", "Hpa(max: 10)")]
     {
@@ -79,7 +79,7 @@ fn overrides_reach_the_cluster() {
 }
 
 #[test]
-fn what_is_explained_reads_the_same() {
+fn explain_output_parses_to_the_same_scenario() {
     // A group that explicitly disables autoscaling.
     let text = GOOD.replace("(replicas: 1)", "(replicas: 1, autoscaler: None)");
     let source = Source::new("shop.ron", text.clone());

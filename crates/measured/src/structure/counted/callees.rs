@@ -21,9 +21,10 @@ pub(in crate::structure) fn mark_callees(counted: &[Counted], factor: f64, base:
         }
     }
     let entries: BTreeSet<usize> =
-        model.workloads.iter().flat_map(|one| &one.mix).map(|(one, _)| model.endpoints[*one].service).collect();
+        model.workloads.iter().flat_map(|entry| &entry.mix).map(|(entry, _)| model.endpoints[*entry].service).collect();
     for (service, are_open) in callers.into_iter().filter(|(service, _)| !entries.contains(service)) {
-        let rate = counted.iter().filter(|one| one.service == service).filter_map(Counted::rate).reduce(|a, b| a + b);
+        let rate =
+            counted.iter().filter(|counts| counts.service == service).filter_map(Counted::rate).reduce(|a, b| a + b);
         model.services[service].counted_rate = rate.map(|rate| rate * factor);
         model.services[service].call_factor =
             (rate.is_some() && are_open.iter().all(|is_open| *is_open)).then_some(1.0);

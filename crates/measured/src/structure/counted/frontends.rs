@@ -11,7 +11,7 @@ const EXPLAINED_MIN: f64 = 0.8;
 /// Adds a doubt and returns `true` if there are other counters, and they fall short.
 pub(super) fn report(all: &[RequestStats], model: &mut Model) -> bool {
     let total = |is_frontend: bool| {
-        all.iter().filter(|one| one.is_frontend == is_frontend).map(|one| one.total).reduce(|a, b| a + b)
+        all.iter().filter(|stats| stats.is_frontend == is_frontend).map(|stats| stats.total).reduce(|a, b| a + b)
     };
     let totals = total(true).zip(total(false));
     let Some((received, behind)) = totals.filter(|(received, behind)| *behind < EXPLAINED_MIN * received) else {

@@ -2,7 +2,7 @@
 
 mod callees;
 mod frontends;
-mod place;
+mod matching;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,7 +10,7 @@ use std::ops::Range;
 use telemetry::{Latency, RequestStats, Vantage};
 
 pub(super) use self::callees::mark_callees;
-pub(super) use self::place::place;
+pub(super) use self::matching::place;
 use super::Traced;
 use crate::base::{Base, Role};
 use crate::model::{Body, Endpoint, Failure, Model, Observed, OwnTime};
@@ -37,22 +37,23 @@ impl Counted {
 
 /// The requests of several routes together.
 pub(super) fn combined(all: &[&Counted]) -> Observed {
-    let total: f64 = all.iter().map(|one| one.stats.total).sum();
-    let failed = all.iter().filter_map(|one| one.stats.failed).reduce(|a, b| a + b).filter(|_| total > 0.0);
-    let latencies = all.iter().filter_map(|one| Some((one.stats.total.max(1e-9), one.stats.latency.as_ref()?)));
+    let total: f64 = all.iter().map(|counts| counts.stats.total).sum();
+    let failed = all.iter().filter_map(|counts| counts.stats.failed).reduce(|a, b| a + b).filter(|_| total > 0.0);
+    let latencies =
+        all.iter().filter_map(|counts| Some((counts.stats.total.max(1e-9), counts.stats.latency.as_ref()?)));
     Observed {
         count: total,
-        rate: all.iter().filter_map(|one| one.rate()).reduce(|a, b| a + b),
+        rate: all.iter().filter_map(|counts| counts.rate()).reduce(|a, b| a + b),
         failed: failed.map(|failed| (failed / total).min(1.0)),
         latency: merged(&latencies.collect::<Vec<_>>()),
-        includes_queue: all.iter().any(|one| one.stats.vantage == Vantage::Caller),
+        includes_queue: all.iter().any(|counts| counts.stats.vantage == Vantage::Caller),
     }
 }
 
 /// Adds the counted requests to their endpoints.
 pub(super) fn apply(counted: &[Counted], traced: &Traced<'_>, base: &Base<'_>, model: &mut Model) {
     let mut groups: BTreeMap<(usize, Option<usize>), Vec<&Counted>> = BTreeMap::new();
-    counted.iter().for_each(|one| groups.entry((one.service, one.endpoint)).or_default().push(one));
+    counted.iter().for_each(|counts| groups.entry((counts.service, counts.endpoint)).or_default().push(counts));
     let by_service = model.by_service();
     for ((service, endpoint), group) in groups {
         let observed = combined(&group);
@@ -65,13 +66,13 @@ pub(super) fn apply(counted: &[Counted], traced: &Traced<'_>, base: &Base<'_>, m
         }
         // Without routes, every endpoint has the service's latency.
         for index in endpoint.map_or(by_service[service].clone(), |index| vec![index]) {
-            let one = &mut model.endpoints[index];
-            let role = one.base.map(|index| base.endpoints[service][index].role);
+            let target = &mut model.endpoints[index];
+            let role = target.base.map(|index| base.endpoints[service][index].role);
             if endpoint.is_some() || role != Some(Role::Fixed) {
-                one.observed = Observed { rate: observed.rate.filter(|_| endpoint.is_some()), ..observed.clone() };
+                target.observed = Observed { rate: observed.rate.filter(|_| endpoint.is_some()), ..observed.clone() };
             }
             if !matches!(role, Some(Role::Fixed | Role::Forwarder)) {
-                measure(one, &group);
+                measure(target, &group);
             }
         }
     }
@@ -103,7 +104,7 @@ fn measure(endpoint: &mut Endpoint, group: &[&Counted]) {
     let latency = latency.as_ref().filter(|latency| !latency.samples.is_empty());
     endpoint.time = latency
         .map(|latency| OwnTime { is_whole_latency: true, ..OwnTime::new(shape(latency), latency.source.clone()) });
-    let failures = group.iter().filter_map(|one| one.stats.failed.zip(one.stats.failure_latency.as_ref()));
+    let failures = group.iter().filter_map(|counts| counts.stats.failed.zip(counts.stats.failure_latency.as_ref()));
     let is_different =
         |failures: &Latency| latency.is_none_or(|usual| !(0.7 * usual.mean..1.4 * usual.mean).contains(&failures.mean));
     endpoint.failure = failed.filter(|share| *share > 0.0).map(|share| Failure {

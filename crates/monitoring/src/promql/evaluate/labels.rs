@@ -7,7 +7,7 @@ use crate::limits::VALUE_BYTES_MAX;
 use crate::promql::expression::{Expression, Kind};
 use crate::promql::functions::Reads;
 use crate::promql::state::Part;
-use crate::promql::{Item, written};
+use crate::promql::{Item, format_number};
 use crate::series::{Identity, Labels, Symbol, Symbols};
 
 /// The new value of a label. `Ok(None)` leaves the label as it is, and `Err` has the length of a value that is too long
@@ -31,7 +31,7 @@ impl Evaluator<'_> {
         }
         let (symbols, mut own) = (&mut self.store.symbols, Labels::default());
         for (label, value) in labels {
-            own.set(symbols.of(label), symbols.of(value));
+            own.set(symbols.intern(label), symbols.intern(value));
         }
         Ok(vec![Item { identity: symbols.identify(&own), value: 1.0 }])
     }
@@ -44,9 +44,9 @@ impl Evaluator<'_> {
         now: i64,
     ) -> Result<Vec<Item>, String> {
         let mut vector = self.vector(of, &mut part.operands[0], now)?;
-        let label = self.store.symbols.of(label);
+        let label = self.store.symbols.intern(label);
         for item in &mut vector {
-            item.identity = self.with_label(item.identity, label, Ok(Some(written(item.value))))?;
+            item.identity = self.with_label(item.identity, label, Ok(Some(format_number(item.value))))?;
         }
         Ok(vector)
     }
@@ -59,7 +59,7 @@ impl Evaluator<'_> {
         part: &mut Part,
         now: i64,
     ) -> Result<Vec<Item>, String> {
-        let from = self.store.symbols.of(from);
+        let from = self.store.symbols.intern(from);
         self.relabelled(of, label, part, now, &|symbols, identity| {
             let (source, mut value) = (symbols.text(symbols.get(identity, from)), String::new());
             let Some(captures) = pattern.captures(source) else { return Ok(None) };
@@ -81,7 +81,7 @@ impl Evaluator<'_> {
         part: &mut Part,
         now: i64,
     ) -> Result<Vec<Item>, String> {
-        let from: Vec<Symbol> = from.iter().map(|label| self.store.symbols.of(label)).collect();
+        let from: Vec<Symbol> = from.iter().map(|label| self.store.symbols.intern(label)).collect();
         self.relabelled(of, label, part, now, &|symbols, identity| {
             let values: Vec<&str> = from.iter().map(|label| symbols.text(symbols.get(identity, *label))).collect();
             let separators = separator.len() * values.len().saturating_sub(1);
@@ -100,7 +100,7 @@ impl Evaluator<'_> {
         value: &dyn Fn(&Symbols, Identity) -> NewValue,
     ) -> Result<Vec<Item>, String> {
         let mut vector = self.vector(of, &mut part.operands[0], now)?;
-        let (label, known) = (self.store.symbols.of(label), part.relabelled.get_or_insert_default());
+        let (label, known) = (self.store.symbols.intern(label), part.relabelled.get_or_insert_default());
         for Item { identity, .. } in &mut vector {
             *identity = match known.get(identity) {
                 Some(known) => *known,
@@ -117,7 +117,7 @@ impl Evaluator<'_> {
         let length = value.as_ref().map_or_else(|length| *length, |value| value.as_ref().map_or(0, String::len));
         self.usage.check_value(length)?;
         let Ok(Some(value)) = value else { return Ok(identity) };
-        let value = self.store.symbols.of(&value);
+        let value = self.store.symbols.intern(&value);
         let identity = self.store.symbols.with(identity, &[(label, value)]);
         self.usage.add(0, self.store)?;
         Ok(identity)

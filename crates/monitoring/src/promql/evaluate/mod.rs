@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use sim_core::Time;
 
-use super::binary::{self, Join, Known, Operator};
+use super::binary::{self, GroupingLabels, Join, Operator};
 use super::expression::{Expression, Matching, Side};
-use super::functions::{Does, Function, OwnWay, Reads, seconds};
+use super::functions::{Evaluation, Function, Reads, SpecialFunction, seconds};
 use super::histogram::Histograms;
 use super::obstacles::{self, Obstacles};
 use super::state::{Groups, Part, QueryState};
@@ -47,7 +47,7 @@ pub(super) fn evaluate(
 ) -> Result<Vec<Item>, String> {
     usage.begin(store)?;
     parts.take_if(|(known, _)| !Arc::ptr_eq(known, expression));
-    let (_, part) = parts.get_or_insert_with(|| (Arc::clone(expression), Part::of(expression, &mut 0)));
+    let (_, part) = parts.get_or_insert_with(|| (Arc::clone(expression), Part::new(expression, &mut 0)));
     Evaluator { store, settings, instant: millis(now), obstacles, usage }.vector(expression, part, millis(now))
 }
 
@@ -98,10 +98,10 @@ impl Evaluator<'_> {
                 let number = self.value(number, &mut part.operands[0], now)?.scalar();
                 let vector = self.vector(of, &mut part.operands[1], now)?;
                 let symbols = &mut self.store.symbols;
-                let new = || Box::new((Known::new(grouping, symbols), Groups::default()));
+                let new = || Box::new((GroupingLabels::new(grouping, symbols), Groups::default()));
                 let (counted, groups) = &mut **part.aggregated.get_or_insert_with(new);
                 for item in &vector {
-                    groups.push(item.identity, || counted.of(item.identity, symbols), *item);
+                    groups.push(item.identity, || counted.select(item.identity, symbols), *item);
                 }
                 let results = aggregation.apply(number, groups, vector);
                 self.usage.add(0, self.store)?;
@@ -141,9 +141,9 @@ impl Evaluator<'_> {
                     let finding = obstacles::join(sides, [&left, &right], join, symbols);
                     part.has_worked = self.obstacles.record(part.position, finding);
                 }
-                let results = match operator.is_of_sets() {
-                    true => join.of_sets(operator, [left, right], symbols),
-                    false => join.of_vectors(rule, [left, right], matching, symbols)?,
+                let results = match operator.is_set_operator() {
+                    true => join.apply_set_operator(operator, [left, right], symbols),
+                    false => join.apply_to_vectors(rule, [left, right], matching, symbols)?,
                 };
                 self.usage.add(0, self.store)?;
                 return Ok(Value::Vector(results));
@@ -173,8 +173,8 @@ impl Evaluator<'_> {
             }
         }
         let (numbers, time) = (&numbers[..count], seconds(now));
-        let vector = match (function.does, of) {
-            (Does::Each(does), of) => {
+        let vector = match (function.evaluation, of) {
+            (Evaluation::Each(apply), of) => {
                 let mut vector = match of {
                     Some((of, operand)) => self.vector(of, operand, now)?,
                     None => Value::Scalar(time).vector(),
@@ -183,31 +183,33 @@ impl Evaluator<'_> {
                 if numbers.len() == 2 && numbers[1] < numbers[0] {
                     vector.clear();
                 }
-                mapped(vector, |value| does(value, numbers))
+                mapped(vector, |value| apply(value, numbers))
             }
-            (Does::Over(does), Some((of, operand))) => {
+            (Evaluation::Over(apply), Some((of, operand))) => {
                 self.examine_range(of, operand, now, function);
-                self.over(of, operand, now, function.reads, &|window| does(window, numbers))?
+                self.over(of, operand, now, function.reads, &|window| apply(window, numbers))?
             }
-            (Does::Own(OwnWay::Time), _) => return Ok(Value::Scalar(time)),
-            (Does::Own(OwnWay::ToVector), _) => Value::Scalar(numbers[0]).vector(),
-            (Does::Own(OwnWay::ToScalar), Some((of, operand))) => {
+            (Evaluation::Special(SpecialFunction::Time), _) => return Ok(Value::Scalar(time)),
+            (Evaluation::Special(SpecialFunction::ToVector), _) => Value::Scalar(numbers[0]).vector(),
+            (Evaluation::Special(SpecialFunction::ToScalar), Some((of, operand))) => {
                 let vector = self.vector(of, operand, now)?;
                 return Ok(Value::Scalar(if let [only] = &vector[..] { only.value } else { f64::NAN }));
             }
-            (Does::Own(OwnWay::Timestamp), Some((Expression::Select(selector), operand))) => {
+            (Evaluation::Special(SpecialFunction::Timestamp), Some((Expression::Select(selector), operand))) => {
                 self.latest(selector, operand, now, true)?
             }
-            (Does::Own(OwnWay::Timestamp), Some((of, operand))) => mapped(self.vector(of, operand, now)?, |_| time),
-            (Does::Own(OwnWay::HistogramQuantile), Some((of, operand))) => {
+            (Evaluation::Special(SpecialFunction::Timestamp), Some((of, operand))) => {
+                mapped(self.vector(of, operand, now)?, |_| time)
+            }
+            (Evaluation::Special(SpecialFunction::HistogramQuantile), Some((of, operand))) => {
                 let buckets = self.vector(of, operand, now)?;
                 self.quantiles(numbers[0], buckets, part)
             }
-            (Does::Own(OwnWay::LastOverTime), Some((of, operand))) => {
+            (Evaluation::Special(SpecialFunction::LastOverTime), Some((of, operand))) => {
                 let last = self.over(of, operand, now, Reads::Newest, &|window| Some(window.samples.last()?.value));
                 return last.map(Value::Vector);
             }
-            (Does::Own(OwnWay::Sort), Some((of, operand))) => return self.value(of, operand, now),
+            (Evaluation::Special(SpecialFunction::Sort), Some((of, operand))) => return self.value(of, operand, now),
             (_, None) => unreachable!("the parser has seen a vector or a range"),
         };
         part.unnamed(vector).map(Value::Vector)
@@ -238,7 +240,9 @@ fn is_pure(expression: &Expression, part: &mut Part) -> bool {
             // Series of one metric stay distinct without their name.
             Expression::Select(selector) => part.selection.is_some() && selector.metric().is_some(),
             Expression::Range { of, .. } => part.has_worked && of.metric().is_some(),
-            Expression::Call { function, .. } => matches!(function.does, Does::Each(_) | Does::Over(_)),
+            Expression::Call { function, .. } => {
+                matches!(function.evaluation, Evaluation::Each(_) | Evaluation::Over(_))
+            }
             Expression::Aggregate { .. } => part.aggregated.is_some(),
             Expression::Binary { .. } => part.operands.iter().any(|operand| operand.is_scalar),
             _ => false,

@@ -170,7 +170,7 @@ fn changes(
                 increase += before;
             }
         }
-        Item { identity, value: extrapolation.of(increase, *first, is_counter) }
+        Item { identity, value: extrapolation.apply(increase, *first, is_counter) }
     }));
     decreases.len() * identities.len()
 }

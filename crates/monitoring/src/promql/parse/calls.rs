@@ -5,11 +5,11 @@ use crate::matcher::{self, Comparison, Matcher};
 use crate::promql::aggregate::{self, Aggregation};
 use crate::promql::expression::{Expression, Grouping, Kind};
 use crate::promql::lex::Token;
-use crate::promql::{Refusal, functions};
+use crate::promql::{ParseError, functions};
 
 impl Parser<'_> {
     /// Parses an aggregation's arguments and its `by` or `without` clause, which can come before or after them.
-    fn grouped<T>(&mut self, inner: impl Fn(&mut Self) -> Result<T, Refusal>) -> Result<(T, Grouping), Refusal> {
+    fn grouped<T>(&mut self, inner: impl Fn(&mut Self) -> Result<T, ParseError>) -> Result<(T, Grouping), ParseError> {
         let before = self.grouping()?;
         self.expect("(")?;
         let of = inner(self)?;
@@ -18,7 +18,7 @@ impl Parser<'_> {
         Ok((of, grouping.unwrap_or(Grouping::By(Vec::new()))))
     }
 
-    pub(super) fn aggregate(&mut self, aggregation: &'static Aggregation) -> Result<Expression, Refusal> {
+    pub(super) fn aggregate(&mut self, aggregation: &'static Aggregation) -> Result<Expression, ParseError> {
         let ((number, of), grouping) = self.grouped(|parser| {
             let number = if aggregation.takes_number {
                 let number = parser.argument(Kind::Scalar)?;
@@ -33,7 +33,7 @@ impl Parser<'_> {
     }
 
     /// Parses `count_values` as a `count` that also groups by a new label, which holds the sample value.
-    pub(super) fn count_values(&mut self) -> Result<Expression, Refusal> {
+    pub(super) fn count_values(&mut self) -> Result<Expression, ParseError> {
         let ((label, of), mut grouping) = self.grouped(|parser| {
             let label = parser.text()?;
             parser.expect(",")?;
@@ -47,22 +47,22 @@ impl Parser<'_> {
         Ok(Expression::Aggregate { aggregation, number: Box::new(Expression::Number(0.0)), of, grouping })
     }
 
-    fn argument(&mut self, kind: Kind) -> Result<Expression, Refusal> {
+    fn argument(&mut self, kind: Kind) -> Result<Expression, ParseError> {
         let at = self.at();
         let argument = self.expression(0)?;
         if argument.kind() != kind {
             let message = format!("expected {}, found {}", kind.name(), argument.kind().name());
-            return Err(Refusal::new(at, message));
+            return Err(ParseError::new(at, message));
         }
         Ok(argument)
     }
 
-    pub(super) fn call(&mut self, name: &str, at: usize) -> Result<Expression, Refusal> {
+    pub(super) fn call(&mut self, name: &str, at: usize) -> Result<Expression, ParseError> {
         self.expect("(")?;
         let call = match name {
             "absent" | "absent_over_time" => {
                 let of = self.argument(if name == "absent" { Kind::Vector } else { Kind::Range })?;
-                let labels = asked_for(&of);
+                let labels = absent_labels(&of);
                 Expression::Absent { of: Box::new(of), labels }
             }
             "label_replace" => {
@@ -70,7 +70,7 @@ impl Parser<'_> {
                 let [label, to, from] = [self.next_text()?, self.next_text()?, self.next_text()?];
                 self.expect(",")?;
                 let at = self.at();
-                match matcher::whole(&self.text()?) {
+                match matcher::anchored(&self.text()?) {
                     Ok(pattern) => Expression::Replace { of, label, to, from, pattern },
                     // Prometheus loads such a rule, and fails to evaluate it.
                     Err(message) => {
@@ -100,8 +100,8 @@ impl Parser<'_> {
     }
 
     /// Checks the arguments of a function that is not implemented, and returns a placeholder of its type.
-    fn unsupported_call(&mut self, name: &str, at: usize) -> Result<Expression, Refusal> {
-        let unknown = || Refusal::new(at, format!("unknown function {name}"));
+    fn unsupported_call(&mut self, name: &str, at: usize) -> Result<Expression, ParseError> {
+        let unknown = || ParseError::new(at, format!("unknown function {name}"));
         let (takes, optional) = functions::unsupported(name).ok_or_else(unknown)?;
         self.unsupported(at, format!("function {name} is not supported"));
         self.arguments(takes, optional)?;
@@ -111,12 +111,12 @@ impl Parser<'_> {
         Ok(if takes.is_empty() { Expression::Number(0.0) } else { Expression::Empty })
     }
 
-    fn next_text(&mut self) -> Result<String, Refusal> {
+    fn next_text(&mut self) -> Result<String, ParseError> {
         self.expect(",")?;
         self.text()
     }
 
-    fn arguments(&mut self, takes: &[Kind], optional: usize) -> Result<Vec<Expression>, Refusal> {
+    fn arguments(&mut self, takes: &[Kind], optional: usize) -> Result<Vec<Expression>, ParseError> {
         let mut arguments = Vec::new();
         for (number, kind) in takes.iter().enumerate() {
             if *self.peek() == Token::Sign(")") && number + optional >= takes.len() {
@@ -132,7 +132,7 @@ impl Parser<'_> {
 }
 
 /// The labels of the result of `absent`: those that its selector fixes with a single equality matcher.
-fn asked_for(of: &Expression) -> Vec<(String, String)> {
+fn absent_labels(of: &Expression) -> Vec<(String, String)> {
     let (Expression::Select(selector) | Expression::Range { of: selector, .. }) = of else { return Vec::new() };
     let is_alone =
         |wanted: &&Matcher| selector.matchers.iter().filter(|other| other.label == wanted.label).count() == 1;

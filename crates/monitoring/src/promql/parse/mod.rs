@@ -9,22 +9,22 @@ use super::aggregate;
 use super::binary::Operator;
 use super::expression::{Expression, Grouping, Kind, Matching, Side};
 use super::lex::{self, Token};
-use super::{Query, Refusal, Selector};
+use super::{ParseError, Query, Selector};
 use crate::matcher::{Comparison, Matcher, re2};
 
 /// The maximum number of subexpressions. It prevents stack overflow, and is far above any hand-written query.
 const PARTS_MAX: usize = 200;
 
 /// Parses any valid expression. The query records the first part of it that cannot be evaluated here.
-pub(super) fn parse(text: &str) -> Result<Query, Refusal> {
+pub(super) fn parse(text: &str) -> Result<Query, ParseError> {
     let mut parser = Parser { tokens: lex::tokens(text)?, next: 0, parts: 0, unsupported: None };
     if let [(at, Token::Text(_)), _] = parser.tokens[..] {
-        let unsupported = Some(Refusal::new(at, "the result must not be a string"));
+        let unsupported = Some(ParseError::new(at, "the result must not be a string"));
         return Ok(Query { expression: Expression::Empty.into(), unsupported });
     }
     let expression = match parser.expression(0) {
-        Err(refusal) if parser.parts > PARTS_MAX => {
-            return Ok(Query { expression: Expression::Empty.into(), unsupported: Some(refusal) });
+        Err(error) if parser.parts > PARTS_MAX => {
+            return Ok(Query { expression: Expression::Empty.into(), unsupported: Some(error) });
         }
         expression => expression?,
     };
@@ -42,7 +42,7 @@ struct Parser<'a> {
     next: usize,
     /// How many parts the expression has so far.
     parts: usize,
-    unsupported: Option<Refusal>,
+    unsupported: Option<ParseError>,
 }
 
 impl<'a> Parser<'a> {
@@ -81,7 +81,7 @@ impl<'a> Parser<'a> {
         is_there
     }
 
-    fn unexpected(&self, wanted: &str) -> Refusal {
+    fn unexpected(&self, wanted: &str) -> ParseError {
         let found = match self.peek() {
             Token::Name(word) => format!("{word:?}"),
             Token::Number(value) => format!("the number {value}"),
@@ -89,19 +89,19 @@ impl<'a> Parser<'a> {
             Token::Sign(sign) => format!("{sign:?}"),
             Token::End => "the end of the expression".to_owned(),
         };
-        Refusal::new(self.at(), format!("expected {wanted}, found {found}"))
+        ParseError::new(self.at(), format!("expected {wanted}, found {found}"))
     }
 
     /// Notes something that Prometheus accepts and that cannot be evaluated here.
     fn unsupported(&mut self, at: usize, message: impl Into<String>) {
-        self.unsupported.get_or_insert(Refusal::new(at, message));
+        self.unsupported.get_or_insert(ParseError::new(at, message));
     }
 
-    fn expect(&mut self, sign: &'static str) -> Result<(), Refusal> {
+    fn expect(&mut self, sign: &'static str) -> Result<(), ParseError> {
         if self.takes(sign) { Ok(()) } else { Err(self.unexpected(&format!("{sign:?}"))) }
     }
 
-    fn text(&mut self) -> Result<String, Refusal> {
+    fn text(&mut self) -> Result<String, ParseError> {
         let parentheses = std::iter::from_fn(|| self.takes("(").then_some(())).count();
         let Token::Text(text) = self.peek().clone() else { return Err(self.unexpected("a string")) };
         self.take();
@@ -110,7 +110,7 @@ impl<'a> Parser<'a> {
     }
 
     /// A duration in milliseconds.
-    fn duration(&mut self) -> Result<i64, Refusal> {
+    fn duration(&mut self) -> Result<i64, ParseError> {
         let Token::Number(seconds) = *self.peek() else { return Err(self.unexpected("a duration such as 5m")) };
         if !(0.0..1e10).contains(&seconds) {
             return Err(self.unexpected("a duration of less than 300 years"));
@@ -119,19 +119,19 @@ impl<'a> Parser<'a> {
         Ok((seconds * 1e3 + 0.5) as i64)
     }
 
-    fn length(&mut self) -> Result<i64, Refusal> {
+    fn length(&mut self) -> Result<i64, ParseError> {
         let at = self.at();
         match self.duration()? {
-            0 => Err(Refusal::new(at, "the duration must be greater than 0")),
+            0 => Err(ParseError::new(at, "the duration must be greater than 0")),
             length => Ok(length),
         }
     }
 
     /// Parses an expression whose binary operators all have a higher precedence than `above`.
-    fn expression(&mut self, above: u8) -> Result<Expression, Refusal> {
+    fn expression(&mut self, above: u8) -> Result<Expression, ParseError> {
         self.parts += 1;
         if self.parts > PARTS_MAX {
-            return Err(Refusal::new(self.at(), format!("this expression has more than {PARTS_MAX} parts")));
+            return Err(ParseError::new(self.at(), format!("this expression has more than {PARTS_MAX} parts")));
         }
         let mut left = self.signed()?;
         loop {
@@ -141,18 +141,21 @@ impl<'a> Parser<'a> {
                 Token::Name(word) => Operator::find(&word.to_ascii_lowercase()),
                 _ => None,
             };
-            let Some((binds, operator)) = found.filter(|(binds, _)| *binds > above) else { return Ok(left) };
+            let Some((precedence, operator)) = found.filter(|(precedence, _)| *precedence > above) else {
+                return Ok(left);
+            };
             self.take();
             let is_bool = self.takes_name("bool");
             let matching = self.matching(operator)?;
             // `^` is right-associative: 2 ^ 3 ^ 2 is 2 ^ 9.
-            let right = self.expression(if operator == Operator::Power { binds - 1 } else { binds })?;
-            left = binary(operator, [left, right], is_bool, matching).map_err(|message| Refusal::new(at, message))?;
+            let right = self.expression(if operator == Operator::Power { precedence - 1 } else { precedence })?;
+            left =
+                binary(operator, [left, right], is_bool, matching).map_err(|message| ParseError::new(at, message))?;
         }
     }
 
     /// Parses an optional unary sign and its operand. `-2 ^ 2` is -4, and `-a * b` is `(-a) * b`.
-    fn signed(&mut self) -> Result<Expression, Refusal> {
+    fn signed(&mut self) -> Result<Expression, ParseError> {
         let at = self.at();
         let is_negative = self.takes("-");
         if !is_negative && !self.takes("+") {
@@ -162,7 +165,7 @@ impl<'a> Parser<'a> {
         let of = self.expression(power - 1)?;
         match of {
             of if of.kind() == Kind::Range => {
-                Err(Refusal::new(at, "a unary operator cannot be applied to a range vector"))
+                Err(ParseError::new(at, "a unary operator cannot be applied to a range vector"))
             }
             Expression::Number(value) if is_negative => Ok(Expression::Number(-value)),
             of if is_negative => Ok(Expression::Negative(Box::new(of))),
@@ -171,7 +174,7 @@ impl<'a> Parser<'a> {
     }
 
     /// A primary expression with its range or subquery, `offset` and `@`.
-    fn modified(&mut self) -> Result<Expression, Refusal> {
+    fn modified(&mut self) -> Result<Expression, ParseError> {
         let mut is_bare = *self.peek() != Token::Sign("(");
         let mut of = self.primary()?;
         loop {
@@ -184,12 +187,12 @@ impl<'a> Parser<'a> {
                 let by = self.duration()? * sign;
                 let message = "offset can only appear once, after a selector, a range or a subquery";
                 let unset = modifiers(&mut of).filter(|(offset, _)| is_bare && **offset == 0);
-                *unset.ok_or_else(|| Refusal::new(at, message))?.0 = by;
+                *unset.ok_or_else(|| ParseError::new(at, message))?.0 = by;
             } else if self.takes("@") {
                 self.instant(at)?;
                 let message = "@ can only appear once, after a selector, a range or a subquery";
                 let unset = modifiers(&mut of).filter(|(_, is_pinned)| is_bare && !**is_pinned);
-                *unset.ok_or_else(|| Refusal::new(at, message))?.1 = true;
+                *unset.ok_or_else(|| ParseError::new(at, message))?.1 = true;
             } else {
                 return Ok(of);
             }
@@ -197,12 +200,12 @@ impl<'a> Parser<'a> {
     }
 
     /// The rest of a range or a subquery, after its opening bracket. `is_bare` is false if `of` is in parentheses.
-    fn range(&mut self, of: Expression, is_bare: bool, at: usize) -> Result<Expression, Refusal> {
+    fn range(&mut self, of: Expression, is_bare: bool, at: usize) -> Result<Expression, ParseError> {
         let length = self.length()?;
         let range = if self.takes(":") {
             let step = if *self.peek() == Token::Sign("]") { None } else { Some(self.length()?) };
             if of.kind() != Kind::Vector {
-                return Err(Refusal::new(
+                return Err(ParseError::new(
                     at,
                     format!("a subquery requires an instant vector, found {}", of.kind().name()),
                 ));
@@ -215,7 +218,7 @@ impl<'a> Parser<'a> {
                 }
                 _ => {
                     let message = "a range can only follow a metric selector; use a subquery such as [5m:1m]";
-                    return Err(Refusal::new(at, message));
+                    return Err(ParseError::new(at, message));
                 }
             }
         };
@@ -224,7 +227,7 @@ impl<'a> Parser<'a> {
     }
 
     /// The time after `@`. In a rule, `start()` and `end()` are both the time of the evaluation.
-    fn instant(&mut self, at: usize) -> Result<(), Refusal> {
+    fn instant(&mut self, at: usize) -> Result<(), ParseError> {
         if self.takes_name("start") || self.takes_name("end") {
             self.expect("(")?;
             return self.expect(")");
@@ -236,7 +239,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    fn primary(&mut self) -> Result<Expression, Refusal> {
+    fn primary(&mut self) -> Result<Expression, ParseError> {
         let at = self.at();
         if self.takes("(") {
             let inner = self.expression(0)?;
@@ -276,7 +279,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn selector(&mut self, metric: Option<&str>) -> Result<Expression, Refusal> {
+    fn selector(&mut self, metric: Option<&str>) -> Result<Expression, ParseError> {
         let at = self.at();
         let name = |metric: &str| Matcher::new("__name__", Comparison::Equal, metric).expect("it is no expression");
         let mut matchers: Vec<Matcher> = metric.map(name).into_iter().collect();
@@ -287,7 +290,7 @@ impl<'a> Parser<'a> {
                 let label = match self.take() {
                     Token::Name(label) if !label.contains(':') => label.to_owned(),
                     Token::Text(label) => label,
-                    _ => return Err(Refusal::new(at, "expected a label, such as code=\"500\"")),
+                    _ => return Err(ParseError::new(at, "expected a label, such as code=\"500\"")),
                 };
                 let comparison = Comparison::LIST.into_iter().find(|(sign, _)| *self.peek() == Token::Sign(sign));
                 if let Some((_, comparison)) = comparison {
@@ -295,14 +298,15 @@ impl<'a> Parser<'a> {
                     let at = self.at();
                     let mut value = self.text()?;
                     if label == "__name__" && metric.is_some() {
-                        return Err(Refusal::new(at, "the metric name must not be set twice"));
+                        return Err(ParseError::new(at, "the metric name must not be set twice"));
                     }
                     if matches!(comparison, Comparison::Like | Comparison::Unlike) && re2::has_unicode_class(&value) {
                         self.unsupported(at, "Unicode classes in regular expressions are not supported");
                         value = ".+".to_owned();
                     }
-                    matchers
-                        .push(Matcher::new(&label, comparison, &value).map_err(|message| Refusal::new(at, message))?);
+                    matchers.push(
+                        Matcher::new(&label, comparison, &value).map_err(|message| ParseError::new(at, message))?,
+                    );
                 } else if is_quoted && metric.is_none() {
                     matchers.push(name(&label));
                 } else {
@@ -314,7 +318,7 @@ impl<'a> Parser<'a> {
             }
         }
         if matchers.iter().all(|matcher| matcher.matches("")) {
-            return Err(Refusal::new(
+            return Err(ParseError::new(
                 at,
                 "a selector must have a metric name or a matcher that does not match the empty string",
             ));
@@ -323,7 +327,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses a parenthesised list of label names.
-    fn labels(&mut self) -> Result<Vec<String>, Refusal> {
+    fn labels(&mut self) -> Result<Vec<String>, ParseError> {
         let mut labels = Vec::new();
         self.expect("(")?;
         while !self.takes(")") {
@@ -340,7 +344,7 @@ impl<'a> Parser<'a> {
         Ok(labels)
     }
 
-    fn grouping(&mut self) -> Result<Option<Grouping>, Refusal> {
+    fn grouping(&mut self) -> Result<Option<Grouping>, ParseError> {
         if self.takes_name("by") {
             self.labels().map(|labels| Some(Grouping::By(labels)))
         } else if self.takes_name("without") {
@@ -351,7 +355,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses an optional vector matching clause, such as `on (job) group_left (team)`.
-    fn matching(&mut self, operator: Operator) -> Result<Option<Matching>, Refusal> {
+    fn matching(&mut self, operator: Operator) -> Result<Option<Matching>, ParseError> {
         let labels = if self.takes_name("on") {
             Grouping::By(self.labels()?)
         } else if self.takes_name("ignoring") {
@@ -367,16 +371,19 @@ impl<'a> Parser<'a> {
         } else {
             return Ok(Some(Matching { labels, many: None }));
         };
-        if operator.is_of_sets() {
-            return Err(Refusal::new(at, "group_left and group_right cannot be used with and, or and unless"));
+        if operator.is_set_operator() {
+            return Err(ParseError::new(at, "group_left and group_right cannot be used with and, or and unless"));
         }
-        let taken_over = if *self.peek() == Token::Sign("(") { self.labels()? } else { Vec::new() };
+        let included = if *self.peek() == Token::Sign("(") { self.labels()? } else { Vec::new() };
         if let Grouping::By(labels) = &labels
-            && let Some(label) = taken_over.iter().find(|label| labels.contains(label))
+            && let Some(label) = included.iter().find(|label| labels.contains(label))
         {
-            return Err(Refusal::new(at, format!("label {label} must not appear in both the on and the group clause")));
+            return Err(ParseError::new(
+                at,
+                format!("label {label} must not appear in both the on and the group clause"),
+            ));
         }
-        Ok(Some(Matching { labels, many: Some((side, taken_over)) }))
+        Ok(Some(Matching { labels, many: Some((side, included)) }))
     }
 }
 
@@ -403,7 +410,7 @@ fn binary(
             "a binary operator cannot be applied to a range vector: use a function such as rate(metric[5m])".to_owned()
         );
     }
-    if operator.is_of_sets() && !are_vectors {
+    if operator.is_set_operator() && !are_vectors {
         return Err("and, or and unless require an instant vector on both sides".to_owned());
     }
     if matching.is_some() && !are_vectors {

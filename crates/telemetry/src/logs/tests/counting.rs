@@ -37,7 +37,7 @@ fn windows_split_the_requests_by_arrival() {
 }
 
 #[test]
-fn outlying_dates_are_named() {
+fn outlying_dates_are_excluded_and_reported() {
     let mut lines = lines("COMBINED 0.020");
     lines.insert(0, lines[0].replace("2026", "1970"));
     lines.insert(7, lines[1].replace("2026", "9999"));
@@ -135,7 +135,7 @@ fn a_large_log_is_sampled_and_keeps_its_rate() {
 }
 
 #[test]
-fn a_proxy_is_not_behind_itself() {
+fn mixed_formats_in_one_log_are_not_deduplicated() {
     let pattern = |n| if n % 4 == 0 { "COMBINED 90 0.001 [] [] - - - -" } else { INGRESS }.to_owned();
     assert_eq!(total(&read(&[&series(200, 10.0, 0.0, &pattern)])), 200.0);
 }

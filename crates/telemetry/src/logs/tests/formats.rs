@@ -15,7 +15,7 @@ fn check(pattern: &str, options: &ReadOptions, service: Option<ServiceName>, fie
 }
 
 #[test]
-fn nginx_and_apache_additions() {
+fn durations_appended_to_the_combined_format_are_detected() {
     for (addition, field) in [
         ("0.040", "$request_time (s)"),
         ("0.040 -", "$request_time (s)"),
@@ -71,7 +71,7 @@ fn text_formats_name_their_backend() {
 }
 
 #[test]
-fn json_formats() {
+fn json_log_formats_are_detected() {
     for (pattern, field) in [
         (
             r#"{"ts":EPOCH,"request":{"method":"GET","host":"shop","uri":"/cart?x"},"duration":0.04,"status":STATUS}"#,

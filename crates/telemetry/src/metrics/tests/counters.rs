@@ -50,7 +50,7 @@ fn overlapping_files_count_once() {
 }
 
 #[test]
-fn a_gap_is_not_a_quiet_period() {
+fn a_gap_in_the_samples_does_not_lower_the_rate() {
     let after = [points(OK, (0..=120).step_by(15).map(|time| (86_400 + time, 100.0 * f64::from(time))))];
     let row = only(&files(&[("a.json", &[counter(OK, 100.0)]), ("b.json", &after)]));
     close(rate(&row), 100.0);
@@ -58,7 +58,7 @@ fn a_gap_is_not_a_quiet_period() {
 }
 
 #[test]
-fn targets_are_scraped_at_different_offsets() {
+fn scrape_offsets_do_not_distort_the_rate() {
     let other = counter_in("http_requests_total{job='shop',instance='b',code='200'}", 100.0, 7, 127);
     only(&read(&[counter(OK, 100.0), other])).arrivals.iter().for_each(|it| close(it.count / it.length, 200.0));
 }
@@ -90,7 +90,7 @@ fn expressions_are_named_by_their_file() {
 }
 
 #[test]
-fn a_service_that_the_errors_omit_has_none() {
+fn a_service_missing_from_the_error_query_has_no_errors() {
     let requests = [level("{service='cart'}", 10.0), level("{service='shop'}", 10.0)];
     let metrics = files(&[("requests.json", &requests), ("errors.json", &[level("{service='shop'}", 1.0)])]);
     assert_eq!(metrics.requests(None, &resolve).iter().map(failed_share).collect::<Vec<_>>(), [0.0, 0.1]);

@@ -53,7 +53,7 @@ fn docker_containers_are_summed_once() {
 }
 
 #[test]
-fn a_pod_counts_while_it_lives() {
+fn a_pod_counts_as_a_replica_only_while_it_has_samples() {
     let late = counter_in("container_cpu_usage_seconds_total{pod='shop-1',container='shop'}", 0.5, 90, 120);
     let metrics = read(&[container("pod='shop-0',container='shop'", 0.5), late]);
     assert_usage(&metrics, 0.625, Some(1.25));

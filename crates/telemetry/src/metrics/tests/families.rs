@@ -110,7 +110,7 @@ fn known_families_give_rate_failures_and_latency() {
 }
 
 #[test]
-fn other_families_change_nothing_and_are_listed() {
+fn unrelated_metrics_are_ignored_and_listed() {
     let gc = |quantile| level(&format!("go_gc_duration_seconds{{job='shop',quantile='{quantile}'}}"), 5e-5);
     let others = [
         ("http_response_size_bytes", histogram("http_response_size_bytes", "job='shop'", 100.0, 2e3)),

@@ -19,7 +19,7 @@ fn timestamps_have_the_unit_of_their_format() {
 }
 
 #[test]
-fn a_single_scrape_has_shares_and_latency_but_no_rate() {
+fn a_single_scrape_gives_error_ratio_and_latency_but_no_rate() {
     let scrape = r#"{"http.server.request.duration_count","http.response.status_code"="200"} 90
 {"http.server.request.duration_sum","http.response.status_code"="200"} 1.8
 {"http.server.request.duration_count","http.response.status_code"="500"} 10
@@ -65,7 +65,7 @@ fn replies_report_errors_and_warnings() {
 }
 
 #[test]
-fn an_instant_rate_is_a_rate() {
+fn an_instant_query_result_is_read_as_a_rate() {
     let row = only(&files(&[("requests.json", &[json!({ "metric": {}, "value": [START, "12.5"] })])]));
     close(rate(&row), 12.5);
 }

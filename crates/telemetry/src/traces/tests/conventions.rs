@@ -10,7 +10,7 @@ fn convert(kind: u8, name: &str, tags: &Value) -> (Span, Operation) {
 }
 
 #[test]
-fn the_host_is_a_name_if_there_is_one() {
+fn peer_host_names_are_preferred_to_ip_addresses() {
     for (tags, host, port) in [
         (json!({ "net.peer.name": "DB", "net.peer.port": 5432 }), "db", Some(5432)),
         (json!({ "http.url": "http://user:secret@stock:8000/levels/9?a=b@c" }), "stock", Some(8000)),
@@ -99,7 +99,7 @@ fn database_spans_have_an_action() {
 }
 
 #[test]
-fn statements_differ_only_by_more_than_literals() {
+fn statement_hashes_ignore_literals() {
     let hash = |text| database("postgresql", "SELECT", text).1;
     let plain = hash("SELECT a FROM t WHERE b IN (1, 2) AND c = 'it''s é' /* traceparent='00-ab' */");
     assert_eq!(plain, hash("select a from t where b in (%(b_1)s) and c = $2"));
@@ -170,7 +170,7 @@ fn a_resource_names_its_replica_and_its_instance() {
 }
 
 #[test]
-fn the_housekeeping_of_libraries_is_no_request() {
+fn library_housekeeping_spans_are_not_requests() {
     for name in ["HTTP connection_setup db:443", "DNS lookup db", "Sidekiq::Scheduled::Poller#enqueue"] {
         assert!(convert(1, name, &json!({})).1.is_monitoring, "{name}");
     }

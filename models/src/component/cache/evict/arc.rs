@@ -35,9 +35,9 @@ struct Adaptive {
 
 impl Adaptive {
     /// The paper's REPLACE: moves the last entry of the list that exceeds its target size to that list's ghost list.
-    fn replace(&self, entries: &mut Entries, comes: &IncomingEntry) {
+    fn replace(&self, entries: &mut Entries, incoming: &IncomingEntry) {
         let once = entries.size_of_list(ONCE) as f64;
-        let is_long = once > self.once_room || (once == self.once_room && comes.ghost == Some(OFTEN_GONE));
+        let is_long = once > self.once_room || (once == self.once_room && incoming.ghost == Some(OFTEN_GONE));
         let (list, gone) = if (once > 0.0 && is_long) || entries.back(OFTEN).is_none() {
             (ONCE, ONCE_GONE)
         } else {
@@ -63,12 +63,12 @@ impl Evict for Adaptive {
         };
     }
 
-    fn evict(&mut self, entries: &mut Entries, comes: &IncomingEntry) {
+    fn evict(&mut self, entries: &mut Entries, incoming: &IncomingEntry) {
         let room = entries.capacity();
         let once = entries.size_of_list(ONCE) + entries.size_of_list(ONCE_GONE);
         let often = entries.size_of_list(OFTEN) + entries.size_of_list(OFTEN_GONE);
-        if comes.ghost.is_none() {
-            if once + comes.size > room {
+        if incoming.ghost.is_none() {
+            if once + incoming.size > room {
                 if entries.back(ONCE_GONE).is_none() {
                     return entries.drop_back(ONCE);
                 }
@@ -77,10 +77,10 @@ impl Evict for Adaptive {
                 entries.drop_back(OFTEN_GONE);
             }
         }
-        self.replace(entries, comes);
+        self.replace(entries, incoming);
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
-        entries.add(comes, if comes.ghost.is_some() { OFTEN } else { ONCE })
+    fn admit(&mut self, entries: &mut Entries, incoming: &IncomingEntry) -> EntryId {
+        entries.add(incoming, if incoming.ghost.is_some() { OFTEN } else { ONCE })
     }
 }

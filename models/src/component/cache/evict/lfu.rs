@@ -34,7 +34,7 @@ struct ByCount {
 
 impl ByCount {
     /// Updates `last` before an entry is removed or its count changes.
-    fn lose(&mut self, entries: &Entries, id: EntryId) {
+    fn leave_count(&mut self, entries: &Entries, id: EntryId) {
         let count = self.counts[id.index()];
         if self.last[&count] == id {
             match entries.ahead(id).filter(|ahead| self.counts[ahead.index()] == count) {
@@ -58,7 +58,7 @@ impl Evict for ByCount {
         let count = self.counts[id.index()];
         let more = count.saturating_add(1);
         let last = *self.last.get(&more).unwrap_or(&self.last[&count]);
-        self.lose(entries, id);
+        self.leave_count(entries, id);
         if last != id {
             entries.put_behind(id, last);
         }
@@ -67,13 +67,13 @@ impl Evict for ByCount {
 
     fn evict(&mut self, entries: &mut Entries, _: &IncomingEntry) {
         if let Some(id) = entries.front(List::ONLY) {
-            self.lose(entries, id);
+            self.leave_count(entries, id);
             entries.drop(id);
         }
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
-        let id = entries.add(comes, List::ONLY);
+    fn admit(&mut self, entries: &mut Entries, incoming: &IncomingEntry) -> EntryId {
+        let id = entries.add(incoming, List::ONLY);
         if let Some(last) = self.last.get(&1) {
             entries.put_behind(id, *last);
         }
@@ -82,6 +82,6 @@ impl Evict for ByCount {
     }
 
     fn leaves(&mut self, entries: &Entries, id: EntryId) {
-        self.lose(entries, id);
+        self.leave_count(entries, id);
     }
 }

@@ -92,11 +92,11 @@ pub trait Evict: DynClone {
 
     /// Frees space for the incoming entry: [drop](Entries::drop) a cached entry, or [put](Entries::put) it in a ghost
     /// list. It is called repeatedly until the entry fits, so it must make progress.
-    fn evict(&mut self, entries: &mut Entries, comes: &IncomingEntry);
+    fn evict(&mut self, entries: &mut Entries, incoming: &IncomingEntry);
 
     /// [Adds](Entries::add) the incoming entry, which now fits, and returns its slot. The default uses [`List::ONLY`].
-    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
-        entries.add(comes, List::ONLY)
+    fn admit(&mut self, entries: &mut Entries, incoming: &IncomingEntry) -> EntryId {
+        entries.add(incoming, List::ONLY)
     }
 
     /// Called before the cache removes an entry without evicting it, because it expired, was invalidated or is being

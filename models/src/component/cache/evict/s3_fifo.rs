@@ -28,7 +28,7 @@ impl Default for S3Fifo {
 }
 
 /// The number of hits that an entry in the small queue needs to move to the main queue.
-const GOES_ON: u8 = 2;
+const HITS_TO_PROMOTE: u8 = 2;
 const COUNT_MAX: u8 = 3;
 const REMEMBERED: f64 = 0.9;
 
@@ -63,7 +63,7 @@ impl Queues {
     /// Evicts one entry from the small queue. Returns false if all its entries were promoted instead.
     fn evict_small(&self, entries: &mut Entries) -> bool {
         while let Some(id) = entries.back(SMALL) {
-            if entries.note(id) < GOES_ON {
+            if entries.note(id) < HITS_TO_PROMOTE {
                 entries.remember(id, GONE, self.remembered);
                 return true;
             }
@@ -96,7 +96,7 @@ impl Evict for Queues {
         }
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
-        entries.add(comes, if comes.ghost.is_some() { MAIN } else { SMALL })
+    fn admit(&mut self, entries: &mut Entries, incoming: &IncomingEntry) -> EntryId {
+        entries.add(incoming, if incoming.ghost.is_some() { MAIN } else { SMALL })
     }
 }

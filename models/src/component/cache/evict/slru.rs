@@ -106,7 +106,7 @@ impl Evict for Segments {
         }
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
-        entries.add(comes, self.entrance(entries, comes.size))
+    fn admit(&mut self, entries: &mut Entries, incoming: &IncomingEntry) -> EntryId {
+        entries.add(incoming, self.entrance(entries, incoming.size))
     }
 }

@@ -70,7 +70,7 @@ impl Evict for Queues {
         }
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
-        entries.add(comes, if comes.ghost.is_some() { MAIN } else { NEW })
+    fn admit(&mut self, entries: &mut Entries, incoming: &IncomingEntry) -> EntryId {
+        entries.add(incoming, if incoming.ghost.is_some() { MAIN } else { NEW })
     }
 }

@@ -72,7 +72,7 @@ impl Evict for Tiny {
         self.sketch.age();
     }
 
-    fn evict(&mut self, entries: &mut Entries, comes: &IncomingEntry) {
+    fn evict(&mut self, entries: &mut Entries, incoming: &IncomingEntry) {
         while let Some(new) = entries.back(WINDOW) {
             let (key, size) = (entries.key(new), entries.size(new));
             let has_room = self.segments.held(entries) + size <= self.main;
@@ -89,12 +89,12 @@ impl Evict for Tiny {
                 return;
             }
         }
-        self.segments.evict(entries, comes);
+        self.segments.evict(entries, incoming);
     }
 
-    fn admit(&mut self, entries: &mut Entries, comes: &IncomingEntry) -> EntryId {
-        self.sketch.count(comes.key);
-        entries.add(comes, WINDOW)
+    fn admit(&mut self, entries: &mut Entries, incoming: &IncomingEntry) -> EntryId {
+        self.sketch.count(incoming.key);
+        entries.add(incoming, WINDOW)
     }
 }
 

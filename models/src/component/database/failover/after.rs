@@ -22,7 +22,7 @@ impl Settings for After {
 }
 
 impl Promote for After {
-    fn look(&mut self, now: Time, view: &View<'_>, _draws: &mut RequestRng) -> Verdict {
+    fn look(&mut self, now: Time, view: &View<'_>, _rng: &mut RequestRng) -> Verdict {
         let at = view.lost_since + self.0;
         if now < at {
             return Verdict::Again(at);
@@ -39,7 +39,7 @@ mod tests {
     use crate::component::database::failover::Candidate;
 
     #[test]
-    fn the_copy_that_lacks_least_is_promoted_when_it_is_time() {
+    fn the_most_up_to_date_follower_is_promoted_after_the_delay() {
         let mut failover = After(SimDuration::from_secs(60)).build();
         let mut look = |secs, lacking: &[u64]| {
             let copies = lacking.iter().zip(0..);

@@ -21,13 +21,13 @@ use sim_core::{Draw, RequestRng, SimDuration};
 /// microseconds.
 const TICK: u64 = 100_050;
 /// The time from a ping to its reply.
-const ANSWER: u64 = 300;
+const ROUND_TRIP: u64 = 300;
 /// The number of ticks between a node's pings of a random other node.
-const TICKS_A_PING: u64 = 10;
+const TICKS_PER_PING: u64 = 10;
 /// The number of nodes sampled for that ping. The node that has been silent longest is chosen.
-const LOOKED_AT: usize = 5;
+const PING_CANDIDATES: usize = 5;
 /// The minimum number of nodes that a message gossips about. In a large cluster, it is a tenth of all nodes.
-const TOLD_OF: usize = 3;
+const GOSSIP_ENTRIES_MIN: usize = 3;
 /// Larger clusters are scaled down to this number of nodes, beyond which the detection time hardly changes.
 const NODES_MAX: usize = 48;
 
@@ -37,7 +37,7 @@ const DEAD: usize = 0;
 /// One node's view of the cluster.
 struct Node {
     /// The last known time at which each node replied to any ping.
-    answered: Vec<u64>,
+    last_pong: Vec<u64>,
     /// The time of this node's unanswered ping to the failed node.
     waits_since: Option<u64>,
     /// Whether that ping has exceeded the node timeout (PFAIL).
@@ -63,30 +63,30 @@ pub(super) fn until_failed(
     masters: usize,
     majority: usize,
     replicas: usize,
-    draws: &mut RequestRng,
+    rng: &mut RequestRng,
 ) -> SimDuration {
     let all = masters + replicas;
     let shrunk = |count: usize| if all > NODES_MAX { (count * NODES_MAX).div_ceil(all) } else { count };
     let count = 1 + shrunk(masters) + shrunk(replicas);
     let timeout = timeout.as_nanos() / 1000;
-    let mut until = |end: u64| draws.below(end as usize) as u64;
+    let mut until = |end: u64| rng.below(end as usize) as u64;
     // Every node has replied within half a timeout. After a warm-up of one full timeout, the exact times no longer
     // matter.
     let mut node = || Node {
-        answered: (0..count).map(|_| timeout - until(timeout / 2)).collect(),
+        last_pong: (0..count).map(|_| timeout - until(timeout / 2)).collect(),
         waits_since: None,
         suspects: false,
         reports: BTreeSet::new(),
     };
     let nodes = (0..count).map(|_| node()).collect();
-    let death = 2 * timeout + until(TICK * TICKS_A_PING);
+    let death = 2 * timeout + until(TICK * TICKS_PER_PING);
     let mut bus = Bus { nodes, masters: 1 + shrunk(masters), majority: shrunk(majority), timeout, death };
     let mut ticks: BTreeSet<(u64, usize, u64)> =
-        (0..count).map(|id| (timeout + until(TICK), id, until(TICKS_A_PING))).collect();
+        (0..count).map(|id| (timeout + until(TICK), id, until(TICKS_PER_PING))).collect();
     loop {
         let (now, id, tick) = ticks.pop_first().expect("after each tick there is another");
         ticks.insert((now + TICK, id, tick + 1));
-        if bus.tick(now, id, tick % TICKS_A_PING == 0, draws) {
+        if bus.tick(now, id, tick % TICKS_PER_PING == 0, rng) {
             return SimDuration::from_micros(now - death);
         }
     }
@@ -100,50 +100,50 @@ fn is_longer(from: u64, to: u64, span: u64) -> bool {
 
 impl Bus {
     /// Runs one `clusterCron` tick of a node. Returns whether any node marks the failed master FAIL.
-    fn tick(&mut self, now: u64, id: usize, pings_one: bool, draws: &mut RequestRng) -> bool {
+    fn tick(&mut self, now: u64, id: usize, pings_random_node: bool, rng: &mut RequestRng) -> bool {
         if id == DEAD && now >= self.death {
             return false;
         }
         let node = &mut self.nodes[id];
         node.suspects |= node.waits_since.is_some_and(|since| is_longer(since, now, self.timeout));
         let may_ping = |node: &Node, other: usize| other != id && (other != DEAD || node.waits_since.is_none());
-        if pings_one {
-            let others = (0..LOOKED_AT).map(|_| draws.below(node.answered.len()));
+        if pings_random_node {
+            let others = (0..PING_CANDIDATES).map(|_| rng.below(node.last_pong.len()));
             let others = others.filter(|other| may_ping(node, *other));
-            if let Some(other) = others.min_by_key(|other| node.answered[*other])
-                && self.ping(now, id, other, draws)
+            if let Some(other) = others.min_by_key(|other| node.last_pong[*other])
+                && self.ping(now, id, other, rng)
             {
                 return true;
             }
         }
         (0..self.nodes.len()).any(|other| {
             let node = &self.nodes[id];
-            let is_due = may_ping(node, other) && is_longer(node.answered[other], now, self.timeout / 2);
-            is_due && self.ping(now, id, other, draws)
+            let is_due = may_ping(node, other) && is_longer(node.last_pong[other], now, self.timeout / 2);
+            is_due && self.ping(now, id, other, rng)
         })
     }
 
     /// Exchanges a ping and its reply, unless `other` has failed. Returns whether either node marks the master FAIL.
-    fn ping(&mut self, now: u64, id: usize, other: usize, draws: &mut RequestRng) -> bool {
+    fn ping(&mut self, now: u64, id: usize, other: usize, rng: &mut RequestRng) -> bool {
         if other == DEAD && now >= self.death {
             self.nodes[id].waits_since = Some(now);
             return false;
         }
-        self.nodes[id].answered[other] = now + ANSWER;
-        self.tell(id, other, draws) || self.tell(other, id, draws)
+        self.nodes[id].last_pong[other] = now + ROUND_TRIP;
+        self.gossip(id, other, rng) || self.gossip(other, id, rng)
     }
 
     /// Sends gossip about a few random nodes and any suspicion. Returns whether the receiver then marks the master
     /// FAIL.
-    fn tell(&mut self, from: usize, to: usize, draws: &mut RequestRng) -> bool {
+    fn gossip(&mut self, from: usize, to: usize, rng: &mut RequestRng) -> bool {
         let count = self.nodes.len();
         let suspects = self.nodes[from].suspects;
-        for _ in 0..TOLD_OF.max(count / 10) {
-            let about = draws.below(count);
-            let answered = self.nodes[from].answered[about];
+        for _ in 0..GOSSIP_ENTRIES_MIN.max(count / 10) {
+            let about = rng.below(count);
+            let last_pong = self.nodes[from].last_pong[about];
             let node = &mut self.nodes[to];
             if about != DEAD || (!suspects && node.waits_since.is_none() && node.reports.is_empty()) {
-                node.answered[about] = node.answered[about].max(answered);
+                node.last_pong[about] = node.last_pong[about].max(last_pong);
             }
         }
         let node = &mut self.nodes[to];

@@ -32,14 +32,14 @@ impl Settings for Lease {
     }
 
     fn build(&self) -> Box<dyn Promote> {
-        Box::new(UpToOthers)
+        Box::new(ElectedByStore)
     }
 }
 
 #[derive(Clone)]
-struct UpToOthers;
+struct ElectedByStore;
 
-impl Promote for UpToOthers {
+impl Promote for ElectedByStore {
     fn look(&mut self, _: Time, _: &View<'_>, _: &mut RequestRng) -> Verdict {
         Verdict::Never
     }
@@ -62,8 +62,8 @@ pub(crate) struct LeaderRace {
 
 impl LeaderRace {
     /// Starts a race when the leader's term ends. A leader that shuts down gracefully publishes its final position.
-    pub(crate) fn new(now: Time, maximum_lag: Option<Bytes>, is_graceful: bool, draws: &mut RequestRng) -> LeaderRace {
-        let age = if is_graceful { SimDuration::ZERO } else { PUBLISH_EVERY.scale(draws.unit()) };
+    pub(crate) fn new(now: Time, maximum_lag: Option<Bytes>, is_graceful: bool, rng: &mut RequestRng) -> LeaderRace {
+        let age = if is_graceful { SimDuration::ZERO } else { PUBLISH_EVERY.scale(rng.unit()) };
         LeaderRace {
             maximum_lag: maximum_lag.unwrap_or(MAXIMUM_LAG),
             published_at: Time::from_nanos(now.as_nanos().saturating_sub(age.as_nanos())),

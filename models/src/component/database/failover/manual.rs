@@ -19,7 +19,7 @@ impl Settings for Manual {
 }
 
 impl Promote for Manual {
-    fn look(&mut self, _now: Time, _view: &View<'_>, _draws: &mut RequestRng) -> Verdict {
+    fn look(&mut self, _now: Time, _view: &View<'_>, _rng: &mut RequestRng) -> Verdict {
         Verdict::Never
     }
 }

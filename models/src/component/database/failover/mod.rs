@@ -78,7 +78,7 @@ pub trait Promote: DynClone {
     ///
     /// Called when the leader is lost, at the time requested with [`Verdict::Again`], and whenever the shard's state
     /// may have changed.
-    fn look(&mut self, now: Time, view: &View<'_>, draws: &mut RequestRng) -> Verdict;
+    fn look(&mut self, now: Time, view: &View<'_>, rng: &mut RequestRng) -> Verdict;
 
     /// Whether all other shards also reject requests at this time, until this shard has a leader.
     fn stops_all(&self, _now: Time) -> bool {

@@ -59,10 +59,10 @@ struct Election {
 
 impl Election {
     /// Samples the time that a group of this size takes to replace a crashed leader.
-    fn takes(&self, members: usize, draws: &mut RequestRng) -> SimDuration {
+    fn sample_duration(&self, members: usize, rng: &mut RequestRng) -> SimDuration {
         let members = members.clamp(*MEMBERS.start(), *MEMBERS.end());
         let settings = GroupSettings { members, voters: members, raft: self.raft, ..GroupSettings::default() };
-        let mut group = Group::new(&settings, Seed::new(draws.next_u64()), ());
+        let mut group = Group::new(&settings, Seed::new(rng.next_u64()), ());
         group.run_until(Time::ZERO + AGE);
         let Some(leader) = group.leader() else { return SimDuration::ZERO };
         let since = group.now();
@@ -73,7 +73,7 @@ impl Election {
 }
 
 impl Promote for Election {
-    fn look(&mut self, now: Time, view: &View<'_>, draws: &mut RequestRng) -> Verdict {
+    fn look(&mut self, now: Time, view: &View<'_>, rng: &mut RequestRng) -> Verdict {
         let electable = || view.copies.iter().filter(|copy| 2 * copy.reaches > view.all);
         if electable().next().is_none() {
             self.ends = None;
@@ -82,7 +82,7 @@ impl Promote for Election {
         let ends = match self.ends {
             Some(ends) => ends,
             // The followers' election timers have been running since the leader was lost.
-            None => *self.ends.insert((view.lost_since + self.takes(view.all, draws)).max(now)),
+            None => *self.ends.insert((view.lost_since + self.sample_duration(view.all, rng)).max(now)),
         };
         let best = electable().min_by_key(|copy| (copy.missing_writes, copy.id));
         match best {

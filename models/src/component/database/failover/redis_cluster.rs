@@ -91,7 +91,12 @@ impl Settings for RedisCluster {
     }
 
     fn build(&self) -> Box<dyn Promote> {
-        Box::new(Election { settings: *self, fails_at: Time::MAX, asks: BTreeMap::new(), votes: (0, Time::ZERO) })
+        Box::new(Election {
+            settings: *self,
+            fails_at: Time::MAX,
+            election_times: BTreeMap::new(),
+            votes: (0, Time::ZERO),
+        })
     }
 }
 
@@ -101,13 +106,13 @@ struct Election {
     /// The time at which a majority marks the master as failed, unless reachability changes before then.
     fails_at: Time,
     /// When each replica asks for votes.
-    asks: BTreeMap<CopyId, Time>,
+    election_times: BTreeMap<CopyId, Time>,
     /// The number of votes cast in the last failed election, and the time until which those masters cannot vote again.
     votes: (usize, Time),
 }
 
 impl Promote for Election {
-    fn look(&mut self, now: Time, view: &View<'_>, draws: &mut RequestRng) -> Verdict {
+    fn look(&mut self, now: Time, view: &View<'_>, rng: &mut RequestRng) -> Verdict {
         let RedisCluster { node_timeout, replica_validity_factor: factor, .. } = self.settings;
         let majority = view.masters / 2 + 1;
         if now < self.fails_at {
@@ -115,7 +120,7 @@ impl Promote for Election {
                 self.fails_at = Time::MAX;
             } else if self.fails_at == Time::MAX {
                 let replicas = view.masters * view.copies.len();
-                let takes = until_failed(node_timeout, view.masters_reached, majority, replicas, draws);
+                let takes = until_failed(node_timeout, view.masters_reached, majority, replicas, rng);
                 // If a majority becomes reachable only later, it already suspects the master and agrees immediately.
                 self.fails_at = now.max(view.lost_since + takes);
             }
@@ -129,11 +134,11 @@ impl Promote for Election {
             return Verdict::Never;
         }
         let valid: BTreeMap<CopyId, u64> = view.copies.iter().map(|copy| (copy.id, copy.missing_writes)).collect();
-        self.asks.retain(|id, _| valid.contains_key(id));
+        self.election_times.retain(|id, _| valid.contains_key(id));
         for id in valid.keys() {
-            self.asks.entry(*id).or_insert_with(|| now + wait(*id, &valid, draws));
+            self.election_times.entry(*id).or_insert_with(|| now + election_delay(*id, &valid, rng));
         }
-        while let Some((&id, &at)) = self.asks.iter().min_by_key(|(_, at)| **at) {
+        while let Some((&id, &at)) = self.election_times.iter().min_by_key(|(_, at)| **at) {
             if now < at {
                 return Verdict::Again(at);
             }
@@ -144,7 +149,7 @@ impl Promote for Election {
             }
             let ballot = node_timeout.scale(2.0);
             self.votes = (view.masters_reached, now + ballot);
-            self.asks.insert(id, now + ballot.max(BALLOT_MIN).scale(2.0) + wait(id, &valid, draws));
+            self.election_times.insert(id, now + ballot.max(BALLOT_MIN).scale(2.0) + election_delay(id, &valid, rng));
         }
         Verdict::Again(Time::MAX)
     }
@@ -155,11 +160,11 @@ impl Promote for Election {
 }
 
 /// The delay before a replica requests votes. `missing` has the number of writes that each replica lacks.
-fn wait(id: CopyId, missing: &BTreeMap<CopyId, u64>, draws: &mut RequestRng) -> SimDuration {
+fn election_delay(id: CopyId, missing: &BTreeMap<CopyId, u64>, rng: &mut RequestRng) -> SimDuration {
     let rank = missing.values().filter(|other| **other < missing[&id]).count() as u64;
-    let delay = SPREAD + draws.below(SPREAD as usize) as u64 + RANK * rank;
+    let delay = SPREAD + rng.below(SPREAD as usize) as u64 + RANK * rank;
     // The delay starts and ends on one of the replica's ticks.
-    SimDuration::from_millis(draws.below(TICK as usize) as u64 + delay.next_multiple_of(TICK))
+    SimDuration::from_millis(rng.below(TICK as usize) as u64 + delay.next_multiple_of(TICK))
 }
 
 #[cfg(test)]
@@ -170,16 +175,16 @@ mod tests {
     const LOST: Time = Time::from_nanos(100_000_000_000);
 
     /// The seconds since the failure, the number of reachable masters from then on, and each replica's missing writes.
-    type Stands = (f64, usize, &'static [u64]);
+    type ClusterState = (f64, usize, &'static [u64]);
 
     /// Runs a failover in a cluster of `masters` shards. Returns the final decision, and its time in seconds after the
     /// failure.
-    fn play(settings: RedisCluster, masters: usize, stands: &[Stands]) -> (Verdict, f64) {
+    fn run_failover(settings: RedisCluster, masters: usize, states: &[ClusterState]) -> (Verdict, f64) {
         let mut election = settings.build();
-        let mut draws = RequestRng::new(1);
+        let mut rng = RequestRng::new(1);
         let mut now = LOST;
         loop {
-            let (_, masters_reached, missing) = *stands
+            let (_, masters_reached, missing) = *states
                 .iter()
                 .rfind(|(from, ..)| now >= LOST + SimDuration::from_secs_f64(*from))
                 .expect("the first is from 0 on");
@@ -193,9 +198,9 @@ mod tests {
             let verdict = election.look(
                 now,
                 &View { lost_since: LOST, copies: &copies, all: copies.len() + 1, masters_reached, masters },
-                &mut draws,
+                &mut rng,
             );
-            let changes = stands.iter().map(|(from, ..)| LOST + SimDuration::from_secs_f64(*from)).find(|at| *at > now);
+            let changes = states.iter().map(|(from, ..)| LOST + SimDuration::from_secs_f64(*from)).find(|at| *at > now);
             now = match (verdict, changes) {
                 (Verdict::Again(at), Some(change)) => at.min(change),
                 (Verdict::Again(at), None) if at < Time::MAX => at,
@@ -209,39 +214,39 @@ mod tests {
     }
 
     #[test]
-    fn the_copy_that_lacks_least_takes_over() {
-        let (verdict, after) = play(redis(), 3, &[(0.0, 2, &[7, 3, 9])]);
+    fn the_most_up_to_date_replica_is_promoted() {
+        let (verdict, after) = run_failover(redis(), 3, &[(0.0, 2, &[7, 3, 9])]);
         assert_eq!(verdict, Verdict::Promote(CopyId(1)));
         assert!((5.5..10.0).contains(&after), "after {after} s");
     }
 
     #[test]
     fn one_of_two_masters_cannot_be_replaced() {
-        assert_eq!(play(redis(), 2, &[(0.0, 1, &[0])]).0, Verdict::Again(Time::MAX));
+        assert_eq!(run_failover(redis(), 2, &[(0.0, 1, &[0])]).0, Verdict::Again(Time::MAX));
     }
 
     #[test]
-    fn who_returns_has_suspected_the_master_for_long() {
-        let (verdict, after) = play(redis(), 3, &[(0.0, 1, &[0]), (40.0, 2, &[0])]);
+    fn failover_starts_as_soon_as_a_majority_returns() {
+        let (verdict, after) = run_failover(redis(), 3, &[(0.0, 1, &[0]), (40.0, 2, &[0])]);
         assert_eq!(verdict, Verdict::Promote(CopyId(0)));
         assert!((40.5..41.1).contains(&after), "after {after} s");
     }
 
     #[test]
-    fn votes_given_in_vain_are_missing_for_a_while() {
+    fn votes_cast_in_a_failed_election_delay_the_next() {
         // The more up-to-date replica requests votes before 13.2 s, when only one master is reachable. The other does
         // so when both are, but one of them has already voted.
-        let (verdict, after) = play(redis(), 3, &[(0.0, 2, &[]), (12.0, 1, &[5, 0]), (13.2, 2, &[5, 0])]);
+        let (verdict, after) = run_failover(redis(), 3, &[(0.0, 2, &[]), (12.0, 1, &[5, 0]), (13.2, 2, &[5, 0])]);
         assert_eq!(verdict, Verdict::Promote(CopyId(1)));
         assert!((32.5..34.2).contains(&after), "after {after} s");
     }
 
     #[test]
-    fn data_can_be_too_old() {
+    fn a_replica_beyond_the_validity_factor_is_not_promoted() {
         // The limit is 10 s plus eleven node timeouts: 65 s.
-        let late: &[Stands] = &[(0.0, 2, &[]), (66.0, 2, &[0])];
-        assert_eq!(play(redis(), 3, late), (Verdict::Never, 66.0));
-        let (verdict, _) = play(RedisCluster { replica_validity_factor: 0, ..redis() }, 3, late);
+        let late: &[ClusterState] = &[(0.0, 2, &[]), (66.0, 2, &[0])];
+        assert_eq!(run_failover(redis(), 3, late), (Verdict::Never, 66.0));
+        let (verdict, _) = run_failover(RedisCluster { replica_validity_factor: 0, ..redis() }, 3, late);
         assert_eq!(verdict, Verdict::Promote(CopyId(0)));
     }
 }

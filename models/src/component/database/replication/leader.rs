@@ -9,19 +9,19 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::order::Order;
 use sim_core::strategy::CandidateChange;
 use sim_core::{Bytes, RequestRng, SimDuration, Time};
 use sim_core::{SettingsError, forward_check, metric};
 
 use super::super::CopyId;
-use super::super::copies::{Commit, Following, ShardReplicas, State, Synchronous};
 use super::super::failover::{After, Candidate, Failover, LeaderRace, Promote, Verdict, View};
+use super::super::log_replication::{Commit, LogReplicationSettings, ShardReplicas, State, Synchronous};
 use super::super::members::Members;
 use super::super::persistence::{Persistence, SavedData};
 use super::{Ended, Read, Replicate, Serving, Settings, Write};
-use crate::component::database::restore::{OF_BACKUPS, and_of_backups};
+use crate::component::database::restore::{OF_BACKUPS, with_backup_metrics};
 use crate::component::database::{COMMON, OF_ROWS};
 use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading, SideEffect};
 use crate::outcome::Outcome;
@@ -104,7 +104,7 @@ const LOST: u8 = LAG + 1;
 const READINGS: [Reading; COMMON.len() + OF_ROWS.len() + 2 + OF_BACKUPS.len()] = {
     let [stale, destroyed] = COMMON;
     let [waited, aborted, in_doubt] = OF_ROWS;
-    and_of_backups([
+    with_backup_metrics([
         stale,
         destroyed,
         waited,
@@ -139,29 +139,29 @@ impl Settings for Leader {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let mut levers = Vec::new();
+        let mut candidates = Vec::new();
         if self.reads == Reads::Leader {
-            levers.push(CandidateChange::new("reads", "Any", "reads from all replicas"));
+            candidates.push(CandidateChange::new("reads", "Any", "reads from all replicas"));
         } else {
             let apply = format!("\"{}\"", self.apply / 2);
-            levers.push(CandidateChange::new("apply", apply, "followers that apply writes twice as fast"));
-            levers.push(CandidateChange::new("reads", "Leader", "reads from the leader only"));
+            candidates.push(CandidateChange::new("apply", apply, "followers that apply writes twice as fast"));
+            candidates.push(CandidateChange::new("reads", "Leader", "reads from the leader only"));
         }
         if let Failover::After(After(wait)) = self.failover {
             let soon = wait / 3;
-            levers.push(CandidateChange::new(
+            candidates.push(CandidateChange::new(
                 "failover",
                 format!("After(\"{soon}\")"),
                 format!("failover after {soon}"),
             ));
         }
         if self.synchronous == Synchronous::Nobody {
-            levers.push(CandidateChange::new("synchronous", "Any(1)", "synchronous replication to one follower"));
+            candidates.push(CandidateChange::new("synchronous", "Any(1)", "synchronous replication to one follower"));
         }
         if self.effective_persistence() != Persistence::AppendOnly {
-            levers.push(CandidateChange::new("persistence", "AppendOnly", "an append-only file"));
+            candidates.push(CandidateChange::new("persistence", "AppendOnly", "an append-only file"));
         }
-        levers
+        candidates
     }
 
     fn readings(&self) -> &'static [Reading] {
@@ -184,16 +184,16 @@ impl Settings for Leader {
         self.failover.shards_min()
     }
 
-    fn build(&self, draws: RequestRng) -> Box<dyn Replicate> {
+    fn build(&self, rng: RequestRng) -> Box<dyn Replicate> {
         let Leader { synchronous, commit, patience, apply, .. } = *self;
-        Box::new(Led {
-            copies: ShardReplicas::new(Following { commit, synchronous, patience, apply }),
-            elects: self.failover.build(),
+        Box::new(SingleLeader {
+            copies: ShardReplicas::new(LogReplicationSettings { commit, synchronous, patience, apply }),
+            failover: self.failover.build(),
             settings: self.clone(),
-            draws,
+            rng,
             lost_since: None,
             is_ending: false,
-            looks_at: None,
+            next_poll: None,
             serves_from: Time::ZERO,
             ended: Vec::new(),
             race: None,
@@ -204,17 +204,17 @@ impl Settings for Leader {
 }
 
 #[derive(Clone)]
-struct Led {
+struct SingleLeader {
     settings: Leader,
-    draws: RequestRng,
+    rng: RequestRng,
     copies: ShardReplicas,
-    elects: Box<dyn Promote>,
+    failover: Box<dyn Promote>,
     /// The time at which the leader was lost, if the shard has none.
     lost_since: Option<Time>,
     /// Whether the leader is shutting down gracefully, in which case it first sends its whole log.
     is_ending: bool,
     /// The time at which the failover strategy must be polled again.
-    looks_at: Option<Time>,
+    next_poll: Option<Time>,
     /// The time from which the leader serves requests. A new leader first applies the writes that it has received.
     serves_from: Time,
     /// The finished writes that `look` has yet to return, such as those that failed because their leader was replaced.
@@ -227,9 +227,9 @@ struct Led {
     is_emptied: bool,
 }
 
-impl Led {
+impl SingleLeader {
     /// Updates the state of each copy from that of its replica and the network.
-    fn relate(&mut self, env: &mut Env<'_, '_>, members: &Members) {
+    fn update_states(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         let leader = self.copies.leader();
         // A leader that returns is updated last, so that it sends the missing writes. One that dies is updated first,
         // so that it sends nothing more.
@@ -246,13 +246,13 @@ impl Led {
                 Some(leader) if leader != id && !members.are_in_touch(env, leader, id) => State::Cut,
                 _ => State::Up,
             };
-            let way = leader
+            let delay = leader
                 .and_then(|leader| members.get(leader))
                 .map_or(SimDuration::ZERO, |leader| env.travel(leader.place, member.place));
-            self.copies.place(id, way, env.slowness(member.replica));
+            self.copies.place(id, delay, env.slowness(member.replica));
             self.stop_or_restart(env, id, state);
             let lost = self.copies.set_state(env.now, id, state);
-            self.tell_lost(env, lost);
+            self.emit_lost(env, lost);
         }
         if let Some(saved) = &mut self.saved
             && let Some(leader) = leader.filter(|leader| self.copies.state(*leader) == State::Up)
@@ -270,7 +270,7 @@ impl Led {
         if state != State::Down {
             if let Some(position) = saved.restart(env.now, id, self.copies.leader() == Some(id)) {
                 let lost = self.copies.roll_back(env.now, id, position);
-                self.tell_lost(env, lost);
+                self.emit_lost(env, lost);
             }
         } else if self.copies.state(id) != State::Down {
             let last = self.copies.last();
@@ -281,7 +281,7 @@ impl Led {
     /// Starts the race for the leader lock, unless it is under way.
     fn start_race(&mut self, now: Time) -> &mut LeaderRace {
         let maximum_lag = self.settings.maximum_lag_on_failover;
-        self.race.get_or_insert_with(|| LeaderRace::new(now, maximum_lag, self.is_ending, &mut self.draws))
+        self.race.get_or_insert_with(|| LeaderRace::new(now, maximum_lag, self.is_ending, &mut self.rng))
     }
 
     /// Whether the leader is running, and can reach at least half of its followers or all that are up.
@@ -296,9 +296,9 @@ impl Led {
         })
     }
 
-    fn tell_lost(&self, env: &mut Env<'_, '_>, writes: u64) {
+    fn emit_lost(&self, env: &mut Env<'_, '_>, writes: u64) {
         if let Some(writer) = self.copies.first_lost().filter(|_| writes > 0) {
-            env.tell_effect(SideEffect::Lost, writer, None);
+            env.report_task_effect(SideEffect::Lost, writer, None);
         }
         if writes > 0 {
             env.emit(LOST, writes);
@@ -307,24 +307,24 @@ impl Led {
 
     fn promote(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId) {
         let promoted = self.copies.promote(env.now, copy);
-        self.tell_lost(env, promoted.lost);
-        (self.serves_from, self.lost_since, self.looks_at, self.is_ending) = (promoted.at, None, None, false);
+        self.emit_lost(env, promoted.lost);
+        (self.serves_from, self.lost_since, self.next_poll, self.is_ending) = (promoted.at, None, None, false);
         self.ended.extend(self.copies.take_waiting().map(|writer| (writer, Outcome::Error)));
-        self.elects = self.settings.failover.build();
+        self.failover = self.settings.failover.build();
         self.race = None;
-        self.relate(env, members);
+        self.update_states(env, members);
         env.point_to(members.get(copy).expect("who is promoted is there").replica);
     }
 }
 
-impl Replicate for Led {
+impl Replicate for SingleLeader {
     fn join(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, whole_at: Time) {
         let id = self.copies.add(whole_at);
         assert_eq!(id, copy, "copies and members are numbered alike");
         if let Some(leader) = members.get(id).filter(|_| self.copies.leader() == Some(id)) {
             env.point_to(leader.replica);
         }
-        self.relate(env, members);
+        self.update_states(env, members);
     }
 
     fn is_whole(&self, now: Time, copy: CopyId) -> bool {
@@ -338,11 +338,11 @@ impl Replicate for Led {
     fn leave(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId) {
         self.copies.remove(env.now, copy);
         self.saved.iter_mut().for_each(|saved| saved.remove(copy));
-        self.relate(env, members);
+        self.update_states(env, members);
     }
 
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members) {
-        self.relate(env, members);
+        self.update_states(env, members);
         // A replacement pod inherits the leader's disk without a promotion. With a leader lock, it must win that first.
         let leader = self.copies.leader().and_then(|leader| members.get(leader));
         if let Some(leader) = leader.filter(|_| self.settings.failover.elected_by().is_none()) {
@@ -350,7 +350,7 @@ impl Replicate for Led {
         }
         if self.has_leader(env, members) {
             if self.lost_since.take().is_some() {
-                (self.elects, self.looks_at) = (self.settings.failover.build(), None);
+                (self.failover, self.next_poll) = (self.settings.failover.build(), None);
             }
         } else {
             self.lost_since.get_or_insert(env.now);
@@ -407,11 +407,11 @@ impl Replicate for Led {
         }
         let can =
             |id: &CopyId| *id != copy && self.copies.state(*id) == State::Up && self.copies.is_whole(env.now, *id);
-        let heir = self.copies.ids().filter(can).min_by_key(|id| self.copies.missing(env.now, *id));
-        if let Some(heir) = heir {
+        let successor = self.copies.ids().filter(can).min_by_key(|id| self.copies.missing(env.now, *id));
+        if let Some(successor) = successor {
             self.copies.deliver(env.now);
-            self.promote(env, members, heir);
-            env.tell_elected(members.get(heir).expect("who is promoted is there").replica);
+            self.promote(env, members, successor);
+            env.emit_elected(members.get(successor).expect("who is promoted is there").replica);
         }
     }
 
@@ -477,12 +477,12 @@ impl Replicate for Led {
             let all = self.copies.ids().count();
             let view =
                 View { lost_since, copies: &copies, all, masters_reached: serving.serving, masters: serving.all };
-            self.looks_at = match self.elects.look(env.now, &view, &mut self.draws) {
+            self.next_poll = match self.failover.look(env.now, &view, &mut self.rng) {
                 Verdict::Again(at) => Some(at),
                 Verdict::Never => None,
                 Verdict::Promote(copy) => {
                     self.promote(env, members, copy);
-                    env.tell_elected(members.get(copy).expect("who is promoted is there").replica);
+                    env.emit_elected(members.get(copy).expect("who is promoted is there").replica);
                     None
                 }
             };
@@ -491,11 +491,11 @@ impl Replicate for Led {
     }
 
     fn stops_all(&self, now: Time) -> bool {
-        self.lost_since.is_some() && self.elects.stops_all(now)
+        self.lost_since.is_some() && self.failover.stops_all(now)
     }
 
     fn next(&self, now: Time) -> Option<Time> {
-        self.copies.next(now).into_iter().chain(self.looks_at).min()
+        self.copies.next(now).into_iter().chain(self.next_poll).min()
     }
 
     fn check_recovered(&self, now: Time, long: SimDuration) {

@@ -66,7 +66,7 @@ pub trait Settings {
     }
 
     /// Builds the replication state of one shard. `rng` is that shard's random stream.
-    fn build(&self, draws: RequestRng) -> Box<dyn Replicate>;
+    fn build(&self, rng: RequestRng) -> Box<dyn Replicate>;
 }
 
 /// The replication state of one shard.

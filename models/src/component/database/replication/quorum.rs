@@ -6,18 +6,18 @@
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sim_core::figure::Better;
+use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
 use sim_core::{RequestRng, SimDuration, Time};
 use sim_core::{SettingsError, forward_check, metric};
 
 use super::super::CopyId;
+use super::super::leaderless::{LeaderlessState, LinkDelays};
 use super::super::members::Members;
 use super::super::merge::Conflicts;
-use super::super::spread::{LeaderlessState, Way};
 use super::{Read, Replicate, Settings, Write};
 use crate::component::database::COMMON;
-use crate::component::database::restore::{OF_BACKUPS, and_of_backups};
+use crate::component::database::restore::{OF_BACKUPS, with_backup_metrics};
 use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading};
 use crate::outcome::Outcome;
 use crate::support::refuse::refuse;
@@ -54,7 +54,7 @@ const CONVERGENCE: u8 = LOST + 1;
 
 const READINGS: [Reading; COMMON.len() + 3 + OF_BACKUPS.len()] = {
     let [stale, destroyed] = COMMON;
-    and_of_backups([
+    with_backup_metrics([
         stale,
         destroyed,
         Reading { name: "conflicts", kind: Kind::Count("writes"), better: Better::Lower },
@@ -87,11 +87,11 @@ impl Settings for Quorum {
         (u32::from(self.write.max(self.read)), self.local)
     }
 
-    fn build(&self, draws: RequestRng) -> Box<dyn Replicate> {
+    fn build(&self, rng: RequestRng) -> Box<dyn Replicate> {
         Box::new(Leaderless {
             settings: *self,
-            spread: LeaderlessState::new(self.conflicts),
-            clocks: draws,
+            state: LeaderlessState::new(self.conflicts),
+            clocks: rng,
             away: Vec::new(),
             whole_at: Vec::new(),
         })
@@ -101,7 +101,7 @@ impl Settings for Quorum {
 #[derive(Clone)]
 struct Leaderless {
     settings: Quorum,
-    spread: LeaderlessState,
+    state: LeaderlessState,
     /// The generator from which each replica's clock skew derives.
     clocks: RequestRng,
     /// Whether each replica was down, partitioned or syncing at the last update, and so may have missed writes.
@@ -112,24 +112,24 @@ struct Leaderless {
 
 impl Leaderless {
     /// Samples this request's network delays between the coordinator `copy` and every replica, including itself.
-    fn ways(&self, env: &Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Vec<Way> {
+    fn delays(&self, env: &Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Vec<LinkDelays> {
         let from = members.get(copy).map(|member| member.place);
-        let way = |to: CopyId| {
+        let delay = |to: CopyId| {
             let (from, other) = (from?, members.get(to)?);
             if to == copy {
                 return Some((SimDuration::ZERO, SimDuration::ZERO));
             }
-            let mut draws = user.seed.branch(to.0.into());
+            let mut rng = user.seed.branch(to.0.into());
             let is_reached = self.whole_at[to.index()] <= env.now && members.are_in_touch(env, copy, to);
             is_reached
-                .then(|| Some((env.delay(from, other.place, &mut draws)?, env.delay(other.place, from, &mut draws)?)))?
+                .then(|| Some((env.delay(from, other.place, &mut rng)?, env.delay(other.place, from, &mut rng)?)))?
         };
-        (0..members.len()).map(CopyId::of).map(way).collect()
+        (0..members.len()).map(CopyId::from_index).map(delay).collect()
     }
 
     /// Sends a reconnected replica the writes that it has missed. They arrive after `delay`.
-    fn rejoin(&mut self, env: &mut Env<'_, '_>, copy: CopyId, way: SimDuration) {
-        let (took, lost) = self.spread.rejoin(env.now, copy.index(), way);
+    fn rejoin(&mut self, env: &mut Env<'_, '_>, copy: CopyId, delay: SimDuration) {
+        let (took, lost) = self.state.rejoin(env.now, copy.index(), delay);
         took.into_iter().for_each(|took| env.emit(CONVERGENCE, took.as_nanos()));
         if lost > 0 {
             env.emit(LOST, lost);
@@ -139,7 +139,10 @@ impl Leaderless {
     /// Whether each replica counts towards the quorum of a request that `copy` coordinates.
     fn counts(&self, members: &Members, copy: CopyId) -> Vec<bool> {
         let region = |id: CopyId| members.get(id).map(|member| member.place.region);
-        (0..members.len()).map(CopyId::of).map(|id| !self.settings.local || region(id) == region(copy)).collect()
+        (0..members.len())
+            .map(CopyId::from_index)
+            .map(|id| !self.settings.local || region(id) == region(copy))
+            .collect()
     }
 }
 
@@ -161,7 +164,7 @@ impl Replicate for Leaderless {
 
     fn leave(&mut self, env: &mut Env<'_, '_>, _: &Members, copy: CopyId) {
         self.whole_at[copy.index()] = Time::MAX;
-        let lost = self.spread.leave(env.now, copy.index());
+        let lost = self.state.leave(env.now, copy.index());
         if lost > 0 {
             env.emit(LOST, lost);
         }
@@ -169,18 +172,18 @@ impl Replicate for Leaderless {
 
     fn changed(&mut self, env: &mut Env<'_, '_>, members: &Members) {
         let down = members.iter().filter(|(_, member)| !member.is_up).map(|(id, _)| id.index()).collect();
-        let before = std::mem::replace(&mut self.spread.down, down);
+        let before = std::mem::replace(&mut self.state.down, down);
         // A returning replica may have writes that no other replica has.
-        let has_news = !before.is_subset(&self.spread.down);
+        let has_returned = !before.is_subset(&self.state.down);
         for (id, member) in members.iter() {
             // Running replicas do not wait for a replica that is down, because it may never return.
-            let others = || members.iter().filter(|(other, one)| *other != id && one.is_up);
+            let others = || members.iter().filter(|(other, peer)| *other != id && peer.is_up);
             let is_cut = !member.is_up || others().any(|(other, _)| !members.are_in_touch(env, other, id));
             // A replica in its initial sync receives no writes either.
             let is_away = is_cut || !self.is_whole(env.now, id);
-            if (std::mem::replace(&mut self.away[id.index()], is_away) || has_news) && !is_away {
-                let way = others().map(|(_, other)| env.travel(other.place, member.place)).min();
-                self.rejoin(env, id, way.unwrap_or(SimDuration::ZERO));
+            if (std::mem::replace(&mut self.away[id.index()], is_away) || has_returned) && !is_away {
+                let delay = others().map(|(_, other)| env.travel(other.place, member.place)).min();
+                self.rejoin(env, id, delay.unwrap_or(SimDuration::ZERO));
             }
         }
     }
@@ -192,17 +195,17 @@ impl Replicate for Leaderless {
     }
 
     fn read(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Option<Read> {
-        let (ways, counts) = (self.ways(env, members, copy, user), self.counts(members, copy));
+        let (delays, counts) = (self.delays(env, members, copy, user), self.counts(members, copy));
         let need = usize::from(self.settings.read);
-        let (at, missed) = self.spread.read(env.now, user.key, &ways, |id| counts[id], need)?;
+        let (at, missed) = self.state.read(env.now, user.key, &delays, |id| counts[id], need)?;
         Some(Read { at, missed })
     }
 
     fn write(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Write {
-        let (ways, counts) = (self.ways(env, members, copy, user), self.counts(members, copy));
+        let (delays, counts) = (self.delays(env, members, copy, user), self.counts(members, copy));
         let clock = self.settings.conflicts.clock(env.clock(user.replica), self.clocks.branch(copy.0.into()));
         let need = usize::from(self.settings.write);
-        let written = self.spread.write((env.now, clock), user.key, copy.index(), &ways, |id| counts[id], need);
+        let written = self.state.write((env.now, clock), user.key, copy.index(), &delays, |id| counts[id], need);
         if written.is_conflict {
             env.emit(CONFLICTS, 1);
         }
@@ -216,6 +219,6 @@ impl Replicate for Leaderless {
     }
 
     fn check_recovered(&self, now: Time, long: SimDuration) {
-        self.spread.check_recovered(now, long);
+        self.state.check_recovered(now, long);
     }
 }

@@ -8,7 +8,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::table::{Line, Table};
+use super::table::{Layout, Table};
 use super::{Data, Divide, Settings, Shards};
 
 /// Geo-partitioning: keeps each client's data in its home region.
@@ -23,7 +23,7 @@ impl Settings for ByRegion {
 
     fn build(&self, data: &Data) -> Shards {
         let pieces = (0..data.regions).map(|region| (region.into(), region)).collect();
-        let line = Line::Spread(data.regions.into());
+        let line = Layout::Spread(data.regions.into());
         Shards { divide: Box::new(*self), table: Table::new(line, data.records, pieces, data.regions, 0) }
     }
 }

@@ -117,7 +117,7 @@ trait Divide: DynClone {
     fn position(&self, key: u64, region: u16) -> u64;
 
     /// Called for every read and write, so that the strategy can measure load.
-    fn asked(&mut self, _table: &Table, _now: Time, _key: u64) {}
+    fn record_access(&mut self, _table: &Table, _now: Time, _key: u64) {}
 
     /// Returns the next split or move, if one is due. A split must already be applied to the table, and a move begun.
     fn due(&mut self, _table: &mut Table, _now: Time) -> Option<Due> {
@@ -156,7 +156,7 @@ impl Shards {
     /// Records a read or write of a key, for load-based splitting.
     #[inline]
     pub fn asked(&mut self, now: Time, key: u64) {
-        self.divide.asked(&self.table, now, key);
+        self.divide.record_access(&self.table, now, key);
     }
 
     /// Records a write, and returns whether the key is new. A key is new if it is higher than all existing keys. The

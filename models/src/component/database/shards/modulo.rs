@@ -10,7 +10,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, Time, forward_check};
 
-use super::table::{Line, Table};
+use super::table::{Layout, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
 
 /// Modulo sharding: a key's shard is the key, or its hash, modulo the number of shards.
@@ -45,7 +45,7 @@ impl Settings for Modulo {
     fn build(&self, data: &Data) -> Shards {
         let full = self.shards - self.empty;
         let pieces = (0..full).map(|shard| (shard.into(), shard)).collect();
-        let table = Table::new(Line::Spread(full.into()), data.records, pieces, self.shards, self.empty);
+        let table = Table::new(Layout::Spread(full.into()), data.records, pieces, self.shards, self.empty);
         let remainders =
             Remainders { hashed: self.hashed, modulus: full.into(), shards: (0..full).collect(), next: full.into() };
         Shards { divide: Box::new(remainders), table }
@@ -75,18 +75,18 @@ impl Divide for Remainders {
     }
 
     fn due(&mut self, table: &mut Table, _: Time) -> Option<Due> {
-        if !table.is_still() {
+        if !table.is_idle() {
             return None;
         }
-        if self.next == self.modulus && !table.takers().eq(self.shards.iter().copied()) {
-            let (before, after) = (self.shards.len() as u64, table.takers().count() as u64);
+        if self.next == self.modulus && !table.active_shards().eq(self.shards.iter().copied()) {
+            let (before, after) = (self.shards.len() as u64, table.active_shards().count() as u64);
             if after == 0 {
                 return None;
             }
             (self.modulus, self.next) = (least_common_multiple(before, after), 0);
             let pieces = (0..self.modulus).map(|remainder| (remainder, self.home(remainder))).collect();
-            table.lay(Line::Spread(self.modulus), pieces);
-            self.shards = table.takers().collect();
+            table.set_segments(Layout::Spread(self.modulus), pieces);
+            self.shards = table.active_shards().collect();
         }
         while self.next < self.modulus {
             let (remainder, home) = (self.next, self.home(self.next));
@@ -101,10 +101,10 @@ impl Divide for Remainders {
     }
 }
 
-fn least_common_multiple(one: u64, other: u64) -> u64 {
-    let (mut divisor, mut rest) = (one, other);
+fn least_common_multiple(a: u64, b: u64) -> u64 {
+    let (mut divisor, mut rest) = (a, b);
     while rest > 0 {
         (divisor, rest) = (rest, divisor % rest);
     }
-    one / divisor * other
+    a / divisor * b
 }

@@ -13,7 +13,7 @@ use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, Time, forward_check};
 
-use super::table::{Line, Table};
+use super::table::{Layout, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards};
 
 /// Hash slot sharding, as in Redis Cluster.
@@ -48,8 +48,8 @@ impl Settings for Slots {
     fn build(&self, data: &Data) -> Shards {
         let full = u64::from(self.shards - self.empty);
         // Boundaries are rounded to the nearest slot, as in redis-cli.
-        let pieces = (0..full).map(|shard| ((2 * shard * SLOTS + full) / (2 * full), shard as u16)).collect();
-        let table = Table::new(Line::Spread(SLOTS), data.records, pieces, self.shards, self.empty);
+        let segments = (0..full).map(|shard| ((2 * shard * SLOTS + full) / (2 * full), shard as u16)).collect();
+        let table = Table::new(Layout::Spread(SLOTS), data.records, segments, self.shards, self.empty);
         let rebalance = Rebalance { draining: table.draining.clone(), goals: Vec::new() };
         Shards { divide: Box::new(rebalance), table }
     }
@@ -118,7 +118,7 @@ impl Divide for Rebalance {
     }
 
     fn due(&mut self, table: &mut Table, _: Time) -> Option<Due> {
-        if !table.is_still() {
+        if !table.is_idle() {
             return None;
         }
         if self.draining != table.draining {
@@ -145,10 +145,10 @@ fn slots(table: &Table) -> Vec<u64> {
 /// Returns the target number of slots for each shard, following redis-cli: a source shard keeps an equal part, rounded
 /// down, and the remainder goes to the receiving shards in round-robin order.
 fn goals(slots: &[u64], draining: &[bool]) -> Vec<u64> {
-    let takers = draining.iter().filter(|drains| !**drains).count() as u64;
-    let Some(part) = SLOTS.checked_div(takers) else { return slots.to_vec() };
+    let active_shards = draining.iter().filter(|drains| !**drains).count() as u64;
+    let Some(part) = SLOTS.checked_div(active_shards) else { return slots.to_vec() };
     let mut goals: Vec<u64> = draining.iter().map(|drains| if *drains { 0 } else { part }).collect();
-    let gets: Vec<usize> = (0..slots.len()).filter(|&shard| !draining[shard] && slots[shard] <= part).collect();
-    (0..SLOTS - part * takers).for_each(|nth| goals[gets[nth as usize % gets.len()]] += 1);
+    let receivers: Vec<usize> = (0..slots.len()).filter(|&shard| !draining[shard] && slots[shard] <= part).collect();
+    (0..SLOTS - part * active_shards).for_each(|nth| goals[receivers[nth as usize % receivers.len()]] += 1);
     goals
 }

@@ -7,8 +7,8 @@
 #[derive(Clone, Debug)]
 pub(super) struct Table {
     /// The segments, sorted by start. The first starts at 0, and each ends where the next starts.
-    pieces: Vec<Piece>,
-    line: Line,
+    segments: Vec<Segment>,
+    layout: Layout,
     records: u64,
     /// Whether each shard is draining: it gives up its ranges and receives none.
     pub(super) draining: Vec<bool>,
@@ -18,9 +18,9 @@ pub(super) struct Table {
 
 /// How records are distributed over the key space.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Line {
+pub(super) enum Layout {
     /// The nth record at position n.
-    InARow,
+    Sequential,
     /// Spread evenly over a key space of this length. Adjacent segments on the same shard are merged.
     Spread(u64),
     /// Spread evenly over all `u64` values.
@@ -28,7 +28,7 @@ pub(super) enum Line {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Piece {
+struct Segment {
     start: u64,
     shard: u16,
 }
@@ -67,32 +67,32 @@ pub struct Range {
 
 impl Table {
     /// Creates a table from `(start, shard)` pairs. The last `empty` shards receive no data yet.
-    pub(super) fn new(line: Line, records: u64, pieces: Vec<(u64, u16)>, shards: u16, empty: u16) -> Table {
-        let mut table = Table { pieces: Vec::new(), line, records, draining: Vec::new(), moves: Vec::new() };
+    pub(super) fn new(layout: Layout, records: u64, segments: Vec<(u64, u16)>, shards: u16, empty: u16) -> Table {
+        let mut table = Table { segments: Vec::new(), layout, records, draining: Vec::new(), moves: Vec::new() };
         table.draining = (0..shards).map(|shard| shard >= shards - empty).collect();
-        table.lay(line, pieces);
+        table.set_segments(layout, segments);
         table
     }
 
     /// Replaces the layout and all segments.
-    pub(super) fn lay(&mut self, line: Line, pieces: Vec<(u64, u16)>) {
-        self.line = line;
-        self.pieces = pieces.into_iter().map(|(start, shard)| Piece { start, shard }).collect();
+    pub(super) fn set_segments(&mut self, layout: Layout, segments: Vec<(u64, u16)>) {
+        self.layout = layout;
+        self.segments = segments.into_iter().map(|(start, shard)| Segment { start, shard }).collect();
         self.check();
     }
 
     fn index(&self, position: u64) -> usize {
-        self.pieces.partition_point(|piece| piece.start <= position) - 1
+        self.segments.partition_point(|segment| segment.start <= position) - 1
     }
 
     #[inline]
     pub(super) fn shard(&self, position: u64) -> u16 {
-        self.pieces[self.index(position)].shard
+        self.segments[self.index(position)].shard
     }
 
     /// Returns the start of the segment that contains `position`.
     pub(super) fn start(&self, position: u64) -> u64 {
-        self.pieces[self.index(position)].start
+        self.segments[self.index(position)].start
     }
 
     pub(super) fn grow(&mut self, key: u64) -> bool {
@@ -104,32 +104,32 @@ impl Table {
     /// How many records are before a position.
     fn before(&self, position: u64) -> u64 {
         let share = |length: u128| (u128::from(self.records) * u128::from(position) / length) as u64;
-        match self.line {
-            Line::InARow => position.min(self.records),
-            Line::Spread(length) => share(length.into()),
-            Line::Hashed => share(1 << 64),
+        match self.layout {
+            Layout::Sequential => position.min(self.records),
+            Layout::Spread(length) => share(length.into()),
+            Layout::Hashed => share(1 << 64),
         }
     }
 
     /// Returns the first position that has `records` records before it.
     fn after(&self, records: u64) -> u64 {
         let place = |length: u128| (u128::from(records) * length).div_ceil(self.records.into()) as u64;
-        match self.line {
-            Line::InARow => records,
-            Line::Spread(length) => place(length.into()),
-            Line::Hashed => place(1 << 64),
+        match self.layout {
+            Layout::Sequential => records,
+            Layout::Spread(length) => place(length.into()),
+            Layout::Hashed => place(1 << 64),
         }
     }
 
     fn range(&self, index: usize) -> Range {
-        let Piece { start, shard } = self.pieces[index];
-        let end = self.pieces.get(index + 1).map_or(self.records, |next| self.before(next.start));
+        let Segment { start, shard } = self.segments[index];
+        let end = self.segments.get(index + 1).map_or(self.records, |next| self.before(next.start));
         Range { start, shard, records: end - self.before(start) }
     }
 
     /// Returns all ranges in key order, with their record counts.
     pub(super) fn ranges(&self) -> impl Iterator<Item = Range> + '_ {
-        (0..self.pieces.len()).map(|index| self.range(index))
+        (0..self.segments.len()).map(|index| self.range(index))
     }
 
     /// Returns the amount of data on each shard.
@@ -144,57 +144,58 @@ impl Table {
     }
 
     /// Returns the shards that are not draining.
-    pub(super) fn takers(&self) -> impl Iterator<Item = u16> + '_ {
+    pub(super) fn active_shards(&self) -> impl Iterator<Item = u16> + '_ {
         (0..self.draining.len() as u16).filter(|shard| !self.draining[usize::from(*shard)])
     }
 
     /// Splits the segment at `position`, unless there is already a boundary there.
     pub(super) fn cut(&mut self, position: u64) {
         let index = self.index(position);
-        let Piece { start, shard } = self.pieces[index];
-        let ends = matches!(self.line, Line::Spread(length) if length == position);
+        let Segment { start, shard } = self.segments[index];
+        let ends = matches!(self.layout, Layout::Spread(length) if length == position);
         if start < position && !ends {
-            self.pieces.insert(index + 1, Piece { start: position, shard });
+            self.segments.insert(index + 1, Segment { start: position, shard });
         }
     }
 
     /// Splits the range that begins at `start` after its first `records` records.
-    pub(super) fn cut_behind(&mut self, start: u64, records: u64) {
+    pub(super) fn cut_after(&mut self, start: u64, records: u64) {
         self.cut(self.after(self.before(start) + records));
     }
 
     pub(super) fn is_moving(&self, start: u64) -> bool {
-        self.moves.iter().any(|one| one.start == start)
+        self.moves.iter().any(|migration| migration.start == start)
     }
 
     /// Whether a shard is the source or destination of a move in progress.
     pub(super) fn is_busy(&self, shard: u16) -> bool {
-        self.moves.iter().any(|one| one.from == shard || one.to == shard)
+        self.moves.iter().any(|migration| migration.from == shard || migration.to == shard)
     }
 
-    pub(super) fn is_still(&self) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         self.moves.is_empty()
     }
 
     /// Starts moving the segment that begins at `start` to shard `to`.
     pub(super) fn begin_move(&mut self, start: u64, to: u16) -> Move {
         let Range { shard: from, records, .. } = self.range(self.index(start));
-        let one = Move { start, from, to, records };
-        self.moves.push(one);
-        one
+        let migration = Move { start, from, to, records };
+        self.moves.push(migration);
+        migration
     }
 
-    pub(super) fn moved(&mut self, what: Move) {
-        let index = self.moves.iter().position(|one| *one == what).expect("what has moved was moving");
+    pub(super) fn moved(&mut self, finished: Move) {
+        let index = self.moves.iter().position(|migration| *migration == finished).expect("what has moved was moving");
         self.moves.remove(index);
-        let index = self.index(what.start);
-        self.pieces[index].shard = what.to;
+        let index = self.index(finished.start);
+        self.segments[index].shard = finished.to;
         // Adjacent slots on the same shard merge into one segment, whereas key ranges stay separate.
-        if let Line::Spread(_) = self.line {
+        if let Layout::Spread(_) = self.layout {
             for border in [index + 1, index] {
-                if border > 0 && self.pieces.get(border).is_some_and(|next| next.shard == self.pieces[border - 1].shard)
+                if border > 0
+                    && self.segments.get(border).is_some_and(|next| next.shard == self.segments[border - 1].shard)
                 {
-                    self.pieces.remove(border);
+                    self.segments.remove(border);
                 }
             }
         }
@@ -203,11 +204,17 @@ impl Table {
     /// Panics unless every position belongs to exactly one shard, and every moving segment is still on its source
     /// shard.
     pub(super) fn check(&self) {
-        assert_eq!(self.pieces.first().map(|piece| piece.start), Some(0), "the line begins at 0");
-        assert!(self.pieces.is_sorted_by(|one, next| one.start < next.start), "pieces follow each other");
-        assert!(self.pieces.iter().all(|piece| usize::from(piece.shard) < self.draining.len()), "all shards are there");
+        assert_eq!(self.segments.first().map(|segment| segment.start), Some(0), "the line begins at 0");
+        assert!(self.segments.is_sorted_by(|previous, next| previous.start < next.start), "pieces follow each other");
+        assert!(
+            self.segments.iter().all(|segment| usize::from(segment.shard) < self.draining.len()),
+            "all shards are there"
+        );
         for Move { start, from, to, .. } in &self.moves {
-            assert!(self.pieces.contains(&Piece { start: *start, shard: *from }), "what moves lives where it lived");
+            assert!(
+                self.segments.contains(&Segment { start: *start, shard: *from }),
+                "what moves lives where it lived"
+            );
             assert!(from != to, "nothing moves to where it is");
         }
     }

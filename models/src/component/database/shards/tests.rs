@@ -20,21 +20,24 @@ fn ranges(shards: u16, empty: u16) -> Ranges {
 fn settle(shards: &mut Shards, keys: u64) -> u64 {
     let mut copied = 0;
     while let Some(due) = shards.due(Time::ZERO) {
-        let Due::Move(what) = due else { continue };
+        let Due::Move(migration) = due else { continue };
         let homes = |shards: &Shards| (1..=keys).step_by(50).map(|key| shards.of(key, 0)).collect::<Vec<_>>();
         let before = homes(shards);
         shards.check();
-        shards.moved(what);
+        shards.moved(migration);
         shards.check();
         let changed: Vec<_> = before.iter().zip(homes(shards)).filter(|(before, after)| *before != after).collect();
-        assert!(changed.iter().all(|(before, after)| (**before, *after) == (what.from, what.to)), "{what:?}");
-        copied += what.records;
+        assert!(
+            changed.iter().all(|(before, after)| (**before, *after) == (migration.from, migration.to)),
+            "{migration:?}"
+        );
+        copied += migration.records;
     }
     copied
 }
 
 #[test]
-fn a_new_shard_gets_its_part_and_one_that_leaves_gives_all() {
+fn new_shard_gets_equal_share_and_draining_shard_is_emptied() {
     const KEYS: u64 = 1_200;
     let strategies: [(&dyn Settings, std::ops::Range<u64>); 5] = [
         (&Slots { shards: 4, empty: 1 }, 299..302),
@@ -61,7 +64,7 @@ fn a_new_shard_gets_its_part_and_one_that_leaves_gives_all() {
 }
 
 #[test]
-fn few_records_are_on_few_shards() {
+fn small_data_sets_fill_the_first_shards() {
     for (records, held) in [(0, [0, 0, 0]), (1, [1, 0, 0]), (2, [1, 1, 0]), (5, [2, 2, 1])] {
         let shards = ranges(3, 0).build(&data(records));
         assert_eq!(shards.held().iter().map(|held| held.records).collect::<Vec<_>>(), held);
@@ -69,7 +72,7 @@ fn few_records_are_on_few_shards() {
 }
 
 #[test]
-fn customers_and_whole_databases_stay_where_they_are() {
+fn regional_and_unsharded_data_never_moves() {
     let mut homes = ByRegion {}.build(&data(300));
     assert_eq!([0, 1, 2].map(|region| homes.of(7, region)), [0, 1, 2]);
     assert_eq!(homes.held(), [Held { records: 100, ranges: 1 }; 3]);
@@ -81,7 +84,7 @@ fn customers_and_whole_databases_stay_where_they_are() {
 }
 
 #[test]
-fn rows_of_slots_are_those_of_redis_cli() {
+fn slot_ranges_match_redis_cli() {
     let shards = Slots { shards: 3, empty: 0 }.build(&data(16_384));
     assert_eq!(shards.held().iter().map(|held| held.records).collect::<Vec<_>>(), [5461, 5462, 5461]);
     for key in [0, 7, 10, 17, 16_384, 9_007_199_254_740_993, u64::MAX] {
@@ -91,7 +94,7 @@ fn rows_of_slots_are_those_of_redis_cli() {
 }
 
 #[test]
-fn a_range_that_moves_is_not_split_and_its_shards_do_nothing_else() {
+fn moving_range_is_not_split_and_blocks_other_moves() {
     let mut shards = ranges(2, 1).with(&data(100), vec![(0, 0), (50, 0)]);
     shards.set_draining(1, false);
     let Some(Due::Move(first)) = shards.due(Time::ZERO) else { panic!("an empty shard gets a range") };
@@ -112,10 +115,10 @@ fn a_range_that_moves_is_not_split_and_its_shards_do_nothing_else() {
 fn under_load(rate: u64, mut key: impl FnMut(&mut RequestRng) -> u64) -> Vec<u64> {
     let load_qps_threshold = Some(Rate::per_second(1_000.0));
     let settings = Ranges { load_qps_threshold, max_size: Bytes::new(1 << 40), ..ranges(1, 0) };
-    let (mut shards, mut draws) = (settings.build(&data(1_000)), RequestRng::new(5));
+    let (mut shards, mut rng) = (settings.build(&data(1_000)), RequestRng::new(5));
     for request in 0..60 * rate {
         let now = Time::ZERO + SimDuration::from_nanos(request * 1_000_000_000 / rate);
-        shards.asked(now, key(&mut draws));
+        shards.asked(now, key(&mut rng));
         if request % rate == 0 {
             while shards.due(now).is_some() {}
         }
@@ -124,18 +127,18 @@ fn under_load(rate: u64, mut key: impl FnMut(&mut RequestRng) -> u64) -> Vec<u64
 }
 
 #[test]
-fn load_splits_a_range_where_that_divides_it() {
-    let anywhere = |draws: &mut RequestRng| 1 + draws.below(1_000) as u64;
+fn hot_range_splits_only_if_the_split_divides_its_load() {
+    let anywhere = |rng: &mut RequestRng| 1 + rng.below(1_000) as u64;
     assert_eq!(under_load(900, anywhere), [0], "less than the threshold");
     let halves = under_load(1_500, anywhere);
     assert!(halves.len() == 2 && (380..620).contains(&halves[1]), "each half has less than the threshold: {halves:?}");
     assert_eq!(under_load(5_000, |_| 17), [0], "one key cannot be divided");
-    let two = under_load(1_500, |draws| if draws.chance(0.5) { 17 } else { 18 });
+    let two = under_load(1_500, |rng| if rng.chance(0.5) { 17 } else { 18 });
     assert_eq!(two, [0, 17], "two neighbours are parted: the second key has 17 before it");
 }
 
 #[test]
-fn wrong_settings_are_refused() {
+fn invalid_shard_settings_are_rejected() {
     let refused = |settings: &dyn Settings| settings.check().unwrap_err();
     assert_eq!(refused(&Slots { shards: 0, empty: 0 }), "shards: must be at least 1");
     assert_eq!(refused(&Slots { shards: 300, empty: 0 }), "shards: must be at most 256, got 300");

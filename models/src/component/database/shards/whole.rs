@@ -3,7 +3,7 @@
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::table::{Line, Table};
+use super::table::{Layout, Table};
 use super::{Data, Divide, Settings, Shards};
 
 /// No sharding: a single shard holds all keys.
@@ -17,7 +17,7 @@ impl Settings for Whole {
     }
 
     fn build(&self, data: &Data) -> Shards {
-        Shards { divide: Box::new(*self), table: Table::new(Line::Spread(1), data.records, vec![(0, 0)], 1, 0) }
+        Shards { divide: Box::new(*self), table: Table::new(Layout::Spread(1), data.records, vec![(0, 0)], 1, 0) }
     }
 }
 

@@ -146,18 +146,18 @@ impl Check {
         &self,
         window: &[Observed; 2],
         all: &[Observed; 2],
-        least: u64,
+        min_requests: u64,
         state: &mut SavedState,
     ) -> Measured {
         let [stable, canary] = if let Check::MannWhitney(_) = self { all } else { window };
-        if canary.requests < least.max(1) {
+        if canary.requests < min_requests.max(1) {
             return Measured::Inconclusive;
         }
         let verdict = match self {
             Check::ErrorRate(settings) => settings.fails(stable, canary),
             Check::Accuracy(settings) => settings.fails(stable, canary),
             Check::Latency(settings) => settings.fails(stable, canary),
-            Check::MannWhitney(settings) => settings.fails(stable, canary, least),
+            Check::MannWhitney(settings) => settings.fails(stable, canary, min_requests),
             Check::Script(settings) => settings.script().program().verdict(window, state).map(|passes| !passes),
         };
         match verdict {
@@ -220,8 +220,8 @@ impl LatencyCheck {
 }
 
 impl MannWhitney {
-    fn fails(&self, stable: &Observed, canary: &Observed, least: u64) -> Option<bool> {
-        if stable.latency.count().min(canary.latency.count()) < least.max(2) {
+    fn fails(&self, stable: &Observed, canary: &Observed, min_requests: u64) -> Option<bool> {
+        if stable.latency.count().min(canary.latency.count()) < min_requests.max(2) {
             return None;
         }
         let shift = mann_whitney::shift(&canary.latency, &stable.latency, self.confidence.fraction());

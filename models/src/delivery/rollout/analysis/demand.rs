@@ -24,12 +24,12 @@ pub struct Demand {
 impl Demand {
     /// Returns the traffic that an analysis needs, or `None` if it tolerates any number of inconclusive measurements or
     /// accumulates requests across them.
-    pub(in crate::delivery::rollout) fn of(place: &str, percent: u32, analysis: &Analysis) -> Option<Demand> {
+    pub(in crate::delivery::rollout) fn for_analysis(place: &str, percent: u32, analysis: &Analysis) -> Option<Demand> {
         let Analysis { interval, min_requests: requests, count, inconclusive_limit, .. } = *analysis;
-        let adds_up = analysis.checks.iter().all(|check| matches!(check, Check::MannWhitney(_)));
-        let puts_up = count.is_some_and(|count| count <= inconclusive_limit);
+        let accumulates = analysis.checks.iter().all(|check| matches!(check, Check::MannWhitney(_)));
+        let tolerates_inconclusive = count.is_some_and(|count| count <= inconclusive_limit);
         let place = place.to_owned();
-        (!adds_up && !puts_up).then(|| Demand {
+        (!accumulates && !tolerates_inconclusive).then(|| Demand {
             place,
             percent: percent.into(),
             interval,

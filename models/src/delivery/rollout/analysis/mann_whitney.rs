@@ -31,20 +31,21 @@ impl Shift {
 }
 
 /// Estimates how much larger the values of `first` are than those of `second`. Panics if either is empty.
-pub fn shift(one: &Histogram, other: &Histogram, confidence: f64) -> Shift {
-    assert!(!one.is_empty() && !other.is_empty(), "nothing can be compared with nothing");
-    let middles = |sample: &Histogram| -> Vec<(f64, u64)> {
+pub fn shift(first: &Histogram, second: &Histogram, confidence: f64) -> Shift {
+    assert!(!first.is_empty() && !second.is_empty(), "nothing can be compared with nothing");
+    let midpoints = |sample: &Histogram| -> Vec<(f64, u64)> {
         sample.buckets().map(|bucket| ((bucket.lower as f64 + bucket.upper as f64) / 2.0, bucket.count)).collect()
     };
-    let (ones, others) = (middles(one), middles(other));
-    let mut differences: Vec<(f64, f64)> = Vec::with_capacity(ones.len() * others.len());
-    for &(value, count) in &ones {
-        differences.extend(others.iter().map(|&(base, of)| (value - base, count as f64 * of as f64)));
+    let (first_values, second_values) = (midpoints(first), midpoints(second));
+    let mut differences: Vec<(f64, f64)> = Vec::with_capacity(first_values.len() * second_values.len());
+    for &(value, count) in &first_values {
+        differences
+            .extend(second_values.iter().map(|&(base, base_count)| (value - base, count as f64 * base_count as f64)));
     }
     differences.sort_unstable_by(|a, b| a.0.total_cmp(&b.0));
-    let (m, n) = (one.count() as f64, other.count() as f64);
+    let (m, n) = (first.count() as f64, second.count() as f64);
     let z = normal_quantile(0.5 + confidence / 2.0);
-    let reach = z * (m * n / 12.0 * (m + n + 1.0 - ties(one, other) / ((m + n) * (m + n - 1.0)))).max(0.0).sqrt();
+    let reach = z * (m * n / 12.0 * (m + n + 1.0 - ties(first, second) / ((m + n) * (m + n - 1.0)))).max(0.0).sqrt();
     let half = m * n / 2.0;
     let at = |rank: f64| {
         let mut below = 0.0;
@@ -58,8 +59,8 @@ pub fn shift(one: &Histogram, other: &Histogram, confidence: f64) -> Shift {
 }
 
 /// Returns the tie correction: the sum of t³ - t over all groups of t tied values.
-fn ties(one: &Histogram, other: &Histogram) -> f64 {
-    let mut both = one.clone();
-    both.merge(other);
+fn ties(first: &Histogram, second: &Histogram) -> f64 {
+    let mut both = first.clone();
+    both.merge(second);
     both.buckets().map(|bucket| bucket.count as f64).map(|count| count * count * count - count).sum()
 }

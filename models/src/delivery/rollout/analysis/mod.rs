@@ -184,8 +184,8 @@ impl Run {
         {
             let measured = check.measure(&self.window, &self.all, self.settings.min_requests, state);
             counters.add(measured);
-            if let Measured::Failed(why) = measured {
-                *reason = Some(why);
+            if let Measured::Failed(failure) = measured {
+                *reason = Some(failure);
             }
         }
         self.window.iter_mut().for_each(Observed::clear);

@@ -73,55 +73,63 @@ impl Basic {
     /// Returns the next replica counts on the way to the target split. `older` is the total desired size of the older
     /// sets.
     pub fn step(&self, stable: &SetView, canary: &SetView, older: u32) -> Counts {
-        let wish = approximate(self.replicas, self.weight, self.weight_max, self.surge > 0);
-        let most = self.replicas + self.surge;
-        let mut room = most.saturating_sub(stable.spec + canary.spec + older);
+        let target = approximate(self.replicas, self.weight, self.weight_max, self.surge > 0);
+        let max_total = self.replicas + self.surge;
+        let mut room = max_total.saturating_sub(stable.spec + canary.spec + older);
         let mut next = Counts { canary: canary.spec, stable: stable.spec };
         // The stable set has first claim on the surge.
-        let grow = |spec: u32, wish: u32, room: &mut u32| {
-            let more = wish.saturating_sub(spec).min(*room);
+        let grow = |spec: u32, target: u32, room: &mut u32| {
+            let more = target.saturating_sub(spec).min(*room);
             *room -= more;
             spec + more
         };
-        next.stable = grow(stable.spec, wish.stable, &mut room);
-        next.canary = grow(canary.spec, wish.canary, &mut room);
+        next.stable = grow(stable.spec, target.stable, &mut room);
+        next.canary = grow(canary.spec, target.canary, &mut room);
         if older > 0 {
             return next;
         }
-        let least = self.replicas.saturating_sub(self.unavailable);
+        let min_available = self.replicas.saturating_sub(self.unavailable);
         // Availability is ignored for the set that is being drained, because its pods might never become available.
-        let drains_stable = wish.canary >= canary.spec;
+        let drains_stable = target.canary >= canary.spec;
         let safe = counted(canary, !drains_stable) + counted(stable, drains_stable);
-        let Some(spare) = safe.checked_sub(least).filter(|spare| *spare > 0) else { return next };
+        let Some(spare) = safe.checked_sub(min_available).filter(|spare| *spare > 0) else { return next };
         if drains_stable {
-            next.stable = drained(stable, wish.stable, spare, next.stable);
-            (next.stable, next.canary) = within_limits(stable, canary, next.stable, next.canary, (least, most));
+            next.stable = drained(stable, target.stable, spare, next.stable);
+            (next.stable, next.canary) =
+                within_limits(stable, canary, next.stable, next.canary, (min_available, max_total));
         } else {
-            next.canary = drained(canary, wish.canary, spare, next.canary);
-            (next.canary, next.stable) = within_limits(canary, stable, next.canary, next.stable, (least, most));
+            next.canary = drained(canary, target.canary, spare, next.canary);
+            (next.canary, next.stable) =
+                within_limits(canary, stable, next.canary, next.stable, (min_available, max_total));
         }
         next
     }
 }
 
 /// Returns how many of a set's pods count towards the minimum availability during a scale-down.
-fn counted(set: &SetView, whether_available_or_not: bool) -> u32 {
-    if whether_available_or_not { set.spec } else { set.spec.min(set.available) }
+fn counted(set: &SetView, ignore_availability: bool) -> u32 {
+    if ignore_availability { set.spec } else { set.spec.min(set.available) }
 }
 
-fn drained(set: &SetView, wish: u32, spare: u32, next: u32) -> u32 {
-    if set.spec > wish { set.spec.saturating_sub(spare).max(wish) } else { next }
+fn drained(set: &SetView, target: u32, spare: u32, next: u32) -> u32 {
+    if set.spec > target { set.spec.saturating_sub(spare).max(target) } else { next }
 }
 
 /// Adjusts the sizes of the drained set and the other set to the surge and availability limits, and returns them in
 /// that order.
-fn within_limits(drain: &SetView, other: &SetView, drained: u32, next: u32, (least, most): (u32, u32)) -> (u32, u32) {
-    let over = |drained: u32, next: u32| (drained + next).saturating_sub(most);
+fn within_limits(
+    drain: &SetView,
+    other: &SetView,
+    drained: u32,
+    next: u32,
+    (min_available, max_total): (u32, u32),
+) -> (u32, u32) {
+    let over = |drained: u32, next: u32| (drained + next).saturating_sub(max_total);
     let kept = next.saturating_sub(over(drained, next));
     let available = drain.available.min(drained) + other.available.min(kept);
     // If too few pods would be available, the other set keeps more of its pods and the drained set shrinks instead.
     let lost = other.available.saturating_sub(kept);
-    let kept = kept + lost.min(least.saturating_sub(available));
+    let kept = kept + lost.min(min_available.saturating_sub(available));
     (drained.saturating_sub(over(drained, kept)), kept)
 }
 

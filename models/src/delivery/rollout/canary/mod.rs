@@ -8,12 +8,12 @@
 //! header-based routing. An inconclusive analysis waits for manual intervention, which never happens.
 
 pub mod counts;
-mod stepping;
+mod state_machine;
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, forward_check};
-use stepping::Stepping;
+use state_machine::CanaryRollout;
 
 use super::analysis::{Analysis, Demand};
 use super::{RollOut, Settings, sync};
@@ -118,19 +118,21 @@ pub enum CanaryScale {
 impl Settings for Canary {
     fn validate(&self) -> Result<(), SettingsError> {
         for (index, step) in self.steps.iter().enumerate() {
-            let wrong = |text: String| Err(SettingsError::at("steps", format_args!("step {}: {text}", index + 1)));
+            let step_error = |text: String| Err(SettingsError::at("steps", format_args!("step {}: {text}", index + 1)));
             match step {
                 Step::SetWeight(weight) | Step::SetCanaryScale(CanaryScale::Weight(weight)) if *weight > WEIGHT_MAX => {
-                    return wrong(format!("the weight must be at most {WEIGHT_MAX}, found {weight}"));
+                    return step_error(format!("the weight must be at most {WEIGHT_MAX}, found {weight}"));
                 }
                 Step::SetCanaryScale(CanaryScale::Replicas(count)) if *count > REPLICAS_MAX => {
-                    return wrong(format!("too many replicas: the limit is {REPLICAS_MAX}, found {count}"));
+                    return step_error(format!("too many replicas: the limit is {REPLICAS_MAX}, found {count}"));
                 }
                 Step::SetCanaryScale(_) if !self.router => {
-                    return wrong("`SetCanaryScale` requires `router: true`".to_owned());
+                    return step_error("`SetCanaryScale` requires `router: true`".to_owned());
                 }
                 Step::Analysis(Analysis { count: None, consecutive_success_limit: None, .. }) => {
-                    return wrong("the analysis never ends; set `count` or `consecutive_success_limit`".to_owned());
+                    return step_error(
+                        "the analysis never ends; set `count` or `consecutive_success_limit`".to_owned(),
+                    );
                 }
                 Step::Analysis(analysis) => Analysis::check_in(&format!("steps[{index}]"), Some(analysis))?,
                 _ => {}
@@ -174,11 +176,13 @@ impl Settings for Canary {
                     weight = *next;
                 }
                 Step::Pause(span) if weight > 0 => paused += *span,
-                Step::Analysis(analysis) => demands.extend(Demand::of(&format!("steps[{index}]"), weight, analysis)),
+                Step::Analysis(analysis) => {
+                    demands.extend(Demand::for_analysis(&format!("steps[{index}]"), weight, analysis))
+                }
                 Step::Pause(_) | Step::SetCanaryScale(_) => {}
             }
             if let Some(analysis) = background.filter(|analysis| paused >= analysis.interval) {
-                demands.extend(Demand::of("analysis", weight, analysis));
+                demands.extend(Demand::for_analysis("analysis", weight, analysis));
                 background = None;
             }
         }
@@ -186,7 +190,7 @@ impl Settings for Canary {
     }
 
     fn build(&self) -> Box<dyn RollOut> {
-        Box::new(Stepping::new(self))
+        Box::new(CanaryRollout::new(self))
     }
 }
 

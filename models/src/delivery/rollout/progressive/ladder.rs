@@ -84,15 +84,15 @@ impl Ladder {
     }
 
     /// Advances by one analysis interval. `passes` runs the checks, and is called only when Flagger would run them.
-    pub fn tick(&mut self, rungs: &StepWeights, passes: impl FnOnce() -> bool) {
+    pub fn tick(&mut self, steps: &StepWeights, passes: impl FnOnce() -> bool) {
         match self.phase {
             None => self.phase = Some(Phase::Progressing),
-            Some(Phase::Promoting) => self.shift_back(rungs),
+            Some(Phase::Promoting) => self.shift_back(steps),
             Some(Phase::Finalising) => self.phase = Some(Phase::Promoted),
-            Some(Phase::Progressing) if self.failed_checks >= rungs.threshold => self.roll_back(),
+            Some(Phase::Progressing) if self.failed_checks >= steps.threshold => self.roll_back(),
             Some(Phase::Progressing) => {
-                let idle = self.canary == 0 && self.iterations == 0 && !(rungs.mirror && self.mirrored);
-                if idle || passes() { self.advance(rungs) } else { self.failed_checks += 1 }
+                let idle = self.canary == 0 && self.iterations == 0 && !(steps.mirror && self.mirrored);
+                if idle || passes() { self.advance(steps) } else { self.failed_checks += 1 }
             }
             Some(_) => {}
         }
@@ -108,14 +108,14 @@ impl Ladder {
         (self.canary, self.primary, self.mirrored) = (canary, TOTAL_WEIGHT - canary, mirrored);
     }
 
-    fn advance(&mut self, rungs: &StepWeights) {
-        if rungs.iterations > 0 {
-            return self.compare(rungs);
+    fn advance(&mut self, steps: &StepWeights) {
+        if steps.iterations > 0 {
+            return self.compare(steps);
         }
-        let step = rungs.next(self.canary);
-        if self.canary >= rungs.weight_max() || self.canary >= TOTAL_WEIGHT {
+        let step = steps.next(self.canary);
+        if self.canary >= steps.weight_max() || self.canary >= TOTAL_WEIGHT {
             self.phase = Some(Phase::Promoting);
-        } else if rungs.mirror && self.canary == 0 && !self.mirrored {
+        } else if steps.mirror && self.canary == 0 && !self.mirrored {
             self.route(0, true);
         } else {
             self.route((self.canary + step).min(TOTAL_WEIGHT), false);
@@ -124,20 +124,20 @@ impl Ladder {
 
     /// Advances a comparison with a fixed number of iterations: an A/B test on matching users, or a blue-green test
     /// without live traffic.
-    fn compare(&mut self, rungs: &StepWeights) {
-        let left = rungs.iterations > self.iterations;
-        match (rungs.matches, left) {
+    fn compare(&mut self, steps: &StepWeights) {
+        let left = steps.iterations > self.iterations;
+        match (steps.matches, left) {
             (true, true) => self.route(TOTAL_WEIGHT, false),
-            (false, true) => self.route(0, rungs.mirror),
-            (false, false) if self.iterations == rungs.iterations => self.route(TOTAL_WEIGHT, false),
+            (false, true) => self.route(0, steps.mirror),
+            (false, false) if self.iterations == steps.iterations => self.route(TOTAL_WEIGHT, false),
             (_, false) => return self.phase = Some(Phase::Promoting),
         }
         self.iterations += 1;
     }
 
     /// The primary runs the new version now and takes the traffic back.
-    fn shift_back(&mut self, rungs: &StepWeights) {
-        let step = if rungs.step_weight_promotion == 0 { TOTAL_WEIGHT } else { rungs.step_weight_promotion };
+    fn shift_back(&mut self, steps: &StepWeights) {
+        let step = if steps.step_weight_promotion == 0 { TOTAL_WEIGHT } else { steps.step_weight_promotion };
         self.route(self.canary.saturating_sub(step), false);
         if self.canary == 0 {
             self.phase = Some(Phase::Finalising);

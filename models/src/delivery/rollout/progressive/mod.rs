@@ -82,7 +82,7 @@ impl Default for Progressive {
 }
 
 impl Progressive {
-    fn rungs(&self) -> StepWeights {
+    fn steps(&self) -> StepWeights {
         let default = if self.step_weights.is_empty() { 10 } else { 0 };
         StepWeights {
             step_weight: self.step_weight.unwrap_or(default),
@@ -156,9 +156,9 @@ impl Settings for Progressive {
     }
 
     fn build(&self) -> Box<dyn RollOut> {
-        Box::new(Climbing {
+        Box::new(ProgressiveRollout {
             states: vec![SavedState::default(); self.checks.len()],
-            rungs: self.rungs(),
+            steps: self.steps(),
             settings: self.clone(),
             ladder: Ladder::default(),
             next: None,
@@ -173,11 +173,11 @@ impl Settings for Progressive {
 
 /// The state of a running progressive release.
 #[derive(Clone)]
-struct Climbing {
+struct ProgressiveRollout {
     /// The saved script state of each check.
     states: Vec<SavedState>,
     settings: Progressive,
-    rungs: StepWeights,
+    steps: StepWeights,
     ladder: Ladder,
     /// The next tick.
     next: Option<Time>,
@@ -191,7 +191,7 @@ struct Climbing {
     judged: u64,
 }
 
-impl RollOut for Climbing {
+impl RollOut for ProgressiveRollout {
     fn look(&mut self, now: Time, view: &View<'_>) -> Plan {
         for (window, seen) in self.window.iter_mut().zip([view.stable_seen, view.canary_seen]) {
             window.merge(seen);
@@ -224,7 +224,7 @@ impl RollOut for Climbing {
     }
 }
 
-impl Climbing {
+impl ProgressiveRollout {
     fn traffic(&self) -> Traffic {
         let users = self.settings.matching.filter(|_| !self.taken_over);
         Traffic {
@@ -259,7 +259,7 @@ impl Climbing {
         let failed = verdict.flatten().next();
         let (seen, before) = (canary.requests, self.ladder.phase);
         let mut judged = false;
-        self.ladder.tick(&self.rungs, || {
+        self.ladder.tick(&self.steps, || {
             judged = true;
             failed.is_none()
         });

@@ -31,7 +31,7 @@ use crate::service::Versions;
 use crate::world::{Due, Event, Fact, World};
 
 /// How long after a release ends the last old pods may still be terminating without load balancers knowing.
-const AFTERMATH: SimDuration = SimDuration::from_secs(60);
+const SETTLING_TIME: SimDuration = SimDuration::from_secs(60);
 
 /// A new version of a service.
 #[derive(Clone, Debug)]
@@ -61,7 +61,7 @@ pub enum Version {
 
 /// The cluster's record of a release.
 #[derive(Clone)]
-pub(crate) struct Releasing {
+pub(crate) struct ReleaseRecord {
     pub(crate) deployment: DeploymentId,
     pub(crate) replica_set: ReplicaSetId,
     /// For a repeatable release, the second replica set, which is deployed when the first one is already stable.
@@ -79,7 +79,7 @@ pub(crate) struct Releasing {
     pub(crate) reason: Option<Reason>,
 }
 
-impl Releasing {
+impl ReleaseRecord {
     /// Lets the release start once more.
     pub(super) fn allow_again(&mut self) {
         self.begun = false;
@@ -97,12 +97,12 @@ pub(crate) struct Deployment {
     pub(crate) wanted_max: u32,
     /// The replica set of the stable version. `requested_sizes` holds the size last requested for each set.
     pub(crate) stable: ReplicaSetId,
-    pub(crate) asked: Vec<u32>,
-    pub(crate) active: Option<Active>,
+    pub(crate) requested_sizes: Vec<u32>,
+    pub(crate) active: Option<ActiveRelease>,
     /// The most recently started release.
     pub(crate) last: Option<ReleaseId>,
     /// The time from which failures are no longer attributed to the last rollout's pod replacements.
-    calm_from: Time,
+    settled_at: Time,
     /// Whether an evaluation of the rollout is already queued.
     queued: bool,
     /// Whether one of its releases migrates data.
@@ -111,14 +111,14 @@ pub(crate) struct Deployment {
 
 /// A release under way.
 #[derive(Clone)]
-pub(crate) struct Active {
+pub(crate) struct ActiveRelease {
     pub(crate) release: ReleaseId,
     rollout: Box<dyn RollOut>,
     /// Sets that earlier releases have left, newest first.
     pub(crate) older: Vec<ReplicaSetId>,
     /// The traffic split last sent to the router. `reported` is the status last reported.
     traffic: Option<Traffic>,
-    told: Option<(Phase, Option<u32>, Option<Reason>)>,
+    reported: Option<(Phase, Option<u32>, Option<Reason>)>,
     /// The desired replica count at the last evaluation.
     replicas: u32,
     /// The new version's percentage of the traffic at the last evaluation.
@@ -150,7 +150,7 @@ impl World {
             }
             Version::Earlier(replica_set) => (replica_set, None),
         };
-        self.cluster.releases.push(Releasing {
+        self.cluster.releases.push(ReleaseRecord {
             deployment,
             replica_set,
             other,
@@ -173,7 +173,7 @@ impl World {
         let replica_set = self.add_replica_set(service, 0, template);
         let record = &mut self.cluster.deployments[deployment];
         record.sets.push(replica_set);
-        record.asked.push(0);
+        record.requested_sizes.push(0);
         let version = u8::try_from(record.sets.len() - 1).expect("more than 255 versions of a service");
         let set = &mut self.cluster.replica_sets[replica_set];
         (set.deployment, set.version, set.selected) = (Some(deployment), version, false);
@@ -194,10 +194,10 @@ impl World {
             wanted: replica_set.desired,
             wanted_max: replica_set.desired,
             stable: head,
-            asked: vec![replica_set.desired],
+            requested_sizes: vec![replica_set.desired],
             active: None,
             last: None,
-            calm_from: Time::ZERO,
+            settled_at: Time::ZERO,
             queued: false,
             migrates: false,
         });
@@ -209,12 +209,12 @@ impl World {
 
     /// Starts a release: runs its data migration, if any, and then applies the new version's manifest.
     pub(crate) fn release(&mut self, cx: &mut Cx<'_, World>, release: ReleaseId) {
-        let Releasing { replica_set, migration, is_migrating, .. } = &mut self.cluster.releases[release];
+        let ReleaseRecord { replica_set, migration, is_migrating, .. } = &mut self.cluster.releases[release];
         *is_migrating = migration.is_some();
-        if let (version, Some((component, how))) = (*replica_set, migration.take()) {
-            let takes = self.ask_component(cx, component, |component, env| component.migrate(env, version, &how));
+        if let (version, Some((component, change))) = (*replica_set, migration.take()) {
+            let takes = self.with_component(cx, component, |component, env| component.migrate(env, version, &change));
             cx.after(takes, Event::Release(release));
-            return self.tell_release(cx, release, (Phase::Progressing, None, None), 0);
+            return self.report_release(cx, release, (Phase::Progressing, None, None), 0);
         }
         self.command(cx, Command::Release { release });
     }
@@ -226,14 +226,14 @@ impl World {
             return false;
         }
         let deployment = release.deployment;
-        let overtaken = self.cluster.deployments[deployment].active.take();
-        let mut older = overtaken.map_or_else(Vec::new, |active| self.overtake(cx, active));
+        let superseded = self.cluster.deployments[deployment].active.take();
+        let mut older = superseded.map_or_else(Vec::new, |active| self.supersede(cx, active));
         let (release, record) = (&mut self.cluster.releases[id], &mut self.cluster.deployments[deployment]);
         if let Some(other) = release.other.as_mut().filter(|_| release.replica_set == record.stable) {
             std::mem::swap(other, &mut release.replica_set);
         }
         (release.phase, release.reason) = (None, None);
-        let Releasing { replica_set, slow, other, .. } = *release;
+        let ReleaseRecord { replica_set, slow, other, .. } = *release;
         let set = &mut self.cluster.replica_sets[replica_set];
         // A rollback keeps the original release time of its version.
         if other.is_some() || (set.version > 0 && set.released.is_none()) {
@@ -258,12 +258,12 @@ impl World {
             (rollout, _) => rollout.build(),
         };
         let record = &mut self.cluster.deployments[deployment];
-        record.active = Some(Active {
+        record.active = Some(ActiveRelease {
             release: id,
             rollout,
             older,
             traffic: None,
-            told: None,
+            reported: None,
             replicas,
             share: 0,
             is_undone: false,
@@ -291,16 +291,16 @@ impl World {
         set.desired = 0;
         let (pods, version) = (set.pods.clone(), usize::from(set.version));
         let deployment = set.deployment.expect("what is released has versions");
-        self.cluster.deployments[deployment].asked[version] = 0;
+        self.cluster.deployments[deployment].requested_sizes[version] = 0;
         pods.into_iter().for_each(|pod| _ = self.delete_pod(cx, pod, None));
     }
 
     /// Ends a release that a newer one has superseded. Returns the replica sets that must now be scaled down.
-    fn overtake(&mut self, cx: &mut Cx<'_, World>, active: Active) -> Vec<ReplicaSetId> {
+    fn supersede(&mut self, cx: &mut Cx<'_, World>, active: ActiveRelease) -> Vec<ReplicaSetId> {
         if let Some((_, timer)) = active.timer {
             cx.cancel(timer);
         }
-        let Releasing { deployment, replica_set, phase, .. } = self.cluster.releases[active.release];
+        let ReleaseRecord { deployment, replica_set, phase, .. } = self.cluster.releases[active.release];
         let mut left = replica_set;
         if phase == Some(Phase::Promoted) {
             // The new version is already serving, so it becomes the stable version for the next release.
@@ -309,7 +309,7 @@ impl World {
             let service = self.cluster.deployments[deployment].service;
             self.servers.versions_of(service).stable = subset;
         } else {
-            self.tell_release(cx, active.release, (Phase::Stalled, None, Some(Reason::Superseded)), 0);
+            self.report_release(cx, active.release, (Phase::Stalled, None, Some(Reason::Superseded)), 0);
         }
         std::iter::once(left).chain(active.older).collect()
     }
@@ -317,7 +317,7 @@ impl World {
     /// Selects the versions that may receive traffic during a release: with a router, only stable and canary;
     /// otherwise, all versions in the stable version's subset.
     fn select(&mut self, cx: &mut Cx<'_, World>, release: ReleaseId) {
-        let Releasing { deployment, replica_set: canary, .. } = self.cluster.releases[release];
+        let ReleaseRecord { deployment, replica_set: canary, .. } = self.cluster.releases[release];
         let routes = self.cluster.releases[release].rollout.routes();
         let stable = self.cluster.deployments[deployment].stable;
         let subset = self.cluster.replica_sets[stable].subset;
@@ -347,7 +347,8 @@ impl World {
                 self.chaos.occurred(cx, Occurrence::Scaled(service));
             }
         } else {
-            record.asked[record.sets.iter().position(|set| *set == stable).expect("one of its sets")] = replicas;
+            record.requested_sizes[record.sets.iter().position(|set| *set == stable).expect("one of its sets")] =
+                replicas;
             self.set_replicas(cx, stable, replicas);
         }
         changed
@@ -366,10 +367,10 @@ impl World {
     }
 
     /// Queues an evaluation of the rollout, after the pods of one of its versions have changed.
-    pub(crate) fn queue_look(&mut self, id: DeploymentId) {
+    pub(crate) fn queue_rollout_sync(&mut self, id: DeploymentId) {
         let record = &mut self.cluster.deployments[id];
         if record.active.is_some() && !std::mem::replace(&mut record.queued, true) {
-            self.agenda.push_back(Due::Look(id));
+            self.agenda.push_back(Due::ReconcileRollout(id));
         }
     }
 
@@ -383,15 +384,15 @@ impl World {
     }
 
     /// Handles the timer of a rollout.
-    pub(crate) fn look_again(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId) {
+    pub(crate) fn rollout_timer(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId) {
         if let Some(active) = &mut self.cluster.deployments[id].active {
             active.timer = None;
-            self.look_at_release(cx, id);
+            self.sync_rollout(cx, id);
         }
     }
 
     /// Evaluates a rollout, and issues commands for what has changed in its plan.
-    pub(crate) fn look_at_release(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId) {
+    pub(crate) fn sync_rollout(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId) {
         self.cluster.deployments[id].queued = false;
         let Some(mut active) = self.cluster.deployments[id].active.take() else { return };
         let sets = self.cluster.sets_of(cx.now, id, &active, &|pod| self.is_routed(pod));
@@ -406,11 +407,11 @@ impl World {
         }
         let canary = self.cluster.releases[active.release].replica_set;
         let stable = Some((stable, plan.stable)).filter(|(stable, _)| *stable != canary);
-        let mut wishes: Vec<(ReplicaSetId, u32)> = stable.into_iter().chain([(canary, plan.canary)]).collect();
-        wishes.extend(active.older.iter().copied().zip(plan.older.iter().copied()));
+        let mut sizes: Vec<(ReplicaSetId, u32)> = stable.into_iter().chain([(canary, plan.canary)]).collect();
+        sizes.extend(active.older.iter().copied().zip(plan.older.iter().copied()));
         let traffic = plan.traffic.filter(|traffic| active.traffic.replace(*traffic) != Some(*traffic));
-        let told = (plan.phase, plan.traffic.map(|traffic| traffic.share()), plan.reason);
-        let news = active.told.replace(told) != Some(told);
+        let reported = (plan.phase, plan.traffic.map(|traffic| traffic.share()), plan.reason);
+        let has_changed = active.reported.replace(reported) != Some(reported);
         self.set_timer(cx, id, &mut active, due);
         let release = active.release;
         let ended = plan.done.then_some((release, plan.phase));
@@ -422,29 +423,29 @@ impl World {
             self.chaos.occurred(cx, Occurrence::Share { release, from, to });
         }
         // The controller of a StatefulSet sizes its versions itself.
-        for (replica_set, replicas) in wishes.into_iter().filter(|_| !is_stateful) {
+        for (replica_set, replicas) in sizes.into_iter().filter(|_| !is_stateful) {
             self.resize(cx, id, replica_set, replicas);
         }
         if let Some(traffic) = traffic {
             self.command(cx, Command::Route { release, traffic });
         }
-        if news {
-            self.tell_release(cx, release, told, plan.judged);
+        if has_changed {
+            self.report_release(cx, release, reported, plan.judged);
         }
         if let Some((release, phase)) = ended {
             self.end_release(cx.now, release, phase);
             if phase == Phase::Promoted {
-                self.tell_pipelines(cx, release, phase, None);
+                self.notify_pipelines(cx, release, phase, None);
             }
         }
     }
 
-    fn set_timer(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId, active: &mut Active, due: Option<Time>) {
+    fn set_timer(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId, active: &mut ActiveRelease, due: Option<Time>) {
         if active.timer.as_ref().map(|(at, _)| *at) == due {
             return;
         }
-        if let Some((_, ticket)) = active.timer.take() {
-            cx.cancel(ticket);
+        if let Some((_, timer)) = active.timer.take() {
+            cx.cancel(timer);
         }
         active.timer = due.map(|at| (at, cx.at(at.max(cx.now), Event::Look(id))));
     }
@@ -452,12 +453,12 @@ impl World {
     fn resize(&mut self, cx: &mut Cx<'_, World>, id: DeploymentId, replica_set: ReplicaSetId, replicas: u32) {
         let deployment = &mut self.cluster.deployments[id];
         let version = deployment.sets.iter().position(|set| *set == replica_set).expect("one of its sets");
-        if std::mem::replace(&mut deployment.asked[version], replicas) != replicas {
+        if std::mem::replace(&mut deployment.requested_sizes[version], replicas) != replicas {
             self.command(cx, Command::Resize { replica_set, replicas });
         }
     }
 
-    fn tell_release(
+    fn report_release(
         &mut self,
         cx: &mut Cx<'_, World>,
         release: ReleaseId,
@@ -475,7 +476,7 @@ impl World {
         if is_new {
             self.chaos.occurred(cx, Occurrence::Phase(release, phase));
             if phase != Phase::Promoted {
-                self.tell_pipelines(cx, release, phase, reason);
+                self.notify_pipelines(cx, release, phase, reason);
             }
         }
         let status = self.release_status(release);
@@ -485,13 +486,13 @@ impl World {
 
     /// Completes a release. If the new version was promoted, it becomes the stable one.
     fn end_release(&mut self, now: Time, release: ReleaseId, phase: Phase) {
-        let Releasing { deployment, replica_set, .. } = self.cluster.releases[release];
+        let ReleaseRecord { deployment, replica_set, .. } = self.cluster.releases[release];
         let record = &mut self.cluster.deployments[deployment];
         if phase == Phase::Promoted {
             record.stable = replica_set;
         }
         record.active = None;
-        record.calm_from = now + AFTERMATH;
+        record.settled_at = now + SETTLING_TIME;
         let (service, stable) = (record.service, record.stable);
         let subset = self.cluster.replica_sets[stable].subset;
         let versions = self.servers.versions_of(service);
@@ -501,8 +502,8 @@ impl World {
 
 impl Cluster {
     /// Whether two releases are of the same service.
-    pub(crate) fn is_same_service(&self, one: ReleaseId, other: ReleaseId) -> bool {
-        self.releases[one].deployment == self.releases[other].deployment
+    pub(crate) fn is_same_service(&self, first: ReleaseId, other: ReleaseId) -> bool {
+        self.releases[first].deployment == self.releases[other].deployment
     }
 
     pub(crate) fn start_releases(&mut self, cx: &mut Cx<'_, World>) {

@@ -2,7 +2,7 @@
 
 use sim_core::SimDuration;
 
-use super::Releasing;
+use super::ReleaseRecord;
 use crate::delivery::rollout::{Phase, Reason};
 use crate::ids::{ReleaseId, ReplicaSetId};
 use crate::kubernetes::cluster::Cluster;
@@ -51,7 +51,7 @@ impl ReleaseStatus {
 
 impl Cluster {
     pub(super) fn release_status(&self, servers: &Servers, id: ReleaseId) -> ReleaseStatus {
-        let Releasing { deployment, replica_set, rollout, phase, reason, .. } = &self.releases[id];
+        let ReleaseRecord { deployment, replica_set, rollout, phase, reason, .. } = &self.releases[id];
         let deployment = &self.deployments[*deployment];
         let versions = servers[deployment.service].versions.as_ref();
         let traffic = versions.map(|versions| versions.traffic.share()).filter(|_| rollout.routes());

@@ -19,8 +19,8 @@ use crate::balance::Picked;
 use crate::ids::{CallId, PodId, ReplicaId, ReplicaSetId, ServiceId};
 use crate::kubernetes::cluster::Cluster;
 use crate::outcome::Outcome;
+use crate::requests::attribution::{Kind, Part};
 use crate::requests::call::Blame;
-use crate::requests::setback::{Kind, Part};
 use crate::world::{Fact, World};
 
 impl World {
@@ -73,7 +73,7 @@ impl World {
             Outcome::Error | Outcome::Dependency => {
                 self.requests.failing(id).map_or((Kind::Error, here), |cause| (cause.kind, cause.at))
             }
-            _ => match self.requests.slow_of(now, id) {
+            _ => match self.requests.latency_cause(now, id) {
                 // A message that was lost without any delay was sent to a pod that is gone.
                 cause if outcome == Outcome::Lost && cause.kind == Kind::LongWork => return true,
                 cause => (cause.kind, cause.at),
@@ -144,7 +144,7 @@ impl World {
 impl Deployment {
     /// Whether a release is replacing pods, or has only just finished doing so.
     fn is_changing(&self, now: Time) -> bool {
-        self.active.is_some() || now < self.calm_from
+        self.active.is_some() || now < self.settled_at
     }
 }
 

@@ -3,7 +3,7 @@
 use sim_core::Time;
 use sim_core::sim::Cx;
 
-use super::{Active, Deployment, Plan, SetView};
+use super::{ActiveRelease, Deployment, Plan, SetView};
 use crate::delivery::rollout::{Observed, Rolling, Rollout, View, earlier};
 use crate::ids::{DeploymentId, PodId, ReleaseId, ReplicaSetId};
 use crate::kubernetes::cluster::Cluster;
@@ -23,7 +23,7 @@ pub(super) struct Sets {
     next_available: Option<Time>,
 }
 
-impl Active {
+impl ActiveRelease {
     /// Returns the rollout's plan, and the time at which it must be evaluated again.
     pub(super) fn plan(&mut self, now: Time, sets: &Sets, versions: &mut Versions) -> (Plan, Option<Time>) {
         let seen = sets.versions.map(|version| std::mem::take(&mut versions.meters[version].recent));
@@ -50,7 +50,7 @@ impl Cluster {
         &self,
         now: Time,
         id: DeploymentId,
-        active: &Active,
+        active: &ActiveRelease,
         is_routed: &dyn Fn(PodId) -> bool,
     ) -> Sets {
         let (deployment, new) = (&self.deployments[id], self.releases[active.release].replica_set);
@@ -81,7 +81,7 @@ impl Cluster {
         let (min_ready, routes) = (rollout.min_ready(), rollout.routes());
         let replica_set = &self.replica_sets[id];
         let mut view = SetView {
-            spec: deployment.asked[usize::from(replica_set.version)],
+            spec: deployment.requested_sizes[usize::from(replica_set.version)],
             pods: replica_set.active,
             ready: replica_set.ready,
             ..SetView::default()
@@ -103,7 +103,7 @@ impl Cluster {
     }
 
     /// Emits the request counts of each version of the services that have releases.
-    pub(crate) fn survey_versions(&self, cx: &mut Cx<'_, World>, servers: &Servers) {
+    pub(crate) fn emit_version_metrics(&self, cx: &mut Cx<'_, World>, servers: &Servers) {
         for deployment in &self.deployments {
             let versions = servers[deployment.service].versions.as_ref();
             let versions = versions.expect("a service with releases has versions");

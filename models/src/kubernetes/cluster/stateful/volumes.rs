@@ -58,7 +58,7 @@ impl Cluster {
 
     /// Starts a pod on a live node: attaches its volume, if any, and then pulls its image.
     pub(crate) fn launch(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
-        let Some((volume, _)) = self.claim(pod) else { return self.fetch(cx, pod) };
+        let Some((volume, _)) = self.claim(pod) else { return self.pull_image(cx, pod) };
         let until = match self.claim_mut(pod).map(|claim| claim.attach(cx.now)) {
             Some(Wait::Detach(until)) => until,
             _ => cx.now + volume.attach_time(),
@@ -73,7 +73,7 @@ impl Cluster {
         match self.claim_mut(pod).filter(|claim| claim.is_attaching()) {
             Some(claim) => {
                 claim.mount();
-                self.fetch(cx, pod);
+                self.pull_image(cx, pod);
             }
             None => self.launch(cx, pod),
         }

@@ -30,7 +30,7 @@ fn running(id: u32, started: bool) -> ProbedPod {
 }
 
 #[test]
-fn only_a_streak_turns_the_result() {
+fn the_result_changes_only_after_enough_consecutive_outcomes() {
     let settings = ProbeSettings { success_threshold: 2, ..ProbeSettings::default() };
     for kind in [ProbeKind::Readiness, ProbeKind::Deep] {
         let mut prober = Prober::new(kind, settings.clone());
@@ -39,7 +39,7 @@ fn only_a_streak_turns_the_result() {
 }
 
 #[test]
-fn a_slow_starter_is_left_alone_by_liveness() {
+fn liveness_probes_wait_for_the_startup_probe() {
     let settings = ProbeSettings { initial_delay: SimDuration::from_secs(3), ..ProbeSettings::default() };
     let mut startup = Prober::new(ProbeKind::Startup, settings);
     let mut liveness = Prober::new(ProbeKind::Liveness, ProbeSettings::default());
@@ -58,7 +58,7 @@ fn a_restarted_container_gets_the_full_threshold_again() {
 }
 
 #[test]
-fn ticks_wait_for_the_outcome_and_changes_are_told_once() {
+fn ticks_are_skipped_during_a_probe_and_changes_are_reported_once() {
     let mut readiness = Prober::new(ProbeKind::Readiness, ProbeSettings::default());
     let (pod, now) = (running(1, true), Time::ZERO);
     assert_eq!(readiness.tick(now, &pod), Tick::Probe);
@@ -70,20 +70,20 @@ fn ticks_wait_for_the_outcome_and_changes_are_told_once() {
 }
 
 #[test]
-fn settings_that_mean_nothing_are_refused() {
-    let usual = ProbeSettings::default();
-    let twice = ProbeSettings { success_threshold: 2, ..usual.clone() };
-    assert_eq!(usual.check(ProbeKind::Startup), Ok(()));
+fn invalid_probe_settings_are_rejected() {
+    let defaults = ProbeSettings::default();
+    let twice = ProbeSettings { success_threshold: 2, ..defaults.clone() };
+    assert_eq!(defaults.check(ProbeKind::Startup), Ok(()));
     assert_eq!(twice.check(ProbeKind::Deep), Ok(()));
     for (field, kind, settings) in [
         ("success_threshold", ProbeKind::Liveness, twice),
-        ("period", ProbeKind::Readiness, ProbeSettings { period: SimDuration::ZERO, ..usual.clone() }),
-        ("timeout", ProbeKind::Readiness, ProbeSettings { timeout: SimDuration::ZERO, ..usual.clone() }),
-        ("failure_threshold", ProbeKind::Deep, ProbeSettings { failure_threshold: 0, ..usual.clone() }),
+        ("period", ProbeKind::Readiness, ProbeSettings { period: SimDuration::ZERO, ..defaults.clone() }),
+        ("timeout", ProbeKind::Readiness, ProbeSettings { timeout: SimDuration::ZERO, ..defaults.clone() }),
+        ("failure_threshold", ProbeKind::Deep, ProbeSettings { failure_threshold: 0, ..defaults.clone() }),
     ] {
-        let wrong = settings.check(kind).expect_err(field);
-        assert!(wrong.starts_with(&format!("{field}: ")), "{wrong}");
+        let error = settings.check(kind).expect_err(field);
+        assert!(error.starts_with(&format!("{field}: ")), "{error}");
     }
     let read: ProbeSettings = crate::support::settings::read("(period: \"5s\")").unwrap();
-    assert_eq!(read, ProbeSettings { period: SimDuration::from_secs(5), ..usual });
+    assert_eq!(read, ProbeSettings { period: SimDuration::from_secs(5), ..defaults });
 }

@@ -110,11 +110,11 @@ impl Policy {
 
     fn validate(&self) -> Result<(), SettingsError> {
         let (low, high) = (POLICY_PERIOD_MIN, POLICY_PERIOD_MAX);
-        let nothing = match *self {
+        let is_zero = match *self {
             Policy::Pods { value, .. } => value == 0,
             Policy::Percent { value, .. } => value == Ratio::ZERO,
         };
-        refuse!(nothing, "", "`value` must be greater than 0; use `select: Disabled` to disable scaling");
+        refuse!(is_zero, "", "`value` must be greater than 0; use `select: Disabled` to disable scaling");
         refuse!(
             self.period() < low || self.period() > high,
             "",

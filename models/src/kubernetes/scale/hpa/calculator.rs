@@ -57,8 +57,8 @@ impl Calculator {
         reading: &Reading<'_>,
         strays: &[PodSample],
     ) -> Result<Proposal, Failure> {
-        let nothing = Failure::NoMetrics(measure.failure());
-        let signal = |shared: Shared| reading.signals.get(shared.signal).copied().flatten().ok_or(nothing);
+        let no_metrics = Failure::NoMetrics(measure.failure());
+        let signal = |shared: Shared| reading.signals.get(shared.signal).copied().flatten().ok_or(no_metrics);
         match *measure {
             Measure::Value(shared, target) => self.towards_value(signal(shared)?, target, reading),
             Measure::PerReplica(shared, target) => Ok(self.per_replica(signal(shared)?, target, reading)),
@@ -86,33 +86,33 @@ impl Calculator {
         if reading.pods.is_empty() {
             return Err(Failure::NoPods);
         }
-        let groups = self.startup.group(now, reading.pods, pods.metric.heeds_readiness());
+        let groups = self.startup.group(now, reading.pods, pods.metric.checks_readiness());
         if groups.ready.is_empty() && strays.is_empty() {
             return Err(Failure::Unready);
         }
         let requests = pods.requests(reading.pods)?;
         let mut samples = pods.samples(&groups, reading.pods, strays, &requests);
-        let seen = pods.judge(&samples)?;
+        let seen = pods.usage(&samples)?;
         let proposal = |replicas| Proposal { replicas, utilization: seen.utilization, usage: seen.average };
         let rising_unready = !groups.unready.is_empty() && seen.ratio > 1.0;
         if groups.missing.is_empty() && !rising_unready {
             if self.tolerances.permit(seen.ratio) {
                 return Ok(proposal(reading.desired));
             }
-            return Ok(proposal(whole(seen.ratio * groups.ready.len() as f64)));
+            return Ok(proposal(round_up(seen.ratio * groups.ready.len() as f64)));
         }
         pods.fill_in(&mut samples, &groups, seen.ratio, &requests);
-        let filled = pods.judge(&samples)?;
-        Ok(proposal(self.cautious(reading.desired, seen.ratio, filled.ratio, samples.len())))
+        let filled = pods.usage(&samples)?;
+        Ok(proposal(self.conservative_count(reading.desired, seen.ratio, filled.ratio, samples.len())))
     }
 
     /// Returns the replica count after missing samples are filled in, or `current` if that reverses the direction.
-    fn cautious(&self, current: u32, seen: f64, filled: f64, count: usize) -> u32 {
-        let turned = (seen < 1.0 && filled > 1.0) || (seen > 1.0 && filled < 1.0);
-        if self.tolerances.permit(filled) || turned {
+    fn conservative_count(&self, current: u32, seen: f64, filled: f64, count: usize) -> u32 {
+        let reversed = (seen < 1.0 && filled > 1.0) || (seen > 1.0 && filled < 1.0);
+        if self.tolerances.permit(filled) || reversed {
             return current;
         }
-        let replicas = whole(filled * count as f64);
+        let replicas = round_up(filled * count as f64);
         let backwards = (filled < 1.0 && replicas > current) || (filled > 1.0 && replicas < current);
         if backwards { current } else { replicas }
     }
@@ -122,7 +122,7 @@ impl Calculator {
         let ratio = value as f64 / target as f64;
         let proposal = |replicas| Proposal { replicas, utilization: None, usage: value };
         if reading.desired == 0 {
-            return Ok(proposal(whole(ratio)));
+            return Ok(proposal(round_up(ratio)));
         }
         if self.tolerances.permit(ratio) {
             return Ok(proposal(reading.desired));
@@ -131,14 +131,14 @@ impl Calculator {
             return Err(Failure::NoPods);
         }
         let ready = reading.pods.iter().filter(|pod| pod.is_ready()).count();
-        Ok(proposal(whole(ratio * ready as f64)))
+        Ok(proposal(round_up(ratio * ready as f64)))
     }
 
     /// The value is split evenly over all replicas that there are.
     fn per_replica(&self, value: i64, target: i64, reading: &Reading<'_>) -> Proposal {
         let replicas = reading.current;
         let ratio = value as f64 / (target as f64 * f64::from(replicas));
-        let replicas = if self.tolerances.permit(ratio) { replicas } else { whole(value as f64 / target as f64) };
+        let replicas = if self.tolerances.permit(ratio) { replicas } else { round_up(value as f64 / target as f64) };
         Proposal { replicas, utilization: None, usage: share(value, reading.current) }
     }
 }
@@ -173,10 +173,10 @@ impl Pods {
     ) -> Vec<Sample> {
         let ready = groups.ready.iter().filter_map(|&index| Some((pods[index].sample.as_ref()?, requests[index])));
         let strays = strays.iter().map(|sample| (sample, None));
-        ready.chain(strays).map(|(sample, request)| (self.metric.of(sample), request)).collect()
+        ready.chain(strays).map(|(sample, request)| (self.metric.value_in(sample), request)).collect()
     }
 
-    fn judge(self, samples: &[Sample]) -> Result<Usage, Failure> {
+    fn usage(self, samples: &[Sample]) -> Result<Usage, Failure> {
         match self.percent_of {
             Some(_) => usage::utilization(samples, self.target as i32),
             None => Ok(usage::average(samples, self.target)),
@@ -201,7 +201,7 @@ impl Pods {
 }
 
 /// Rounds a replica count up, and clamps it to between 0 and 2^31 - 1.
-fn whole(replicas: f64) -> u32 {
+fn round_up(replicas: f64) -> u32 {
     replicas.ceil().clamp(0.0, f64::from(i32::MAX)) as u32
 }
 

@@ -100,7 +100,7 @@ impl Controller {
         let (stable, limited) = match rules {
             None => {
                 let stable = recommendations.stabilize(now, *downscale_stabilization, proposed);
-                (stable, rates::limit_plainly(current, stable, *bounds))
+                (stable, rates::limit_without_behavior(current, stable, *bounds))
             }
             Some(rules) => {
                 let stable = recommendations.stabilize_between(now, rules.windows(), current, proposed);
@@ -138,19 +138,21 @@ fn measured_pods<'a>(
     containers: &'a [ContainerReading<'_>],
 ) -> Option<&'a [PodReading]> {
     if let Measure::Utilization(resource, _) = measure {
-        let container = |one: &ContainerReading<'_>| {
+        let container = |reading: &ContainerReading<'_>| {
             let request = match resource {
-                Resource::Cpu => one.cpu.map(Cores::as_milli),
-                Resource::Memory => one.memory.map(Bytes::count),
+                Resource::Cpu => reading.cpu.map(Cores::as_milli),
+                Resource::Memory => reading.memory.map(Bytes::count),
             };
             // Only the presence of each request matters here, and this keeps their sum in range.
-            Container { name: one.name.to_owned(), request: request.map(|request| i64::from(request > 0)) }
+            Container { name: reading.name.to_owned(), request: request.map(|request| i64::from(request > 0)) }
         };
         PodContainers { containers: containers.iter().map(container).collect(), pod_level: None }
             .request(scope)
             .ok()?;
     }
-    scope.map_or(Some(pods), |name| containers.iter().find(|one| one.name == name).map(|one| one.pods.as_slice()))
+    scope.map_or(Some(pods), |name| {
+        containers.iter().find(|reading| reading.name == name).map(|reading| reading.pods.as_slice())
+    })
 }
 
 impl Scale for Controller {

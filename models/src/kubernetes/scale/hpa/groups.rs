@@ -32,14 +32,14 @@ pub struct Groups {
 
 impl Startup {
     /// Groups the pods. `check_readiness` is set only for CPU metrics.
-    pub fn group(&self, now: Time, pods: &[PodReading], heed_readiness: bool) -> Groups {
+    pub fn group(&self, now: Time, pods: &[PodReading], check_readiness: bool) -> Groups {
         let mut groups = Groups::default();
         for (index, pod) in pods.iter().enumerate() {
             let group = match pod.sample {
                 _ if pod.deleting || pod.phase == Phase::Failed => &mut groups.ignored,
                 _ if pod.phase == Phase::Pending => &mut groups.unready,
                 None => &mut groups.missing,
-                Some(sample) if heed_readiness && self.is_starting(now, pod, sample) => &mut groups.unready,
+                Some(sample) if check_readiness && self.is_starting(now, pod, sample) => &mut groups.unready,
                 Some(_) => &mut groups.ready,
             };
             group.push(index);

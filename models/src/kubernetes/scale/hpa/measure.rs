@@ -61,7 +61,7 @@ pub enum Measure {
 
 impl PodMetric {
     /// The sample's value in thousandths.
-    pub(super) fn of(self, sample: &PodSample) -> i64 {
+    pub(super) fn value_in(self, sample: &PodSample) -> i64 {
         match self {
             PodMetric::Usage(Resource::Cpu) => thousandths(sample.cpu.as_milli(), 1),
             PodMetric::Usage(Resource::Memory) => thousandths(sample.memory.count(), 1_000),
@@ -71,7 +71,7 @@ impl PodMetric {
     }
 
     /// Whether the samples of starting pods are ignored. Only CPU usage is distorted by startup.
-    pub(super) fn heeds_readiness(self) -> bool {
+    pub(super) fn checks_readiness(self) -> bool {
         self == PodMetric::Usage(Resource::Cpu)
     }
 }

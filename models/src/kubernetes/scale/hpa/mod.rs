@@ -41,7 +41,7 @@ use self::controller::{Controller, Spec};
 use self::groups::Startup;
 use self::measure::{Measure, Resource};
 use super::bounds::min_default;
-use super::{Bounds, Limits, Need, Scale, ScaleSurroundings, Settings, Signal};
+use super::{Bounds, Limits, Need, Scale, ScaleContext, Settings, Signal};
 use crate::support::refuse::refuse;
 
 /// The target where no metric is given: percent of the CPU request.
@@ -216,15 +216,15 @@ impl Settings for Hpa {
     }
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let mut levers = Vec::from_iter(self.limits().and_then(Limits::all_at_once));
+        let mut candidates = Vec::from_iter(self.limits().and_then(Limits::raise_min_to_max));
         if self.cpu.is_some_and(|cpu| cpu > Ratio::new(0.5)) {
-            levers.push(CandidateChange::new("cpu", "50%", "lower the HPA's CPU target to 50%"));
+            candidates.push(CandidateChange::new("cpu", "50%", "lower the HPA's CPU target to 50%"));
         }
         if self.behavior.is_none() {
-            let patient = "add a 3min scale-up stabilisation window";
-            levers.push(CandidateChange::new("behavior", "(scale_up: (window: \"3min\"))", patient));
+            let description = "add a 3min scale-up stabilisation window";
+            candidates.push(CandidateChange::new("behavior", "(scale_up: (window: \"3min\"))", description));
         }
-        levers
+        candidates
     }
 
     /// Kubernetes disables an HPA at zero replicas, unless its minimum is zero too.
@@ -258,7 +258,7 @@ impl Settings for Hpa {
         self.measures().map(|(_, signals)| signals).unwrap_or_default()
     }
 
-    fn build(&self, _: &ScaleSurroundings) -> Box<dyn Scale> {
+    fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {
         let short = self.cpu.iter().chain(&self.memory).map(|_| None);
         let listed = self.metrics.iter().map(|metric| metric.resource()?.1.map(str::to_owned));
         Box::new(Controller::new(self.spec()).scoped(short.chain(listed).collect()))

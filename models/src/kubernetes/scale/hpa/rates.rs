@@ -66,36 +66,39 @@ impl Recent {
     }
 
     /// Applies the `behavior` rate limits and the bounds to `desired`. Returns the count and the limit that applied.
-    pub fn limit(&self, now: Time, current: u32, wish: u32, bounds: Bounds, rules: &Directions) -> (u32, Reason) {
-        if wish > current {
+    pub fn limit(&self, now: Time, current: u32, desired: u32, bounds: Bounds, rules: &Directions) -> (u32, Reason) {
+        if desired > current {
             let rate = self.up_limit(now, current, &rules.up).clamp(i64::from(current), i64::from(u32::MAX)) as u32;
             let (most, reason) =
                 if bounds.max > rate { (rate, Reason::ScaleUpLimit) } else { (bounds.max, Reason::TooManyReplicas) };
-            if wish > most {
+            if desired > most {
                 return (most, reason);
             }
-        } else if wish < current {
+        } else if desired < current {
             let rate = self.down_limit(now, current, &rules.down).clamp(0, i64::from(current)) as u32;
             let (fewest, reason) =
                 if bounds.min < rate { (rate, Reason::ScaleDownLimit) } else { (bounds.min, Reason::TooFewReplicas) };
-            if wish < fewest {
+            if desired < fewest {
                 return (fewest, reason);
             }
         }
-        (wish, Reason::DesiredWithinRange)
+        (desired, Reason::DesiredWithinRange)
     }
 }
 
 /// Limits `desired` for an HPA without `behavior`: one step can double the count (or raise it to 4), or lower it by any
 /// amount within the bounds.
-pub fn limit_plainly(current: u32, wish: u32, bounds: Bounds) -> (u32, Reason) {
+pub fn limit_without_behavior(current: u32, desired: u32, bounds: Bounds) -> (u32, Reason) {
     let rate = current.saturating_mul(LEGACY_SCALE_UP_FACTOR).max(LEGACY_SCALE_UP_MINIMUM);
-    if wish < bounds.min {
+    if desired < bounds.min {
         (bounds.min, Reason::TooFewReplicas)
-    } else if wish > bounds.max.min(rate) {
+    } else if desired > bounds.max.min(rate) {
         let reason = if bounds.max > rate { Reason::ScaleUpLimit } else { Reason::TooManyReplicas };
         (bounds.max.min(rate), reason)
     } else {
-        (wish, Reason::DesiredWithinRange)
+        (desired, Reason::DesiredWithinRange)
     }
 }
+
+#[doc(hidden)]
+pub use self::limit_without_behavior as limit_plainly;

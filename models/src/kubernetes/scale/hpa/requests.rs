@@ -24,10 +24,10 @@ pub struct PodContainers {
 impl PodContainers {
     /// Returns the request of the container named `scope`, or of the whole pod. Fails if the container or a request is
     /// missing.
-    pub fn request(&self, of: Option<&str>) -> Result<i64, String> {
+    pub fn request(&self, scope: Option<&str>) -> Result<i64, String> {
         let missing = |name: &str| format!("missing request for container {name}");
         let own = |container: &Container| container.request.ok_or_else(|| missing(&container.name));
-        match (of, self.pod_level) {
+        match (scope, self.pod_level) {
             (Some(name), _) => {
                 let container = self.containers.iter().find(|container| container.name == name);
                 container.map_or_else(|| Err(format!("container {name} not found")), own)

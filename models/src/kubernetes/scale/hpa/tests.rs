@@ -35,9 +35,15 @@ fn pod(now: Time, used: u64, requested: u64) -> PodReading {
 
 /// Returns the replica count after an evaluation at each of `times`. The pods share `load` (in millicores) evenly, and
 /// none uses more than its request.
-fn follow(settings: &Hpa, mut replicas: u32, requested: u64, looks: &[u64], load: impl Fn(u64) -> u64) -> Vec<u32> {
+fn replica_counts(
+    settings: &Hpa,
+    mut replicas: u32,
+    requested: u64,
+    times: &[u64],
+    load: impl Fn(u64) -> u64,
+) -> Vec<u32> {
     let mut controller = Controller::new(settings.spec());
-    let look = |&at: &u64| {
+    let evaluate = |&at: &u64| {
         let now = secs(at);
         let used = (load(at) / u64::from(replicas)).min(requested);
         let pods = vec![pod(now, used, requested); replicas as usize];
@@ -45,7 +51,7 @@ fn follow(settings: &Hpa, mut replicas: u32, requested: u64, looks: &[u64], load
         replicas = controller.decide(now, &reading).replicas;
         replicas
     };
-    looks.iter().map(look).collect()
+    times.iter().map(evaluate).collect()
 }
 
 /// Replays Kubernetriks' HPA test (tests/test_hpa.rs). The load alternates between 8 pods' requests for 500 s and 2
@@ -54,44 +60,44 @@ fn kubernetriks(target: Metric) -> Vec<u32> {
     let settings = Hpa { metrics: vec![target], downscale_stabilization: SimDuration::ZERO, ..Hpa::up_to(100) };
     let requested = 100_000;
     let load = |at| if at % 700 < 500 { 8 * requested } else { 2 * requested };
-    let looks: Vec<u64> = (120..=1_080).step_by(60).collect();
+    let times: Vec<u64> = (120..=1_080).step_by(60).collect();
     let mut replicas = vec![5];
-    replicas.extend(follow(&settings, 5, requested, &looks, load));
+    replicas.extend(replica_counts(&settings, 5, requested, &times, load));
     replicas.dedup();
     replicas
 }
 
 #[test]
-fn kubernetriks_trace_is_met_where_nothing_is_rounded() {
+fn an_average_value_target_reproduces_the_kubernetriks_trace() {
     let average = Metric::Cpu { utilization: None, average: Some(Cores::milli(60_000)) };
     assert_eq!(kubernetriks(average), [5, 9, 14, 4, 7, 12, 14]);
 }
 
 #[test]
-fn kubernetes_itself_would_stop_that_trace_at_twelve() {
+fn percentage_rounding_stops_the_kubernetriks_trace_at_twelve_replicas() {
     // 8 of 12 is 66 in whole percent, and 66/60 is just within the tolerance; Kubernetriks has 66.7.
     let utilization = Metric::Cpu { utilization: Some(Ratio::new(0.6)), average: None };
     assert_eq!(kubernetriks(utilization), [5, 9, 14, 4, 7, 12]);
 }
 
 #[test]
-fn a_dip_takes_nothing_away_for_five_minutes() {
-    let looks: Vec<u64> = (1..=30).map(|look| look * 15).collect();
+fn scale_down_waits_five_minutes_after_load_drops() {
+    let times: Vec<u64> = (1..=30).map(|tick| tick * 15).collect();
     let load = |at| if at <= 30 { 4_000 } else { 800 };
-    let replicas = follow(&Hpa::up_to(10), 5, 1_000, &looks, load);
+    let replicas = replica_counts(&Hpa::up_to(10), 5, 1_000, &times, load);
     // The last high recommendation is made at 30 s, and still counts when it is exactly 300 s old.
-    assert_eq!(replicas[looks.iter().position(|&at| at == 330).unwrap()], 5);
-    assert_eq!(replicas[looks.iter().position(|&at| at == 345).unwrap()], 1);
+    assert_eq!(replicas[times.iter().position(|&at| at == 330).unwrap()], 5);
+    assert_eq!(replicas[times.iter().position(|&at| at == 345).unwrap()], 1);
 }
 
 #[test]
-fn behavior_sets_the_pace() {
+fn behavior_policies_limit_the_scaling_rate() {
     let behavior = r#"(scale_up: (policies: [Pods(value: 2, period: "30s")]),
         scale_down: (window: "0s", policies: [Percent(value: "50%", period: "15s")]))"#;
     let settings = Hpa { cpu: Some(Ratio::new(0.1)), behavior: Some(ron(behavior)), ..Hpa::up_to(10) };
-    let looks: Vec<u64> = (1..=10).map(|look| look * 15).collect();
+    let times: Vec<u64> = (1..=10).map(|tick| tick * 15).collect();
     let load = |at| if at <= 75 { 8_000 } else { 80 };
-    assert_eq!(follow(&settings, 2, 1_000, &looks, load), [4, 4, 6, 6, 8, 4, 2, 1, 1, 1]);
+    assert_eq!(replica_counts(&settings, 2, 1_000, &times, load), [4, 4, 6, 6, 8, 4, 2, 1, 1, 1]);
 }
 
 fn ron<T: serde::de::DeserializeOwned>(text: &str) -> T {
@@ -99,7 +105,7 @@ fn ron<T: serde::de::DeserializeOwned>(text: &str) -> T {
 }
 
 #[test]
-fn a_file_says_it_shortly_or_in_full() {
+fn shorthand_and_full_hpa_settings_are_parsed() {
     let short: Hpa = ron(r#"(min: 10, max: 1000, cpu: "70%")"#);
     assert_eq!(short.spec().measures, [Measure::Utilization(Resource::Cpu, 70)]);
     assert_eq!(Hpa::up_to(3).spec().measures, [Measure::Utilization(Resource::Cpu, 80)]);
@@ -135,7 +141,7 @@ fn a_file_says_it_shortly_or_in_full() {
 }
 
 #[test]
-fn settings_that_mean_nothing_are_refused() {
+fn invalid_hpa_settings_are_rejected() {
     let refused = [
         ("max", r#"(min: 5, max: 4)"#),
         ("max", r#"(min: 0, max: 0)"#),
@@ -157,13 +163,13 @@ fn settings_that_mean_nothing_are_refused() {
         ),
     ];
     for (field, text) in refused {
-        let wrong = ron::<Hpa>(text).check().expect_err(text);
-        assert!(wrong.starts_with(&format!("{field}: ")), "{wrong}");
+        let error = ron::<Hpa>(text).check().expect_err(text);
+        assert!(error.starts_with(&format!("{field}: ")), "{error}");
     }
 }
 
 #[test]
-fn one_metric_that_fails_forbids_to_take_away_but_not_to_add() {
+fn a_failed_metric_blocks_scale_down_but_not_scale_up() {
     let metrics = vec![
         Metric::Cpu { utilization: Some(Ratio::new(0.5)), average: None },
         Metric::External { signal: Signal::Rate(String::new()), value: None, average: Some(1.0) },

@@ -24,7 +24,7 @@ use self::holt_winters::{HoltWinters, Smoothing};
 use super::bounds::min_default;
 use super::hpa::history::Recommendations;
 use super::hpa::sync_period_default;
-use super::{Bounds, Decision, Forecast, Limits, Need, Reading, Reason, Scale, ScaleSurroundings, Settings, Signal};
+use super::{Bounds, Decision, Forecast, Limits, Need, Reading, Reason, Scale, ScaleContext, Settings, Signal};
 use crate::support::refuse::refuse;
 
 /// A predictive autoscaler: scales ahead of the load, using a Holt-Winters forecast.
@@ -157,17 +157,17 @@ impl Settings for Predictive {
     }
 
     /// Panics if the recording has not been read, see [`History::validate`].
-    fn build(&self, surroundings: &ScaleSurroundings) -> Box<dyn Scale> {
+    fn build(&self, context: &ScaleContext) -> Box<dyn Scale> {
         let mut forecaster = self.forecaster();
-        let history = self.history.as_ref().map(|history| history.steps(&surroundings.traces, self.step));
+        let history = self.history.as_ref().map(|history| history.steps(&context.traces, self.step));
         history.into_iter().flatten().for_each(|load| forecaster.observe(Some(load)));
-        Box::new(Predicting {
+        Box::new(PredictiveScaler {
             settings: self.clone(),
             forecaster,
             step: 0,
             samples: Mean::default(),
             predictions: VecDeque::new(),
-            needs: Recommendations::default(),
+            recommendations: Recommendations::default(),
         })
     }
 }
@@ -186,7 +186,7 @@ impl Mean {
 }
 
 #[derive(Clone)]
-struct Predicting {
+struct PredictiveScaler {
     settings: Predictive,
     forecaster: HoltWinters,
     /// The index of the current step, counted from the start of the run.
@@ -195,10 +195,10 @@ struct Predicting {
     samples: Mean,
     /// Pairs of step index and predicted load, oldest first.
     predictions: VecDeque<(u64, f64)>,
-    needs: Recommendations,
+    recommendations: Recommendations,
 }
 
-impl Predicting {
+impl PredictiveScaler {
     fn step_at(&self, time: Time) -> u64 {
         time.as_nanos() / self.settings.step.as_nanos()
     }
@@ -248,7 +248,7 @@ impl Predicting {
     }
 }
 
-impl Scale for Predicting {
+impl Scale for PredictiveScaler {
     fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision {
         let present = reading.signals.first().copied().flatten().map(|load| load.max(0) as f64 / 1e3);
         let error = self.observe(now, present);
@@ -263,9 +263,9 @@ impl Scale for Predicting {
             (_, Some(predicted)) => (predicted, Reason::Forecast),
             (Some(present), None) => (present, Reason::PresentLoad),
         };
-        let wish = bounds.hold(self.replicas(need));
-        let replicas = bounds.hold(self.needs.stabilize(now, hold, wish));
-        let reason = if replicas > wish { Reason::ScaleDownStabilized } else { reason };
+        let desired = bounds.hold(self.replicas(need));
+        let replicas = bounds.hold(self.recommendations.stabilize(now, hold, desired));
+        let reason = if replicas > desired { Reason::ScaleDownStabilized } else { reason };
         let forecast = predicted.map(|value| Forecast { value, error });
         Decision { replicas, reason, forecast }
     }

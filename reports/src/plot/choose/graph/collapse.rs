@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use crate::figures::ranking::Subject;
+use crate::metrics::ranking::Subject;
 use crate::plot::chart::GraphEdge;
 
 /// A graph with no more nodes than this is drawn in full.
@@ -68,7 +68,7 @@ pub(super) struct Collapsed<'g> {
 
 impl<'g> Collapsed<'g> {
     /// Collapses a graph. `order` lists its nodes, most important first.
-    pub(super) fn of(nodes: &'g [Node<'g>], edges: &'g [GraphEdge], order: &[usize]) -> Collapsed<'g> {
+    pub(super) fn new(nodes: &'g [Node<'g>], edges: &'g [GraphEdge], order: &[usize]) -> Collapsed<'g> {
         let calls = by_node(nodes, edges, |edge| edge.from);
         let (callers, homes) = (callers(nodes, &calls), vec![None; nodes.len()]);
         let mut graph = Collapsed { nodes, edges, calls, callers, homes, anchors: Vec::new(), groups: Vec::new() };

@@ -18,7 +18,7 @@ fn nginx_must_listen_on_the_target_port() {
         let mount = "volumeMounts: [{ name: c, mountPath: /etc/nginx/conf.d }]";
         let api = deployment("api", "", "volumes: [{ name: c, configMap: { name: c } }]", mount);
         let site = object("v1", "ConfigMap", "c", &format!("data: {{ {file}: 'server {{ {listen} return 200; }}' }}"));
-        [api.replace("example/api:1", "nginx"), entrance(), site].join("\n---\n")
+        [api.replace("example/api:1", "nginx"), load_balancer(), site].join("\n---\n")
     };
     assert!(format!("{:?}", mistakes(&with("default.conf", "listen 3000;"))).contains("does not listen on port 80"));
     for listen in ["listen 3000; listen [::]:80;", "listen ${PORT};", ""] {

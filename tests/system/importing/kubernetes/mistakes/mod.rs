@@ -101,7 +101,7 @@ fn shop(changes: &[(&str, &str)], more: &[&str]) -> String {
 }
 
 fn mistakes(text: &str) -> Vec<Omission> {
-    manifests(&[text]).draft.omissions().iter().filter(|one| one.affects_traffic).cloned().collect()
+    manifests(&[text]).draft.omissions().iter().filter(|omission| omission.affects_traffic).cloned().collect()
 }
 
 /// The omissions of `text`, in a repository with the files `others`.
@@ -115,16 +115,20 @@ fn in_repository(text: &str, others: &[(&str, &str)]) -> Vec<Omission> {
 
 /// Whether each of `omissions` with this `reason` affects traffic.
 fn weights(omissions: &[Omission], reason: &str) -> Vec<bool> {
-    omissions.iter().filter(|one| one.to_string().contains(reason)).map(|one| one.affects_traffic).collect()
+    omissions
+        .iter()
+        .filter(|omission| omission.to_string().contains(reason))
+        .map(|omission| omission.affects_traffic)
+        .collect()
 }
 
 /// Asserts that a mistake is reported for `reason`, at a line that contains `place`.
 #[track_caller]
 fn assert_mistake(text: &str, place: &str, reason: &str) {
     let found = mistakes(text);
-    let is_it = |one: &Omission| {
-        let line = text.lines().nth(one.location.line() as usize - 1).expect("the line is in the file");
-        line.contains(place) && one.reason.as_deref().is_some_and(|own| own.contains(reason))
+    let is_it = |omission: &Omission| {
+        let line = text.lines().nth(omission.location.line() as usize - 1).expect("the line is in the file");
+        line.contains(place) && omission.reason.as_deref().is_some_and(|own| own.contains(reason))
     };
     assert!(found.iter().any(is_it), "expected {place} ({reason}) in {found:#?}");
 }

@@ -16,7 +16,7 @@ fn a_missing_key_or_object_keeps_a_pod_from_starting() {
 }
 
 #[test]
-fn what_the_api_server_rejects_is_reported() {
+fn objects_that_the_api_server_rejects_are_reported() {
     for (old, new, reason) in [
         ("matchLabels: { app: api }", "matchLabels: { app: apl }", "does not match the labels"),
         ("name: files, mountPath", "name: file, mountPath", "no volume of this name"),
@@ -52,11 +52,11 @@ fn what_the_api_server_rejects_is_reported() {
 #[test]
 fn a_huge_number_is_lowered_and_reported() {
     let pod = "terminationGracePeriodSeconds: 1000000000000000000";
-    let imported = manifests(&[&deployment("api", "", pod, ""), &entrance()]);
+    let imported = manifests(&[&deployment("api", "", pod, ""), &load_balancer()]);
     assert_reports(&imported, "terminationGracePeriodSeconds", "10 years");
     assert_eq!(error_rate(&imported.run(&[])), 0.0);
     let large = "resources: { requests: { cpu: 1e18 }, limits: { memory: 1e18 } }";
-    let imported = manifests(&[&deployment("api", "minReadySeconds: 1e18", "nodeName: a", large), &entrance()]);
+    let imported = manifests(&[&deployment("api", "minReadySeconds: 1e18", "nodeName: a", large), &load_balancer()]);
     assert_reports(&imported, "requests.cpu", "no node has this much");
     assert_has(&imported, "services.api.memory.limit=4TiB");
 }
@@ -66,7 +66,7 @@ fn a_deployment_config_has_the_defaults_of_openshift() {
     let config = |spec: &str| {
         let spec = format!("spec: {{ {}, {spec} }}", template("api", "", ""));
         let spec = spec.replace("{ matchLabels: { app: api } }", "{ app: api }");
-        manifests(&[&object("apps.openshift.io/v1", "DeploymentConfig", "api", &spec), &entrance()])
+        manifests(&[&object("apps.openshift.io/v1", "DeploymentConfig", "api", &spec), &load_balancer()])
     };
     for (given, expected) in [
         ("maxSurge: 2", "max_surge: 2, max_unavailable: 0"),
@@ -89,7 +89,7 @@ fn a_node_pool_consolidates_and_uses_spot_nodes_by_default() {
 }
 
 #[test]
-fn what_only_resembles_a_mistake_is_not_reported() {
+fn unusual_but_valid_objects_are_not_reported() {
     assert_correct(&shop(&[("mode: fast", "mode: 123e4567")], &[]));
     let copied = "tokens, namespace: other, annotations: { replicator.v1.mittwald.de/replicate-to: shop }";
     assert_correct(&shop(&[("tokens, namespace: shop", copied)], &[]));

@@ -21,7 +21,7 @@ fn a_redis_needs_a_volume_only_if_it_is_a_queue() {
         let api = deployment("api", "", "", &format!("env: [{{ name: {variable}, value: 'redis://redis:6379' }}]"));
         let redis = deployment("redis", "", pod, container).replace("example/redis:1", "redis:7");
         let service = object("v1", "Service", "redis", "spec: { selector: { app: redis }, ports: [{ port: 6379 }] }");
-        [api, entrance(), redis, service].join("\n---\n")
+        [api, load_balancer(), redis, service].join("\n---\n")
     };
     let (volume, mount) = ("volumes: [{ name: d, emptyDir: {} }]", "volumeMounts: [{ name: d, mountPath: /data }]");
     assert_mistake(&with("QUEUE_URL", volume, mount), "emptyDir", "keeps the queued messages");
@@ -47,7 +47,7 @@ fn a_rolling_update_hangs_on_a_volume_for_one_node() {
         let pod = "volumes: [{ name: d, persistentVolumeClaim: { claimName: d } }]";
         let api = deployment("api", &format!("strategy: {{ {strategy} }}"), pod, "");
         let release = r#"releases=[(service: "api", when: At("1s"), version: (name: "v2"))]"#;
-        let results = manifests(&[&api, &claim, &entrance()]).run(&[release, "duration=2min"]);
+        let results = manifests(&[&api, &claim, &load_balancer()]).run(&[release, "duration=2min"]);
         metric(&results, "release", "api v2", "promoted")
     };
     assert_eq!(promoted("ReadWriteOnce", ""), 0.0);

@@ -22,7 +22,7 @@ const REQUESTS_MIN: u64 = 100;
 pub(super) struct Decider {
     threshold: Rate,
     since: Time,
-    asked: u64,
+    requests: u64,
     finder: Option<Box<Finder>>,
 }
 
@@ -30,7 +30,7 @@ pub(super) struct Decider {
 #[derive(Clone, Debug)]
 struct Finder {
     since: Time,
-    asked: u64,
+    requests: u64,
     samples: Vec<Sample>,
 }
 
@@ -43,14 +43,14 @@ struct Sample {
 
 impl Decider {
     pub(super) fn new(now: Time, threshold: Rate) -> Decider {
-        Decider { threshold, since: now, asked: 0, finder: None }
+        Decider { threshold, since: now, requests: 0, finder: None }
     }
 
-    pub(super) fn asked(&mut self, now: Time, position: u64, draws: &mut RequestRng) {
-        self.asked += 1;
+    pub(super) fn record(&mut self, now: Time, position: u64, rng: &mut RequestRng) {
+        self.requests += 1;
         self.count(now);
         if let Some(finder) = &mut self.finder {
-            finder.asked(position, draws);
+            finder.record(position, rng);
         }
     }
 
@@ -59,12 +59,12 @@ impl Decider {
         if span < COUNTED_FOR {
             return;
         }
-        if self.asked as f64 / span.as_secs_f64() < self.threshold.as_per_second() {
+        if self.requests as f64 / span.as_secs_f64() < self.threshold.as_per_second() {
             self.finder = None;
         } else if self.finder.is_none() {
-            self.finder = Some(Box::new(Finder { since: now, asked: 0, samples: Vec::with_capacity(SAMPLES) }));
+            self.finder = Some(Box::new(Finder { since: now, requests: 0, samples: Vec::with_capacity(SAMPLES) }));
         }
-        (self.since, self.asked) = (now, 0);
+        (self.since, self.requests) = (now, 0);
     }
 
     /// Returns the split point, which is the first position of the right half, if the range should split.
@@ -76,13 +76,13 @@ impl Decider {
 
 impl Finder {
     /// Records a request. Reservoir sampling gives each request the same probability of being a sample.
-    fn asked(&mut self, position: u64, draws: &mut RequestRng) {
+    fn record(&mut self, position: u64, rng: &mut RequestRng) {
         let sample = Sample { position, left: 0, right: 0 };
-        self.asked += 1;
+        self.requests += 1;
         if self.samples.len() < SAMPLES {
             return self.samples.push(sample);
         }
-        if let Some(replaced) = self.samples.get_mut(draws.below(self.asked as usize)) {
+        if let Some(replaced) = self.samples.get_mut(rng.below(self.requests as usize)) {
             *replaced = sample;
             return;
         }

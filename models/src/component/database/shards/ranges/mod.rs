@@ -19,7 +19,7 @@ use sim_core::{Bytes, Rate, RequestRng, SettingsError, Time, forward_check};
 
 use self::balance::{Load, migration};
 use self::load::Decider;
-use super::table::{Held, Line, Range, Table};
+use super::table::{Held, Layout, Range, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
 use crate::support::refuse::refuse;
 
@@ -157,7 +157,7 @@ impl Settings for Ranges {
             if large.is_empty() {
                 break;
             }
-            large.iter().for_each(|range| table.cut_behind(range.start, range.records / 2));
+            large.iter().for_each(|range| table.cut_after(range.start, range.records / 2));
         }
         Shards { divide: Box::new(rules), table }
     }
@@ -172,9 +172,9 @@ impl Ranges {
     }
 
     fn begin(&self, data: &Data, ranges: Vec<(u64, u16)>) -> (Rules, Table) {
-        let line = if self.hashed { Line::Hashed } else { Line::InARow };
+        let line = if self.hashed { Layout::Hashed } else { Layout::Sequential };
         let record_size = data.record_size.count().max(1);
-        let rules = Rules { settings: *self, record_size, draws: data.draws, deciders: BTreeMap::new() };
+        let rules = Rules { settings: *self, record_size, rng: data.draws, deciders: BTreeMap::new() };
         (rules, Table::new(line, data.records, ranges, self.shards, self.empty))
     }
 }
@@ -186,7 +186,7 @@ const RANGES_MAX: u64 = 4_096;
 struct Rules {
     settings: Ranges,
     record_size: u64,
-    draws: RequestRng,
+    rng: RequestRng,
     /// The load tracker of each range, by start position. Only used with load-based splitting.
     deciders: BTreeMap<u64, Decider>,
 }
@@ -214,7 +214,7 @@ impl Rules {
         let large = self.large(table).into_iter().filter(|range| !table.is_moving(range.start));
         let largest = large.max_by_key(|range| range.records);
         let (start, shard) = if let Some(Range { start, shard, records }) = largest {
-            table.cut_behind(start, records / 2);
+            table.cut_after(start, records / 2);
             (start, shard)
         } else {
             let mut deciders = self.deciders.iter_mut().filter(|(start, _)| !table.is_moving(**start));
@@ -250,7 +250,7 @@ impl Rules {
         let (from, to) = migration(&loads, least)?;
         let first = table.ranges().find(|range| range.shard == from).expect("who gives has something");
         if first.records > chunk {
-            table.cut_behind(first.start, chunk);
+            table.cut_after(first.start, chunk);
             self.deciders.remove(&first.start);
         }
         Some(Due::Move(table.begin_move(first.start, to)))
@@ -263,12 +263,12 @@ impl Divide for Rules {
         if self.settings.hashed { hash(key) } else { key.saturating_sub(1) }
     }
 
-    fn asked(&mut self, table: &Table, now: Time, key: u64) {
+    fn record_access(&mut self, table: &Table, now: Time, key: u64) {
         if let Some(threshold) = self.settings.load_qps_threshold {
             let position = self.position(key, 0);
             let start = table.start(position);
             let decider = self.deciders.entry(start).or_insert_with(|| Decider::new(now, threshold));
-            decider.asked(now, position, &mut self.draws);
+            decider.record(now, position, &mut self.rng);
         }
     }
 

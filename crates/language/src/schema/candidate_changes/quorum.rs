@@ -1,0 +1,43 @@
+//! Withholds the candidate changes that would let drains evict the majority of a StatefulSet.
+//!
+//! A scenario does not say whether the pods of a StatefulSet form a quorum, as those of ZooKeeper do. The simulation
+//! would show no harm where the real system stops, so such changes are not offered.
+
+use models::amount::Amount;
+use models::pod::budget::DisruptionBudget;
+use sim_core::strategy::CandidateChange;
+
+use crate::schema::{Scenario, Service};
+use crate::text::{Path, Segment, key};
+
+impl Service {
+    /// Whether a budget of `unavailable` pods could cost a StatefulSet its majority. A single pod has no quorum, and
+    /// the simulation shows its eviction as an outage.
+    pub(super) fn could_lose_majority(&self, unavailable: Amount) -> bool {
+        let count = self.replica_count();
+        let (min, max) = self.autoscaler.limits().map_or((count, count), |limits| (limits.min, limits.max));
+        // The smallest set with a quorum is the first to lose it.
+        let pods = min.max(2);
+        self.stateful.is_some() && pods <= max && unavailable.of_rounded_up(pods) >= pods.div_ceil(2)
+    }
+}
+
+impl Scenario {
+    /// Whether `change` grows a StatefulSet until the fixed minimum of its disruption budget is not a majority.
+    pub(super) fn outgrows_budget(&self, change: &CandidateChange) -> bool {
+        let path = Path::parse(&change.path).unwrap_or_default().0;
+        let [_, Segment::Key(name), ..] = &path[..] else { return false };
+        self.services_named(Some(name)).filter(|(_, service)| service.stateful.is_some()).any(|(name, service)| {
+            let Some(DisruptionBudget::MinAvailable(Amount::Count(kept))) = service.budget else { return false };
+            let is_majority = |pods: u32| kept > pods / 2;
+            let count = service.replica_count();
+            let grown = match change.path.strip_prefix(&format!("services.{}.", key(name))) {
+                Some("replicas" | "autoscaler.max") => change.value.parse().ok(),
+                // A new autoscaler may double the replicas.
+                Some("autoscaler") if service.autoscaler.limits().is_none() => Some(count.saturating_mul(2)),
+                _ => None,
+            };
+            count > 1 && is_majority(count) && grown.is_some_and(|pods| !is_majority(pods))
+        })
+    }
+}

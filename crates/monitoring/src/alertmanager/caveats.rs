@@ -1,0 +1,49 @@
+//! Explains why a real Alertmanager could treat an alert differently than the simulated one did.
+
+use sim_core::Time;
+
+use super::{Alertmanager, Labels, value_of};
+use crate::matcher::Matcher;
+
+impl Alertmanager {
+    /// Whether an alert is firing at `now`, and its first notification to some receiver is still to come.
+    pub(crate) fn is_waiting(&self, labels: &Labels, now: Time) -> bool {
+        let is_firing = self.alerts.get(labels).is_some_and(|activity| !activity.has_ended(now));
+        let is_due = |id: usize| {
+            let route = &self.config.routes[id];
+            let sent = self.notification_log.get(&((id, route.group(labels)), 0));
+            !self.config.receivers[&route.receiver].is_empty() && sent.is_none_or(|sent| !sent.firing.contains(labels))
+        };
+        is_firing && !self.is_muted(labels, now) && self.config.routes_of(labels).into_iter().any(is_due)
+    }
+
+    /// A label that a route requires and that the simulation does not have, such as an external label.
+    pub(crate) fn unknown_route_label(&self, is_known: &dyn Fn(&str) -> bool) -> Option<&str> {
+        let mut matchers = self.config.routes.iter().flat_map(|route| &route.matchers.0);
+        matchers.find(|matcher| !matcher.matches("") && !is_known(&matcher.label)).map(|matcher| &*matcher.label)
+    }
+
+    /// Why an alert could be muted in production. `unevaluated` has the fixed labels of the rules that could fire in
+    /// production without firing in the simulation.
+    pub(crate) fn may_mute(&self, labels: &Labels, unevaluated: &[Labels]) -> Option<String> {
+        let routes = self.config.routes_of(labels).into_iter().map(|id| &self.config.routes[id]);
+        let mut notifying = routes.filter(|route| !self.config.receivers[&route.receiver].is_empty());
+        if let Some(first) = notifying.next().filter(|route| route.has_time_intervals)
+            && notifying.all(|route| route.has_time_intervals)
+        {
+            return Some(format!("the route to {:?} has time intervals, which are not modelled", first.receiver));
+        }
+        let mut inhibitions = self.config.inhibitions.iter().filter(|rule| rule.target.hold(labels));
+        let source = inhibitions.find_map(|rule| {
+            unevaluated.iter().find(|source| {
+                // A rule sets its severity itself. Any other label can come from its series.
+                let is_open = |name: &str| name != "severity" && !source.contains_key(name);
+                let holds =
+                    |matcher: &Matcher| is_open(&matcher.label) || matcher.matches(value_of(source, &matcher.label));
+                rule.source.0.iter().all(holds)
+                    && rule.equal.iter().all(|name| is_open(name) || value_of(source, name) == value_of(labels, name))
+            })
+        })?;
+        Some(format!("{} can inhibit it, and is not fully evaluable", value_of(source, "alertname")))
+    }
+}

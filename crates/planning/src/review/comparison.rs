@@ -1,0 +1,187 @@
+//! Runs drills on two versions with the same seeds, and adds seeds until each measure is decided.
+
+use std::rc::Rc;
+
+use sim_core::rng::mix;
+use sim_core::stats::mean;
+
+use super::conditions::Candidate;
+use super::drill::{Drill, Kind};
+use super::measure::{Judgement, Measure, judge};
+use super::results::{Effect, Finding};
+use crate::runner::{Halt, TrialRunner};
+use crate::trial::Trial;
+
+/// The number of seeds in the round that confirms a first result. Each further round triples the number.
+const CONFIRMING: u32 = 10;
+
+/// The trials of one version in one drill, indexed by seed and then by the part of the drill.
+pub(super) struct Runs(Vec<Vec<Rc<Trial>>>);
+
+impl Runs {
+    pub(super) fn first(&self) -> &Trial {
+        &self.0[0][0]
+    }
+
+    /// Why the drill cannot be run, if it cannot.
+    pub(super) fn error(&self) -> Option<&str> {
+        self.0.iter().flatten().find_map(|trial| trial.error.as_deref())
+    }
+
+    /// For each seed, the mean of `value` over the parts.
+    fn values(&self, value: &dyn Fn(&Trial) -> f64) -> Vec<f64> {
+        self.0.iter().map(|parts| mean(parts.iter().map(|trial| value(trial)))).collect()
+    }
+}
+
+/// A measure that differs in a drill.
+#[derive(Clone)]
+pub(super) struct Difference {
+    pub(super) drill: Drill,
+    pub(super) measure: Measure,
+    pub(super) effect: Effect,
+    /// The value for each seed.
+    pub(super) base: Vec<f64>,
+    pub(super) head: Vec<f64>,
+}
+
+impl Difference {
+    /// The mean increase.
+    pub(super) fn size(&self) -> f64 {
+        mean(self.head.iter().zip(&self.base).map(|(head, base)| head - base))
+    }
+}
+
+/// Compares two versions in drills, with the settings that all comparisons of a review share.
+#[derive(Clone)]
+pub(super) struct DrillComparison<'a> {
+    pub(super) runner: &'a TrialRunner<'a>,
+    pub(super) seed: u64,
+    /// The maximum number of seeds per drill.
+    pub(super) cap: u32,
+    pub(super) is_imported: bool,
+    /// The workloads that both versions have.
+    pub(super) workloads: Vec<String>,
+    /// The fraction of the old version's requests that are bad without a fault.
+    pub(super) background: f64,
+}
+
+impl DrillComparison<'_> {
+    /// The overrides of each part of a drill, with the seed of this number.
+    fn overrides(&self, parts: &[Vec<String>], number: u32) -> Vec<Vec<String>> {
+        // Keep the seed short enough to read and type.
+        let seed = format!("seed={}", mix(mix(self.seed) ^ u64::from(number)) % 1_000_000_000);
+        parts.iter().map(|part| [&part[..], &[seed.clone(), "replications=1".to_owned()]].concat()).collect()
+    }
+
+    fn parts(&self, version: &Candidate, drill: &Drill) -> Vec<Vec<String>> {
+        version.loaded.as_ref().map_or_else(|_| vec![Vec::new()], |loaded| drill.overrides(loaded, self.is_imported))
+    }
+
+    pub(super) fn run(&self, version: &Candidate, drill: &Drill, seeds: u32) -> Result<Runs, Halt> {
+        let parts = self.parts(version, drill);
+        let variants: Vec<_> = (0..seeds).flat_map(|number| self.overrides(&parts, number)).collect();
+        Ok(Runs(self.runner.run(&version.template, &variants, 1)?.chunks(parts.len()).map(<[_]>::to_vec).collect()))
+    }
+
+    /// Runs the first seeds of many drills together, which keeps all threads busy.
+    pub(super) fn warm(&self, version: &Candidate, drills: &[(&Drill, u32)]) -> Result<(), Halt> {
+        let variants = drills.iter().flat_map(|(drill, seeds)| {
+            let parts = self.parts(version, drill);
+            (0..*seeds).flat_map(move |number| self.overrides(&parts, number))
+        });
+        self.runner.run(&version.template, &variants.collect::<Vec<_>>(), 1).map(drop)
+    }
+
+    pub(super) fn values(&self, runs: &Runs, measure: &Measure) -> Vec<f64> {
+        runs.values(&|trial| measure.value_in(trial, &self.workloads))
+    }
+
+    /// The mean number of all requests in a run, and of the bad ones.
+    pub(super) fn traffic(&self, runs: &Runs) -> (f64, f64) {
+        let all =
+            |trial: &Trial| self.workloads.iter().filter_map(|name| trial.metric("workload", name, "requests")).sum();
+        (mean(runs.values(&all)), mean(self.values(runs, &Measure::Requests)))
+    }
+
+    /// Returns the measures that differ in a drill, or why it cannot be run. The first round uses `seeds` seeds.
+    pub(super) fn compare(
+        &self,
+        sides: [&Candidate; 2],
+        drill: &Drill,
+        mut seeds: u32,
+    ) -> Result<Result<Vec<Difference>, String>, Halt> {
+        let (mut found, mut open) = (Vec::new(), None);
+        loop {
+            let [base, head] = [self.run(sides[0], drill, seeds)?, self.run(sides[1], drill, seeds)?];
+            if let Some(error) = base.error().or(head.error()) {
+                return Ok(Err(error.to_owned()));
+            }
+            let (traffic, is_first) = (self.traffic(&base), seeds < CONFIRMING.min(self.cap));
+            let background =
+                if matches!(drill.kind, Kind::NoFault | Kind::AsWritten) { 0.0 } else { self.background * traffic.0 };
+            let traffic = (traffic.0 * reach(base.first(), drill), traffic.1);
+            let mut measures = open.take().unwrap_or_else(|| Measure::all(drill, base.first()));
+            measures.retain(|measure| {
+                let [base, head] = [&base, &head].map(|runs| self.values(runs, measure));
+                let effect = match judge(&base, &head, measure.floor(drill, traffic, background), is_first) {
+                    Judgement::Open(_) if seeds < self.cap => return true,
+                    Judgement::Open(true) => Effect::Undecided,
+                    Judgement::Open(false) | Judgement::Same => return false,
+                    Judgement::Differs(effect) => effect,
+                };
+                found.push(Difference { drill: drill.clone(), measure: measure.clone(), effect, base, head });
+                false
+            });
+            if measures.is_empty() {
+                // A blocked drain or rollout harms no requests, but that must not count as an improvement.
+                if found.iter().any(|difference| difference.effect == Effect::Worse && difference.measure.is_blockage())
+                {
+                    found.retain(|difference| difference.effect != Effect::Better);
+                }
+                return Ok(Ok(found));
+            }
+            (open, seeds) = (Some(measures), (3 * seeds).max(if seeds == 1 { 3 } else { CONFIRMING }).min(self.cap));
+        }
+    }
+
+    /// Describes a difference, with the run that shows it best. No change is held responsible yet.
+    pub(super) fn finding(&self, sides: [&Candidate; 2], difference: &Difference) -> Result<Finding, Halt> {
+        let Difference { drill, measure, effect, base, head } = difference;
+        let seeds = base.len() as u32;
+        let runs = [self.run(sides[0], drill, seeds)?, self.run(sides[1], drill, seeds)?];
+        let (sign, parts) = (difference.size().signum(), runs[0].0[0].len());
+        let gap = |at: &usize| {
+            let [old, new] =
+                runs.each_ref().map(|runs| measure.value_in(&runs.0[at / parts][at % parts], &self.workloads));
+            sign * (new - old)
+        };
+        let at = (0..seeds as usize * parts).rev().max_by(|a, b| gap(a).total_cmp(&gap(b))).unwrap_or(0);
+        let scenarios = sides.map(|side| {
+            let mut overrides = self.overrides(&self.parts(side, drill), (at / parts) as u32).swap_remove(at % parts);
+            overrides.push(format!("name={:?}", drill.name().drill));
+            side.template.load(&overrides).map(|loaded| loaded.text).unwrap_or_default()
+        });
+        let worse = &runs[usize::from(sign > 0.0)].0[at / parts][at % parts];
+        Ok(Finding {
+            drill: drill.name(),
+            description: drill.describe(),
+            measure: measure.label(),
+            is_share: measure.is_share(),
+            base: crate::load::rounded(mean(base.iter().copied())),
+            head: crate::load::rounded(mean(head.iter().copied())),
+            effect: *effect,
+            seeds,
+            changes: Vec::new(),
+            confirmed_by: None,
+            cause: worse.causes.first().map(|(_, claim)| claim.clone()),
+            scenarios,
+        })
+    }
+}
+
+/// The fraction of the requests that reach the subject of a drill.
+fn reach(trial: &Trial, drill: &Drill) -> f64 {
+    let own = drill.subject.as_ref().and_then(|subject| trial.metric("service", subject.name(), "rate"));
+    own.zip(trial.metric("run", "", "rate")).map_or(1.0, |(own, all)| (own / all).min(1.0))
+}

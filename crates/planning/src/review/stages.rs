@@ -1,0 +1,286 @@
+//! Runs the stages of a review, most important first, so that an interrupted review keeps its results.
+
+use std::collections::BTreeMap;
+
+use scenarios::schema::Scenario;
+use sim_core::order::Order;
+
+use super::Proposal;
+use super::blame::IntermediateVersions;
+use super::comparison::{Difference, DrillComparison};
+use super::conditions::Candidate;
+use super::drill::{Drill, Kind};
+use super::measure::Measure;
+use super::results::{Confirmation, Effect, GuessReport, Resources, Review};
+use super::scope::Scope;
+use super::sensitivity::{self, BROKEN, ProvisionalVerdict};
+use super::surge::Surge;
+use crate::load::rounded;
+use crate::runner::{Halt, TrialRunner};
+use crate::tree::Item;
+use crate::trial::Trial;
+
+/// The number of seeds in the first round of a drill: for a changed service, and for one of its callers.
+const FIRST_SEEDS: (u32, u32) = (3, 2);
+/// The number of drills that are started together.
+const BATCH: usize = 8;
+/// A regression counts as a trade-off if the same change saves this many times as many requests in other drills.
+const TRADE: f64 = 3.0;
+
+pub(super) struct ReviewStages<'a> {
+    proposal: &'a Proposal,
+    intermediates: &'a IntermediateVersions<'a>,
+    modelled: &'a [usize],
+    sides: [&'a Candidate; 2],
+    scenarios: [&'a Scenario; 2],
+    comparison: DrillComparison<'a>,
+}
+
+impl<'a> ReviewStages<'a> {
+    /// `None` if there is nothing to simulate, because the versions are alike or the new one is invalid.
+    pub(super) fn new(
+        proposal: &'a Proposal,
+        runner: &'a TrialRunner<'a>,
+        base: &'a Candidate,
+        intermediates: &'a IntermediateVersions<'a>,
+        modelled: &'a [usize],
+    ) -> Option<ReviewStages<'a>> {
+        let [old, new] =
+            [base.scenario()?, intermediates.head.scenario().filter(|_| !intermediates.head.is_like(base))?];
+        let comparison = DrillComparison {
+            runner,
+            seed: proposal.seed.unwrap_or(old.seed),
+            cap: proposal.cap,
+            is_imported: proposal.base.snapshot().is_some(),
+            workloads: old.workloads.keys().filter(|name| new.workloads.contains_key(*name)).cloned().collect(),
+            background: 0.0,
+        };
+        Some(ReviewStages {
+            proposal,
+            intermediates,
+            modelled,
+            sides: [base, &intermediates.head],
+            scenarios: [old, new],
+            comparison,
+        })
+    }
+
+    pub(super) fn fill(mut self, review: &mut Review) -> Result<(), Halt> {
+        let drills = self.plan(review)?;
+        let mut differences = Vec::new();
+        let searched = self.search(&drills, &mut differences, review);
+        let mut found: Vec<_> = differences.into_iter().zip(std::mem::take(&mut review.findings)).collect();
+        found.order_by(|(a, _), (b, _)| a.effect.cmp(&b.effect).then(b.size().abs().total_cmp(&a.size().abs())));
+        let mut differences: Vec<Difference>;
+        (differences, review.findings) = found.into_iter().unzip();
+        searched?;
+        for (difference, finding) in differences.iter().zip(&mut review.findings) {
+            (finding.changes, finding.confirmed_by) =
+                self.intermediates.blame(&self.comparison, self.modelled, difference)?;
+        }
+        self.masked(&mut differences, review)?;
+        mark_trade_offs(&differences, review);
+        self.guesses(&drills, &differences, review)
+    }
+
+    /// Applies each change that has not been blamed to the old version alone, since a larger regression can mask it.
+    fn masked(&self, differences: &mut Vec<Difference>, review: &mut Review) -> Result<(), Halt> {
+        let mut drills: Vec<Drill> = Vec::new();
+        for difference in differences.iter().filter(|difference| difference.effect == Effect::Worse) {
+            drills.extend((!drills.contains(&difference.drill)).then(|| difference.drill.clone()));
+        }
+        let is_blamed = |index: &usize| review.findings.iter().any(|finding| finding.changes.contains(index));
+        let suspects: Vec<usize> =
+            self.modelled.iter().copied().filter(|index| !drills.is_empty() && !is_blamed(index)).collect();
+        for index in suspects {
+            let others: Vec<usize> = self.modelled.iter().copied().filter(|other| *other != index).collect();
+            let Some(alone) = self.intermediates.valid_without(&others) else { continue };
+            let (sides, scope) = ([self.sides[0], &alone], Scope::between(self.sides[0], &alone));
+            let is_near = |drill: &&Drill| drill.subject.iter().all(|subject| scope.includes(subject.name()));
+            for drill in drills.iter().filter(is_near) {
+                let found = self.comparison.compare(sides, drill, FIRST_SEEDS.0)?.unwrap_or_default();
+                for difference in found.into_iter().filter(|difference| difference.effect == Effect::Worse) {
+                    let mut finding = self.comparison.finding(sides, &difference)?;
+                    (finding.changes, finding.confirmed_by) = (vec![index], Some(Confirmation::Applying));
+                    review.findings.push(finding);
+                    differences.push(difference);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs both versions without a fault, and returns the drills.
+    fn plan(&mut self, review: &mut Review) -> Result<Vec<Drill>, Halt> {
+        let ([old, new], no_fault) = (self.scenarios, Drill::of_system(Kind::NoFault));
+        let idle = [
+            self.comparison.run(self.sides[0], &no_fault, FIRST_SEEDS.0)?,
+            self.comparison.run(self.sides[1], &no_fault, FIRST_SEEDS.0)?,
+        ];
+        let (requests, bad) = self.comparison.traffic(&idle[0]);
+        self.comparison.background = bad / requests.max(1.0);
+        if requests == 0.0 {
+            review.doubts.push("The versions have no traffic in common, so no request was compared.".to_owned());
+        } else if self.comparison.background > BROKEN {
+            let cause = idle[0].first().causes.first().map(|(_, claim)| format!(" ({claim})")).unwrap_or_default();
+            let percent = 100.0 * self.comparison.background;
+            review.doubts.push(format!("The old version fails {percent:.0}% of its requests without any fault{cause}, which can hide a regression."));
+        }
+        review.cost = Some([0, 1].map(|side| resources(self.sides[side], self.scenarios[side], idle[side].first())));
+        let gone = old.workloads.keys().filter(|name| !new.workloads.contains_key(*name));
+        review.doubts.extend(
+            gone.map(|name| format!("The new version has no target for {name}, so those requests were not compared.")),
+        );
+        let (scope, mut surges) = (Scope::between(self.sides[0], self.sides[1]), Vec::<Surge>::new());
+        for name in &scope.changed {
+            let is_scaled =
+                self.scenarios.iter().any(|side| side.services.get(name).is_some_and(|own| side.is_scaled(own)));
+            surges.extend(Surge::size(self.comparison.runner, self.sides[0], idle[0].first(), name, is_scaled)?);
+            if idle[1].first().metric("service", name, "rate").is_none_or(|rate| rate == 0.0) {
+                review.doubts.push(format!("No request reaches {name}, so its changes were not tested."));
+            }
+        }
+        let own = (!self.comparison.is_imported).then(|| Drill::of_system(Kind::AsWritten));
+        let has_cluster = self.proposal.base.has_cluster() && self.proposal.head.has_cluster();
+        let mut drills = Drill::all(&scope, self.scenarios, has_cluster, &surges);
+        // A fault of a service that replaces another would hit nothing in the old version.
+        if let Some(gone) = old.services.keys().find(|name| !new.services.contains_key(*name)) {
+            for name in new.services.keys().filter(|name| !old.services.contains_key(*name)) {
+                drills.retain(|drill| drill.subject.as_ref().is_none_or(|subject| subject.name() != name));
+                review.doubts.push(format!("{name} may replace {gone}, so it was not tested."));
+            }
+        }
+        Ok([no_fault].into_iter().chain(own).chain(drills).collect())
+    }
+
+    /// Adds each difference to `differences`, and its description to the findings.
+    fn search(&self, drills: &[Drill], differences: &mut Vec<Difference>, review: &mut Review) -> Result<(), Halt> {
+        let seeds = |drill: &Drill| if drill.is_of_caller { FIRST_SEEDS.1 } else { FIRST_SEEDS.0 };
+        for batch in drills.chunks(BATCH) {
+            let batch: Vec<(&Drill, u32)> = batch.iter().map(|drill| (drill, seeds(drill))).collect();
+            self.sides.iter().try_for_each(|side| self.comparison.warm(side, &batch))?;
+            for (drill, seeds) in batch {
+                let found = match self.comparison.compare(self.sides, drill, seeds)? {
+                    Ok(found) => found,
+                    Err(reason) => {
+                        review
+                            .doubts
+                            .push(format!("The drill in which {} could not be run: {reason}.", drill.describe()));
+                        continue;
+                    }
+                };
+                review.drills.push(drill.name());
+                let is_broken =
+                    drill.kind == Kind::NoFault && found.iter().any(|difference| self.is_outage(difference));
+                for difference in found {
+                    review.findings.push(self.comparison.finding(self.sides, &difference)?);
+                    differences.push(difference);
+                }
+                if is_broken {
+                    review
+                        .notes
+                        .push("The new version fails without any fault, so the other drills were not run.".to_owned());
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a difference without a fault is so large that every drill would repeat it.
+    fn is_outage(&self, difference: &Difference) -> bool {
+        let runs = self.comparison.run(self.sides[0], &difference.drill, 1).ok();
+        let requests = runs.map_or(f64::MAX, |runs| self.comparison.traffic(&runs).0);
+        difference.effect == Effect::Worse
+            && difference.measure == Measure::Requests
+            && difference.size() > BROKEN * requests
+    }
+
+    fn guesses(&self, drills: &[Drill], differences: &[Difference], review: &mut Review) -> Result<(), Halt> {
+        let count =
+            self.sides.iter().flat_map(|side| &side.loaded).map(|loaded| loaded.guesses.len()).max().unwrap_or(0);
+        if count == 0 {
+            return Ok(());
+        }
+        let mut regressions: BTreeMap<Option<usize>, Vec<Drill>> = BTreeMap::new();
+        for (difference, finding) in
+            differences.iter().zip(&review.findings).filter(|(_, finding)| finding.effect == Effect::Worse)
+        {
+            let changes =
+                finding.changes.iter().map(|index| Some(*index)).chain(finding.changes.is_empty().then_some(None));
+            changes.for_each(|change| regressions.entry(change).or_default().push(difference.drill.clone()));
+        }
+        // Skip drills that already differ, because every guess would show the same trade-off. Also skip the release
+        // with errors: it races with the probes, so any timing change looks better or worse under some guess.
+        let is_open = |drill: &&Drill| {
+            !drill.is_of_caller
+                && drill.kind != Kind::Fails
+                && differences.iter().all(|difference| difference.drill != **drill)
+        };
+        let open: Vec<Drill> = drills.iter().filter(is_open).cloned().collect();
+        let stakes = match regressions.is_empty() && review.mistakes.is_empty() {
+            true => ProvisionalVerdict::Passed(&open),
+            false => ProvisionalVerdict::Failed(regressions.into_iter().collect()),
+        };
+        let sides = [(self.sides[0], self.proposal.base.folder()), (self.sides[1], self.proposal.head.folder())];
+        sensitivity::vary(
+            &self.comparison,
+            sides,
+            &stakes,
+            review.guesses.insert(GuessReport { count, ..GuessReport::default() }),
+        )
+    }
+}
+
+/// Marks the regressions of a change as trade-offs if it gains far more in other drills. A readiness probe, for
+/// example, delays a restart by a few seconds. Gains in a bad release do not count, because any slower rollout limits
+/// that harm.
+fn mark_trade_offs(differences: &[Difference], review: &mut Review) {
+    let mut balance: BTreeMap<usize, f64> = BTreeMap::new();
+    for (difference, finding) in differences.iter().zip(&review.findings) {
+        let weight = match (difference.effect, &difference.measure, &difference.drill.kind) {
+            (Effect::Worse, Measure::Requests, Kind::NoFault | Kind::AsWritten | Kind::Surge(_)) => f64::INFINITY,
+            (Effect::Worse, Measure::Requests, _) => TRADE,
+            (Effect::Worse, ..) => f64::INFINITY,
+            (Effect::Better, Measure::Requests, kind) if !matches!(kind, Kind::Fails | Kind::Crashes) => 1.0,
+            _ => continue,
+        };
+        finding.changes.iter().for_each(|index| *balance.entry(*index).or_default() += weight * difference.size());
+    }
+    for finding in
+        review.findings.iter_mut().filter(|finding| finding.effect == Effect::Worse && !finding.changes.is_empty())
+    {
+        if finding.changes.iter().all(|index| balance[index] < 0.0) {
+            finding.effect = Effect::TradeOff;
+        }
+    }
+}
+
+/// The resources that a version uses in `trial`. A CPU request counts only if the file sets a request or a limit.
+fn resources(version: &Candidate, scenario: &Scenario, trial: &Trial) -> Resources {
+    let (mut total, written) = (Resources::default(), Item::parse(version.template.source()).unwrap_or_default());
+    for (name, service) in &scenario.services {
+        let measured = trial.metric("service", name, "replicas.mean").filter(|_| scenario.is_scaled(service));
+        let (replicas, pod) = (measured.unwrap_or(service.replica_count().into()), &service.pod);
+        total.replicas += replicas;
+        let has_request = pod.cpu_limit.is_some() || written.at(&["services", name, "pod", "cpu"]).is_some();
+        total.cores +=
+            replicas * pod.effective_cpu().filter(|_| has_request).map_or(0.0, |cores| cores.as_milli() as f64 / 1e3);
+        total.memory_bytes += replicas * pod.memory.map_or(0.0, |size| size.count() as f64);
+    }
+    let hours = trial
+        .metric("cluster", "", "node_hours")
+        .zip(trial.metric("cluster", "", "nodes"))
+        .map(|(all, nodes)| all / nodes);
+    let cost = trial
+        .metric("cluster", "", "cost")
+        .filter(|cost| *cost > 0.0)
+        .zip(hours)
+        .map(|(cost, hours)| rounded(cost / hours));
+    Resources {
+        replicas: rounded(total.replicas),
+        cores: rounded(total.cores),
+        memory_bytes: total.memory_bytes.round(),
+        dollars_per_hour: cost,
+    }
+}

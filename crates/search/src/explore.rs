@@ -1,0 +1,293 @@
+//! The search loop. It runs a baseline without faults, replays the schedules of earlier findings, and then tries new
+//! schedules in rounds. A violation is confirmed on a second seed and shrunk.
+//!
+//! Rounds have fixed sizes and are evaluated in order, so the result does not depend on the number of threads.
+
+mod confirm;
+mod shrink;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use scenarios::study::{ClaimResult, Progress, Store, gather};
+use sim_core::order::Order;
+use sim_core::rng::{hash_name, mix};
+use sim_core::search::{Coverage, Explorer};
+use sim_core::{Seed, SimDuration, Time};
+
+use crate::fault::ScheduledFault;
+use crate::goal::{Goal, Measured};
+use crate::outcome::{Finding, Missed, Outcome};
+use crate::scope::Scope;
+use crate::states::magnitude;
+use crate::subject::{Case, Edits, Subject};
+use crate::trial::{CompletedRun, SearchTrial};
+
+/// The minimum and maximum number of schedules per round. Rounds start small, so that an easy finding is confirmed
+/// early.
+const ROUND: (u64, u64) = (2, 16);
+/// The maximum number of schedules from `Faults::obvious` per round. In a large system, trying them all in one round
+/// would leave no runs for a confirmation.
+const OBVIOUS_MAX: usize = 32;
+/// The space counts as exhausted if this many proposals contain no new schedule.
+const PROPOSALS_MAX: usize = 2_000;
+
+/// When a search ends, and where it reports progress.
+pub struct Limits<'a> {
+    /// The maximum number of runs, including those that confirm and shrink a finding.
+    pub runs: u64,
+    /// Ends the search when set.
+    pub stop: &'a AtomicBool,
+    /// Stores runs, if other processes share them.
+    pub store: &'a dyn Store,
+    /// Receives a progress update after each run.
+    pub progress: &'a dyn Progress,
+    /// Is called with the violated goal before a finding is shrunk.
+    pub found: &'a (dyn Fn(&Goal) + Sync),
+}
+
+/// How a search chooses its next schedule.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Strategy {
+    /// Draws every schedule independently.
+    #[default]
+    Random,
+    /// Mostly mutates schedules whose runs reached rare abstract states.
+    Guided,
+}
+
+/// The overrides and the replication: all that a run depends on.
+type Job = (Edits, u32);
+
+struct FaultSearch<'a> {
+    subject: &'a mut Subject,
+    limits: &'a Limits<'a>,
+    strategy: Strategy,
+    explorer: Explorer<Vec<ScheduledFault>>,
+    states: BTreeSet<u64>,
+    /// The finished trials, keyed by the hash of the overrides and the replication. Their coverage is not kept.
+    trials: BTreeMap<(u64, u32), SearchTrial>,
+    /// The first replication without faults.
+    baseline: CompletedRun,
+    /// Whether the limits have prevented a run.
+    is_exhausted: bool,
+    /// The error that ended the search, if a run could not be stored.
+    store_error: Option<io::Error>,
+    outcome: Outcome,
+    scope: Scope,
+}
+
+/// As [`explore`] with the default strategy, but without the [`Scope`].
+///
+/// # Errors
+///
+/// If the store cannot be written.
+pub fn hunt(subject: &mut Subject, known: &[Vec<ScheduledFault>], limits: &Limits<'_>) -> io::Result<Outcome> {
+    explore(subject, known, limits, Strategy::default()).map(|(outcome, _)| outcome)
+}
+
+/// Searches on rayon's current threads, starting with the `known` schedules of earlier findings.
+///
+/// Goals of `subject` that are violated without faults are eased or removed.
+///
+/// # Errors
+///
+/// If the store cannot be written.
+pub fn explore(
+    subject: &mut Subject,
+    known: &[Vec<ScheduledFault>],
+    limits: &Limits<'_>,
+    strategy: Strategy,
+) -> io::Result<(Outcome, Scope)> {
+    let explorer = Explorer::new(Seed::new(subject.given.scenario.seed));
+    let allowed = known.iter().filter(|schedule| subject.faults.allow(&subject.given.scenario, schedule));
+    let known: Vec<Vec<ScheduledFault>> = allowed.cloned().collect();
+    let mut search = FaultSearch {
+        subject,
+        limits,
+        strategy,
+        explorer,
+        states: BTreeSet::new(),
+        trials: BTreeMap::new(),
+        baseline: CompletedRun::default(),
+        is_exhausted: false,
+        store_error: None,
+        outcome: Outcome::default(),
+        scope: Scope::default(),
+    };
+    if search.run_baseline() {
+        // One at a time, because the first is the simplest.
+        let mut finding = known.into_iter().find_map(|schedule| search.round(&[schedule], true));
+        search.outcome.known = search.outcome.tried.values().sum();
+        let obvious = search.subject.faults.obvious();
+        finding = finding.or_else(|| obvious.chunks(OBVIOUS_MAX).find_map(|schedules| search.round(schedules, false)));
+        while finding.is_none() && !search.is_exhausted {
+            let schedules = search.propose();
+            search.is_exhausted = schedules.is_empty();
+            finding = search.round(&schedules, false);
+        }
+        search.outcome.finding = finding;
+    }
+    match search.store_error {
+        Some(error) => Err(error),
+        None => Ok((Outcome { states: search.states.len(), ..search.outcome }, search.scope.finish(search.subject))),
+    }
+}
+
+fn key((edits, replication): &Job) -> (u64, u32) {
+    (edits.iter().fold(0, |hash, edit| mix(hash ^ hash_name(edit))), *replication)
+}
+
+impl FaultSearch<'_> {
+    /// Runs the new `jobs` in parallel, as far as the limits allow. Returns their coverage by position.
+    fn run(&mut self, jobs: &[Job]) -> BTreeMap<usize, Coverage> {
+        let mut new: Vec<usize> = (0..jobs.len()).filter(|at| !self.trials.contains_key(&key(&jobs[*at]))).collect();
+        let (subject, limits) = (&*self.subject, self.limits);
+        let left = usize::try_from(limits.runs - self.outcome.runs).unwrap_or(usize::MAX);
+        self.is_exhausted |= new.len() > left;
+        new.truncate(left);
+        let ran = gather(&new, |index| SearchTrial::load_or_run(subject, &jobs[*index].0, jobs[*index].1, limits));
+        let ran = ran.map_err(|error| self.store_error = Some(error)).unwrap_or_default();
+        self.is_exhausted |= limits.stop.load(Ordering::Relaxed) || self.store_error.is_some();
+        let mut states = BTreeMap::new();
+        for (index, claim) in new.into_iter().zip(ran) {
+            let ClaimResult::Done(mut trial) = claim else { continue };
+            let coverage = match &mut trial {
+                SearchTrial::Completed(_, coverage) => std::mem::take(coverage),
+                SearchTrial::Oversized | SearchTrial::Invalid => Coverage::default(),
+            };
+            self.outcome.runs += 1;
+            self.trials.insert(key(&jobs[index]), trial);
+            states.insert(index, coverage);
+        }
+        states
+    }
+
+    fn completed(&self, job: &Job) -> Option<&CompletedRun> {
+        match self.trials.get(&key(job))? {
+            SearchTrial::Completed(run, _) => Some(run),
+            SearchTrial::Oversized | SearchTrial::Invalid => None,
+        }
+    }
+
+    /// The runs of `jobs`, if all of them can be completed.
+    fn runs<const N: usize>(&mut self, jobs: [(&Edits, u32); N]) -> Option<[CompletedRun; N]> {
+        let jobs = jobs.map(|(edits, replication)| (edits.clone(), replication));
+        self.run(&jobs);
+        let all: Option<Vec<CompletedRun>> = jobs.iter().map(|job| self.completed(job).cloned()).collect();
+        all?.try_into().ok()
+    }
+
+    fn learn(&mut self, schedule: &Vec<ScheduledFault>, coverage: &Coverage) {
+        self.states.extend(coverage.0.keys());
+        // An explorer that learns nothing proposes random schedules.
+        if self.strategy == Strategy::Guided {
+            self.explorer.learn(schedule, coverage);
+        }
+    }
+
+    /// Runs without faults, and eases or removes the goals that are violated. Returns whether any goal is left.
+    fn run_baseline(&mut self) -> bool {
+        let case = self.subject.case(Vec::new());
+        let control = self.subject.control(&case);
+        for coverage in self.run(&[(control.clone(), 0), (control.clone(), 1)]).values() {
+            self.learn(&Vec::new(), coverage);
+        }
+        let Some(runs) = self.runs([(&control, 0), (&control, 1)]) else {
+            self.outcome.unjudged += u64::from(!self.is_exhausted);
+            return false;
+        };
+        let [first, second] = runs.each_ref().map(|run| self.subject.evaluate(&case, run));
+        let mut left = Vec::new();
+        for (mut goal, (in_first, in_second)) in
+            self.subject.goals.clone().into_iter().zip(first.into_iter().zip(second))
+        {
+            let baseline = if in_second.used > in_first.used { in_second } else { in_first };
+            if baseline.is_met() {
+                runs.iter().for_each(|run| goal.excuse(&run.incidents));
+                left.push(goal);
+                continue;
+            }
+            let eased = goal.relaxed(&baseline);
+            left.extend(eased.clone());
+            self.outcome.missed.push(Missed { goal, calm: baseline, eased });
+        }
+        let [first, second] = runs;
+        self.scope.baseline_incidents =
+            if first.incidents.is_empty() { second.incidents } else { first.incidents.clone() };
+        self.baseline = first;
+        self.subject.goals = left;
+        !self.subject.goals.is_empty()
+    }
+
+    /// A round of schedules that have not been tried.
+    fn propose(&mut self) -> Vec<Vec<ScheduledFault>> {
+        let (subject, mut round) = (&*self.subject, Vec::new());
+        let size = self.outcome.tried.values().sum::<u64>().clamp(ROUND.0, ROUND.1) as usize;
+        for _ in 0..PROPOSALS_MAX {
+            let schedule = self.explorer.propose(&subject.faults);
+            let is_new = || !self.trials.contains_key(&key(&(subject.edits(&subject.case(schedule.clone())), 0)));
+            if subject.faults.allow(&subject.given.scenario, &schedule) && !round.contains(&schedule) && is_new() {
+                round.push(schedule);
+            }
+            if round.len() == size {
+                break;
+            }
+        }
+        round
+    }
+
+    /// Tries `schedules`. The finding is the worst violation that can be confirmed.
+    fn round(&mut self, schedules: &[Vec<ScheduledFault>], is_known: bool) -> Option<Finding> {
+        if self.is_exhausted {
+            return None;
+        }
+        let cases: Vec<Case> = schedules.iter().map(|schedule| self.subject.case(schedule.clone())).collect();
+        let jobs: Vec<Job> = cases.iter().map(|case| (self.subject.edits(case), 0)).collect();
+        let mut suspects = Vec::new();
+        for (index, mut coverage) in self.run(&jobs) {
+            let schedule = &schedules[index];
+            let results = self.record(&cases[index], &jobs[index]);
+            for (goal, measured) in results.into_iter().enumerate() {
+                // How close the run came to violating a goal is an abstract state too.
+                let nearness = magnitude((measured.used * measured.used * 1_024.0) as u64);
+                coverage.reach(Time::ZERO + SimDuration::from_secs(schedule[0].at), &[goal as u64, nearness]);
+                if measured.is_clearly_missed() {
+                    suspects.push((measured.clone(), index, goal));
+                }
+                if measured.used > self.outcome.closest.as_ref().map_or(0.0, |(.., closest)| closest.used) {
+                    self.outcome.closest = Some((schedule.clone(), self.subject.goals[goal].clone(), measured));
+                }
+            }
+            self.learn(schedule, &coverage);
+        }
+        suspects.order_by(|(a, ..), (b, ..)| b.is_ongoing.cmp(&a.is_ongoing).then(b.used.total_cmp(&a.used)));
+        suspects.into_iter().find_map(|(measured, index, goal)| {
+            let proof = self.confirm(&cases[index], goal, &|_| true);
+            self.outcome.open += u64::from(proof.is_none() && (self.is_exhausted || self.is_lasting(goal, &measured)));
+            let proof = proof?;
+            (self.limits.found)(&self.subject.goals[goal]);
+            Some(self.finding(&cases[index], goal, proof, is_known))
+        })
+    }
+
+    /// Counts a schedule that has been tried. Returns the result of each goal, or none if the run was not completed.
+    fn record(&mut self, case: &Case, job: &Job) -> Vec<Measured> {
+        *self.outcome.tried.entry(case.schedule.len()).or_default() += 1;
+        let mut results = Vec::new();
+        match &self.trials[&key(job)] {
+            SearchTrial::Completed(run, _) => {
+                self.scope.record(self.subject, &case.schedule, run, &self.baseline);
+                results = self.subject.evaluate(case, run);
+            }
+            SearchTrial::Oversized => self.scope.oversized.push(case.schedule.clone()),
+            SearchTrial::Invalid => {}
+        }
+        self.outcome.unjudged +=
+            u64::from(results.is_empty() || results.iter().any(|measured| measured.value.is_nan()));
+        self.outcome.doubtful += u64::from(!results.iter().all(Measured::is_met));
+        results
+    }
+}

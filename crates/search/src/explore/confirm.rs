@@ -1,0 +1,64 @@
+//! Confirms a violation: it must occur on two seeds that meet the goal without the faults, and fail a check.
+
+use sim_core::stats::Interval;
+
+use super::FaultSearch;
+use crate::goal::Measured;
+use crate::subject::{Case, Edits};
+
+/// The maximum number of replications that a finding may need to fail its check.
+const REPLICATIONS_MAX: u32 = 4;
+/// The maximum number of other seeds on which to look for a lasting violation. It may depend on a race or on a randomly
+/// chosen target.
+const SEEDS_MAX: u32 = 12;
+/// The confidence level of a check.
+const LEVEL: f64 = 0.95;
+
+/// The evidence that a case violates a goal.
+#[derive(Clone)]
+pub(super) struct Proof {
+    pub(super) with: [Measured; 2],
+    pub(super) without: [Measured; 2],
+    /// The number of replications with which the check fails.
+    pub(super) replications: u32,
+}
+
+impl FaultSearch<'_> {
+    /// Whether a violation outlasts the run. One occurrence of such a violation cannot be dismissed as noise.
+    pub(super) fn is_lasting(&self, goal: usize, measured: &Measured) -> bool {
+        self.subject.goals[goal].is_never() || measured.is_ongoing
+    }
+
+    /// The result of a goal in each of `jobs`, which run `case` or its control.
+    fn measure<const N: usize>(&mut self, case: &Case, goal: usize, jobs: [(&Edits, u32); N]) -> Option<[Measured; N]> {
+        Some(self.runs(jobs)?.map(|run| self.subject.evaluate(case, &run).swap_remove(goal)))
+    }
+
+    /// Confirms that `case` violates a goal, with a first result that `is_alike` accepts.
+    pub(super) fn confirm(&mut self, case: &Case, goal: usize, is_alike: &dyn Fn(&Measured) -> bool) -> Option<Proof> {
+        let (edits, control) = (self.subject.edits(case), self.subject.control(case));
+        let [first] =
+            self.measure(case, goal, [(&edits, 0)]).filter(|[first]| first.is_clearly_missed() && is_alike(first))?;
+        let mut other = 1;
+        while self.is_lasting(goal, &first)
+            && other < SEEDS_MAX
+            && !self.measure(case, goal, [(&edits, other)])?[0].is_clearly_missed()
+        {
+            other += 1;
+        }
+        let [second, without @ ..] = self.measure(case, goal, [(&edits, other), (&control, 0), (&control, other)])?;
+        if !second.is_clearly_missed() || !without.iter().all(Measured::is_met) {
+            return None;
+        }
+        // A short incident leaves the interval of a single run wide, so the check may need several replications.
+        let (mut values, mut fails) = (vec![first.value], first.fails);
+        while !fails && values.len() < REPLICATIONS_MAX as usize {
+            let [next] = self.measure(case, goal, [(&edits, values.len() as u32)])?;
+            values.push(next.value);
+            let Interval { low, high, .. } = Interval::of(&values, LEVEL)?;
+            let is_missed = |value: f64| self.subject.goals[goal].used(value.max(0.0), &first.unit) > 1.0;
+            fails = is_missed(low) && is_missed(high);
+        }
+        fails.then_some(Proof { with: [first, second], without, replications: values.len() as u32 })
+    }
+}

@@ -1,0 +1,77 @@
+//! Operator action that scales a workload's traffic, as for a production load test, a campaign or a traffic shift.
+//!
+//! The workload's rate profile is multiplied by a percentage. Below 100%, each arrival is dropped independently. Above
+//! 100%, each arrival triggers extra requests within the next second, as GoReplay does when it amplifies recorded
+//! traffic. The original requests and their arrival times are unchanged.
+//!
+//! Limitation: extra requests are correlated with the ones that trigger them. Over many seconds, the standard deviation
+//! at n times the load grows by n instead of the square root of n.
+
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::sim::Cx;
+use sim_core::{Ratio, SettingsError, forward_check};
+
+use super::Act;
+use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
+use crate::ids::WorkloadId;
+use crate::support::refuse::refuse;
+use crate::world::World;
+
+/// Scales a workload's traffic up or down.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Load {
+    /// Name of the workload.
+    pub workload: String,
+    /// New load as a percentage of the workload's own rate, such as 300%. If several actions overlap, the latest
+    /// applies.
+    pub to: Ratio,
+}
+
+/// The built form of `Load`: the workload and the multiplier of its rate.
+#[derive(Clone)]
+struct ScaleLoad(WorkloadId, f64);
+
+impl Settings for Load {
+    fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.to.fraction() > 100.0, "to", "must be at most 10000%; for more load, change the workload's rate");
+        Ok(())
+    }
+
+    forward_check!();
+
+    fn hits(&self) -> Hits {
+        Hits::Named
+    }
+
+    fn names(&self) -> Named<'_> {
+        Named::Arrivals(&self.workload)
+    }
+}
+
+impl Act for Load {
+    fn words(&self) -> Option<String> {
+        Some(format!("{} to {}", self.workload, self.to))
+    }
+
+    fn is_command(&self) -> bool {
+        false
+    }
+}
+
+impl Build<dyn Disrupt> for Load {
+    fn build(&self, names: &BuildContext) -> Box<dyn Disrupt> {
+        Box::new(ScaleLoad(names.workload(&self.workload), self.to.fraction()))
+    }
+}
+
+impl Disrupt for ScaleLoad {
+    fn inject(&mut self, world: &mut World, _: &mut Cx<'_, World>, injection: &mut Injection) {
+        world.requests.loads(self.0).push((injection.id(), self.1));
+    }
+
+    fn revert(&mut self, world: &mut World, _: &mut Cx<'_, World>, injection: &Injection) {
+        world.requests.loads(self.0).retain(|(by, _)| *by != injection.id());
+    }
+}

@@ -1,0 +1,134 @@
+//! Reads the trails of calls: finds the cause of a slow or failed call, and passes it to the caller.
+
+use sim_core::sim::Cx;
+use sim_core::{SimDuration, Time};
+
+use super::trail::Delay;
+use super::{Cause, DegradationCause, Kind};
+use crate::ids::{CallId, TaskId, WorkloadId};
+use crate::outcome::Outcome;
+use crate::requests::Requests;
+use crate::requests::call::{CallRecord, Origin};
+use crate::world::{Fact, World};
+
+/// A delay counts as a call's cause only if the call's latency is at most this many times the delay.
+const MAX_LATENCY_RATIO: u64 = 5;
+
+impl Requests {
+    /// The largest delay of a call so far, including its failed attempts and the calls that it waits for.
+    #[inline(always)]
+    fn largest_delay(&self, now: Time, id: CallId, call: &CallRecord) -> Option<Delay> {
+        if call.has_trail { self.largest_on_trail(now, id, call) } else { None }
+    }
+
+    #[inline(never)]
+    fn largest_on_trail(&self, now: Time, id: CallId, call: &CallRecord) -> Option<Delay> {
+        let trail = &self.trails[id.index()];
+        let mut lost = trail.lost;
+        if let Some(delay) = trail.waited(now) {
+            lost.add(delay);
+        }
+        let mut below = None;
+        for (made, call) in trail.calls().filter_map(|made| Some((made, self.calls.get(made)?))) {
+            below = below.max(Some(self.largest_delay(now, made, call)));
+        }
+        if let Some(delay) = below.unwrap_or(trail.downstream_delay) {
+            lost.add(delay);
+        }
+        if let Some(first) = trail.first {
+            let is_backing_off = call.attempts == 0 || call.open > 0 && !call.in_flight;
+            lost.add((if is_backing_off { now } else { call.sent }.since(call.began), first));
+        }
+        lost.largest()
+    }
+
+    /// The cause of a call's largest delay, if that explains how long it has taken.
+    #[inline]
+    pub(super) fn main_delay(&self, now: Time, id: CallId, call: &CallRecord) -> Option<Cause> {
+        let (lost, cause) = self.largest_delay(now, id, call)?;
+        (lost >= now.since(call.began) / MAX_LATENCY_RATIO).then_some(cause)
+    }
+
+    /// For a call without a significant delay, the work that took most of its time: a downstream call's, or else its
+    /// own.
+    #[inline(always)]
+    fn main_work(&self, now: Time, id: CallId, call: &CallRecord) -> Cause {
+        let longest = if call.has_trail { self.trails[id.index()].longest } else { None };
+        match longest {
+            Some((span, cause)) if span >= now.since(call.began) / 2 => cause,
+            _ => self.at_callee(call, Kind::LongWork).into(),
+        }
+    }
+
+    /// Why the current attempt of a call is failing, if its outcome does not show that.
+    pub(crate) fn failing(&self, id: CallId) -> Option<DegradationCause> {
+        self.trail(id)?.failing.map(Cause::into)
+    }
+
+    /// Why a call has taken as long as it has.
+    pub(crate) fn latency_cause(&self, now: Time, id: CallId) -> DegradationCause {
+        let call = &self.calls[id];
+        self.main_delay(now, id, call).unwrap_or_else(|| self.main_work(now, id, call)).into()
+    }
+
+    /// Reports the cause of a workload's request that failed or was slow, or passes a call's to the waiting task.
+    #[inline(always)]
+    pub(in crate::requests) fn note_end(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: CallId,
+        origin: Origin,
+        (outcome, latency): (Outcome, SimDuration),
+    ) {
+        match origin {
+            Origin::Workload(workload) if !outcome.is_served() || latency > self.workloads[workload].limit => {
+                self.report_bad_request(cx, id, workload, (outcome, latency));
+            }
+            Origin::Task(task, step) if self.tasks.get(task).is_some_and(|task| task.is_at(step)) => {
+                self.pass_to_caller(cx.now, id, task, (outcome, latency));
+            }
+            _ => {}
+        }
+    }
+
+    #[inline(never)]
+    fn report_bad_request(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: CallId,
+        workload: WorkloadId,
+        (outcome, latency): (Outcome, SimDuration),
+    ) {
+        let call = &self.calls[id];
+        let cause = self.first_failure(id, call, outcome).map_or_else(|| self.latency_cause(cx.now, id), Cause::into);
+        cx.emit(Fact::ServedBadly {
+            customer: (workload, call.from.region),
+            failed: !outcome.is_served(),
+            latency,
+            setback: cause,
+        });
+        self.is_degraded = true;
+    }
+
+    #[inline(always)]
+    fn first_failure(&self, id: CallId, call: &CallRecord, outcome: Outcome) -> Option<Cause> {
+        if call.has_trail && !outcome.is_served() { self.trails[id.index()].first } else { None }
+    }
+
+    #[inline(never)]
+    fn pass_to_caller(&mut self, now: Time, id: CallId, to: TaskId, (outcome, latency): (Outcome, SimDuration)) {
+        let call = &self.calls[id];
+        let failure = self.first_failure(id, call, outcome);
+        let own = failure.map(|cause| (latency, cause)).or_else(|| self.largest_delay(now, id, call));
+        let is_explained = own.is_some_and(|(lost, _)| lost >= latency / MAX_LATENCY_RATIO);
+        let work = (!is_explained).then(|| (latency, self.main_work(now, id, call)));
+        let is_fallback = self.tasks[to].has_fallen_back();
+        let Some(trail) = self.trail_of_task(to) else { return };
+        match trail.failing {
+            // A fallback would not have been called if the first choice had not failed.
+            Some(cause) if is_fallback && !is_explained => trail.downstream_delay = Some((latency, cause)),
+            _ => (trail.downstream_delay, trail.longest) = (own, trail.longest.max(work)),
+        }
+        trail.failing = trail.failing.or(failure);
+    }
+}

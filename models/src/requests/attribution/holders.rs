@@ -1,0 +1,168 @@
+//! Samples which requests hold contended resources and what they wait for, like a thread dump of the whole system.
+//!
+//! A queue alone does not show whether a service lacks capacity or its workers are blocked on a dependency; this sample
+//! does. It is taken with the gauges while calls are failing, requests are slow or messages are waiting. Contention
+//! that starts and ends between two samples is missed.
+
+use std::collections::BTreeMap;
+
+use sim_core::Time;
+use sim_core::sim::Cx;
+
+use super::{Cause, DegradationCause, Kind, Part};
+use crate::ids::{CallId, ServiceId, SiteId, TaskId, WorkloadId};
+use crate::place::RegionId;
+use crate::requests::call::{CallRecord, Origin};
+use crate::world::{Fact, World};
+
+/// The maximum number of slots that a sample scans: a base, plus an allowance per request since the last sample. This
+/// keeps sampling cheap compared with the requests themselves.
+const SCAN_BUDGET: (u64, u64) = (1_024, 4);
+
+/// A limited resource that a request holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Held {
+    /// A worker or the CPU of a saturated replica, or a slot in a component.
+    Place(Part),
+    /// A concurrency slot at a call site.
+    Call(SiteId),
+    /// The failure allowance of a site's circuit breakers, used by attempts that failed since the last sample.
+    Failure(SiteId),
+}
+
+/// A request that holds a limited resource.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Holder {
+    /// The resource that is held.
+    pub held: Held,
+    /// The cause that delays the request, other than its own work.
+    pub kept_by: Option<DegradationCause>,
+    /// The workload that the request belongs to.
+    pub workload: Option<WorkloadId>,
+    /// Whether the work is wasted, because a caller upstream has given up.
+    pub is_in_vain: bool,
+}
+
+/// The replicas of a service that have queued requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QueuedReplicas {
+    /// The number of replicas whose queue is longer than a tenth of the longest.
+    pub servers: u32,
+    /// The region of these replicas, if they are all in the same one.
+    pub region: Option<RegionId>,
+    /// The shard of these replicas, if they all serve the same one.
+    pub shard: Option<u16>,
+}
+
+impl World {
+    /// Reports the failed attempts since the last sample, the holders of contended resources, and the queues.
+    pub(in crate::requests) fn sample_holders(&mut self, cx: &mut Cx<'_, World>) {
+        self.requests.is_degraded |=
+            !self.requests.failures.is_empty() || self.components.iter().any(|component| component.backlog() > 0);
+        for ((site, cause), count) in std::mem::take(&mut self.requests.failures) {
+            let holder =
+                Holder { held: Held::Failure(site), kept_by: Some(cause.into()), workload: None, is_in_vain: false };
+            cx.emit(Fact::Holding { holder, count });
+        }
+        let requests = &mut self.requests;
+        let slots = requests.tasks.capacity().max(requests.calls.capacity()) as u64;
+        if slots > SCAN_BUDGET.0 + SCAN_BUDGET.1 * (requests.begun - requests.begun_at_last_sample) {
+            return self.record_states(cx.now, self.requests.is_degraded);
+        }
+        requests.begun_at_last_sample = requests.begun;
+        let is_overdue = |call: &CallRecord| match call.origin {
+            Origin::Workload(workload) => cx.now.since(call.began) > requests.workloads[workload].limit,
+            _ => false,
+        };
+        let is_degraded = std::mem::take(&mut requests.is_degraded) || requests.calls.iter().any(is_overdue);
+        self.record_states(cx.now, is_degraded);
+        if !is_degraded {
+            return;
+        }
+        self.holders(cx.now).into_iter().for_each(|(holder, count)| cx.emit(Fact::Holding { holder, count }));
+        for service in self.servers.services().ids() {
+            self.queues(service).into_iter().for_each(|queues| cx.emit(Fact::Lined { service, lines: queues }));
+        }
+    }
+
+    fn holders(&self, now: Time) -> BTreeMap<Holder, u64> {
+        let requests = &self.requests;
+        let mut holders = BTreeMap::new();
+        let mut awaited: Vec<Option<CallId>> = vec![None; requests.tasks.capacity()];
+        for id in requests.calls.ids() {
+            let call = &requests.calls[id];
+            if let Origin::Task(task, step) = call.origin
+                && requests.tasks.get(task).is_some_and(|task| task.is_at(step))
+            {
+                awaited[task.index()] = Some(id);
+            }
+            let is_background = matches!(call.origin, Origin::Component { .. } | Origin::Probe(..));
+            if call.in_flight && (is_background || !requests.plan.sites[call.site].allows_fast_path) {
+                let (kept_by, workload) = (requests.main_delay(now, id, call).map(Cause::into), call.client.workload());
+                let holder = Holder { held: Held::Call(call.site), kept_by, workload, is_in_vain: false };
+                *holders.entry(holder).or_default() += 1;
+            }
+        }
+        for id in requests.tasks.ids().filter(|id| requests.tasks[*id].is_in_service()) {
+            let task = &requests.tasks[id];
+            let replica = &self.servers[task.replica];
+            let is_scarce = !replica.has_free_worker()
+                || replica.workers == u32::MAX
+                || replica.cgroup.is_some_and(|cgroup| self.servers.cpus.is_scarce(cgroup))
+                || self.servers[replica.service].has_maxconn();
+            let worker = is_scarce.then_some(Part::Service(replica.service));
+            for part in worker.into_iter().chain(requests.inside_of(id).map(Part::Component)) {
+                let kept_by =
+                    awaited[id.index()].map(|call| requests.latency_cause(now, call)).or_else(|| self.delay_cause(id));
+                let (workload, is_in_vain) = (task.workload().filter(|_| !self.is_background(id)), self.is_wasted(id));
+                *holders.entry(Holder { held: Held::Place(part), kept_by, workload, is_in_vain }).or_default() += 1;
+            }
+        }
+        holders
+    }
+
+    /// Whether a task works for a consumer. The workload that published its message does not set the pace of that work.
+    fn is_background(&self, id: TaskId) -> bool {
+        let first = std::iter::successors(Some(id), |id| self.requests.caller(*id)).last();
+        let call = first.and_then(|id| self.requests.calls.get(self.requests.tasks.get(id)?.call));
+        call.is_some_and(|call| matches!(call.origin, Origin::Component { .. }))
+    }
+
+    fn is_wasted(&self, id: TaskId) -> bool {
+        std::iter::successors(Some(id), |id| self.requests.caller(*id)).any(|id| !self.requests.is_awaited(id))
+    }
+
+    /// The cause that delays a task which is not waiting for a call.
+    fn delay_cause(&self, id: TaskId) -> Option<DegradationCause> {
+        let replica_id = self.requests.tasks[id].replica;
+        let replica = &self.servers[replica_id];
+        match self.requests.awaited_component(id) {
+            _ if replica.is_paused() => Some(self.on_replica(replica_id, Kind::Paused)),
+            Some(component) => {
+                let kind = if self.chaos.is_in_transit(id) { Kind::Network } else { Kind::Wait };
+                Some(DegradationCause { at: Part::Component(component), ..self.on_replica(replica_id, kind) })
+            }
+            None => replica.is_slow().then(|| self.on_replica(replica_id, Kind::SlowServer)),
+        }
+    }
+
+    fn queues(&self, id: ServiceId) -> Option<QueuedReplicas> {
+        let service = &self.servers[id];
+        if service.levels.waiting.value() == 0 {
+            return None;
+        }
+        let replicas = || service.all_replicas().map(|id| &self.servers[id]);
+        let longest = replicas().map(|replica| replica.wait_queue.len()).max()?;
+        let each = replicas().filter(|replica| 10 * replica.wait_queue.len() > longest).map(|replica| QueuedReplicas {
+            servers: 1,
+            region: Some(replica.settings.place.region),
+            shard: (service.upstreams.len() > usize::from(service.subsets()))
+                .then(|| replica.upstream / service.subsets()),
+        });
+        each.reduce(|all, next| QueuedReplicas {
+            servers: all.servers + 1,
+            region: all.region.filter(|_| all.region == next.region),
+            shard: all.shard.filter(|_| all.shard == next.shard),
+        })
+    }
+}

@@ -1,0 +1,159 @@
+//! The record of one call's delays and failures.
+
+use sim_core::{SimDuration, Time};
+
+use super::Cause;
+use crate::ids::CallId;
+
+/// A delay and its cause, ordered by duration.
+pub(super) type Delay = (SimDuration, Cause);
+
+/// The four causes with the largest total delay, filled from the front. A fifth cause replaces the smallest only if a
+/// single delay exceeds that total.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Lost([Option<Delay>; 4]);
+
+impl Lost {
+    /// Delays with the same cause add up, whichever site made the call.
+    #[inline]
+    pub(super) fn add(&mut self, (span, cause): Delay) {
+        for entry in &mut self.0 {
+            match entry {
+                None => return *entry = Some((span, cause)),
+                Some((sum, known)) if known.is_like(cause) => return *sum += span,
+                Some(_) => {}
+            }
+        }
+        self.replace_least((span, cause));
+    }
+
+    #[cold]
+    fn replace_least(&mut self, delay: Delay) {
+        if let Some(least) = self.0.iter_mut().min() {
+            *least = Some(delay).max(*least);
+        }
+    }
+
+    #[inline]
+    pub(super) fn largest(&self) -> Option<Delay> {
+        self.0.iter().map_while(|entry| *entry).max()
+    }
+
+    #[inline]
+    fn clear(&mut self) {
+        let [first, second, third, fourth] = &mut self.0;
+        if third.is_some() {
+            *fourth = None;
+        }
+        (*first, *second, *third) = (None, None, None);
+    }
+}
+
+/// The delays and failures of a call so far. Apart from `first`, the fields describe the current attempt.
+///
+/// The fields are ordered so that most calls touch only the first two cache lines.
+#[derive(Clone, Debug)]
+#[repr(C, align(64))]
+pub(in crate::requests) struct Trail {
+    /// The start and cause of the current wait.
+    pub(super) waiting: Option<(Time, Cause)>,
+    /// The largest delay of the downstream call that ended last in the current step, which is on the critical path.
+    pub(super) downstream_delay: Option<Delay>,
+    /// The longest downstream call that had no significant delay.
+    pub(super) longest: Option<Delay>,
+    /// The number of calls of its current step, and the first of them.
+    call_count: usize,
+    first_call: CallId,
+    /// The cause of the first attempt that failed.
+    pub(super) first: Option<Cause>,
+    /// The cause of the attempt's failure, unless the attempt recovers.
+    pub(super) failing: Option<Cause>,
+    pub(super) lost: Lost,
+    further_calls: Vec<CallId>,
+}
+
+impl Default for Trail {
+    fn default() -> Trail {
+        Trail {
+            waiting: None,
+            downstream_delay: None,
+            longest: None,
+            call_count: 0,
+            first_call: CallId::from_word(0),
+            first: None,
+            failing: None,
+            lost: Lost::default(),
+            further_calls: Vec::new(),
+        }
+    }
+}
+
+impl Trail {
+    /// Forgets the current attempt.
+    #[inline]
+    pub(super) fn restart(&mut self) {
+        (self.waiting, self.downstream_delay, self.longest, self.call_count, self.failing) =
+            (None, None, None, 0, None);
+        self.lost.clear();
+    }
+
+    /// The delay of the current wait, if it ended `now`.
+    #[inline]
+    pub(super) fn waited(&self, now: Time) -> Option<Delay> {
+        self.waiting.filter(|(since, _)| *since < now).map(|(since, cause)| (now.since(since), cause))
+    }
+
+    /// Ends the current wait `now`, and counts it as lost.
+    #[inline]
+    pub(super) fn end_wait(&mut self, now: Time) {
+        if let Some(delay) = self.waited(now) {
+            self.lost.add(delay);
+        }
+        self.waiting = None;
+    }
+
+    /// Ends the current step: its wait is over, and the failures of its calls have been recovered from.
+    #[inline]
+    pub(super) fn end_step(&mut self, now: Time) {
+        self.end_wait(now);
+        self.add_downstream_delay();
+        (self.failing, self.call_count) = (None, 0);
+    }
+
+    #[inline]
+    fn add_downstream_delay(&mut self) {
+        if let Some(delay) = self.downstream_delay.take() {
+            self.lost.add(delay);
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn push_call(&mut self, call: CallId) {
+        self.add_downstream_delay();
+        match self.call_count.checked_sub(1) {
+            None => self.first_call = call,
+            Some(further) => {
+                self.further_calls.truncate(further);
+                self.further_calls.push(call);
+            }
+        }
+        self.call_count += 1;
+    }
+
+    pub(super) fn pop_call(&mut self) {
+        self.call_count = self.call_count.saturating_sub(1);
+    }
+
+    /// The calls of its current step.
+    #[inline]
+    pub(super) fn calls(&self) -> impl Iterator<Item = CallId> {
+        (0..self.call_count).map(|nth| if nth == 0 { self.first_call } else { self.further_calls[nth - 1] })
+    }
+
+    /// Prefetches its first two cache lines.
+    #[inline(always)]
+    pub(in crate::requests) fn prefetch(&self) {
+        sim_core::prefetch(&self.call_count);
+        sim_core::prefetch(&self.first);
+    }
+}

@@ -1,0 +1,261 @@
+//! The fast path for requests that need no special handling.
+//!
+//! The general path looks up the call, site, replica and service at every step, which is half the cost of a request.
+//! The fast path looks them up once in each direction, and falls back to the general path as soon as a request needs
+//! it. Both paths produce the same events, facts and random draws, in the same order.
+
+use sim_core::SimDuration;
+use sim_core::sim::Cx;
+
+use super::TaskRecord;
+use crate::balance::{Choice, Settled};
+use crate::cpu::CgroupId;
+use crate::ids::{CallId, ReplicaId, TaskId, WorkloadId};
+use crate::outcome::Outcome;
+use crate::requests::call::{Blame, CallRecord, Origin, stop_timers};
+use crate::requests::plan::{Op, Position};
+use crate::service::{Replica, Service};
+use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
+
+/// What is left to do for a task that has reached its replica.
+enum Start {
+    /// The task needs the general path.
+    General,
+    /// The task is already running on its worker's own core.
+    Working,
+    /// The task has a worker, and this work must be started in its control group.
+    Thread(CgroupId, SimDuration),
+}
+
+/// Starts a task that has reached its replica, if a worker is free and the first step is CPU work.
+#[inline(always)]
+fn start(
+    cx: &mut Cx<'_, World>,
+    (id, task): (TaskId, &mut TaskRecord),
+    (replica, service): (&mut Replica, &mut Service),
+    ops: &[Op],
+) -> Start {
+    task.reached = cx.now;
+    replica.reached += 1;
+    let Op::Work(sampler) = &ops[task.at as usize] else { return Start::General };
+    let is_plain =
+        replica.has_free_worker() && replica.allows_fast_path() && service.settings.contention == SimDuration::ZERO;
+    if !is_plain || task.deadline <= cx.now {
+        return Start::General;
+    }
+    let (now, waited) = (cx.now, SimDuration::ZERO);
+    replica.busy += 1;
+    replica.taken += 1;
+    service.levels.busy.rise(now);
+    cx.emit(Fact::Started { service: replica.service, replica: task.replica, call: task.call, waited });
+    let work = sampler.draw(&mut task.rng);
+    if let Some(cgroup) = replica.cgroup {
+        return Start::Thread(cgroup, work);
+    }
+    task.working = true;
+    replica.working.rise(now);
+    service.levels.working.rise(now);
+    cx.after(work, Event::Step(id));
+    Start::Working
+}
+
+impl World {
+    /// Begins a workload's call and sends it, if all its policies have a [hint](crate::policy::FastPathHint). Returns
+    /// false if it needs the general path.
+    #[inline(always)]
+    pub(crate) fn request_fast_path(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        workload: WorkloadId,
+        record: &CallRecord,
+    ) -> bool {
+        let World { requests, servers, chaos, .. } = self;
+        requests.make_room_for_call(cx);
+        let site = &requests.plan.sites[record.site];
+        let service = &mut servers[site.service];
+        if !site.allows_fast_path
+            || chaos.links().are_disturbed()
+            || service.is_routed()
+            || service.settings.proxy.is_some()
+        {
+            return false;
+        }
+        let (id, call) = requests.calls.insert_and_get(|| *record);
+        let (client, number) = (Some((workload, record.from.region)), record.seed.number());
+        cx.emit(Fact::Called {
+            site: record.site,
+            service: site.service,
+            customer: client,
+            call: id,
+            parent: None,
+            number,
+        });
+        call.open = site.pass_by_hints(cx, id, &mut requests.layers[id.index() * requests.depth..]);
+        service.attempts += 1;
+        let upstream = &mut service.upstreams[0];
+        let mut choice = Choice::new(call.key, call.from.region, &[], &mut call.rng).for_request(call.request);
+        let Some(picked) = upstream.pool.pick(cx.now, &mut choice) else {
+            service.unserved += 1;
+            self.settle(cx, id, Outcome::NoBackend);
+            return true;
+        };
+        (call.picked, call.attempts, call.in_flight) = (Some(picked), 1, true);
+        cx.emit(Fact::Sent { service: site.service, call: id });
+        let replica = upstream.replicas[picked.backend.index()];
+        self.dispatch(cx, id, replica);
+        true
+    }
+
+    /// Sends an attempt to a replica in the same region, if the latency is constant. Returns false if it needs the
+    /// general path.
+    #[inline(always)]
+    pub(crate) fn dispatch_fast_path(&mut self, cx: &mut Cx<'_, World>, call_id: CallId, to: ReplicaId) -> bool {
+        let World { requests, servers, network, transits, chaos, .. } = self;
+        let (call, (replica, service)) = (&requests.calls[call_id], servers.with_service(to));
+        let place = replica.settings.place;
+        if call.from.region != place.region || chaos.links().are_disturbed() || !requests.cancelled.is_empty() {
+            return false;
+        }
+        let route = network.route(call.from, place);
+        let transit = transits[route.index()];
+        if matches!(transit, Transit::Random) {
+            return false;
+        }
+        let first = requests.plan.endpoints[requests.plan.sites[call.site].target].start;
+        let seed = call.start_attempt(cx);
+        let (id, task) = requests.tasks.insert_and_get(|| TaskRecord::new(call, call_id, to, route, first, seed));
+        if let Transit::Fixed(delay) = transit {
+            cx.after(delay, Event::Reach(id));
+            return true;
+        }
+        if id.index() >= IN_FLIGHT_MAX {
+            cx.halt();
+        }
+        let start = start(cx, (id, task), (replica, service), &requests.plan.ops);
+        self.complete_start(cx, id, start);
+        true
+    }
+
+    /// Handles a task that has reached its replica.
+    #[inline(always)]
+    pub(super) fn reach_fast_path(&mut self, cx: &mut Cx<'_, World>, id: TaskId) {
+        let task = &mut self.requests.tasks[id];
+        let replica = self.servers.with_service(task.replica);
+        let start = start(cx, (id, task), replica, &self.requests.plan.ops);
+        self.complete_start(cx, id, start);
+    }
+
+    #[inline(always)]
+    fn complete_start(&mut self, cx: &mut Cx<'_, World>, id: TaskId, start: Start) {
+        match start {
+            Start::General => self.receive(cx, id),
+            Start::Working => {}
+            Start::Thread(cgroup, work) => self.start_thread(cx, id, cgroup, work),
+        }
+    }
+
+    /// Sends the response of a task whose CPU work is done, if that was its last step. `own_core` says that the work
+    /// ran outside a control group. Returns false if the task needs the general path.
+    #[inline(always)]
+    pub(super) fn finish_fast_path(&mut self, cx: &mut Cx<'_, World>, id: TaskId, own_core: bool) -> bool {
+        let World { requests, servers, transits, chaos, .. } = self;
+        let &TaskRecord { call, attempt, replica: replica_id, route, at, quality, .. } = &requests.tasks[id];
+        if !matches!(requests.plan.ops[at as usize + 1], Op::End) || quality != Outcome::Ok {
+            return false;
+        }
+        let ((replica, service), transit, now) = (servers.with_service(replica_id), transits[route.index()], cx.now);
+        if !replica.allows_fast_path() || chaos.links().are_disturbed() || matches!(transit, Transit::Random) {
+            return false;
+        }
+        requests.tasks.remove(id);
+        if own_core {
+            replica.working.fall(now);
+            service.levels.working.fall(now);
+        }
+        replica.busy -= 1;
+        service.levels.busy.fall(now);
+        let others_wait = !replica.wait_queue.is_empty();
+        if !requests.calls.get(call).is_some_and(|call| call.awaits(attempt)) {
+            self.forget_attempt(now, call, attempt);
+        } else if let Transit::Fixed(delay) = transit {
+            cx.after(delay, Event::Reply { call, attempt, outcome: Outcome::Ok });
+        } else if !self.settle_fast_path(cx, call) {
+            self.reply_general(cx, call, Outcome::Ok);
+        }
+        if others_wait {
+            self.start_next_queued(cx, replica_id);
+        }
+        true
+    }
+
+    /// Ends a call that has its successful response, unless a policy, a release or a proxy must see that. Returns false
+    /// if the call needs the general path.
+    #[inline(always)]
+    pub(crate) fn settle_fast_path(&mut self, cx: &mut Cx<'_, World>, id: CallId) -> bool {
+        match self.requests.calls[id].origin {
+            Origin::Workload(workload) => self.settle_request(cx, id, workload),
+            Origin::Task(task, step) => self.settle_downstream_call(cx, id, task, step),
+            _ => false,
+        }
+    }
+
+    #[inline(never)]
+    fn settle_request(&mut self, cx: &mut Cx<'_, World>, id: CallId, workload: WorkloadId) -> bool {
+        let Some((call, latency)) = self.succeed(cx, id, Origin::Workload(workload)) else { return false };
+        let (client, seed) = (call.client, call.seed);
+        self.requests.calls.remove(id);
+        if self.chaos.is_watched() {
+            self.chaos.watch(workload, Outcome::Ok, latency);
+        }
+        self.requests.answered(cx, workload, client, latency, seed);
+        true
+    }
+
+    #[inline(never)]
+    fn settle_downstream_call(&mut self, cx: &mut Cx<'_, World>, id: CallId, task: TaskId, step: Position) -> bool {
+        let Some((call, _)) = self.succeed(cx, id, Origin::Task(task, step)) else { return false };
+        let joined = Due::Joined(task, step, call.site, (Outcome::Ok, call.confidence));
+        self.requests.calls.remove(id);
+        self.agenda.push_back(joined);
+        true
+    }
+
+    /// Releases what a successful call holds, and reports it. Returns the call, to be removed, and its latency.
+    #[inline(always)]
+    fn succeed(&mut self, cx: &mut Cx<'_, World>, id: CallId, origin: Origin) -> Option<(&CallRecord, SimDuration)> {
+        let World { requests, servers, .. } = self;
+        let call = &requests.calls[id];
+        let site = &requests.plan.sites[call.site];
+        let service = &mut servers[site.service];
+        if !site.allows_fast_path || service.watches_ends() || call.forks > 0 || call.blame != Blame::None {
+            return None;
+        }
+        stop_timers(cx, &mut requests.layers[id.index() * requests.depth..][..usize::from(call.open)]);
+        requests.tried.remove(call.tried);
+        let outcome = Outcome::Ok;
+        if let Some(picked) = call.picked {
+            let settled = Settled { outcome, latency: cx.now.since(call.sent), from: call.from.region };
+            service.upstreams[usize::from(call.upstream)].pool.settle(cx.now, picked, settled);
+        }
+        let (client, parent) = match origin {
+            Origin::Workload(workload) => (Some((workload, call.from.region)), None),
+            Origin::Task(task, _) => (None, requests.tasks.get(task).map(|task| task.call)),
+            _ => (None, None),
+        };
+        let (service, endpoint, number, latency) =
+            (site.service, site.target, call.seed.number(), cx.now.since(call.began));
+        cx.emit(Fact::Returned {
+            site: call.site,
+            service,
+            endpoint,
+            outcome,
+            latency,
+            call: id,
+            parent,
+            customer: client,
+            number,
+        });
+        requests.note_end(cx, id, origin, (outcome, latency));
+        Some((&requests.calls[id], latency))
+    }
+}

@@ -1,0 +1,393 @@
+//! Formats numbers, durations and names for display: `137,819,942`, `1.90 s`, `1:25:10`, `0.27%`.
+//!
+//! Every displayed value passes through this module, so tables, charts and sentences format it the same way. Measured
+//! values keep three significant digits, which is what a run's uncertainty supports; counts keep all digits.
+//! Machine-readable files ([`crate::csv`]) are not rounded.
+
+use sim_core::metric;
+
+/// A latency whose margin exceeds this multiple of its value is shown as unstable, without the interval.
+const UNSTEADY: f64 = 3.0;
+
+/// The names that metrics have in sentences. Tables use the metric names themselves.
+const PROSE_NAMES: [(&str, &str); 14] = [
+    (metric::LATENCY_MEAN, "mean latency"),
+    (metric::LATENCY_P50, "median latency"),
+    (metric::LATENCY_P95, "p95 latency"),
+    (metric::LATENCY_P99, "p99 latency"),
+    (metric::LATENCY_P999, "p99.9 latency"),
+    (metric::LATENCY_ALL_P50, "median latency including failures"),
+    (metric::LATENCY_ALL_P99, "p99 latency including failures"),
+    (metric::GOOD_SHARE, "good request rate"),
+    (metric::OK_SHARE, "success rate"),
+    (metric::FAILED, "failed requests"),
+    (metric::HARMED, "affected requests"),
+    (metric::CPU, "CPU utilisation"),
+    (metric::REPLICA_HOURS, "replica-hours"),
+    (metric::NODE_HOURS, "node-hours"),
+];
+
+/// Values of the `cause` column of causes.csv that are displayed under another name.
+const CAUSES: [(&str, &str); 12] = [
+    ("full queue", "queue full"),
+    ("wait for a worker", "queueing for a worker"),
+    ("shed", "load shedding"),
+    ("slow server", "slow replica"),
+    ("paused server", "paused replica"),
+    ("lost node", "node failure"),
+    ("wait", "waiting"),
+    ("distance", "cross-region latency"),
+    ("name not resolved", "DNS failure"),
+    ("open breaker", "open circuit breaker"),
+    ("expired limit", "timeout"),
+    ("long work", "long service time"),
+];
+
+/// The symbol shown where nothing was measured.
+pub(crate) const MISSING: &str = "–";
+
+/// `value` with `decimals` decimals and a comma between thousands.
+pub(crate) fn grouped(value: f64, decimals: usize) -> String {
+    if !value.is_finite() {
+        return if value.is_nan() {
+            MISSING.to_owned()
+        } else {
+            format!("{}∞", if value < 0.0 { "−" } else { "" })
+        };
+    }
+    let text = format!("{:.*}", decimals, value.abs());
+    let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
+    let negative = value < 0.0 && text.bytes().any(|byte| (b'1'..=b'9').contains(&byte));
+    let mut shown = String::from(if negative { "−" } else { "" });
+    for (at, digit) in whole.char_indices() {
+        if at > 0 && (whole.len() - at).is_multiple_of(3) {
+            shown.push(',');
+        }
+        shown.push(digit);
+    }
+    if !fraction.is_empty() {
+        shown.push('.');
+        shown.push_str(fraction);
+    }
+    shown
+}
+
+/// A count: all digits if it is an integer, otherwise three significant digits.
+pub(crate) fn count(value: f64) -> String {
+    if value == value.floor() { grouped(value, 0) } else { significant(value) }
+}
+
+/// `value` with three significant digits, or all its integer digits if it has more.
+pub(crate) fn significant(value: f64) -> String {
+    grouped(value, decimals(value))
+}
+
+/// How many decimals show three significant digits of `value`.
+fn decimals(value: f64) -> usize {
+    let size = value.abs();
+    if size == 0.0 || size >= 99.95 || !size.is_finite() {
+        return 0;
+    }
+    let mut decimals = 1;
+    let mut limit = 9.995;
+    while size < limit && decimals < 9 {
+        decimals += 1;
+        limit /= 10.0;
+    }
+    decimals
+}
+
+/// A duration given in milliseconds, in the unit that suits its size.
+pub(crate) fn milliseconds(value: f64) -> String {
+    let (factor, unit) = scale(value);
+    if value.is_nan() { MISSING.to_owned() } else { format!("{} {unit}", significant(value * factor)) }
+}
+
+/// The conversion factor and the unit that suit a duration of `value` milliseconds.
+fn scale(value: f64) -> (f64, &'static str) {
+    match value.abs() {
+        0.0 => (1.0, "ms"),
+        size if size < 0.9995e-3 => (1e6, "ns"),
+        size if size < 0.9995 => (1e3, "µs"),
+        size if size < 999.5 => (1.0, "ms"),
+        size if size < 120_000.0 => (1e-3, "s"),
+        _ => (1.0 / 60e3, "min"),
+    }
+}
+
+/// Whether an interval is asymmetric around `value`, as when it is clipped at zero or 100%.
+pub(crate) fn is_uneven(value: f64, (low, high): (f64, f64)) -> bool {
+    let (below, above) = (value - low, high - value);
+    below.min(above) < 0.99 * below.max(above)
+}
+
+/// `value` with its unit and the half-width of its interval: `212.3 ± 3.9 ms`. An asymmetric interval is shown by its
+/// ends: `121 (0 to 340) ms`.
+pub(crate) fn with_margin(value: f64, interval: Option<(f64, f64)>, unit: &str) -> String {
+    let Some((low, high)) = interval.filter(|_| value.is_finite()) else { return quantity(value, unit) };
+    let margin = (high - value).max(value - low);
+    let (factor, shown_unit) = match unit {
+        "ms" => scale(value.abs().max(margin)),
+        _ => (1.0, unit_name(unit)),
+    };
+    let uneven = is_uneven(value, (low, high));
+    // An interval this wide means that the latency changed during the run.
+    if uneven && unit == "ms" && margin > UNSTEADY * value.abs() {
+        return format!("{}, unstable", milliseconds(value));
+    }
+    let [value, margin, low, high] = [value, margin, low, high].map(|number| number * factor);
+    // The margin gets two significant digits, and the value gets the same decimals.
+    let places =
+        if margin > 0.0 { decimals(margin).saturating_sub(1).min(decimals(value) + 2) } else { decimals(value) };
+    let text = match uneven {
+        true if unit == "%" => {
+            return format!("{}% ({} to {}%)", grouped(value, places), trimmed(low, places), trimmed(high, places));
+        }
+        true => format!("{} ({} to {})", grouped(value, places), trimmed(low, places), trimmed(high, places)),
+        false => format!("{} ± {}", grouped(value, places), grouped(margin, places)),
+    };
+    match shown_unit {
+        "" => text,
+        "$" => format!("${text}"),
+        "%" => format!("{text}%"),
+        "1/s" => format!("{text}/s"),
+        _ => format!("{text} {shown_unit}"),
+    }
+}
+
+/// `value` with its unit. Durations are scaled to a suitable unit.
+pub(crate) fn quantity(value: f64, unit: &str) -> String {
+    match unit {
+        "ms" => milliseconds(value),
+        "%" => percent(value),
+        "" => count(value),
+        "1/s" => format!("{}/s", count(value)),
+        "$" => format!("${}", grouped(value, 2)),
+        "incidents" | "times" if value == 1.0 => format!("1 {}", unit.trim_end_matches('s')),
+        _ => format!("{} {}", count(value), unit_name(unit)),
+    }
+}
+
+/// The displayed name of a metric's unit.
+fn unit_name(unit: &str) -> &str {
+    if unit == "answers" { "responses" } else { unit }
+}
+
+/// A percentage with its sign: `3.70%`.
+pub(crate) fn percent(value: f64) -> String {
+    if value.is_nan() { MISSING.to_owned() } else { format!("{}%", percentage(value)) }
+}
+
+/// The displayed name of a cause in causes.csv: "slow replica" for `slow server`.
+pub(crate) fn cause(label: &str) -> &str {
+    CAUSES.iter().find(|(known, _)| *known == label).map_or(label, |(_, shown)| shown)
+}
+
+/// `text` with its first letter in upper case.
+pub(crate) fn capitalised(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}
+
+/// At most `most` of `items` as a list: "a and b", "a, b, c and 2 more".
+pub(crate) fn list(items: &[String], most: usize) -> String {
+    match items {
+        _ if items.len() > most => format!("{} and {} more", items[..most].join(", "), items.len() - most),
+        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        _ => items.concat(),
+    }
+}
+
+/// A percentage without its sign. Values close to 100 or 0 are never rounded to them: 99.9996, 0.0000021.
+pub(crate) fn percentage(value: f64) -> String {
+    // Closer to 100 than this, the difference is a rounding error.
+    if value > 90.0 && value < 100.0 - 1e-11 {
+        let shown = (2..=8).map(|decimals| grouped(value, decimals)).find(|shown| !shown.starts_with("100"));
+        return shown.unwrap_or_else(|| "> 99.99999999".to_owned());
+    }
+    if value > 0.0 && value < 1e-8 {
+        return "< 0.00000001".to_owned();
+    }
+    significant(value)
+}
+
+/// The good request rate during a fault, in percent. The rate before it is added only if it was higher, because an
+/// improvement is not an effect of the fault.
+pub(crate) fn good_rate(before: f64, during: f64) -> String {
+    if before > during { format!("{} ({} before)", percent(during), percent(before)) } else { percent(during) }
+}
+
+/// An instant as hours, minutes and seconds since the start: `1:25:10`.
+pub(crate) fn clock(seconds: f64) -> String {
+    if !seconds.is_finite() {
+        return MISSING.to_owned();
+    }
+    let total_millis = (seconds.max(0.0) * 1e3).round() as u64;
+    let (total, millis) = (total_millis / 1_000, total_millis % 1_000);
+    let (hours, minutes, secs) = (total / 3_600, total / 60 % 60, total % 60);
+    let fraction = if millis == 0 { String::new() } else { format!(".{millis:03}").trim_end_matches('0').to_owned() };
+    format!("{hours}:{minutes:02}:{secs:02}{fraction}")
+}
+
+/// A duration in hours, minutes and seconds: `6 h`, `1 h 30 min`, `250 ms`.
+pub(crate) fn duration(seconds: f64) -> String {
+    if !seconds.is_finite() {
+        return MISSING.to_owned();
+    }
+    if seconds < 60.0 {
+        return if seconds < 1.0 { milliseconds(seconds * 1e3) } else { format!("{} s", trimmed(seconds, 3)) };
+    }
+    let total = seconds.round() as u64;
+    let (hours, minutes, secs) = (total / 3_600, total / 60 % 60, total % 60);
+    let parts = [(hours, "h"), (minutes, "min"), (secs, "s")];
+    let shown: Vec<String> = parts.iter().filter(|part| part.0 > 0).map(|(n, unit)| format!("{n} {unit}")).collect();
+    shown.join(" ")
+}
+
+/// A measured duration: like [`duration`] from one minute on, with three significant digits below that.
+pub(crate) fn measured_duration(seconds: f64) -> String {
+    if seconds.is_nan() || seconds < 59.95 { milliseconds(seconds * 1e3) } else { duration(seconds.round()) }
+}
+
+/// At most `decimals` decimals, without trailing zeros.
+pub(crate) fn trimmed(value: f64, decimals: usize) -> String {
+    let shown = grouped(value, decimals);
+    match shown.contains('.') {
+        true => shown.trim_end_matches('0').trim_end_matches('.').to_owned(),
+        false => shown,
+    }
+}
+
+/// A round number with all its digits: `0.002`, `50`, `1,000`.
+pub(crate) fn plain(value: f64) -> String {
+    trimmed(value, 9)
+}
+
+/// "1 request", "2 requests".
+pub(crate) fn plural(n: f64, noun: &str) -> String {
+    format!("{} {noun}{}", count(n), if n == 1.0 { "" } else { "s" })
+}
+
+/// The name of a metric in a sentence: "p99 latency of crowd" for `crowd.latency.p99`. Other names are unchanged.
+pub(crate) fn prose_name(metric: &str) -> String {
+    let prose = PROSE_NAMES.iter().find_map(|(name, words)| {
+        let subject = metric.strip_suffix(name)?;
+        match subject.strip_suffix('.') {
+            None if subject.is_empty() => Some((*words).to_owned()),
+            Some("run" | "cluster") => Some((*words).to_owned()),
+            Some(subject) => Some(format!("{words} of {subject}")),
+            None => None,
+        }
+    });
+    prose.unwrap_or_else(|| metric.to_owned())
+}
+
+/// `name` as a file name: lower case, about 100 bytes at most, with hyphens in place of other characters.
+pub(crate) fn slug(name: &str) -> String {
+    const BYTES: usize = 100;
+    let mut slug = String::new();
+    for letter in name.chars().flat_map(char::to_lowercase) {
+        if slug.len() >= BYTES {
+            break;
+        }
+        if letter.is_alphanumeric() {
+            slug.push(letter);
+        } else if !slug.ends_with('-') && !slug.is_empty() {
+            slug.push('-');
+        }
+    }
+    slug.trim_end_matches('-').to_owned()
+}
+
+/// `text` with spaces in place of control characters, which XML does not allow.
+pub(crate) fn printable(text: &str) -> String {
+    text.chars()
+        .map(|letter| if letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}') { ' ' } else { letter })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_keep_three_significant_digits() {
+        let shown: Vec<String> =
+            [0.0, 0.001234, 0.0996, 0.9996, 9.994, 9.996, 42.0, 99.96, 1234.5, 1e7].map(significant).to_vec();
+        assert_eq!(shown.join(" "), "0 0.00123 0.0996 1.00 9.99 10.0 42.0 100 1,234 10,000,000");
+    }
+
+    #[test]
+    fn negative_and_non_finite_values_are_formatted() {
+        assert_eq!([-1234.0, -0.0001, 999_999.6].map(|v| grouped(v, 0)).join(" "), "−1,234 0 1,000,000");
+        assert_eq!([f64::NAN, f64::INFINITY].map(significant).join(" "), "– ∞");
+    }
+
+    #[test]
+    fn percentages_are_never_rounded_to_100_or_0() {
+        let shown = [100.0, 99.999_999_3, 99.96, 50.0, 0.000_002_13, 1e-12, 0.0].map(percentage);
+        assert_eq!(shown.join(" "), "100 99.999999 99.96 50.0 0.00000213 < 0.00000001 0");
+    }
+
+    #[test]
+    fn earlier_good_rate_is_shown_only_if_it_was_higher() {
+        let cases = [(100.0, 93.1), (98.79, 99.96), (f64::NAN, 99.0), (99.0, f64::NAN)];
+        let cases = cases.map(|(before, during)| good_rate(before, during));
+        assert_eq!(cases.join(" | "), "93.10% (100% before) | 99.96% | 99.00% | –");
+    }
+
+    #[test]
+    fn durations_use_a_unit_that_suits_their_size() {
+        let shown = [0.0, 0.0000005, 0.25, 0.9999, 12.345, 999.6, 61_000.0, 600_000.0].map(milliseconds);
+        assert_eq!(shown.join(" | "), "0 ms | 0.500 ns | 250 µs | 1.00 ms | 12.3 ms | 1.00 s | 61.0 s | 10.0 min");
+    }
+
+    #[test]
+    fn precision_follows_the_margin_of_error() {
+        let shown = [(212.34, 4.0), (212.34, 0.31), (1234.0, 400.0), (0.5, 0.0), (99.5, 120.0)];
+        let shown = shown.map(|(value, margin)| with_margin(value, Some((value - margin, value + margin)), "ms"));
+        assert_eq!(shown.join(" | "), "212.3 ± 4.0 ms | 212.34 ± 0.31 ms | 1.23 ± 0.40 s | 500 ± 0 µs | 100 ± 120 ms");
+        let uneven = [(121.0, 0.0, 340.0, "ms"), (99.9, 99.74, 100.0, "%"), (1e-7, -75.1, 75.1, "ms")];
+        let uneven = uneven.map(|(value, low, high, unit)| with_margin(value, Some((low, high)), unit));
+        assert_eq!(uneven.join(" | "), "121 (0 to 340) ms | 99.90% (99.74 to 100%) | 0 ± 75 ms");
+        assert_eq!(with_margin(5.0, None, "requests"), "5 requests");
+        assert_eq!(
+            [with_margin(12.3, None, "$"), with_margin(1234.5, Some((1230.0, 1239.0)), "$")].join(" "),
+            "$12.30 $1,234.5 ± 4.5"
+        );
+    }
+
+    #[test]
+    fn times_and_durations_are_formatted() {
+        assert_eq!(
+            [0.0, 5.0, 65.5, 5110.0, 90_000.0].map(clock).join(" "),
+            "0:00:00 0:00:05 0:01:05.5 1:25:10 25:00:00"
+        );
+        assert_eq!(
+            [0.25, 1.5, 60.0, 5400.0, 86_400.0].map(duration).join(", "),
+            "250 ms, 1.5 s, 1 min, 1 h 30 min, 24 h"
+        );
+        assert_eq!(
+            [0.25, 12.3456, 59.96, 343.2, f64::NAN].map(measured_duration).join(", "),
+            "250 ms, 12.3 s, 1 min, 5 min 43 s, –"
+        );
+    }
+
+    #[test]
+    fn metric_names_are_converted_to_prose() {
+        let names = ["crowd.latency.p99", "run.ok_share", "node_hours", "shop v2.harmed", "crowd: good within 250ms"];
+        insta::assert_snapshot!(names.map(prose_name).join("\n"), @"
+        p99 latency of crowd
+        success rate
+        node-hours
+        affected requests of shop v2
+        crowd: good within 250ms
+        ");
+    }
+
+    #[test]
+    fn slugs_are_file_names() {
+        assert_eq!(slug("../Shop / EU-west (1)"), "shop-eu-west-1");
+        assert_eq!(slug(&"é".repeat(300)).len(), 100);
+    }
+}

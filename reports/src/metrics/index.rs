@@ -1,0 +1,67 @@
+//! Finds the metrics of a subject without searching all of them, as [`Results::figure`] does.
+
+use std::collections::BTreeMap;
+
+use sim_core::metric;
+use sim_core::metric_value::MetricValue;
+use sim_core::results::Results;
+
+use super::ranking::Subject;
+
+/// The metrics of a run by subject. Build one before a loop over subjects.
+#[derive(Clone, Debug)]
+pub(crate) struct Index<'a>(BTreeMap<Subject<'a>, Vec<&'a [MetricValue]>>);
+
+impl<'a> Index<'a> {
+    pub(crate) fn new(results: &'a Results) -> Index<'a> {
+        let subject = |metric: &'a MetricValue| (metric.metric.kind.as_str(), metric.metric.subject.as_str());
+        let mut subjects: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        // Most subjects have all their metrics in one place.
+        let is_same =
+            |a: &MetricValue, b: &MetricValue| a.metric.subject == b.metric.subject && a.metric.kind == b.metric.kind;
+        for metrics in results.figures.chunk_by(is_same) {
+            subjects.entry(subject(&metrics[0])).or_default().push(metrics);
+        }
+        Index(subjects)
+    }
+
+    /// Whether `subject` has any metric.
+    pub(crate) fn has(&self, subject: Subject<'_>) -> bool {
+        self.0.contains_key(&subject)
+    }
+
+    /// The metric `name` of `subject`, if it was measured.
+    pub(crate) fn metric(&self, subject: Subject<'_>, name: &str) -> Option<&'a MetricValue> {
+        let subjects: &BTreeMap<Subject<'_>, Vec<&'a [MetricValue]>> = &self.0;
+        subjects.get(&subject)?.iter().copied().flatten().find(|metric| metric.metric.name == name)
+    }
+
+    /// The number of requests or calls of a subject; zero if they were not counted.
+    pub(crate) fn traffic(&self, subject: Subject<'_>) -> f64 {
+        let counted = [metric::REQUESTS, "calls"].into_iter().find_map(|name| self.metric(subject, name));
+        counted.map_or(0.0, |metric| metric.value).max(0.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sample;
+
+    #[test]
+    fn index_agrees_with_linear_search() {
+        let mut results = sample::cluster();
+        // A subject whose metrics are in two places, one of them repeated.
+        let first = results.figures[0].metric.clone();
+        for name in [first.name.as_str(), "later"] {
+            results.figures.push(MetricValue::new(&first.kind, &first.subject, name, "", -1.0));
+        }
+        let index = Index::new(&results);
+        for MetricValue { metric, .. } in &results.figures {
+            let found = index.metric((&metric.kind, &metric.subject), &metric.name).expect("it is there");
+            assert!(std::ptr::eq(found, results.figure(&metric.kind, &metric.subject, &metric.name).unwrap()));
+        }
+        assert!(index.has((&first.kind, &first.subject)) && !index.has(("service", "unknown")));
+        assert_eq!(index.metric((&first.kind, &first.subject), "unknown"), None);
+    }
+}

@@ -1,0 +1,214 @@
+//! The order in which every table and chart lists its subjects, so that a failure is never among those that are cut.
+//!
+//! Root causes come first, then the other links of their causal chains and the nearest callers that passed the failure
+//! on, then the subjects of incidents. Within each of these, the worst incident comes first. All other subjects follow
+//! by the metric that the view shows.
+
+use std::collections::BTreeMap;
+
+use sim_core::harm::Harm;
+use sim_core::order::Order;
+use sim_core::results::{Group, Results};
+
+use super::index::Index;
+use crate::format;
+
+/// The kinds of subjects that a cause can name. If several have the name, the first kind is meant.
+const CAUSE_KINDS: [&str; 5] = ["service", "component", "workload", "pool", "region"];
+/// Like [`CAUSE_KINDS`], for the subjects of incidents other than failed or slow requests.
+const INCIDENT_KINDS: [&str; 5] = ["component", "service", "workload", "pool", "region"];
+/// The most callers that extend a causal chain. More would leave a chart no room for other subjects.
+const CALLERS_MAX: usize = 3;
+/// How much more a second of downtime counts than a second of degradation.
+const DOWN_WEIGHT: f64 = 10.0;
+
+/// The part that a subject plays in the incidents of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    RootCause,
+    LikelyRootCause,
+    /// A link between a root cause and its incident.
+    Chain,
+    /// The subject of an incident.
+    Affected,
+}
+
+impl Role {
+    pub(crate) const fn label(self) -> &'static str {
+        match self {
+            Role::RootCause => "root cause",
+            Role::LikelyRootCause => "likely root cause",
+            Role::Chain => "causal chain",
+            Role::Affected => "affected",
+        }
+    }
+
+    pub(crate) const fn is_root(self) -> bool {
+        matches!(self, Role::RootCause | Role::LikelyRootCause)
+    }
+}
+
+/// The kind and name of a subject.
+pub(crate) type Subject<'a> = (&'a str, &'a str);
+
+/// A row of the health table: kind, subject, state, start, end and evidence.
+pub(crate) type HealthPeriod<'a> = [&'a str; 6];
+
+/// The subjects that are involved in the incidents of a run, most important first.
+#[derive(Clone, Debug)]
+pub(crate) struct Ranking<'a> {
+    results: &'a Results,
+    pub(crate) metrics: Index<'a>,
+    involved: Vec<(Subject<'a>, Role)>,
+    /// The index of each subject in `involved`.
+    positions: BTreeMap<Subject<'a>, usize>,
+    /// The service of each release.
+    released: BTreeMap<&'a str, &'a str>,
+}
+
+impl<'a> Ranking<'a> {
+    pub(crate) fn new(results: &'a Results) -> Ranking<'a> {
+        let releases = results.entries("releases", ["release", "service"]).into_iter();
+        // In reverse, so that the first of several releases with one name remains.
+        let released = releases.rev().map(|[release, service]| (release, service)).collect();
+        let (metrics, involved, positions) = (Index::new(results), Vec::new(), BTreeMap::new());
+        let mut ranking = Ranking { results, metrics, involved, positions, released };
+        let failing_callers = failing_callers(results);
+        for incident in &results.troubles {
+            let chain = &incident.why.chain;
+            let role = if chain.iter().all(|cause| cause.is_certain) { Role::RootCause } else { Role::LikelyRootCause };
+            chain.last().into_iter().for_each(|root| ranking.add(&CAUSE_KINDS, &root.at, role));
+        }
+        for cause in results.troubles.iter().flat_map(|incident| incident.why.chain.iter().rev()) {
+            ranking.add(&CAUSE_KINDS, &cause.at, Role::Chain);
+        }
+        for incident in results.troubles.iter().filter(|incident| incident.harm() == Harm::Requests) {
+            let symptom = incident.why.chain.first().map(|cause| cause.at.as_str());
+            let callers = std::iter::successors(symptom, |callee| Some(failing_callers.get(callee)?.0));
+            callers.skip(1).take(CALLERS_MAX).for_each(|caller| ranking.add(&["service"], caller, Role::Chain));
+        }
+        for incident in &results.troubles {
+            match incident.harm() {
+                Harm::Requests => ranking.add(&[incident.kind.as_str()], &incident.subject, Role::Affected),
+                _ => ranking.add(&INCIDENT_KINDS, &incident.subject, Role::Affected),
+            }
+        }
+        ranking
+    }
+
+    /// Appends the subject called `name`, unless it is already listed. A release stands for its service.
+    fn add(&mut self, kinds: &[&'a str], name: &'a str, role: Role) {
+        let exists = |kind: &&str| self.metrics.has((kind, name));
+        let released = || self.released.get(name).map(|service| ("service", *service));
+        let subject = kinds.iter().copied().find(exists).map(|kind| (kind, name)).or_else(released);
+        // A component that has measured nothing has no metrics, but can be in the call graph and the health table.
+        let subject = subject.unwrap_or(("component", name));
+        if self.role(subject).is_none() {
+            self.positions.insert(subject, self.involved.len());
+            self.involved.push((subject, role));
+        }
+    }
+
+    pub(crate) fn involved(&self) -> &[(Subject<'a>, Role)] {
+        &self.involved
+    }
+
+    /// The position of `subject` among those involved, or their number if it is not involved.
+    pub(crate) fn position(&self, subject: Subject<'_>) -> usize {
+        self.positions.get(&subject).copied().unwrap_or(self.involved.len())
+    }
+
+    pub(crate) fn role(&self, subject: Subject<'_>) -> Option<Role> {
+        self.involved.get(self.position(subject)).map(|(_, role)| *role)
+    }
+
+    /// The role of `subject`, if it is a root cause.
+    pub(crate) fn root(&self, subject: Subject<'_>) -> Option<Role> {
+        self.role(subject).filter(|role| role.is_root())
+    }
+
+    /// Sorts `items` by their subject's position, then by descending value. Ties keep their order, and NaN is last.
+    pub(crate) fn sort<'s, T>(&self, items: &mut Vec<T>, key: impl Fn(&T) -> (Subject<'s>, f64)) {
+        let order = self.order(&items.iter().map(key).collect::<Vec<_>>());
+        let mut slots: Vec<Option<T>> = items.drain(..).map(Some).collect();
+        items.extend(order.into_iter().filter_map(|at| slots[at].take()));
+    }
+
+    /// Sorts the groups of a series: those in incidents first, then the busiest.
+    pub(crate) fn sort_by_traffic(&self, kind: &str, groups: &mut Vec<&Group>) {
+        self.sort(groups, |&group| ((kind, &group.subject), self.metrics.traffic((kind, &group.subject))));
+    }
+
+    fn order(&self, keys: &[(Subject<'_>, f64)]) -> Vec<usize> {
+        let key = |&(subject, value): &(Subject<'_>, f64)| (self.position(subject), value.max(f64::NEG_INFINITY));
+        let keys: Vec<(usize, f64)> = keys.iter().map(key).collect();
+        let mut order: Vec<usize> = (0..keys.len()).collect();
+        order.order_by(|a, b| keys[*a].0.cmp(&keys[*b].0).then(keys[*b].1.total_cmp(&keys[*a].1)));
+        order
+    }
+
+    /// The periods of each subject of the health table. The metric is the time for which it was degraded or down.
+    pub(crate) fn health(&self) -> Vec<Vec<HealthPeriod<'a>>> {
+        let periods = self.results.entries("health", ["kind", "subject", "state", "from_s", "to_s", "evidence"]);
+        let mut subjects: Vec<_> = periods.chunk_by(|a, b| a[..2] == b[..2]).map(<[_]>::to_vec).collect();
+        let weight = |[kind, _, state, from, to, _]: &HealthPeriod<'_>| {
+            let seconds = to.parse().unwrap_or(0.0) - from.parse().unwrap_or(0.0);
+            match (*kind, *state) {
+                ("run", _) => f64::INFINITY,
+                (_, "up") => 0.0,
+                (_, "down") => DOWN_WEIGHT * seconds,
+                _ => seconds,
+            }
+        };
+        self.sort(&mut subjects, |periods| ((periods[0][0], periods[0][1]), periods.iter().map(weight).sum()));
+        subjects
+    }
+
+    /// Each subject of `kind` with its metrics as text. They have no common metric, so the least healthy come first.
+    pub(crate) fn own_metrics(&self, kind: &'a str) -> Vec<(&'a str, Vec<String>)> {
+        let health = self.health();
+        let of_kind = health.iter().enumerate().rev().filter(|(_, periods)| periods[0][0] == kind);
+        let places: BTreeMap<&str, usize> = of_kind.map(|(place, periods)| (periods[0][1], place)).collect();
+        let place = |name: &str| places.get(name).copied();
+        let mut subjects = super::describe_subjects(self.results, kind);
+        self.sort(&mut subjects, |&(name, _)| ((kind, name), place(name).map_or(f64::NAN, |place| -(place as f64))));
+        subjects
+    }
+
+    /// Describes a view that has room for `shown` of `all` subjects of `kind`; empty if it shows them all.
+    pub(crate) fn cut_note(&self, kind: &str, (shown, all): (usize, usize), order: &str) -> String {
+        if shown >= all {
+            return String::new();
+        }
+        let is_involved = self.involved.iter().any(|((known, _), _)| *known == kind);
+        let first = if is_involved { "those in incidents, then " } else { "" };
+        format!("{shown} of {} ({first}{order})", counted(all, kind))
+    }
+}
+
+/// For each service with failed calls, the service that made the most of them, and a measure of their number.
+fn failing_callers(results: &Results) -> BTreeMap<&str, (&str, f64)> {
+    let calls = results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
+    let number = |text: &str| text.parse::<f64>().unwrap_or(0.0);
+    let mut worst: BTreeMap<&str, (&str, f64)> = BTreeMap::new();
+    for [kind, caller, callee, rate, failed] in calls {
+        let failures = number(rate) * number(failed);
+        if kind == "service" && failures > 0.0 && worst.get(callee).is_none_or(|(_, most)| failures >= *most) {
+            worst.insert(callee, (caller, failures));
+        }
+    }
+    worst
+}
+
+/// "36 services", "2 policies".
+pub(crate) fn counted(count: usize, kind: &str) -> String {
+    match kind.strip_suffix("policy").filter(|_| count != 1) {
+        Some(prefix) => format!("{} {prefix}policies", format::count(count as f64)),
+        None => format::plural(count as f64, kind),
+    }
+}
+
+/// The largest finite value; NaN if there is none.
+pub(crate) fn peak(values: &[f64]) -> f64 {
+    values.iter().copied().filter(|value| value.is_finite()).fold(f64::NAN, f64::max)
+}

@@ -1,0 +1,293 @@
+//! Summarises a run in text: failed checks, incidents and their causes, request totals and other findings.
+//!
+//! The submodules turn results into labelled findings. The terminal lays them out in sections; [`summarise`] joins them
+//! into sentences for the HTML report, Markdown and search findings. A value that was not measured is left out, never
+//! estimated.
+
+pub(crate) mod cluster;
+pub(crate) mod data;
+pub(crate) mod delivery;
+pub(crate) mod incident;
+pub(crate) mod monitoring;
+pub(crate) mod requests;
+mod root_cause;
+pub(crate) mod trigger;
+
+use sim_core::harm::Harm;
+use sim_core::metric_value::MetricValue;
+use sim_core::results::{Results, Series, Verdict};
+
+use crate::{checks, format, metrics};
+
+/// A headline and the sentences that follow it.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Summary {
+    pub(crate) headline: String,
+    pub(crate) details: Vec<String>,
+    /// Sets the headline's colour: `Fail` if a check failed, `Inconclusive` if the run has [`problems`].
+    pub(crate) verdict: Verdict,
+}
+
+/// The most items of one kind that are described individually.
+const LISTED_MAX: usize = 3;
+
+/// What the verdict adds if the scenario [contradicts its recording](contradicts_recording).
+pub(crate) const UNRELIABLE: &str = "unreliable: the scenario does not match its recording";
+
+/// What the verdict adds if the run [is incomplete](is_incomplete).
+pub(crate) const INCOMPLETE: &str = "incomplete: the run was stopped early";
+
+/// Describes `results` in sentences, the most serious finding first.
+pub(crate) fn summarise(results: &Results) -> Summary {
+    let mut sentences: Vec<String> = violations(results).chain(failed_checks(results)).collect();
+    let backlog = requests::backlog(results).map(|text| format!("{text}."));
+    // A large backlog comes early, because it makes the metrics of completed requests misleading.
+    let (large_backlog, small_backlog) = if requests::is_overrun(results) { (backlog, None) } else { (None, backlog) };
+    sentences.extend(large_backlog);
+    sentences.extend(incident::sentences(results));
+    sentences.extend(data::lost(results));
+    sentences.push(requests::sentence(results));
+    sentences.extend(first_causes(results).map(|text| format!("{}.", format::capitalised(&text))));
+    sentences.extend(data::anomalies(results));
+    sentences.extend(monitoring::sentences(results));
+    sentences.extend(small_backlog);
+    if !results.checks.is_empty() && results.checked(Verdict::Fail) == 0 {
+        sentences.push(format!("{}.", format::capitalised(&checks::totals(results))));
+    }
+    sentences.extend(delivery::sentences(results));
+    sentences.extend(cluster::sentences(results));
+    sentences.extend(warm_up(results));
+    let doubts: Vec<&str> =
+        is_incomplete(results).then_some(INCOMPLETE).into_iter().chain(unreliable(results)).collect();
+    let headline =
+        doubts.iter().map(|doubt| format::capitalised(doubt) + ". ").collect::<String>() + &sentences.remove(0);
+    let misses = checks::misses(results);
+    let verdict = match verdict(results) {
+        Verdict::Pass if !misses.is_empty() || results.checked(Verdict::Inconclusive) > 0 => Verdict::Inconclusive,
+        Verdict::Pass if !doubts.is_empty() => Verdict::Inconclusive,
+        verdict => verdict,
+    };
+    let warnings = misses.into_iter().chain(caveats(results)).chain(guesses(results));
+    Summary { headline, details: warnings.chain(sentences).collect(), verdict }
+}
+
+fn verdict(results: &Results) -> Verdict {
+    match results.checked(Verdict::Fail) {
+        0 if problems(results).is_empty() => Verdict::Pass,
+        0 => Verdict::Inconclusive,
+        _ => Verdict::Fail,
+    }
+}
+
+/// What keeps a run from being healthy even if no check failed: "2 incidents", "data loss", "backlog".
+pub(crate) fn problems(results: &Results) -> Vec<String> {
+    let problems = [
+        (!results.troubles.is_empty()).then(|| format::plural(results.troubles.len() as f64, "incident")),
+        data::has_loss(results).then(|| "data loss".to_owned()),
+        requests::is_overrun(results).then(|| "backlog".to_owned()),
+    ];
+    problems.into_iter().flatten().collect()
+}
+
+/// The most frequent causes of failed or slow requests, for a run that has some but no incident with a root cause.
+pub(crate) fn first_causes(results: &Results) -> Option<String> {
+    let mut of_requests = results.troubles.iter().filter(|incident| incident.harm() == Harm::Requests);
+    let is_explained = of_requests.any(|incident| !incident.why.chain.is_empty());
+    let is_notable = verdict(results) != Verdict::Pass || requests::has_bad_requests(results);
+    root_cause::first_causes(results).filter(|_| is_notable && !is_explained)
+}
+
+fn calibration_verdict(results: &Results) -> Option<&str> {
+    Some(crate::cluster::log(results, "calibration")?.rows.first()?.first()?)
+}
+
+/// Whether calibration found that the scenario disagrees with its recording.
+pub(crate) fn contradicts_recording(results: &Results) -> bool {
+    calibration_verdict(results) == Some("mismatch")
+}
+
+/// What the verdict adds if a calibrated scenario is not known to match its recording.
+pub(crate) fn unreliable(results: &Results) -> Option<&'static str> {
+    match calibration_verdict(results)? {
+        "mismatch" => Some(UNRELIABLE),
+        "unvalidated" => Some("unreliable: the scenario was not validated"),
+        _ => None,
+    }
+}
+
+/// Whether the run was stopped before its end.
+pub(crate) fn is_incomplete(results: &Results) -> bool {
+    let mut caveats = crate::cluster::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
+    caveats.any(|row| row.first().is_some_and(|path| path == "interrupted"))
+}
+
+/// One warning for each way in which the simulation may be more optimistic than the real system.
+pub(crate) fn caveats(results: &Results) -> impl Iterator<Item = String> {
+    let rows = crate::cluster::log(results, "caveats").into_iter().flat_map(|table| &table.rows);
+    rows.filter_map(|row| {
+        // This path marks a run that stays within what calibration has validated.
+        let label = if row.first()? == "calibration" { "Note" } else { "Warning" };
+        let help = row.get(2).filter(|help| !help.is_empty()).map(|help| format!(" {}.", format::capitalised(help)));
+        Some(format!("{label}: {}.{}", row.get(1)?, help.unwrap_or_default()))
+    })
+}
+
+/// A warning if the scenario still has values marked `// guess`.
+pub(crate) fn guesses(results: &Results) -> Option<String> {
+    let (inputs, them) = match crate::cluster::log(results, "guesses")?.rows.len() {
+        1 => ("1 input is a placeholder".to_owned(), "it with a measured value"),
+        count => (format!("{count} inputs are placeholders"), "them with measured values"),
+    };
+    Some(format!("Warning: {inputs}, marked `// guess` in the scenario file. Replace {them}."))
+}
+
+/// The note on the warm-up, if there was one: "Metrics exclude a warm-up of 1 min."
+pub(crate) fn warm_up(results: &Results) -> Option<String> {
+    let seconds = results.warm_up_seconds;
+    (seconds > 0.0).then(|| format!("Metrics exclude a warm-up of {}.", format::duration(seconds)))
+}
+
+/// One sentence for each consensus store that violated its guarantees.
+fn violations(results: &Results) -> impl Iterator<Item = String> {
+    let violations = results.checks.iter().filter(|check| checks::is_violation(check));
+    violations
+        .map(|check| format!("{}: {}.", format::capitalised(&checks::describe(results, check, false)), check.reason))
+}
+
+/// Describes the failed checks: "1 of 3 checks failed. crowd.latency.p99: 312 ms (target: below 250ms)."
+fn failed_checks(results: &Results) -> Option<String> {
+    let failed = results.checks.iter().filter(|check| check.verdict == Verdict::Fail && !checks::is_violation(check));
+    let failed: Vec<String> = failed.map(|check| checks::describe(results, check, false)).collect();
+    let all = format::plural(results.checks.len() as f64, "check");
+    (!failed.is_empty()).then(|| format!("{} of {all} failed. {}.", failed.len(), clauses(&failed)))
+}
+
+/// The first [`LISTED_MAX`] of `all`, separated by semicolons, and the number of the rest.
+fn clauses(all: &[String]) -> String {
+    match all.len().saturating_sub(LISTED_MAX) {
+        0 => all.join("; "),
+        more => format!("{}; and {more} more", all[..LISTED_MAX].join("; ")),
+    }
+}
+
+/// "2 more services were scaled.", if only `listed` of `all` items were described.
+fn rest(all: usize, listed: usize, noun: &str, participle: &str) -> Option<String> {
+    match all.saturating_sub(listed) {
+        0 => None,
+        1 => Some(format!("1 more {noun} was {participle}.")),
+        more => Some(format!("{more} more {noun}s were {participle}.")),
+    }
+}
+
+/// " on average" for a value that is the mean of several replications.
+fn on_average(results: &Results) -> &'static str {
+    if results.replications > 1 { " on average" } else { "" }
+}
+
+/// " in the first replication" for a value that only the first of several replications records.
+fn in_first(results: &Results) -> &'static str {
+    if results.replications > 1 { " in the first replication" } else { "" }
+}
+
+/// The traffic series of the whole run, or that of its only workload if the run has none.
+pub(crate) fn total_traffic(results: &Results) -> Option<&Series> {
+    let of_kind = |kind: &str| results.series.iter().find(|series| series.name == "traffic" && series.kind == kind);
+    of_kind("run").or_else(|| of_kind("workload").filter(|series| series.groups.len() == 1))
+}
+
+/// The note that explains ± and parentheses, if any metric has a confidence interval.
+pub(crate) fn margins(results: &Results) -> Option<&'static str> {
+    let with_interval = |metric: &MetricValue| Some((metric.value, metrics::interval(metric)?));
+    let known: Vec<(f64, (f64, f64))> = results.figures.iter().filter_map(with_interval).collect();
+    let uneven = known.iter().any(|&(value, ends)| format::is_uneven(value, ends));
+    (!known.is_empty()).then_some(match uneven {
+        true => "± is the half-width of the 95% confidence interval; a range in parentheses is an asymmetric interval.",
+        false => "± is the half-width of the 95% confidence interval.",
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use sim_core::results::Table;
+
+    use super::*;
+    use crate::sample;
+
+    fn summary_text(results: &Results) -> String {
+        let summary = summarise(results);
+        std::iter::once(summary.headline).chain(summary.details).collect::<Vec<_>>().join("\n")
+    }
+
+    #[test]
+    fn guessed_input_warning_follows_the_headline() {
+        let mut results = sample::outage();
+        results.tables.push(Table::new(
+            "guesses",
+            "line,text",
+            vec![vec!["7".to_owned(), "rate: \"10/s\",".to_owned()]],
+        ));
+        assert_eq!(
+            summarise(&results).details[0],
+            "Warning: 1 input is a placeholder, marked `// guess` in the scenario file. Replace it with a measured value."
+        );
+    }
+
+    #[test]
+    fn summary_describes_an_outage() {
+        insta::assert_snapshot!(summary_text(&sample::outage()), @"
+        Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Replications: 5 of 5 had an incident; one of them is described. Preceded by: the fault Crash stock.
+        2.70% of 10,267,055 requests in 5 replications of 29 min failed (81% timeout, 19% queue full).
+        Metrics exclude a warm-up of 1 min.
+        ");
+    }
+
+    #[test]
+    fn summary_describes_cluster_activity() {
+        insta::assert_snapshot!(summary_text(&sample::cluster()), @"
+        Incident from 0:10:00 to 0:15:00 (5 min), recovered: 30% error rate in workload crowd. Preceded by: the fault Crash stock.
+        2.70% of 2,053,411 requests in 29 min failed (81% timeout, 19% queue full).
+        shop: 40 to 70 replicas, 30.7 replica-hours, 16 scale-outs, 1 scale-in.
+        Self-healing: 58 of 60 pods replaced (node lost), 1 in progress, 5 min 43 s on average; 4 of 4 pods restarted (out of memory), 12.3 s on average.
+        Cost: $12.30 for 5.20 node-hours.
+        Metrics exclude a warm-up of 1 min.
+        ");
+    }
+
+    #[test]
+    fn consistency_violation_becomes_the_headline() {
+        let mut results = sample::checked();
+        results.checks.push(sim_core::results::Check {
+            figure: "promises of config".to_owned(),
+            demand: "kept".to_owned(),
+            value: None,
+            verdict: Verdict::Fail,
+            reason: "a write that was acknowledged is lost, first at 3min".to_owned(),
+            ..results.checks[0].clone()
+        });
+        let first =
+            "Consistency guarantees of config were violated: a write that was acknowledged is lost, first at 3min.";
+        assert_eq!(summarise(&results).headline, first);
+    }
+
+    #[test]
+    fn unrecovered_incident_lists_active_operator_actions() {
+        let mut results = sample::outage();
+        let incident = &mut results.troubles[0];
+        (incident.to_s, incident.in_force) = (None, vec!["the action Throttle crowd to 90/s".to_owned()]);
+        assert!(summarise(&results).headline.ends_with("Still active: the action Throttle crowd to 90/s."));
+    }
+
+    #[test]
+    fn summary_of_a_healthy_run_is_one_sentence() {
+        insta::assert_snapshot!(summary_text(&sample::quiet()), @"None of 75,600 requests in 30 min failed, p99 4.24 ms.");
+    }
+
+    #[test]
+    fn summary_reports_a_run_without_requests() {
+        let mut results = sample::quiet();
+        results.requests = 0;
+        results.figures.clear();
+        results.series.clear();
+        insta::assert_snapshot!(summary_text(&results), @"No requests in 30 min.");
+    }
+}

@@ -1,0 +1,173 @@
+//! Describes the cluster: scaling, operator actions, control plane and provider delays, self-healing and cost.
+
+use sim_core::metric;
+use sim_core::metric_value::MetricValue;
+use sim_core::results::Results;
+
+use super::{LISTED_MAX, clauses, in_first, rest};
+use crate::cluster::{self, Fleet, HealingOutcomes};
+use crate::format;
+
+/// The shortest delay that is reported, in seconds. Autoscalers run every 15 s, and an election takes 2 to 3 s.
+const DELAY_MIN_S: f64 = 10.0;
+
+/// One sentence for each finding about the cluster.
+pub(crate) fn sentences(results: &Results) -> Vec<String> {
+    let fleets = cluster::fleets(results);
+    let resized: Vec<&Fleet<'_>> = fleets.iter().filter(|fleet| cluster::changes(fleet.desired)).collect();
+    let mut sentences: Vec<String> = resized.iter().take(LISTED_MAX).map(|fleet| size(fleet, results)).collect();
+    sentences.extend(rest(resized.len(), LISTED_MAX, "service", "scaled"));
+    sentences.extend(operator_actions(results));
+    sentences.extend(gitops(results));
+    sentences.extend(control_plane(results));
+    sentences.extend(sold_out(results));
+    sentences.extend(slow_provider(results));
+    sentences.extend(leaderless(results));
+    sentences.extend(unschedulable(results));
+    sentences.extend(stalled_pods(results));
+    sentences.extend(healing(&cluster::healing_outcomes(results)));
+    sentences.extend(cost(results));
+    sentences
+}
+
+/// "shop: 100 to 1,000 replicas, 338 replica-hours, 14 scale-outs, 18 scale-ins."
+fn size(fleet: &Fleet<'_>, results: &Results) -> String {
+    let known = || fleet.desired.iter().copied().filter(|count| count.is_finite());
+    let (least, most) = (known().fold(f64::INFINITY, f64::min), known().fold(0.0, f64::max));
+    let mut parts = vec![format!("{} to {} replicas{}", format::count(least), format::count(most), in_first(results))];
+    parts.extend(fleet.metric(metric::REPLICA_HOURS).map(|hours| format!("{} replica-hours", cluster::count(hours))));
+    let events = |name: &str, noun: &str| fleet.metric(name).map(|times| format::plural(times.value, noun));
+    parts.extend(events(metric::SCALED_OUT, "scale-out"));
+    parts.extend(events(metric::SCALED_IN, "scale-in"));
+    format!("{}: {}.", fleet.service, parts.join(", "))
+}
+
+/// "Operator actions: Scale shop to 150 at 0:10:14; Throttle crowd to 90/s from 0:12:00 to 0:20:00."
+fn operator_actions(results: &Results) -> Option<String> {
+    let clock = |text: &str| text.parse().ok().map(format::clock);
+    let describe = |[action, done, ended]: [&str; 3]| {
+        let from = clock(done)?;
+        Some(match clock(ended) {
+            _ if done == ended => format!("{action} at {from}"),
+            Some(to) => format!("{action} from {from} to {to}"),
+            None => format!("{action} from {from}"),
+        })
+    };
+    let actions = results.entries("actions", ["action", "done_s", "ended_s"]);
+    let actions: Vec<String> = actions.into_iter().filter_map(describe).collect();
+    (!actions.is_empty()).then(|| format!("Operator actions: {}.", clauses(&actions)))
+}
+
+/// "GitOps reverted 3 changes, first at 0:06:00 in shop: it scaled from 12 back to 4."
+fn gitops(results: &Results) -> Option<String> {
+    let reverts = results.entries("gitops", ["t_s", "service", "details"]);
+    let [time, service, details] = reverts.first()?;
+    let (count, time) = (format::plural(reverts.len() as f64, "change"), format::clock(time.parse().ok()?));
+    let first = if reverts.len() > 1 { ", first" } else { "" };
+    Some(format!("GitOps reverted {count}{}{first} at {time} in {service}: it {details}.", in_first(results)))
+}
+
+/// "The control plane had no leader for 3 min 2 s; its decisions were delayed by up to 3 min 4 s."
+fn control_plane(results: &Results) -> Option<String> {
+    let value = |name: &str| results.figure("cluster", "", name).map(|metric| metric.value);
+    let waited = value(metric::DECISIONS_WAIT_MAX).filter(|waited| *waited >= DELAY_MIN_S)?;
+    let delay = format!("decisions were delayed by up to {}", format::measured_duration(waited));
+    let [leaderless, rejected] = [metric::LEADERLESS, metric::API_REFUSED].map(|name| value(name).unwrap_or(0.0));
+    Some(if leaderless > 0.0 {
+        format!("The control plane had no leader for {}; its {delay}.", format::measured_duration(leaderless))
+    } else if rejected > 0.0 {
+        format!("The API server rejected {}; control plane {delay}.", format::plural(rejected, "request"))
+    } else {
+        format!("Control plane {delay}.")
+    })
+}
+
+/// "The cloud provider had no capacity for 19 requested nodes."
+fn sold_out(results: &Results) -> Option<String> {
+    let missing = results.figure("cluster", "", metric::NODES_SOLD_OUT)?.value;
+    (missing > 0.0)
+        .then(|| format!("The cloud provider had no capacity for {}.", format::plural(missing, "requested node")))
+}
+
+/// "The cloud provider delayed node launches by up to 12 min."
+fn slow_provider(results: &Results) -> Option<String> {
+    let waited = results.figure("cluster", "", "nodes.launch_wait.max")?.value;
+    (waited >= DELAY_MIN_S)
+        .then(|| format!("The cloud provider delayed node launches by up to {}.", format::measured_duration(waited)))
+}
+
+/// "config had no leader for 6.1 s in total (longest gap 2.4 s)." One sentence for each store that lost its leader.
+fn leaderless(results: &Results) -> Vec<String> {
+    let sentence = |metric: &MetricValue| {
+        let name = &metric.metric.subject;
+        let longest = format::measured_duration(results.figure("component", name, metric::LEADERLESS_MAX)?.value);
+        let total = format::measured_duration(metric.value);
+        Some(format!("{name} had no leader for {total} in total (longest gap {longest})."))
+    };
+    let stores = results.of_kind("component").filter(|metric| metric.metric.name == metric::LEADERLESS);
+    stores.filter(|metric| metric.value > 0.0).filter_map(sentence).take(LISTED_MAX).collect()
+}
+
+/// "6 pods of shop are unschedulable at the end of the run: 0/3 nodes are available: 3 node(s) had untolerated taint."
+fn unschedulable(results: &Results) -> Vec<String> {
+    let rows = cluster::log(results, "unplaced").map_or(&[][..], |table| &table.rows);
+    let sentence = |row: &Vec<String>| {
+        let [deployment, pods, why] = row.as_slice() else { return None };
+        let number: f64 = pods.parse().ok()?;
+        let (pods, verb) = (format::plural(number, "pod"), if number == 1.0 { "is" } else { "are" });
+        Some(format!("{pods} of {deployment} {verb} unschedulable at the end of the run: {why}"))
+    };
+    let more = rest(rows.len(), LISTED_MAX, "deployment", "left with unschedulable pods");
+    rows.iter().take(LISTED_MAX).filter_map(sentence).chain(more).collect()
+}
+
+/// "From 0:02:00 to the end of the run, pod db-1 is not replaced while its node is unreachable."
+fn stalled_pods(results: &Results) -> Vec<String> {
+    let rows = cluster::log(results, "holdups").map_or(&[][..], |table| &table.rows);
+    let sentence = |row: &Vec<String>| {
+        let [from, until, _, reason, details] = row.as_slice() else { return None };
+        let from = format::clock(from.parse().ok()?);
+        let is_stuck = until.is_empty() && reason != "volume_attachment";
+        is_stuck.then(|| format!("From {from} to the end of the run, {details}."))
+    };
+    let all: Vec<String> = rows.iter().filter_map(sentence).collect();
+    let more = rest(all.len(), LISTED_MAX, "pod", "held up");
+    all.into_iter().take(LISTED_MAX).chain(more).collect()
+}
+
+/// "Self-healing: 58 of 60 pods replaced (node lost), 5 min 43 s on average."
+fn healing(healed: &[HealingOutcomes]) -> Option<String> {
+    let clause = |entry: &HealingOutcomes| {
+        let (noun, done) = match entry.action.as_str() {
+            "restart" => ("pod", "restarted"),
+            "replace" => ("pod", "replaced"),
+            "drain" => ("node", "drained"),
+            "rejoin" => ("node", "rejoined"),
+            other => ("case", other),
+        };
+        let all = format::plural(entry.tried(), noun);
+        let took = if entry.took_s.is_finite() {
+            format!(", {} on average", format::measured_duration(entry.took_s))
+        } else {
+            String::new()
+        };
+        let cause = if entry.cause == done { String::new() } else { format!(" ({})", entry.cause) };
+        format!("{} of {all} {done}{cause}{}{took}", format::count(entry.succeeded), entry.in_progress_suffix())
+    };
+    let mut parts: Vec<String> = healed.iter().take(LISTED_MAX).map(clause).collect();
+    if healed.len() > LISTED_MAX {
+        let others: f64 = healed[LISTED_MAX..].iter().map(HealingOutcomes::tried).sum();
+        parts.push(format!("{} more of other kinds", format::count(others)));
+    }
+    (!parts.is_empty()).then(|| format!("Self-healing: {}.", parts.join("; ")))
+}
+
+/// "Cost: $12.30 for 5.20 node-hours, $0.69 per million tokens." `None` if nodes have no price.
+fn cost(results: &Results) -> Option<String> {
+    let metric = |name: &str| results.figure("cluster", "", name);
+    let hours =
+        metric(metric::NODE_HOURS).map_or(String::new(), |hours| format!(" for {} node-hours", cluster::count(hours)));
+    let tokens = metric(metric::COST_PER_MILLION_TOKENS).filter(|cost| cost.value.is_finite());
+    let tokens = tokens.map_or(String::new(), |cost| format!(", {} per million tokens", cluster::count(cost)));
+    Some(format!("Cost: {}{hours}{tokens}.", cluster::count(metric(metric::COST)?)))
+}

@@ -1,0 +1,113 @@
+//! Describes the root cause of an incident and its effects, each with the measurements that support it.
+
+use sim_core::order::Order;
+use sim_core::results::Results;
+use sim_core::root_cause::{Cause, Evidence, Metastable, Why};
+
+use super::incident::Fact;
+use super::{LISTED_MAX, in_first};
+use crate::format;
+
+/// A cause that explains at least this fraction of the bad requests is stated without its share.
+const NEARLY_ALL: f64 = 0.95;
+
+/// The chain of causes, root first. A chain that equals that of the `previous` incident is not repeated.
+pub(super) fn causes(why: &Why, previous: Option<&Why>) -> Vec<Fact> {
+    let Some((root, effects)) = why.chain.split_last() else { return Vec::new() };
+    let links = |why: &Why| why.chain.iter().map(|cause| (cause.claim.clone(), cause.is_certain)).collect::<Vec<_>>();
+    if previous.is_some_and(|previous| links(previous) == links(why)) {
+        return vec![("Root cause", "same as in the previous incident".to_owned())];
+    }
+    let caveats = [
+        why.chain.iter().any(|cause| !cause.is_certain).then(|| "likely".to_owned()),
+        (why.share < NEARLY_ALL).then(|| format!("explains {} of the affected requests", percent(why.share))),
+        why.until_s.map(|at| format!("until operators throttled traffic at {}", format::clock(at))),
+    ];
+    let caveats: Vec<String> = caveats.into_iter().flatten().collect();
+    let caveats = if caveats.is_empty() { String::new() } else { format!(" ({})", caveats.join("; ")) };
+    // The root comes first, so that a hurried reader does not scale up a service that only shows its effects.
+    let mut facts = vec![("Root cause", cause(root) + &caveats)];
+    facts.extend(effects.iter().rev().map(|effect| ("Effect", cause(effect))));
+    facts.extend(why.metastable.as_ref().map(|failure| ("Metastable failure", metastable(failure))));
+    let other = |(claim, share): &(String, f64)| format!("{claim} ({} of the affected requests)", percent(*share));
+    facts.extend(why.besides.as_ref().map(|besides| ("Other cause", other(besides))));
+    facts
+}
+
+fn metastable(Metastable { from_s, first_attempts }: &Metastable) -> String {
+    let from = format::clock(*from_s);
+    match first_attempts {
+        Some(first) => format!("from {from} demand is only {}, but retries sustain the overload", rate(*first)),
+        None => format!("likely, because from {from} no fault is active and traffic is no higher than before"),
+    }
+}
+
+/// "first cause of failed or slow requests: error at stock (97%)", from the table of causes.
+pub(super) fn first_causes(results: &Results) -> Option<String> {
+    let mut causes: Vec<(String, f64)> = Vec::new();
+    for [cause, at, failed, late] in results.entries("causes", ["cause", "at", "failed", "late"]) {
+        let name = format!("{} at {at}", format::cause(cause));
+        let count: f64 = [failed, late].iter().filter_map(|count| count.parse::<f64>().ok()).sum();
+        match causes.iter_mut().find(|(known, _)| *known == name) {
+            Some((_, sum)) => *sum += count,
+            None => causes.push((name, count)),
+        }
+    }
+    causes.order_by(|a, b| b.1.total_cmp(&a.1));
+    let all: f64 = causes.iter().map(|(_, count)| count).sum();
+    let main = causes.iter().take(LISTED_MAX).filter(|(_, count)| *count >= 0.05 * all);
+    let main: Vec<String> = main.map(|(name, count)| format!("{name} ({})", percent(count / all))).collect();
+    let scope = in_first(results);
+    (!main.is_empty()).then(|| format!("first cause of failed or slow requests{scope}: {}", main.join(", ")))
+}
+
+/// "stock is saturated from 0:02:00: load 2,480 req/s, capacity 1,600 req/s"
+fn cause(cause: &Cause) -> String {
+    let from = cause.from_s.map_or_else(String::new, |from| format!(" from {}", format::clock(from)));
+    let evidence: Vec<String> = cause.evidence.iter().map(evidence).collect();
+    let colon = if evidence.is_empty() { "" } else { ": " };
+    format!("{}{from}{colon}{}", cause.claim, evidence.join("; "))
+}
+
+fn evidence(evidence: &Evidence) -> String {
+    match evidence {
+        // Callers that wait for responses limit the load to the capacity.
+        Evidence::Load { capacity, demand } if (demand / capacity - 1.0).abs() < 0.01 => {
+            format!("running at its capacity of {}", rate(*capacity))
+        }
+        Evidence::Load { capacity, demand } => format!("load {}, capacity {}", rate(*demand), rate(*capacity)),
+        Evidence::Amplified { times, by } => format!("load amplified {times:.1}x by {}", by.join(" and ")),
+        Evidence::Changed { what, unit, before, during } => {
+            let moved = if during > before { "rose" } else { "fell" };
+            let [before, during] = [*before, *during].map(|value| match unit.as_str() {
+                "ms" => format::milliseconds(value),
+                "%" => percent(value / 100.0),
+                "1/s" => format!("{}/s", rough(value)),
+                _ => rough(value),
+            });
+            format!("{what} {moved} from {before} to {during}")
+        }
+        Evidence::Share { share, of } => format!("{} {of}", percent(*share)),
+        Evidence::Backlog { from_s } => format!("draining its backlog from {}", format::clock(*from_s)),
+        Evidence::Seen(text) => text.clone(),
+    }
+}
+
+/// A whole percentage, unless that would show a small share as 0%.
+fn percent(share: f64) -> String {
+    if share > 0.0 && share <= 0.005 { format::percent(100.0 * share) } else { format!("{:.0}%", 100.0 * share) }
+}
+
+/// A request rate: "1,600 req/s".
+pub(super) fn rate(value: f64) -> String {
+    format!("{} req/s", rough(value))
+}
+
+/// At most three significant digits, because these are means over a period whose ends are approximate.
+fn rough(value: f64) -> String {
+    if value < 10.0 {
+        return format::trimmed(value, if value < 1.0 { 2 } else { 1 });
+    }
+    let grain = 10_u64.pow((value as u64).ilog10().saturating_sub(2)) as f64;
+    format::grouped((value / grain).round() * grain, 0)
+}

@@ -1,0 +1,88 @@
+//! Describes the trigger of an incident, and says whether it is inferred or confirmed by counterfactual runs.
+
+use sim_core::results::Results;
+use sim_core::trigger::{Attribution, Event, Role, Status};
+
+use super::incident::Fact;
+use crate::format;
+
+/// The most events that one line names.
+const NAMED_MAX: usize = 4;
+
+/// Describes the trigger of the incident with this index in [`Results::troubles`], in labelled sentences such as
+/// "Trigger: fault Slow database (confirmed): the incident disappears without it."
+///
+/// Returns `None` if there is no such incident, or nothing is known about its trigger.
+pub fn describe_trigger(results: &Results, index: usize) -> Option<String> {
+    results.troubles.get(index)?;
+    let sentences: Vec<String> =
+        facts(results, index).iter().map(|(label, text)| format!("{label}: {text}.")).collect();
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+/// The facts about the trigger of the incident with this index.
+pub(crate) fn facts(results: &Results, index: usize) -> Vec<Fact> {
+    let Some(found) = results.triggers().into_iter().find(|found| found.incident == index) else {
+        return Vec::from_iter(results.troubles[index].trigger.clone().map(|trigger| ("Preceded by", trigger)));
+    };
+    let list = |label, role, describe: &dyn Fn(&Event) -> String, rest: &str| {
+        let events: Vec<String> = found.with_role(role).map(describe).collect();
+        (!events.is_empty()).then(|| (label, format!("{}{rest}", format::list(&events, NAMED_MAX))))
+    };
+    let name = |event: &Event| event.description.clone();
+    let caveat = if found.status == Status::Inferred { " (inferred)" } else { " (inferred, could not be tested)" };
+    let facts = [
+        conclusion(&found).map(|text| ("Trigger", text)),
+        list("Preceded by", Role::Suspect, &name, caveat),
+        list("Made worse by", Role::Aggravates, &with_effect, ""),
+        list("Ruled out", Role::Refuted, &name, ": the incident also occurs without it"),
+        list("Not tested", Role::Untested, &name, ", individually"),
+    ];
+    facts.into_iter().flatten().collect()
+}
+
+/// What the counterfactual runs showed. `None` for an inferred trigger, which has its own line.
+fn conclusion(found: &Attribution) -> Option<String> {
+    let causes: Vec<String> = found.with_role(Role::Cause).map(|event| event.description.clone()).collect();
+    let all = if causes.len() == 2 { "both" } else { "all of them" };
+    let effect = match found.joint_reduction {
+        Some(reduction) if reduction < 0.995 => format!("shrinks by {}", percent(reduction)),
+        _ => "disappears".to_owned(),
+    };
+    Some(match found.status {
+        Status::Inferred if found.events.is_empty() => "none found (inferred)".to_owned(),
+        Status::Inferred => return None,
+        Status::Confirmed => format!("{} (confirmed): the incident {effect} without it", causes.concat()),
+        Status::Together => {
+            format!("{} together (confirmed): removing any one prevents the incident", format::list(&causes, NAMED_MAX))
+        }
+        Status::Either => {
+            format!("{} (confirmed): the incident {effect} only if {all} are removed", causes.join(" or "))
+        }
+        Status::Contributes if causes.len() == 1 => {
+            format!("{} contributes (confirmed): the incident {effect} without it", causes.concat())
+        }
+        Status::Contributes => {
+            let each: Vec<String> = found.with_role(Role::Cause).map(with_effect).collect();
+            let jointly = found.joint_reduction.map(|_| format!(": the incident {effect} if {all} are removed"));
+            format!("{} contribute (confirmed){}", format::list(&each, NAMED_MAX), jointly.unwrap_or_default())
+        }
+        Status::NoEvent if found.joint_reduction.is_none() => {
+            "none (confirmed): there is no event to remove, so the cause is configuration or load".to_owned()
+        }
+        Status::NoEvent => "none (confirmed): the incident also occurs with all events removed, so the cause is \
+                            configuration or load"
+            .to_owned(),
+        _ => "not confirmed: the runs without each event were inconclusive".to_owned(),
+    })
+}
+
+/// "fault Slow database (40% smaller without it)".
+fn with_effect(event: &Event) -> String {
+    let effect = event.reduction.map(|reduction| format!(" ({} smaller without it)", percent(reduction)));
+    format!("{}{}", event.description, effect.unwrap_or_default())
+}
+
+fn percent(fraction: f64) -> String {
+    format!("{:.0}%", 100.0 * fraction)
+}

@@ -1,0 +1,108 @@
+//! The call graph by endpoint: which calls lead to a component, and which follow from a workload.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use language::layout::{Caller, Layout};
+use language::schema::{Step, walk};
+use models::component::{Component, ComponentId};
+use models::requests::plan::SiteId;
+
+/// A node of the call graph: an endpoint, a workload or a component.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::metrics) enum Node {
+    /// The indices of a service and of its endpoint.
+    Endpoint(usize, usize),
+    /// A workload or a component.
+    Other(Caller),
+}
+
+impl Node {
+    pub(in crate::metrics) fn component(id: ComponentId) -> Node {
+        Node::Other(Caller::Component(id))
+    }
+}
+
+/// A call, the use of a component, or the replacement of an endpoint in a new version.
+#[derive(Clone, Copy)]
+pub(in crate::metrics) struct Edge {
+    pub(in crate::metrics) from: Node,
+    pub(in crate::metrics) to: Node,
+    pub(in crate::metrics) site: Option<SiteId>,
+    /// Whether a fallback or a cache can respond if the call fails.
+    pub(in crate::metrics) is_optional: bool,
+}
+
+pub(in crate::metrics) struct Graph {
+    /// The edges by the node at which they end.
+    incoming: BTreeMap<Node, Vec<Edge>>,
+    /// The edges by the node at which they start.
+    outgoing: BTreeMap<Node, Vec<Edge>>,
+}
+
+impl Graph {
+    pub(in crate::metrics) fn new(layout: &Layout<'_>) -> Graph {
+        let scenario = layout.scenario;
+        let endpoint = |to: &str| scenario.resolve(to).map(|(service, endpoint)| Node::Endpoint(service, endpoint));
+        let mut edges = Vec::new();
+        // The sites of endpoints come first, in this order.
+        let mut callers = Vec::new();
+        for (service, settings) in scenario.services.values().enumerate() {
+            for (index, steps) in settings.endpoints.values().enumerate() {
+                let from = Node::Endpoint(service, index);
+                let mut cached: Vec<String> = Vec::new();
+                walk("", steps, &mut |path, step| {
+                    let is_optional = matches!(step, Step::Fallback { .. } | Step::FallbackOn { .. } | Step::Mirror(_))
+                        || cached.iter().any(|outer| path.starts_with(outer));
+                    callers.extend(step.calls().iter().map(|_| (from, is_optional)));
+                    if let Step::Use(usage) = step {
+                        let to = Node::component(layout.component(&usage.of));
+                        edges.push(Edge { from, to, site: None, is_optional: false });
+                        if matches!(scenario.components[&usage.of], Component::Cache(_)) {
+                            cached.push(path.to_owned());
+                        }
+                    }
+                });
+            }
+        }
+        let mut site = 0;
+        language::layout::each_call(scenario, &mut |caller, to, _| {
+            let (from, is_optional) = callers.get(usize::from(site)).copied().unwrap_or((Node::Other(caller), false));
+            edges.extend(endpoint(to).map(|to| Edge { from, to, site: Some(SiteId(site)), is_optional }));
+            site += 1;
+        });
+        for release in &scenario.releases {
+            for (old, new) in &release.version.endpoints {
+                let [from, to] = [old, new].map(|name| endpoint(&format!("{}/{name}", release.service)));
+                edges.extend(from.zip(to).map(|(from, to)| Edge { from, to, site: None, is_optional: false }));
+            }
+        }
+        let mut graph = Graph { incoming: BTreeMap::new(), outgoing: BTreeMap::new() };
+        for edge in edges {
+            graph.incoming.entry(edge.to).or_default().push(edge);
+            graph.outgoing.entry(edge.from).or_default().push(edge);
+        }
+        graph
+    }
+
+    /// The edges of all paths that end at `node`.
+    pub(in crate::metrics) fn above(&self, node: Node) -> Vec<Edge> {
+        follow(&self.incoming, node, |edge| edge.from)
+    }
+
+    /// The edges of all paths that start at `node`.
+    pub(in crate::metrics) fn below(&self, node: Node) -> Vec<Edge> {
+        follow(&self.outgoing, node, |edge| edge.to)
+    }
+}
+
+/// The `edges` that can be reached from `start`. `far_end` gives the node to which one of them leads.
+fn follow(edges: &BTreeMap<Node, Vec<Edge>>, start: Node, far_end: fn(&Edge) -> Node) -> Vec<Edge> {
+    let (mut seen, mut open, mut found) = (BTreeSet::from([start]), vec![start], Vec::new());
+    while let Some(node) = open.pop() {
+        for edge in edges.get(&node).into_iter().flatten() {
+            found.push(*edge);
+            open.extend(seen.insert(far_end(edge)).then(|| far_end(edge)));
+        }
+    }
+    found
+}

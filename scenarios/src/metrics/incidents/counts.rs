@@ -1,0 +1,191 @@
+//! Detects harm that is counted in events, such as dead letters or stale reads.
+//!
+//! Where every event is harm, events that are close together form one incident. Where a low rate is normal, an incident
+//! is a period that maximises the number of events above a threshold rate (a maximum-sum segment).
+
+use std::ops::Range;
+
+use sim_core::harm::Harm;
+use sim_core::results::DegradedPeriod;
+
+/// A pause ends an incident if it is longer than this fraction of the run, or this many seconds.
+const PAUSE: (f64, f64) = (0.05, 60.0);
+/// The number of operations that it takes to estimate a rate.
+const SAMPLES_MIN: f64 = 20.0;
+/// More separate groups of events than this are reported as one intermittent incident.
+const GROUPS_MAX: usize = 3;
+/// The normal rate is the lowest of this many equal parts of the run.
+const PARTS: usize = 8;
+/// A rate is raised from this multiple of the normal rate on.
+const RAISED: f64 = 2.0;
+/// A rise must be this many standard errors above the rate in the rest of the run.
+const SIGNIFICANT: f64 = 4.0;
+/// This many failures in one period are repeated failures.
+const FAILURES_MIN: f64 = 3.0;
+
+/// The thresholds that decide whether the rate of an event is harmful.
+struct RateThresholds {
+    /// The fewest events in an incident.
+    events: f64,
+    /// A lower rate is never harm.
+    floor: f64,
+    /// A higher rate is harm even if it is the normal one.
+    ceiling: f64,
+    /// The rate is taken over at least this many seconds.
+    window: f64,
+}
+
+impl RateThresholds {
+    fn for_harm(harm: Harm) -> RateThresholds {
+        match harm {
+            // A lost consumer always repeats a few seconds of work. The window keeps that below the floor.
+            Harm::Redelivery => RateThresholds { events: 5.0, floor: 0.1, ceiling: 0.25, window: 60.0 },
+            Harm::StaleReads => RateThresholds { events: 10.0, floor: 0.01, ceiling: 0.5, window: 10.0 },
+            _ => RateThresholds { events: 10.0, floor: 0.02, ceiling: 0.1, window: 10.0 },
+        }
+    }
+}
+
+/// Events and the operations of which they are a part, in each step.
+pub(super) struct Counts<'a> {
+    /// The start and end of each step, in seconds. Not empty.
+    pub(super) times: &'a [(f64, f64)],
+    pub(super) events: &'a [f64],
+    pub(super) total: &'a [f64],
+}
+
+fn sum(values: &[f64], steps: &Range<usize>) -> f64 {
+    values[steps.clone()].iter().sum()
+}
+
+impl Counts<'_> {
+    /// The incidents if every event is harm.
+    pub(super) fn every(&self, harm: Harm, subject: &str) -> Vec<DegradedPeriod> {
+        let mut groups = self.groups(0.0);
+        if groups.len() > GROUPS_MAX {
+            groups[0].end = groups[groups.len() - 1].end;
+            groups.truncate(1);
+        }
+        groups.iter().map(|steps| self.incident(harm, subject, steps)).collect()
+    }
+
+    /// The incidents if only a high or rising rate is harm, or any rate during repeated `failures`.
+    pub(super) fn rate(&self, harm: Harm, subject: &str, failures: &[f64]) -> Vec<DegradedPeriod> {
+        let limits = RateThresholds::for_harm(harm);
+        let level = (RAISED * self.normal_rate()).clamp(limits.floor, limits.ceiling);
+        let mut found = Vec::new();
+        for group in self.groups(SAMPLES_MIN) {
+            let before = found.len();
+            let mut open = vec![group.clone()];
+            while let Some(steps) = open.pop() {
+                let Some(best) = self.most_above(level, &steps) else { continue };
+                if sum(self.events, &best) >= limits.events {
+                    found.extend(self.is_harm(&best, &limits).then(|| self.incident(harm, subject, &best)));
+                    open.extend([best.end..steps.end, steps.start..best.start]);
+                }
+            }
+            let failed: f64 = failures.iter().take(group.end).skip(self.widened(&group, limits.window).start).sum();
+            if found.len() == before && failed >= FAILURES_MIN && sum(self.events, &group) >= limits.events {
+                found.push(self.incident(harm, subject, &group));
+            }
+        }
+        found
+    }
+
+    fn seconds(&self, steps: &Range<usize>) -> f64 {
+        if steps.is_empty() { 0.0 } else { self.times[steps.end - 1].1 - self.times[steps.start].0 }
+    }
+
+    fn all(&self) -> Range<usize> {
+        0..self.times.len()
+    }
+
+    /// The steps with events, split at pauses in which at least `samples` operations succeeded or nothing happened for
+    /// a long time.
+    fn groups(&self, samples: f64) -> Vec<Range<usize>> {
+        let pause = (PAUSE.0 * self.seconds(&self.all())).min(PAUSE.1).max(2.0 * self.seconds(&(0..1)));
+        let is_pause = |gap: Range<usize>| {
+            let seconds = self.seconds(&gap);
+            seconds > 10.0 * pause || (seconds > pause && sum(self.total, &gap) >= samples)
+        };
+        let mut groups: Vec<Range<usize>> = Vec::new();
+        for at in self.all().filter(|at| self.events[*at] > 0.0) {
+            match groups.last_mut() {
+                Some(group) if !is_pause(group.end..at) => group.end = at + 1,
+                _ => groups.push(at..at + 1),
+            }
+        }
+        groups
+    }
+
+    /// The rate in the best part of the run, plus a standard error because the lowest of several estimates is too low.
+    fn normal_rate(&self) -> f64 {
+        let size = self.times.len().div_ceil(PARTS);
+        let parts = self.events.chunks(size).zip(self.total.chunks(size));
+        let sums = parts.map(|(events, total)| (events.iter().sum::<f64>(), total.iter().sum::<f64>()));
+        let rates = sums.filter(|(_, total)| *total >= SAMPLES_MIN).map(|(events, all)| (events + events.sqrt()) / all);
+        rates.reduce(f64::min).unwrap_or(0.0)
+    }
+
+    /// The part of `steps` with the most events in excess of the rate `level`.
+    fn most_above(&self, level: f64, steps: &Range<usize>) -> Option<Range<usize>> {
+        let (mut best, mut most) = (None, 0.0);
+        let (mut start, mut excess) = (steps.start, 0.0);
+        for at in steps.clone() {
+            excess += self.events[at] - level * self.total[at];
+            if excess <= 0.0 {
+                (start, excess) = (at + 1, 0.0);
+            } else if excess > most {
+                (best, most) = (Some(start..at + 1), excess);
+            }
+        }
+        best
+    }
+
+    /// `steps`, extended on both sides to last `seconds` if the run is that long.
+    fn widened(&self, steps: &Range<usize>, seconds: f64) -> Range<usize> {
+        let mut steps = steps.clone();
+        while self.seconds(&steps) < seconds && steps != self.all() {
+            steps = steps.start.saturating_sub(1)..(steps.end + 1).min(self.times.len());
+        }
+        steps
+    }
+
+    /// Whether the rate in `steps` is above the ceiling, or has risen, by more than chance explains.
+    fn is_harm(&self, steps: &Range<usize>, limits: &RateThresholds) -> bool {
+        let steps = self.widened(steps, limits.window);
+        let (events, total) = (sum(self.events, &steps), sum(self.total, &steps));
+        let (all_events, all) = (sum(self.events, &self.all()), sum(self.total, &self.all()));
+        let (rate, overall, rest) = (events / total, all_events / all, all - total);
+        if rate < limits.floor {
+            return false;
+        }
+        // Random clusters of a steady rate below the ceiling must not count, so a part of the run needs a margin.
+        let margin = SIGNIFICANT * (limits.ceiling * (1.0 - limits.ceiling) / total).sqrt();
+        if overall >= limits.ceiling || rate >= limits.ceiling + margin {
+            return true;
+        }
+        let elsewhere = (all_events - events) / rest;
+        let error = (overall * (1.0 - overall) * (1.0 / total + 1.0 / rest)).sqrt();
+        // The period was chosen for its rate. Among frequent events, that takes a larger margin.
+        let margin = if elsewhere > limits.floor / 10.0 { 1.5 * SIGNIFICANT } else { SIGNIFICANT / 2.0 };
+        rest >= SAMPLES_MIN && rate >= RAISED * elsewhere && rate - elsewhere >= margin * error
+    }
+
+    fn incident(&self, harm: Harm, subject: &str, steps: &Range<usize>) -> DegradedPeriod {
+        let with_events: Vec<usize> = steps.clone().filter(|at| self.events[*at] > 0.0).collect();
+        // A quiet start or end shows nothing unless it is clearly longer than the pauses between the events.
+        let longest = with_events.windows(2).map(|pair| pair[1] - pair[0] - 1).max().unwrap_or(0);
+        let quiet = (2 * longest).clamp(2, (self.times.len() / 4).max(2));
+        let worst = with_events.iter().copied().reduce(|a, b| if self.events[b] > self.events[a] { b } else { a });
+        let worst = worst.unwrap_or(steps.start);
+        let [size, total] = [self.events, self.total].map(|values| sum(values, steps).round() as u64);
+        DegradedPeriod {
+            from_s: (steps.start > quiet).then(|| self.times[steps.start].0),
+            to_s: (self.times.len() - steps.end > quiet).then(|| self.times[steps.end - 1].1),
+            worst: ((self.events[worst] / self.total[worst]).min(1.0), self.times[worst].0),
+            in_bursts: 2 * with_events.len() < steps.len(),
+            ..super::incident(harm, subject, size, total)
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Finds the steps in which a rate of bad events is significantly elevated.
+//!
+//! A step can hold thousands of requests or none, so steps are pooled into segments of constant rate: neighbours are
+//! merged from the bottom up while a binomial likelihood-ratio test cannot tell them apart. Each segment is then tested
+//! against the background rate. Events are assumed to be independent, so a short burst counts as a real change.
+
+use std::ops::{Add, Range};
+
+use sim_core::order::Order;
+
+/// The log-likelihood ratios up to which neighbours are merged, in successive rounds. Merging the most similar first
+/// keeps the bounds of a change in place.
+const ROUNDS: [f64; 8] = [0.01, 0.25, 0.5, 1.0, 2.0, 4.0, 6.0, 9.0];
+/// The log-likelihood ratio that is significant for a segment, which was selected from many (one-sided p of 0.0001).
+const SIGNIFICANT: f64 = 7.0;
+/// Like [`SIGNIFICANT`], for a rate that is constant over the whole run (one-sided p of 0.007).
+const SIGNIFICANT_THROUGHOUT: f64 = 3.0;
+/// Within the budget, a rate is elevated from this multiple of the background rate.
+const ABOVE_BACKGROUND: f64 = 3.0;
+
+/// A number of bad events among all events.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::metrics) struct Count {
+    pub(in crate::metrics) bad: f64,
+    pub(in crate::metrics) all: f64,
+}
+
+impl Add for Count {
+    type Output = Count;
+
+    fn add(self, other: Count) -> Count {
+        Count { bad: self.bad + other.bad, all: self.all + other.all }
+    }
+}
+
+impl Count {
+    pub(in crate::metrics) fn sum(counts: &[Count]) -> Count {
+        counts.iter().fold(Count::default(), |sum, count| sum + *count)
+    }
+
+    /// The fraction of bad events; zero without events.
+    pub(in crate::metrics) fn rate(self) -> f64 {
+        if self.all > 0.0 { self.bad / self.all } else { 0.0 }
+    }
+
+    /// The log-likelihood ratio of the observed rate against `rate`.
+    fn evidence_against(self, rate: f64) -> f64 {
+        let term = |seen: f64, share: f64| if seen > 0.0 { seen * libm::log(seen / (share * self.all)) } else { 0.0 };
+        term(self.bad, rate) + term(self.all - self.bad, 1.0 - rate)
+    }
+}
+
+/// Consecutive steps with the same rate.
+#[derive(Clone, Debug)]
+pub(in crate::metrics) struct Segment {
+    pub(in crate::metrics) steps: Range<usize>,
+    pub(in crate::metrics) count: Count,
+}
+
+/// The rates that are accepted.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::metrics) struct Tolerance {
+    /// A lower rate is never elevated.
+    pub(in crate::metrics) floor: f64,
+    /// A lower rate is elevated only if it is well above the background rate.
+    pub(in crate::metrics) budget: f64,
+}
+
+/// Divides the steps into segments. Steps without events join the segment before them.
+pub(in crate::metrics) fn segments(counts: &[Count]) -> Vec<Segment> {
+    let single = |(at, count): (usize, &Count)| Segment { steps: at..at + 1, count: *count };
+    let mut segments: Vec<Segment> = counts.iter().enumerate().map(single).collect();
+    for limit in ROUNDS {
+        segments = merge(segments, limit);
+    }
+    for at in 1..segments.len() {
+        let (before, after) = segments.split_at_mut(at);
+        refine(counts, &mut before[at - 1], &mut after[0]);
+    }
+    segments
+}
+
+/// Merges neighbours whose [`difference`] is at most `limit`.
+fn merge(segments: Vec<Segment>, limit: f64) -> Vec<Segment> {
+    let mut merged: Vec<Segment> = Vec::new();
+    for mut segment in segments {
+        while let Some(before) = merged.pop_if(|before| difference(before.count, segment.count) <= limit) {
+            segment = Segment { steps: before.steps.start..segment.steps.end, count: before.count + segment.count };
+        }
+        merged.push(segment);
+    }
+    merged
+}
+
+/// Moves the bound between two segments to where they differ most. Merging places it only roughly if events are rare.
+fn refine(counts: &[Count], before: &mut Segment, after: &mut Segment) {
+    let (both, steps) = (before.count + after.count, before.steps.start..after.steps.end);
+    let (mut head, mut best) = (Count::default(), difference(before.count, after.count));
+    let rises = after.count.rate() > before.count.rate();
+    for bound in steps.start + 1..steps.end {
+        head = head + counts[bound - 1];
+        let tail = Count { bad: (both.bad - head.bad).max(0.0), all: (both.all - head.all).max(0.0) };
+        if (tail.rate() > head.rate()) == rises && difference(head, tail) > best + 1e-9 {
+            best = difference(head, tail);
+            *before = Segment { steps: steps.start..bound, count: head };
+            *after = Segment { steps: bound..steps.end, count: tail };
+        }
+    }
+}
+
+/// The log-likelihood ratio of two rates against a common one.
+fn difference(a: Count, b: Count) -> f64 {
+    let both = a + b;
+    let is_uniform = both.bad == 0.0 || both.bad >= both.all;
+    if is_uniform { 0.0 } else { a.evidence_against(both.rate()) + b.evidence_against(both.rate()) }
+}
+
+/// The segments whose rate is elevated, in order.
+pub(in crate::metrics) fn elevated(counts: &[Count], tolerance: Tolerance) -> Vec<Segment> {
+    if counts.iter().all(|count| count.bad == 0.0) {
+        return Vec::new();
+    }
+    let mut segments = segments(counts);
+    let accepted = tolerance.budget.min(ABOVE_BACKGROUND * background(&segments));
+    let (accepted, significant) =
+        if segments.len() == 1 { (tolerance.budget, SIGNIFICANT_THROUGHOUT) } else { (accepted, SIGNIFICANT) };
+    segments.retain(|Segment { count, .. }| {
+        count.rate() >= tolerance.floor && count.rate() > accepted && count.evidence_against(accepted) >= significant
+    });
+    segments
+}
+
+/// The median rate over all events.
+fn background(segments: &[Segment]) -> f64 {
+    let mut counts: Vec<Count> = segments.iter().map(|segment| segment.count).collect();
+    counts.order_by(|a, b| a.rate().total_cmp(&b.rate()));
+    let mut remaining = Count::sum(&counts).all / 2.0;
+    let median = counts.iter().find(|count| {
+        remaining -= count.all;
+        remaining <= 0.0
+    });
+    median.map_or(0.0, |count| count.rate())
+}

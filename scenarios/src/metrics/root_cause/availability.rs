@@ -1,0 +1,334 @@
+//! Why does a service have too few replicas that serve?
+//!
+//! The answer comes from the sampled states of its replicas, the reasons for which its pods terminated, and its desired
+//! replica count. A rollout is blamed only if none of these explains the missing replicas.
+
+use std::ops::Range;
+
+use language::layout::Caller;
+use models::component::Component;
+use models::component::database::replication::Replication;
+use models::consensus::ConsensusGroupId;
+use models::requests::attribution::{Kind, Part};
+use models::requests::plan::SiteId;
+use models::rollout::Rollout;
+use models::self_healing::{self, Affected, Incident};
+use models::service::ServiceId;
+use models::world::Gauge;
+use sim_core::metric_value::Better;
+use sim_core::root_cause::{Cause, Evidence};
+
+use super::call_graph::lease_store;
+use super::chain::Chain;
+use super::{Analysis, LIKELY, MENTIONED, name, ranked, versioned};
+
+impl Analysis<'_> {
+    /// Extends `chain` with the reason why a service's replicas are unavailable. Returns false if none is found.
+    pub(super) fn explain_missing(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let lacks_only_primary = self.narrow_to_primary(chain, id);
+        if lacks_only_primary && self.explain_lease_store(chain, id) {
+            return true;
+        }
+        if self.explain_lag_limit(chain, id) || !lacks_only_primary && self.explain_no_primary(chain, id) {
+            return true;
+        }
+        let is_pending = self.unschedulable(id).is_some_and(|cause| chain.push(cause, at));
+        let is_pending = self.stall(id).is_some_and(|cause| chain.push(cause, at)) || is_pending;
+        let down = self.replicas(id, |states| states.down);
+        let is_main = |count: f64| count > down;
+        let is_explained = is_main(self.replicas(id, |states| states.paused))
+            && self.extend_at(chain, Kind::Paused, at)
+            || is_main(self.replicas(id, |states| states.ejected)) && self.explain_ejection(chain, id)
+            || is_main(self.replicas(id, |states| states.unready)) && self.explain_readiness(chain, id)
+            || self.explain_container(chain, id)
+            || self.explain_terminations(chain, id)
+            || is_main(self.replicas(id, |states| states.lost)) && self.explain_lost_nodes(chain, id)
+            || self.explain_scale_in(chain, id)
+            || !is_pending && self.explain_rollout(chain, id);
+        // The surge pods of a rollout also wait for their containers, but no request depends on them.
+        let lacks_pods = is_explained && chain.part() == at && self.serving(id, &self.during) < 0.5;
+        if let Some(blocking) = self.blocking_container(id).filter(|_| lacks_pods) {
+            chain.root().evidence.push(Evidence::Seen(blocking.claim));
+        }
+        is_pending || is_explained || lacks_only_primary
+    }
+
+    /// The mean number of a service's replicas that can serve requests.
+    pub(super) fn serving(&self, id: ServiceId, steps: &Range<usize>) -> f64 {
+        let (running, (desired, ready)) = (self.gauge(id, Gauge::Running, steps), self.desired_and_ready(id, steps));
+        // A container runs while its process is still starting.
+        let ready = if desired > 0.0 { ready.min(running) } else { running };
+        (ready - self.over(steps.clone()).replicas(id, |states| states.ejected + states.paused)).max(0.0)
+    }
+
+    /// Adds that no replica of a database takes over, because all of them exceed the lag limit for a failover.
+    fn explain_lag_limit(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let declined = || self.steps().iter().flat_map(|step| &step.declined).filter(|offer| offer.service == id);
+        let (Some(first), Some(last)) = (declined().next(), declined().next_back()) else { return false };
+        // If another replica is recent enough, it takes over within one round of offers.
+        if last.at.since(first.at).as_secs_f64() < LIKELY * self.seconds(&self.during) {
+            return false;
+        }
+        let (at, lag) = (Part::Service(id), declined().map(|offer| offer.lag).min().unwrap_or(first.lag));
+        let claim = format!("the replicas of {} lag too much to replace its primary", name(self.layout, at));
+        let lag = lag.count() as f64 / f64::from(1 << 20);
+        let seen = format!("the closest is {lag:.1} MiB behind, and `maximum_lag_on_failover` is {}", first.limit);
+        chain.push(self.finding("failover lag limit", at, claim, vec![Evidence::Seen(seen)]), at)
+    }
+
+    /// Replaces the claim that a database has no available replica if only its primary is missing.
+    fn narrow_to_primary(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let is_too_wide =
+            chain.part() == at && chain.root().kind == Kind::NoBackend.label() && self.serving(id, &self.during) >= 0.5;
+        let Some(cause) = self.no_primary(id).filter(|_| is_too_wide) else { return false };
+        let cause = Cause { kind: cause.kind, claim: cause.claim, ..chain.root().clone() };
+        chain.replace_root(cause, at);
+        true
+    }
+
+    /// Adds that a single-leader database has no primary, if that is so.
+    pub(super) fn explain_no_primary(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let is_new = self.no_primary(id).is_some_and(|cause| chain.push(cause, Part::Service(id)));
+        // Without a standby, the question is not why no failover came, but why the only replica is gone.
+        if is_new && !self.explain_lease_store(chain, id) && !self.has_standby(id) {
+            _ = self.explain_terminations(chain, id) || self.explain_rollout(chain, id);
+        }
+        is_new
+    }
+
+    /// Whether a database has more replicas than shards.
+    fn has_standby(&self, id: ServiceId) -> bool {
+        let shards = self.layout.scenario.shards_of(name(self.layout, Part::Service(id)));
+        self.service(id).replica_count() > u32::from(shards)
+    }
+
+    /// Adds that the store with the leader lock of a database has no leader. The primary then cannot renew its lease
+    /// and steps down, and no other replica can take over.
+    fn explain_lease_store(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let (Some(store), Some(first)) =
+            (lease_store(self.layout, id), self.first_step_with(id, |states| states.leaderless))
+        else {
+            return false;
+        };
+        let group = ConsensusGroupId::Component(store);
+        let during = self.leaderless(group);
+        // The database can take longer to recover than the store.
+        if during.is_none() && self.over(self.lead_up(first)).leaderless(group).is_none() {
+            return false;
+        }
+        let at = Part::Component(store);
+        let [store, database] = [at, Part::Service(id)].map(|part| name(self.layout, part));
+        let claim = format!("{store} has lost its leader, so no replica of {database} can hold the leader lease");
+        chain.push(self.finding("no leader", at, claim, during.into_iter().collect()), at)
+    }
+
+    fn no_primary(&self, id: ServiceId) -> Option<Cause> {
+        let (scenario, at) = (self.layout.scenario, Part::Service(id));
+        let has_primary = scenario.components.iter().any(|(name, component)| {
+            matches!(component, Component::Database(data) if matches!(data.replication, Replication::Leader(_)))
+                && scenario.keeps(self.service(id), name)
+        });
+        let first = self.first_step_with(id, |states| states.leaderless).filter(|_| has_primary)?;
+        let mut elections = self.measure.cluster.elected.0.iter();
+        let failover = elections.find(|(time, pod)| self.is_pod_of(*pod, id) && time.as_secs_f64() > self.time(first));
+        let end = match failover {
+            Some((time, _)) => {
+                let seconds = time.as_secs_f64().round() as u64;
+                format!("until the failover at {}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
+            }
+            None if !self.has_standby(id) => "and no standby".to_owned(),
+            None => "and no other replica takes over".to_owned(),
+        };
+        let claim = format!("{} has no primary {end}", name(self.layout, at));
+        let evidence = self.termination_evidence(id, &(first..self.during.end)).into_iter().collect();
+        Some(self.finding("no primary", at, claim, evidence))
+    }
+
+    fn explain_ejection(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let by = if self.service(id).outliers.is_some() { "outlier detection" } else { "passive health checking" };
+        let claim = format!("{by} has ejected replicas of {}", name(self.layout, at));
+        let evidence = vec![self.count(id, self.replicas(id, |states| states.ejected), "ejected")];
+        if !chain.push(self.finding("ejection", at, claim, evidence), at) {
+            return false;
+        }
+        let first = self.first_step_with(id, |states| states.ejected).unwrap_or(self.during.start);
+        let earlier = self.over(self.lead_up(first));
+        earlier.extend_by_any(chain, earlier.failures(&self.sites_to(id), &|cause| cause.kind != Kind::NoBackend));
+        true
+    }
+
+    fn explain_readiness(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let first = self.first_step_with(id, |states| states.unready).unwrap_or(self.during.start);
+        let probed = self.over(self.lead_up(first).start..self.during.end);
+        // A pod that has just started is unready until its first probe, without any probe having failed.
+        if probed.failures(&self.probes_of(id), &|cause| cause.kind != Kind::Refused).is_empty() {
+            return false;
+        }
+        let claim = format!("the readiness probe of {} fails", name(self.layout, at));
+        let evidence = vec![self.count(id, self.replicas(id, |states| states.unready), "unready")];
+        let is_new = chain.push(self.finding("readiness probe", at, claim, evidence), at);
+        if is_new {
+            self.explain_probes(chain, id, first);
+        }
+        is_new
+    }
+
+    /// Adds what failed a service's probes, which took effect in step `first`.
+    fn explain_probes(&self, chain: &mut Chain, id: ServiceId, first: usize) {
+        let earlier = self.lead_up(first);
+        _ = [earlier.clone(), earlier.start..self.during.end.max(earlier.end)].into_iter().any(|steps| {
+            let part = self.over(steps);
+            part.extend_by_any(chain, part.failures(&self.probes_of(id), &|cause| cause.kind != Kind::Refused))
+        });
+    }
+
+    fn probes_of(&self, id: ServiceId) -> Vec<SiteId> {
+        self.sites(&|caller, callee| caller == Caller::Probes && callee == id)
+    }
+
+    fn explain_terminations(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let steps = self.during.start.saturating_sub(1)..self.during.end;
+        let Some(&(cause, _)) = self.incidents(id, &steps).first() else { return false };
+        let matching: Vec<Incident> =
+            self.terminations(id, &steps).into_iter().filter(|termination| termination.cause == cause).collect();
+        let sets = matching
+            .iter()
+            .filter_map(|termination| if let Affected::Pod(set, _) = termination.affected { Some(set) } else { None });
+        let sets = ranked(sets.map(|set| (set, 1.0)));
+        let version = sets.first().map(|(set, _)| *set).filter(|set| sets.len() == 1 && self.is_released(*set));
+        let at = Part::Service(id);
+        let pods = format!("pods of {}", versioned(self.layout, at, version));
+        let what = match cause {
+            self_healing::Cause::Crash => "crash",
+            self_healing::Cause::OutOfMemory => "are OOM-killed",
+            self_healing::Cause::StartupProbe => "are restarted by their startup probe",
+            self_healing::Cause::LivenessProbe => "are restarted by their liveness probe",
+            self_healing::Cause::NodeLost => "are lost with their nodes",
+            self_healing::Cause::NodePressure => "are evicted from nodes that are short of memory",
+            self_healing::Cause::Preempted => "are preempted",
+            self_healing::Cause::Drained => "are evicted by a node drain",
+            self_healing::Cause::Reclaimed => "are lost with reclaimed spot nodes",
+            self_healing::Cause::Killed => "are killed",
+            self_healing::Cause::MissingDependency => "cannot start without a dependency",
+        };
+        let evidence = self.termination_evidence(id, &steps).into_iter().collect();
+        if !chain.push(self.finding(&cause.label().replace('_', " "), at, format!("{pods} {what}"), evidence), at) {
+            return false;
+        }
+        let first = self
+            .step_at(matching.iter().map(|termination| termination.since.as_secs_f64()).fold(f64::INFINITY, f64::min));
+        match cause {
+            self_healing::Cause::LivenessProbe | self_healing::Cause::StartupProbe => {
+                Analysis { counted: Some(id), ..self.clone() }.explain_probes(chain, id, first);
+            }
+            self_healing::Cause::OutOfMemory => self.explain_memory(chain, id, first),
+            self_healing::Cause::MissingDependency => {
+                let lacked =
+                    self.measure.cluster.missing_dependencies.0.iter().filter(|(_, (pod, _))| self.is_pod_of(*pod, id));
+                if let Some((needed, _)) = ranked(lacked.map(|(_, (_, needed))| (*needed, 1.0))).first() {
+                    self.extend_at(chain, Kind::NoBackend, Part::Service(*needed));
+                }
+            }
+            _ => {}
+        }
+        true
+    }
+
+    /// Adds why requests piled up in a service, if they filled its memory before the OOM kill in step `first`.
+    fn explain_memory(&self, chain: &mut Chain, id: ServiceId, first: usize) {
+        let Some(memory) = self.service(id).memory else { return };
+        chain.root().evidence.push(Evidence::Seen(format!("the memory limit is {}", memory.limit)));
+        let held = |steps: &Range<usize>| {
+            (self.gauge(id, Gauge::Busy, steps) + self.gauge(id, Gauge::Waiting, steps))
+                / self.gauge(id, Gauge::Running, steps)
+        };
+        let earlier = self.over(first.saturating_sub(2)..first + 1);
+        let peak = earlier.during.clone().map(|step| held(&(step..step + 1))).fold(0.0, f64::max);
+        let room = memory.limit.count().saturating_sub(memory.base.count()) as f64;
+        if peak * memory.per_request.count() as f64 >= MENTIONED * room && peak > 2.0 * earlier.before(held) {
+            earlier.extend_at(chain, Kind::Queue, Part::Service(id));
+        }
+    }
+
+    fn explain_lost_nodes(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let claim = format!("replicas of {} are on lost nodes", name(self.layout, at));
+        chain.push(self.finding(Kind::LostNode.label(), at, claim, Vec::new()), at)
+    }
+
+    fn explain_scale_in(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let desired = |steps: &Range<usize>| self.desired_and_ready(id, steps).0;
+        self.changed("desired replica count", "", Better::Higher, &self.during, desired).is_some_and(|fell| {
+            let claim = format!("{} was scaled in", name(self.layout, at));
+            chain.push(self.finding("scale-in", at, claim, vec![fell]), at)
+        })
+    }
+
+    fn explain_rollout(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let (at, from, to) = (Part::Service(id), self.time(self.during.start), self.time(self.during.end));
+        let mut active = self.measure.releases.releases.iter().filter(|(_, meter)| {
+            meter.began.is_some_and(|began| began.as_secs_f64() <= to)
+                && meter.ended.is_none_or(|(ended, _)| ended.as_secs_f64() >= from)
+        });
+        let found = active.find_map(|(release, _)| {
+            let index = usize::from(release.0);
+            let settings = self.layout.scenario.releases.get(index)?;
+            (self.layout.service(&settings.service) == id).then_some((&self.layout.releases[index], settings))
+        });
+        let Some((release, settings)) = found else { return false };
+        let cause = match settings.rollout.as_ref().or(self.service(id).rollout.as_ref()) {
+            Some(Rollout::Recreate(_)) => {
+                let claim = format!("the Recreate rollout of {release} stops all pods before it starts new ones");
+                self.finding("rollout", at, claim, Vec::new())
+            }
+            _ => {
+                let claim = format!("the rollout of {release} replaces its pods");
+                // An autoscaler starts and stops pods too.
+                let is_certain = !self.layout.scenario.is_scaled(self.service(id));
+                Cause { is_certain, ..self.finding("rollout", at, claim, Vec::new()) }
+            }
+        };
+        chain.push(cause, at)
+    }
+
+    /// "83% of its replicas are ejected on average".
+    fn count(&self, id: ServiceId, count: f64, state: &str) -> Evidence {
+        let share = count / self.gauge(id, Gauge::Running, &self.during).max(count);
+        Evidence::Share { share, of: format!("of its replicas are {state} on average") }
+    }
+
+    pub(super) fn is_pod_of(&self, affected: Affected, id: ServiceId) -> bool {
+        matches!(affected, Affected::Pod(set, _) if self.layout.pods[usize::from(set.0)].service == id)
+    }
+
+    /// The terminations of a service's pods from which it had not recovered before `steps`.
+    fn terminations(&self, id: ServiceId, steps: &Range<usize>) -> Vec<Incident> {
+        let all = self.measure.cluster.recoveries.0.iter().map(|(until, (recovery, _))| (until, recovery.incident));
+        let matching = all.filter(|(until, incident)| {
+            self.is_pod_of(incident.affected, id)
+                && incident.since.as_secs_f64() <= self.time(steps.end)
+                && until.as_secs_f64() >= self.time(steps.start)
+        });
+        matching.map(|(_, incident)| incident).collect()
+    }
+
+    /// The reasons for a service's pod terminations in `steps`, each with its count. The most frequent comes first.
+    pub(super) fn incidents(&self, id: ServiceId, steps: &Range<usize>) -> Vec<(self_healing::Cause, f64)> {
+        ranked(self.terminations(id, steps).into_iter().map(|incident| (incident.cause, 1.0)))
+    }
+
+    /// "3 pod terminations (crash)".
+    pub(super) fn termination_evidence(&self, id: ServiceId, steps: &Range<usize>) -> Option<Evidence> {
+        let describe = |(cause, count): (self_healing::Cause, f64)| {
+            let noun = if count == 1.0 { "termination" } else { "terminations" };
+            format!("{count} pod {noun} ({})", cause.label().replace('_', " "))
+        };
+        let reasons: Vec<String> = self.incidents(id, steps).into_iter().take(2).map(describe).collect();
+        (!reasons.is_empty()).then(|| Evidence::Seen(reasons.join(", ")))
+    }
+}

@@ -1,0 +1,170 @@
+//! Explains lost writes and stale reads.
+
+use language::layout::Caller;
+use models::chaos::{Hits, Named};
+use models::component::database::Persistence;
+use models::component::database::replication::Replication;
+use models::component::{Component, ComponentId};
+use models::requests::attribution::Part;
+use models::service::ServiceId;
+use sim_core::metric;
+
+use super::{Chain, Finding, LOOKBACK, rise};
+use crate::metrics::root_cause::{Analysis, name};
+
+impl Analysis<'_> {
+    pub(super) fn why_lost(&self, id: ComponentId) -> Chain {
+        let (at, settings) = self.settings_of(id);
+        let finding = |kind, claim| self.found(kind, Part::Component(id), claim);
+        if self.is_restored(id) {
+            return finding("restore", format!("{at} was restored from a backup that lacks later writes")).root();
+        }
+        if self.was_applied(&|named| matches!(named, Named::Emptied(name) if name == at)) {
+            return finding("flush", format!("a fault destroyed the contents of {at}")).root();
+        }
+        let recent = self.looking_back(LOOKBACK);
+        let hosts = self.hosts(id);
+        let outage = || hosts.iter().find_map(|host| recent.outage(*host)).map(Finding::root).unwrap_or_default();
+        let is_volatile = |replication: &Replication| match replication {
+            Replication::Leader(leader) => leader.effective_persistence() != Persistence::AppendOnly,
+            _ => false,
+        };
+        match settings {
+            Component::Database(database) if is_volatile(&database.replication) && !recent.has_election(&hosts) => {
+                let claim = format!("a leader of {at} restarted without its unsaved data and kept its role");
+                finding("restart without persistence", claim).or_deeper(outage())
+            }
+            Component::Database(_) if self.count_of(id, metric::DESTROYED) > self.count_of(id, metric::LOST) => {
+                finding("lost replicas", format!("a shard of {at} lost all of its replicas")).or_deeper(outage())
+            }
+            Component::Database(database) => match &database.replication {
+                Replication::Leader(_) => {
+                    let claim = format!("{at} failed over to a replica that had not received all acknowledged writes");
+                    finding("failover", claim).or_deeper(outage())
+                }
+                Replication::Quorum(_) if self.count_of(id, "conflicts") > 0.0 => {
+                    let claim = format!("concurrent writes to {at} overwrite each other (last writer wins)");
+                    let partition = hosts.iter().find_map(|host| self.network_fault(*host));
+                    finding("write conflict", claim).or_deeper(partition.map(Finding::root).unwrap_or_default())
+                }
+                _ => finding("lost replicas", format!("{at} lost the only replicas of some writes")).because(outage()),
+            },
+            Component::Cache(_) => {
+                let claim = format!("{at} acknowledges writes before they reach the origin (write-behind)");
+                let calls = hosts.iter().flat_map(|host| self.sites(&|caller, _| caller == Caller::Service(*host)));
+                let failing: Vec<_> = calls.filter(|site| self.failed_attempts(&[*site]) > 0.0).collect();
+                let origin = Some(self.explain_calls(&failing)).filter(|(why, _)| !why.chain.is_empty());
+                finding("write-behind", claim).or_deeper(origin.unwrap_or_else(outage))
+            }
+            _ => outage(),
+        }
+    }
+
+    pub(super) fn why_stale(&self, id: ComponentId) -> Chain {
+        let ((at, _), readings) = (self.settings_of(id), self.readings_of(id));
+        let hosts = self.hosts(id);
+        let (counts, seconds): (Vec<f64>, Vec<f64>) = readings.durations("lag").into_iter().unzip();
+        let (reads, lag) = (self.rates_of(&counts), self.rates_of(&seconds));
+        let lag = rise("replication lag", "ms", (1e3 * lag.0 / reads.0, 1e3 * lag.1 / reads.1));
+        let claim = format!("reads of {at} go to replicas that lag behind");
+        let symptom = self.found("replica lag", Part::Component(id), claim).with(lag);
+        if self.onset == 0 {
+            return symptom.root();
+        }
+        let recent = self.looking_back(LOOKBACK);
+        let lost = readings.series(&[metric::DESTROYED]);
+        if let Some(step) = (0..=self.onset.min(lost.len() - 1)).rfind(|step| lost[*step] > 0.0) {
+            let claim = format!("reads of {at} miss data that was lost");
+            return self
+                .found("lost data", Part::Component(id), claim)
+                .or_deeper(self.over(step..step + 1).why_lost(id));
+        }
+        if let Some(evidence) = rise("write rate", "1/s", self.rates_of(&readings.series(&["writes"]))) {
+            return symptom.or_deeper(self.why_more_traffic(id, "writes", evidence));
+        }
+        let cause = hosts.iter().find_map(|host| {
+            let fault = self.network_fault(*host).or_else(|| recent.outage(*host)).map(Finding::root);
+            fault.or_else(|| Some(self.explain_service(*host)).filter(|(why, _)| !why.chain.is_empty()))
+        });
+        // The members of a store are not replicas of a service.
+        let cut_off = || {
+            let fault =
+                self.active_fault(Part::Component(id), &|hits| hits == Hits::Messages).filter(|_| hosts.is_empty())?;
+            let claim = format!("the network cuts members of {at} off from their leader (fault {fault})");
+            Some(self.found("network", Part::Component(id), claim).certain_if(false).root())
+        };
+        symptom.or_deeper(cause.or_else(cut_off).unwrap_or_default())
+    }
+
+    /// Whether one of these services elected a leader during the period.
+    fn has_election(&self, services: &[ServiceId]) -> bool {
+        let within = self.time(self.during.start)..=self.time(self.during.end);
+        self.measure.cluster.elected.0.iter().any(|(time, pod)| {
+            within.contains(&time.as_secs_f64()) && services.iter().any(|service| self.is_pod_of(*pod, *service))
+        })
+    }
+
+    /// Whether a restore from a backup finished during the incident.
+    fn is_restored(&self, id: ComponentId) -> bool {
+        self.count_of(id, "rpo") + self.count_of(id, "rto") > 0.0
+    }
+
+    /// The services whose replicas hold the data of a component.
+    fn hosts(&self, id: ComponentId) -> Vec<ServiceId> {
+        let (scenario, (at, settings)) = (self.layout.scenario, self.settings_of(id));
+        let mut users = self.users_of(id);
+        users.retain(|user| {
+            settings.divides(1).is_none() || scenario.keeps(&scenario.services[usize::from(user.0)], at)
+        });
+        users.retain(|_| settings.group().is_none());
+        users
+    }
+
+    /// Whether a fault or operator action whose named target satisfies `predicate` was applied during the incident.
+    fn was_applied(&self, predicate: &dyn Fn(Named<'_>) -> bool) -> bool {
+        let (specs, chaos) = (self.layout.scenario.injections().collect::<Vec<_>>(), &self.measure.chaos);
+        let faults = chaos.injections.iter().map(|record| (record.fault, record.begun));
+        let within = self.time(self.during.start)..=self.time(self.during.end);
+        let mut all = faults.chain(chaos.actions.iter().map(|action| (action.action, action.done)));
+        all.any(|(id, at)| within.contains(&at.as_secs_f64()) && predicate(specs[usize::from(id.0)].what.names()))
+    }
+
+    /// The termination or fault that made replicas of a service unavailable, if any.
+    fn outage(&self, id: ServiceId) -> Option<Finding> {
+        let at = name(self.layout, Part::Service(id));
+        let causes = self.incidents(id, &self.during);
+        let terminated = causes.first().map(|(cause, _)| {
+            let claim = format!("replicas of {at} terminated ({})", cause.label().replace('_', " "));
+            self.found("terminated replica", Part::Service(id), claim)
+        });
+        let is_outage = |hits| matches!(hits, Hits::Pods | Hits::Nodes | Hits::Zones | Hits::Regions);
+        terminated.or_else(|| self.network_fault(id)).or_else(|| {
+            let fault = self.active_fault(Part::Service(id), &is_outage)?;
+            let claim = format!("replicas of {at} are unavailable or slow (fault {fault})");
+            Some(self.found("unavailable replica", Part::Service(id), claim).certain_if(false))
+        })
+    }
+
+    /// A network fault that may have held up replication. Replication traffic is not traced, so it is only likely.
+    fn network_fault(&self, id: ServiceId) -> Option<Finding> {
+        let fault = self.active_fault(Part::Service(id), &|hits| hits == Hits::Messages)?;
+        let at = name(self.layout, Part::Service(id));
+        let claim = format!("the network delays or cuts replication between replicas of {at} (fault {fault})");
+        Some(self.found("network", Part::Service(id), claim).certain_if(false))
+    }
+
+    /// The name of the last fault that satisfies `predicate`, was active during the incident and can hit `part`.
+    fn active_fault(&self, part: Part, predicate: &dyn Fn(Hits) -> bool) -> Option<&str> {
+        let specs: Vec<_> = self.layout.scenario.injections().collect();
+        let (at, from) = (name(self.layout, part), self.time(self.during.start));
+        let until = self.time((self.onset + 1).min(self.during.end));
+        let record = self.measure.chaos.injections.iter().rfind(|record| {
+            let spec = &specs[usize::from(record.fault.0)];
+            predicate(spec.what.hits())
+                && [spec.target, spec.from].iter().all(|side| side.service.as_ref().is_none_or(|name| name == at))
+                && record.begun.as_secs_f64() <= until
+                && record.ended.is_none_or(|ended| ended.as_secs_f64() >= from)
+        })?;
+        Some(&self.layout.faults[usize::from(record.fault.0)])
+    }
+}

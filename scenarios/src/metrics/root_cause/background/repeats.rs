@@ -1,0 +1,111 @@
+//! Explains repeated operations by the retries, hedges or redeliveries above them, and degraded responses by the calls
+//! that fail below them.
+
+use language::layout::Caller;
+use models::component::{Component, ComponentId};
+use models::requests::attribution::{Part, Repeat};
+use models::requests::plan::SiteId;
+use models::requests::workload::WorkloadId;
+use sim_core::root_cause::Evidence;
+
+use super::{Chain, RISEN};
+use crate::metrics::incidents::call_paths::{Graph, Node};
+use crate::metrics::mean;
+use crate::metrics::root_cause::{Analysis, CERTAIN, name, ranked};
+
+/// Look-back periods, in seconds, for the attempts that caused repeated operations. The shortest period that accounts
+/// for the operations is used.
+const IN_FLIGHT: [f64; 4] = [10.0, 60.0, 300.0, 1_800.0];
+
+impl Analysis<'_> {
+    /// The sources of extra attempts at `sites`, each with their number. `None` stands for redelivery.
+    fn repeat_sources(&self, sites: &[SiteId]) -> Vec<((SiteId, Option<Repeat>), f64)> {
+        let resent = self.steps().iter().flat_map(|step| &step.repeats).filter(|((site, _), _)| sites.contains(site));
+        let resent = resent.map(|(&(site, how), count)| ((site, Some(how)), *count as f64));
+        let redelivered = sites.iter().filter_map(|site| {
+            let Caller::Component(queue) = self.layout.sites[usize::from(site.0)].caller else { return None };
+            Some(((*site, None), self.redeliveries(queue).0))
+        });
+        ranked(resent.chain(redelivered))
+    }
+
+    pub(super) fn why_repeated(&self, id: ComponentId, size: f64) -> Chain {
+        let (at, settings) = self.settings_of(id);
+        let sites: Vec<SiteId> =
+            Graph::new(self.layout).above(Node::component(id)).iter().filter_map(|edge| edge.site).collect();
+        let is_enough = |recent: &Analysis<'_>| {
+            recent.repeat_sources(&sites).iter().map(|(_, count)| count).sum::<f64>() >= size / 2.0
+        };
+        let mut periods = IN_FLIGHT.iter().map(|seconds| self.looking_back(*seconds));
+        let recent = periods.find(is_enough).unwrap_or_else(|| self.clone());
+        let sources = recent.repeat_sources(&sites);
+        let no_keys = matches!(settings, Component::Ledger(ledger) if !ledger.once);
+        let symptom = self
+            .found("repeated operation", Part::Component(id), format!("{at} runs operations again"))
+            .with(no_keys.then(|| Evidence::Seen("it has no idempotency keys".to_owned())));
+        let Some(&((site, how), count)) = sources.first() else { return symptom.because(Chain::default()) };
+        let is_certain = count >= CERTAIN * sources.iter().map(|(_, count)| count).sum::<f64>();
+        let (caller, callee) = (self.layout.sites[usize::from(site.0)].caller, self.callee(site));
+        let (from, to) = (self.layout.caller(caller), name(self.layout, Part::Service(callee)));
+        let (mut why, root) = match (caller, how) {
+            (Caller::Component(queue), None) => recent.why_redelivered(queue),
+            (_, Some(Repeat::Shadow)) => {
+                let claim = format!("shadow traffic to {to} repeats requests");
+                self.found("shadow traffic", Part::Service(callee), claim).root()
+            }
+            (_, how) => {
+                let how = how.unwrap_or(Repeat::Retry);
+                let claim = format!("{} from {from} to {to} repeat requests that are not idempotent", how.label());
+                let mut source = self.found(how.label(), Part::Service(callee), claim);
+                source.cause.at = from.to_owned();
+                source.at = if let Caller::Service(id) = caller { Some(Part::Service(id)) } else { None };
+                // Hedges are sent at the normal latency too, so only a change of latency is a deeper cause.
+                let has_cause = how == Repeat::Retry || self.has_slowed_down(site);
+                source.or_deeper(if has_cause { recent.explain_calls(&[site]) } else { Chain::default() })
+            }
+        };
+        why.chain.iter_mut().take(1).for_each(|cause| cause.is_certain &= is_certain);
+        symptom.because((why, root))
+    }
+
+    /// Whether the latency of the callee of `site` has risen.
+    fn has_slowed_down(&self, site: SiteId) -> bool {
+        let calls = &self.measure.services[usize::from(self.callee(site).0)].calls.steps;
+        let p95 = |steps: &std::ops::Range<usize>| {
+            mean(calls[steps.clone()].iter().filter_map(|step| Some(step.quantiles?[1] as f64)))
+        };
+        p95(&self.during) > RISEN * self.before(p95)
+    }
+
+    pub(super) fn why_degraded(&self, workload: WorkloadId) -> Chain {
+        let edges = Graph::new(self.layout).below(Node::Other(Caller::Workload(workload)));
+        let optional = edges.iter().filter(|edge| edge.is_optional).filter_map(|edge| edge.site);
+        let rates: Vec<(SiteId, f64)> = optional.map(|site| (site, self.failure_rise(site))).collect();
+        let failing = ranked(rates);
+        let Some(&(site, _)) = failing.first() else { return Chain::default() };
+        let (Caller::Service(caller), callee) = (self.layout.sites[usize::from(site.0)].caller, self.callee(site))
+        else {
+            return Chain::default();
+        };
+        let [from, to] = [caller, callee].map(|id| name(self.layout, Part::Service(id)));
+        let chain = self.explain_calls(&[site]);
+        // Several fallbacks often hide the same failing dependency.
+        let has_same_root = |other: &SiteId| *other == site || self.explain_calls(&[*other]).1 == chain.1;
+        let (mut same, mut all) = (0.0, 0.0);
+        for (other, count) in failing.iter().take(5) {
+            all += count;
+            same += if has_same_root(other) { *count } else { 0.0 };
+        }
+        let claim = format!("{from} falls back because its calls to {to} fail");
+        let fallback = self.found("fallback", Part::Service(callee), claim).certain_if(same >= CERTAIN * all);
+        fallback.because(chain)
+    }
+
+    /// The failed attempts per second from `site`, beyond those before the incident.
+    fn failure_rise(&self, site: SiteId) -> f64 {
+        let rate = |analysis: &Analysis<'_>| analysis.failed_attempts(&[site]) / analysis.seconds(&analysis.during);
+        let mut earlier = self.clone();
+        earlier.during = 0..self.onset / 2;
+        rate(self) - if earlier.during.is_empty() { 0.0 } else { rate(&earlier) }
+    }
+}

@@ -1,0 +1,69 @@
+//! Explains why a set of calls fails or is slow, whether or not client requests are affected.
+
+use models::requests::attribution::{DegradationCause, Held, Kind, Part};
+use models::requests::plan::SiteId;
+use models::service::ServiceId;
+use models::world::Gauge;
+use sim_core::root_cause::Why;
+
+use super::{Analysis, Link, SEEN_MIN, links};
+
+/// Failures explain a set of calls from this fraction of the calls on. Below it, their delays do.
+const FAILING: f64 = 0.02;
+
+impl Analysis<'_> {
+    /// The causal chain of the failures or delays of all calls to a service, and the part at its root.
+    pub(super) fn explain_service(&self, id: ServiceId) -> (Why, Option<Part>) {
+        self.explain_calls(&self.sites_to(id))
+    }
+
+    /// The causal chain of the failures or delays of the calls from `sites`, and the part at its root.
+    ///
+    /// The chain is empty if the calls succeed at their normal speed.
+    pub(super) fn explain_calls(&self, sites: &[SiteId]) -> (Why, Option<Part>) {
+        let callees: Vec<ServiceId> = sites.iter().map(|site| self.callee(*site)).collect();
+        self.explain_links(self.first_causes(sites), None, &self.reached_from(&callees))
+    }
+
+    /// What failed the calls from `sites` or, if few failed, what delayed them. The most frequent comes first.
+    pub(super) fn first_causes(&self, sites: &[SiteId]) -> Vec<Link> {
+        let failed: f64 = self.seen(sites, Held::Failure).iter().map(|(_, count)| count).sum();
+        if failed >= SEEN_MIN.max(FAILING * self.calls(sites, &self.during) * self.seconds(&self.during)) {
+            return self.failures(sites, &|_| true);
+        }
+        let delays = links(self.seen(sites, Held::Call).into_iter());
+        if delays.first().is_some_and(|link| link.share >= 0.5) {
+            return delays;
+        }
+        // Calls without policies are not sampled, and a consumer that is down gets no calls at all.
+        let shown = links(sites.iter().filter_map(|site| Some((Some(self.state_of_callee(*site)?), SEEN_MIN))));
+        if shown.is_empty() { delays } else { shown }
+    }
+
+    /// The causes of failed attempts at `sites` that satisfy `keep`. The most frequent comes first.
+    pub(super) fn failures(&self, sites: &[SiteId], keep: &dyn Fn(&DegradationCause) -> bool) -> Vec<Link> {
+        links(self.seen(sites, Held::Failure).into_iter().filter(|(cause, _)| cause.as_ref().is_some_and(keep)))
+    }
+
+    fn seen(&self, sites: &[SiteId], held: fn(SiteId) -> Held) -> Vec<(Option<DegradationCause>, f64)> {
+        let holders = sites.iter().flat_map(|site| self.holders(held(*site)));
+        holders.map(|(holder, count)| (holder.kept_by, count)).collect()
+    }
+
+    /// Infers a cause from the state of the service that `site` calls.
+    fn state_of_callee(&self, site: SiteId) -> Option<DegradationCause> {
+        let id = self.callee(site);
+        let running = self.gauge(id, Gauge::Running, &self.during);
+        let missing = self.replicas(id, |states| states.down + states.lost + states.pending + states.unready);
+        let kind = match () {
+            () if self.replicas(id, |states| states.paused) >= 0.5 => Kind::Paused,
+            () if self.replicas(id, |states| states.slow) >= 0.5 => Kind::SlowServer,
+            () if missing >= 0.5 && 2.0 * missing >= running => Kind::NoBackend,
+            () if self.overloaded(id).is_some() => Kind::Queue,
+            () if self.service_time_evidence(id, &self.during).is_some() => Kind::LongWork,
+            () => return None,
+        };
+        let version = self.new_version(id).filter(|_| kind == Kind::SlowServer);
+        Some(DegradationCause { kind, at: Part::Service(id), site: Some(site), version })
+    }
+}

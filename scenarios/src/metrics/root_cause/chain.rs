@@ -1,0 +1,210 @@
+//! Builds a causal chain: follows what requests waited for, then asks what brought that about.
+//!
+//! Each question has its own module. Its answer adds causes to the chain and may raise another question, often about an
+//! earlier period. No cause appears twice, so a feedback loop ends the chain.
+
+use language::layout::Caller;
+use models::requests::attribution::{DegradationCause, Kind, Part};
+use models::requests::workload::WorkloadId;
+use sim_core::root_cause::{Cause, Evidence, Why};
+
+use super::{Analysis, CERTAIN, LIKELY, Link, MENTIONED, evidence, is_overload, name, ranked};
+
+/// At most this many first causes of an incident are followed.
+const FOLLOWED: usize = 12;
+/// At most this many questions are asked for one chain.
+const QUESTIONS: u32 = 40;
+
+/// A causal chain under construction, from the symptom towards the root.
+pub(super) struct Chain {
+    causes: Vec<(Cause, Part)>,
+    /// The workload whose requests suffer, if there is only one.
+    workload: Option<WorkloadId>,
+    /// By service: whether the affected requests depend on it.
+    pub(super) reached: Vec<bool>,
+    questions: u32,
+}
+
+impl Chain {
+    fn has(&self, cause: &Cause) -> bool {
+        self.causes.iter().any(|(known, _)| known.kind == cause.kind && known.at == cause.at)
+    }
+
+    /// Adds a cause at `part`. Returns false if the chain already has it.
+    pub(super) fn push(&mut self, cause: Cause, part: Part) -> bool {
+        let is_new = !self.has(&cause);
+        self.causes.extend(is_new.then_some((cause, part)));
+        is_new
+    }
+
+    /// Adds an intermediate cause, and keeps it only if `explain` finds a deeper one.
+    pub(super) fn push_if(&mut self, cause: Cause, part: Part, explain: &dyn Fn(&mut Chain) -> bool) -> bool {
+        let length = self.causes.len();
+        let is_explained = self.push(cause, part) && explain(self);
+        if !is_explained {
+            self.causes.truncate(length);
+        }
+        is_explained
+    }
+
+    /// The cause that is at the root so far.
+    pub(super) fn root(&mut self) -> &mut Cause {
+        &mut self.causes.last_mut().expect("a chain starts with its symptom").0
+    }
+
+    /// The part at which the root so far lies.
+    pub(super) fn part(&self) -> Part {
+        self.causes.last().expect("a chain starts with its symptom").1
+    }
+
+    /// Replaces the root so far.
+    pub(super) fn replace_root(&mut self, cause: Cause, part: Part) {
+        self.causes.pop();
+        self.push(cause, part);
+    }
+
+    /// Counts a question. Returns false once too many have been asked.
+    pub(super) fn may_ask(&mut self) -> bool {
+        self.questions += 1;
+        self.questions <= QUESTIONS
+    }
+}
+
+impl<'a> Analysis<'a> {
+    /// Follows each of the first causes `met` to its root, and returns the chain whose root explains the most.
+    pub(super) fn explain_links(
+        &self,
+        met: Vec<Link>,
+        workload: Option<WorkloadId>,
+        reached: &[bool],
+    ) -> (Why, Option<Part>) {
+        let build = |first: &Link| {
+            let mut chain = Chain { causes: Vec::new(), workload, reached: reached.to_vec(), questions: 0 };
+            self.extend(&mut chain, first.clone());
+            chain
+        };
+        let chains: Vec<Chain> = met.iter().take(FOLLOWED).map(build).collect();
+        let root = |at: usize| chains[at].causes.last().map(|(root, _)| (&root.kind, &root.at));
+        let first_alike = |at: usize| (0..at).find(|other| root(*other) == root(at)).unwrap_or(at);
+        let roots = ranked((0..chains.len()).map(|at| (first_alike(at), met[at].share)));
+        let Some(&(at, share)) = roots.first().filter(|(_, share)| *share >= LIKELY) else { return Default::default() };
+        let mut causes: Vec<Cause> = chains[at].causes.iter().map(|(cause, _)| cause.clone()).collect();
+        evidence::deduplicate(&mut causes);
+        // The symptom is as certain as its share, unless a guess has replaced it.
+        causes[0].is_certain = share >= CERTAIN && (causes[0].is_certain || !met[at].is_certain);
+        let besides = roots.get(1).filter(|(_, share)| *share >= MENTIONED);
+        let besides = besides.and_then(|(at, share)| Some((chains[*at].causes.last()?.0.claim.clone(), *share)));
+        let waits = self.follow(met[at].clone());
+        let metastable = self.since_saturation(&waits).metastable(&waits[waits.len() - 1].cause);
+        (Why { chain: causes, until_s: None, share, besides, metastable }, Some(chains[at].part()))
+    }
+
+    /// Adds `first` and its deeper causes. Returns false if they only lead back into the chain.
+    pub(super) fn extend(&self, chain: &mut Chain, first: Link) -> bool {
+        let links = self.follow(first);
+        let analysis = self.since_saturation(&links);
+        let causes: Vec<Cause> = links.iter().map(|link| analysis.cause(link, chain.workload)).collect();
+        if !chain.may_ask() || causes.last().is_some_and(|root| chain.has(root)) {
+            return false;
+        }
+        for (cause, link) in causes.into_iter().zip(&links) {
+            for cause in analysis.connection_symptom(&link.cause).into_iter().chain([cause]) {
+                chain.push(cause, link.cause.at);
+            }
+        }
+        analysis.ask(chain, &links[links.len() - 1].cause);
+        true
+    }
+
+    /// Extends the chain by the most frequent of `links` that leads somewhere new.
+    pub(super) fn extend_by_any(&self, chain: &mut Chain, links: Vec<Link>) -> bool {
+        links.into_iter().take_while(|link| link.share >= LIKELY).any(|link| self.extend(chain, link))
+    }
+
+    /// Extends the chain by a cause that the state of a part shows, rather than the requests.
+    pub(super) fn extend_at(&self, chain: &mut Chain, kind: Kind, at: Part) -> bool {
+        let version = if let (Kind::SlowServer, Part::Service(id)) = (kind, at) { self.new_version(id) } else { None };
+        let cause = DegradationCause { kind, at, site: None, version };
+        self.extend(chain, Link { cause, share: 1.0, is_certain: true })
+    }
+
+    /// The same analysis with a baseline that ends when the first service in `links` became saturated, which is
+    /// usually before clients notice.
+    fn since_saturation(&self, links: &[Link]) -> Analysis<'a> {
+        let saturated = links.iter().filter_map(|link| match link.cause.at {
+            Part::Service(id) => Some(self.overloaded(id)?.start),
+            Part::Component(_) => None,
+        });
+        Analysis { onset: saturated.fold(self.onset, usize::min), ..self.clone() }
+    }
+
+    /// Asks what brought about the last thing that requests waited for or failed on.
+    fn ask(&self, chain: &mut Chain, last: &DegradationCause) {
+        match (last.kind, last.at) {
+            // Neither the replicas nor the network are at fault.
+            (Kind::Refused | Kind::Reset | Kind::Network, _) if self.connection_cause(last).is_some() => {}
+            (Kind::Network, _) => self.locate_network_fault(chain, last),
+            (kind, Part::Component(id)) => self.explain_component(chain, id, kind),
+            (kind, Part::Service(id))
+                if (is_overload(kind) || kind == Kind::NoBackend) && self.explain_cold_start(chain, id) => {}
+            (Kind::Contention, Part::Service(id)) if self.explain_proxy(chain, id) => {}
+            (kind, Part::Service(id))
+                if (is_overload(kind) || kind == Kind::SlowServer) && self.explain_warm_up(chain, id) => {}
+            (kind, Part::Service(id)) if is_overload(kind) && self.explain_neighbour(chain, id) => {}
+            (kind, Part::Service(id)) if is_overload(kind) => self.explain_overload(chain, id),
+            (Kind::NoBackend | Kind::Refused | Kind::Reset, Part::Service(id)) => _ = self.explain_missing(chain, id),
+            (Kind::Throttled | Kind::NoConnection, Part::Service(id)) => {
+                let sites = last.site.filter(|_| last.kind == Kind::Throttled);
+                let sites = sites.map_or_else(|| self.sites_to(id), |site| vec![site]);
+                _ = self.earliest_first(&self.during).iter().any(|part| part.explain_callers(chain, &sites));
+            }
+            (Kind::SlowServer | Kind::LongWork | Kind::Expired | Kind::Distance, Part::Service(id)) => {
+                self.explain_slowness(chain, id, last);
+            }
+            (Kind::OpenBreaker, _) => {
+                // A breaker only reacts to failures, even if no single cause dominates them.
+                let failures = self.failures(last.site.as_slice(), &|_| true);
+                if !self.extend_by_any(chain, failures) {
+                    chain.root().is_certain = false;
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Moves a network cause to the calling service if calls to that service are affected too, because it is then
+    /// common to the affected routes.
+    fn locate_network_fault(&self, chain: &mut Chain, last: &DegradationCause) {
+        let caller = match (last.at, last.site.map(|site| self.layout.sites[usize::from(site.0)].caller)) {
+            // The user of a component is the previous link.
+            (Part::Component(_), _) => match chain.causes.iter().rev().nth(1) {
+                Some((_, Part::Service(user))) => *user,
+                _ => return,
+            },
+            (_, Some(Caller::Service(caller))) => caller,
+            _ => return,
+        };
+        let at = Part::Service(caller);
+        let mut causes = self.steps().iter().flat_map(|step| &step.holders).filter_map(|(holder, _)| holder.kept_by);
+        let is_to_component = matches!(last.at, Part::Component(_));
+        // A component that is down does not delay its user's calls to services.
+        let is_other_call = |cause: &DegradationCause| {
+            let from = cause.site.map(|site| self.layout.sites[usize::from(site.0)].caller);
+            is_to_component && from == Some(Caller::Service(caller)) && matches!(cause.at, Part::Service(_))
+        };
+        if causes.any(|cause| cause.kind == Kind::Network && (cause.at == at || is_other_call(&cause))) {
+            let (user, other) = (name(self.layout, at), name(self.layout, last.at));
+            let mut root = Cause { at: user.to_owned(), ..chain.root().clone() };
+            if is_to_component {
+                root.claim = format!("the network between {user} and {other} delays or drops messages");
+            }
+            chain.replace_root(root, at);
+        }
+    }
+
+    /// Creates a cause at the part `at`, marked as certain.
+    pub(super) fn finding(&self, kind: &str, at: Part, claim: String, evidence: Vec<Evidence>) -> Cause {
+        let (kind, at) = (kind.to_owned(), name(self.layout, at).to_owned());
+        Cause { kind, at, claim, from_s: None, is_certain: true, evidence }
+    }
+}

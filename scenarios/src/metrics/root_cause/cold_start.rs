@@ -1,0 +1,49 @@
+//! Determines whether requests wait or fail because a service has scaled to zero.
+
+use models::requests::attribution::{Kind, Part};
+use models::service::ServiceId;
+use sim_core::root_cause::Evidence;
+
+use super::chain::Chain;
+use super::{Analysis, LIKELY, name};
+
+impl Analysis<'_> {
+    /// Adds the start of a service's first replica, if that takes much of the period.
+    pub(super) fn explain_cold_start(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let Some(seconds) = self.cold_start(id) else { return false };
+        let at = Part::Service(id);
+        let claim = format!("{} has a cold start from zero replicas", name(self.layout, at));
+        let wait = format!("its first replica is ready about {seconds:.0} s after requests arrive");
+        let reason = self.unschedulable(id).or_else(|| self.blocking_container(id)).map(|cause| cause.claim);
+        let evidence = std::iter::once(wait).chain(reason).map(Evidence::Seen).collect();
+        let cause = self.finding("cold start", at, claim, evidence);
+        if chain.root().kind == Kind::NoBackend.label() {
+            return chain.push(cause, at);
+        }
+        // A service without replicas only appears to be saturated.
+        chain.replace_root(cause, at);
+        true
+    }
+
+    /// The seconds from the end of an idle time without replicas until one is ready.
+    fn cold_start(&self, id: ServiceId) -> Option<f64> {
+        let (service, start) = (self.service(id), self.during.start);
+        // Pods that terminate have a problem of their own.
+        if !self.layout.scenario.is_scaled(service) || !self.incidents(id, &self.during).is_empty() {
+            return None;
+        }
+        let counts = |step: usize| self.desired_and_ready(id, &(step..step + 1));
+        let is_idle = |step: &usize| self.demand(id, &(*step..step + 1)) == 0.0 && counts(*step).0 == 0.0;
+        // An incident is noticed only when its first requests end, which can be as late as the first ready replica.
+        let recent = self.lead_up(start).start;
+        let mut earlier = (0..start).rev().take_while(|step| *step >= recent || counts(*step).1 == 0.0);
+        let first = match earlier.find(is_idle) {
+            Some(idle) => idle + 1,
+            None if service.replica_count() == 0 && (0..recent).all(|step| counts(step).1 == 0.0) => 0,
+            None => return None,
+        };
+        let ready = (first..self.measure.run.steps.len()).find(|step| counts(*step).1 > 0.0)?;
+        let is_long = (ready + 2).saturating_sub(start) as f64 >= LIKELY * self.during.len() as f64;
+        is_long.then(|| self.seconds(&(first..ready + 1)))
+    }
+}

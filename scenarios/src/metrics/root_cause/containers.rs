@@ -1,0 +1,212 @@
+//! Determines whether a sidecar or init container makes a service slow or unavailable, or prevents it from scaling.
+
+use language::schema::PodContainer;
+use models::cluster::ContainerStats;
+use models::pod::container::ContainerKind;
+use models::requests::attribution::{Kind, Part};
+use models::scale::hpa::Hpa;
+use models::scale::hpa::measure::Resource;
+use models::self_healing;
+use models::service::ServiceId;
+use models::world::Gauge;
+use sim_core::Time;
+use sim_core::root_cause::{Cause, Evidence};
+
+use super::chain::Chain;
+use super::{Analysis, name};
+use crate::metrics::cpu::{starved_share, throttled_share};
+
+/// Throttling is a cause from this fraction of the CPU time used, and a race from this fraction of the failed calls.
+const SIGNIFICANT: f64 = 0.25;
+/// A proxy is saturated from this utilisation of its threads.
+const SATURATED: f64 = 0.9;
+
+impl Analysis<'_> {
+    /// The sidecars and init containers of a service, with their statistics from `lead` steps before the period.
+    fn containers(&self, id: ServiceId, lead: usize) -> Vec<(&PodContainer, ContainerStats)> {
+        let start = |step: usize| step.checked_sub(1).map_or(Time::ZERO, |before| self.measure.run.steps[before].end);
+        let (from, to) = (start(self.during.start.saturating_sub(lead)), start(self.during.end));
+        let all = self.service(id).pod.containers.iter().zip(1..);
+        all.map(|(container, index)| (container, self.measure.container_stats(id, index, from, to))).collect()
+    }
+
+    fn container_title(&self, id: ServiceId, container: &PodContainer) -> String {
+        let noun = if container.kind == ContainerKind::Init { "init container" } else { "sidecar" };
+        format!("{noun} {} of {}", container.name, name(self.layout, Part::Service(id)))
+    }
+
+    /// Returns a cause if a sidecar keeps the service's HPA from scaling up.
+    pub(super) fn blocked_hpa(&self, id: ServiceId) -> Option<Cause> {
+        let cause = self.service(id).hpas().find_map(|(_, hpa)| {
+            // One working metric is enough to scale up.
+            let is_sole = hpa.metrics.len() + hpa.cpu.iter().chain(&hpa.memory).count() <= 1;
+            let cause = self.missing_request(id, hpa, is_sole).or_else(|| self.unreachable_target(id, hpa));
+            cause.filter(|_| is_sole || !self.scales_up(id))
+        });
+        cause.filter(|_| self.autoscaler_maximum(id).is_none())
+    }
+
+    /// Whether the desired replica count of a service rises during or after the period.
+    fn scales_up(&self, id: ServiceId) -> bool {
+        let from = self.time(self.during.start);
+        self.layout
+            .pods_of(id)
+            .filter_map(|set| self.measure.cluster.replica_sets.get(usize::from(set.0)))
+            .any(|set| set.counts.windows(2).any(|pair| pair[1].0.as_secs_f64() >= from && pair[1].1 > pair[0].1))
+    }
+
+    /// Returns a cause if an HPA metric fails because a container has no resource request. Load rarely shows in memory,
+    /// so memory counts only if it is the sole metric.
+    fn missing_request(&self, id: ServiceId, hpa: &Hpa, is_sole: bool) -> Option<Cause> {
+        let (service, at) = (self.service(id), Part::Service(id));
+        let mut metrics = hpa.resource_metrics();
+        metrics.retain(|metric| is_sole || metric.resource == Resource::Cpu);
+        let (metric, (_, sidecar)) =
+            metrics.iter().find_map(|metric| Some((metric, service.pod.lacking_request(metric)?)))?;
+        let noun = if metric.resource == Resource::Cpu { "CPU" } else { "memory" };
+        let claim = format!(
+            "the HPA of {} cannot scale on {noun} utilisation, because container {} has no {noun} request",
+            name(self.layout, at),
+            sidecar.name
+        );
+        Some(self.finding("missing request", at, claim, vec![Evidence::Seen("FailedGetResourceMetric".to_owned())]))
+    }
+
+    fn unreachable_target(&self, id: ServiceId, hpa: &Hpa) -> Option<Cause> {
+        let (ceiling, at) = (self.service(id).unreachable_cpu_target(hpa)?, Part::Service(id));
+        let claim = format!("the HPA of {} cannot reach its CPU target", name(self.layout, at));
+        let seen = format!("with the requests of the sidecars, utilisation cannot exceed {:.0}%", 100.0 * ceiling);
+        Some(self.finding("sidecar request", at, format!("{claim}, because {seen}"), Vec::new()))
+    }
+
+    /// Adds the proxy of a service that is short of CPU, if there is one.
+    pub(super) fn explain_proxy(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let cause = |(proxy, stats): (&PodContainer, ContainerStats)| {
+            let (title, cpu) = (self.container_title(id, proxy), stats.cpu);
+            let pod_seconds = self.gauge(id, Gauge::Running, &self.during) * self.seconds(&self.during);
+            let busy = (cpu.used / pod_seconds - proxy.usage.cpu.as_milli() as f64 / 1e3) / proxy.usable_cores();
+            let (kind, claim, share, of) = match proxy.cpu_limit {
+                _ if cpu.starved > (SIGNIFICANT * cpu.used).max(cpu.throttled) => (
+                    "sidecar node cpu",
+                    format!("{title} gets too little CPU on saturated nodes"),
+                    starved_share(&cpu),
+                    "of the time that its threads could run, they wait for a core",
+                ),
+                Some(limit) if cpu.throttled > SIGNIFICANT * cpu.used => (
+                    "sidecar cpu limit",
+                    format!("{title} is throttled by its CPU limit of {limit}"),
+                    throttled_share(&cpu),
+                    "of its CPU periods are throttled",
+                ),
+                _ if busy > SATURATED => {
+                    ("sidecar saturated", format!("{title} is saturated"), busy.min(1.0), "of its capacity is in use")
+                }
+                _ => return None,
+            };
+            Some(self.finding(kind, at, claim, vec![Evidence::Share { share, of: of.to_owned() }]))
+        };
+        let proxies = self.containers(id, 0).into_iter().filter(|(container, _)| container.work.is_some());
+        if !proxies.filter_map(cause).any(|cause| chain.push(cause, at)) {
+            return false;
+        }
+        let sites = self.sites_to(id);
+        match self.blocked_hpa(id) {
+            Some(cause) => _ = chain.push(cause, at),
+            None => _ = self.earliest_first(&self.during).iter().any(|part| part.explain_load(chain, &sites)),
+        }
+        true
+    }
+
+    /// Adds the sidecar or init container that keeps pods of a service from serving, or that of a caller which keeps
+    /// calls from reaching them.
+    pub(super) fn explain_container(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        self.explain_egress(chain, id) || self.explain_own_container(chain, id)
+    }
+
+    /// Replaces the claim that a service refuses connections if the egress sidecar of a caller does.
+    fn explain_egress(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let (to, scenario) = (name(self.layout, Part::Service(id)), self.layout.scenario);
+        if chain.part() != Part::Service(id) || chain.root().kind != Kind::Refused.label() {
+            return false;
+        }
+        let calls = &self.measure.services[usize::from(id.0)].calls.steps[self.during.clone()];
+        let failed = calls.iter().map(|step| step.failed as f64).sum::<f64>();
+        let refuses = |(sidecar, stats): &(&PodContainer, ContainerStats)| {
+            sidecar.egress.iter().any(|other| other == to) && stats.refused_egress as f64 > SIGNIFICANT * failed
+        };
+        let mut callers = scenario.services.keys().map(|name| self.layout.service(name));
+        let found = callers.find_map(|caller| Some((caller, self.containers(caller, 0).into_iter().find(refuses)?.0)));
+        let Some((caller, sidecar)) = found else { return false };
+        let (at, claim) =
+            (Part::Service(caller), format!("{} refuses calls to {to}", self.container_title(caller, sidecar)));
+        chain.replace_root(self.finding(Kind::Refused.label(), at, claim, Vec::new()), at);
+        self.explain_own_container(chain, caller);
+        true
+    }
+
+    fn explain_own_container(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let all = self.containers(id, 1);
+        let calls = &self.measure.services[usize::from(id.0)].calls.steps[self.during.clone()];
+        let failed = calls.iter().map(|step| step.failed as f64).sum::<f64>();
+        let is_many = |count: u64| count as f64 > SIGNIFICANT * failed;
+        let race = |(container, stats): &(&PodContainer, ContainerStats)| {
+            let title = self.container_title(id, container);
+            let (kind, claim, seen) = if stats.failed_startups > 0 {
+                let claim = format!("{title} does not listen yet when the main container needs it to start");
+                ("sidecar startup race", claim, format!("failed startups: {}", stats.failed_startups))
+            } else if is_many(stats.refused_starting) && stats.refused_starting > stats.failed_stopping {
+                let claim = format!("{title} does not listen yet when its pods get requests");
+                ("sidecar startup race", claim, format!("refused requests: {}", stats.refused_starting))
+            } else if is_many(stats.failed_stopping) {
+                let claim = format!("{title} stops while the main container is still serving");
+                ("sidecar shutdown race", claim, format!("failed requests: {}", stats.failed_stopping))
+            } else {
+                return None;
+            };
+            Some(self.finding(kind, at, claim, vec![Evidence::Seen(seen)]))
+        };
+        let cause = self.restarting_container(id).or_else(|| all.iter().find_map(race));
+        cause.is_some_and(|cause| chain.push(cause, at))
+    }
+
+    /// The sidecar or init container that restarts during the period or is in backoff, if there is one.
+    pub(super) fn restarting_container(&self, id: ServiceId) -> Option<Cause> {
+        let at = Part::Service(id);
+        // A container can stay in backoff for minutes after its latest restart.
+        let earlier = self.containers(id, self.during.start);
+        let restart = |((container, stats), (_, whole)): (&(&PodContainer, ContainerStats), &(_, ContainerStats))| {
+            let cause = stats.cause.or(whole.cause.filter(|_| stats.blocking > 0))?;
+            let what = match cause {
+                self_healing::Cause::Crash if container.kind == ContainerKind::Init => "fails",
+                self_healing::Cause::Crash => "crashes",
+                self_healing::Cause::OutOfMemory => "is OOM-killed",
+                self_healing::Cause::StartupProbe => "is restarted by its startup probe",
+                self_healing::Cause::LivenessProbe => "is restarted by its liveness probe",
+                self_healing::Cause::Killed => "is killed",
+                _ => return None,
+            };
+            let claim = format!("{} {what}", self.container_title(id, container));
+            let limit = container.memory_limit.filter(|_| cause == self_healing::Cause::OutOfMemory);
+            let seen = limit.map(|limit| format!("its memory limit is {limit}"));
+            let evidence =
+                std::iter::once(format!("restarts so far: {}", whole.restarts)).chain(seen).map(Evidence::Seen);
+            Some(self.finding(&cause.label().replace('_', " "), at, claim, evidence.collect()))
+        };
+        self.containers(id, 1).iter().zip(&earlier).find_map(restart)
+    }
+
+    /// The sidecar or init container that pods wait for in the middle of the period, unless one restarts.
+    pub(super) fn blocking_container(&self, id: ServiceId) -> Option<Cause> {
+        let middle = self.during.start + self.during.len() / 2;
+        if !self.during.contains(&middle) || self.restarting_container(id).is_some() {
+            return None;
+        }
+        let then = self.over(middle..middle + 1);
+        let (container, _) = then.containers(id, 0).into_iter().find(|(_, stats)| stats.blocking > 0)?;
+        let state = if container.kind == ContainerKind::Init { "has not finished" } else { "is not ready" };
+        let claim = format!("{} {state}", self.container_title(id, container));
+        Some(self.finding("waiting for container", Part::Service(id), claim, Vec::new()))
+    }
+}

@@ -1,0 +1,104 @@
+//! Finds the limit that constrains the capacity of a service or component.
+//!
+//! A limit is named only if the measurements show that it was reached.
+
+use language::schema::{Group, Service};
+use models::cluster::ReplicaSetId;
+use models::component::{Component, ComponentId};
+use models::requests::attribution::{Held, Kind, Part};
+use models::requests::plan::SiteId;
+use models::scale::Limits;
+use models::service::ServiceId;
+use sim_core::root_cause::{Cause, Evidence};
+
+use super::chain::Chain;
+use super::{Analysis, LIKELY, name};
+use crate::metrics::mean;
+
+impl<'a> Analysis<'a> {
+    pub(super) fn service(&self, id: ServiceId) -> &'a Service {
+        &self.layout.scenario.services[usize::from(id.0)]
+    }
+
+    /// Adds the limit that keeps a service from getting more capacity, if there is one.
+    pub(super) fn explain_limit(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let is_limited = self.limit(id).is_some_and(|limit| chain.push(limit, Part::Service(id)));
+        self.blocked_hpa(id).is_some_and(|cause| chain.push(cause, Part::Service(id))) || is_limited
+    }
+
+    /// Adds the limit that kept the service from absorbing a change, followed by the cause that `explain` finds.
+    pub(super) fn behind_limit(&self, chain: &mut Chain, id: ServiceId, explain: &dyn Fn(&mut Chain) -> bool) -> bool {
+        match self.limit(id) {
+            // An autoscaler exists to absorb load, so its failure is the root cause.
+            _ if self.blocked_hpa(id).is_some() => self.explain_limit(chain, id),
+            Some(limit) => chain.push_if(limit, Part::Service(id), explain),
+            None => explain(chain),
+        }
+    }
+
+    fn limit(&self, id: ServiceId) -> Option<Cause> {
+        let cpu = || self.starvation(id).or_else(|| self.throttling(id));
+        let pods = self.stall(id).or_else(|| self.unschedulable(id));
+        pods.or_else(cpu).or_else(|| self.autoscaler_maximum(id))
+    }
+
+    /// Returns a cause if the service has pods that cannot be scheduled.
+    pub(super) fn unschedulable(&self, id: ServiceId) -> Option<Cause> {
+        let (pending, at) = (self.replicas(id, |states| states.pending), Part::Service(id));
+        let mut unplaced = self.replication.unplaced.iter();
+        let reason = unplaced.find(|(set, ..)| self.layout.pods[usize::from(set.0)].service == id);
+        let reason = reason.map(|(.., unfit)| unfit.to_string().trim_end_matches('.').to_owned());
+        let evidence = [format!("{pending:.0} pending on average")].into_iter().chain(reason).map(Evidence::Seen);
+        let claim = format!("pods of {} cannot be scheduled", name(self.layout, at));
+        (pending > 0.5).then(|| self.finding("unschedulable", at, claim, evidence.collect()))
+    }
+
+    /// Returns a cause if the service's autoscaler is at its maximum for much of the period.
+    pub(super) fn autoscaler_maximum(&self, id: ServiceId) -> Option<Cause> {
+        let (service, at) = (self.service(id), Part::Service(id));
+        let within = self.time(self.during.start)..=self.time(self.during.end);
+        let at_maximum = |(group, set): (Group, ReplicaSetId)| {
+            let Limits { max, .. } = group.autoscaler.as_ref().unwrap_or(&service.autoscaler).limits()?;
+            let counts = self.measure.cluster.replica_sets.get(usize::from(set.0))?.counts.iter();
+            let counts = counts.filter(|(time, ..)| within.contains(&time.as_secs_f64()));
+            // While the pods that it asked for are still starting, the maximum is not what holds it back.
+            let share = mean(counts.map(|(_, desired, ready)| f64::from(u8::from(*desired.min(ready) >= max))));
+            (share >= LIKELY).then_some(max)
+        };
+        let max = service.all_groups().into_iter().zip(self.layout.pods_of(id)).find_map(at_maximum)?;
+        let noun = if max == 1 { "replica" } else { "replicas" };
+        let claim = format!("the autoscaler of {} is at its maximum of {max} {noun}", name(self.layout, at));
+        Some(self.finding("autoscaler maximum", at, claim, Vec::new()))
+    }
+
+    /// The limit on a service's connections.
+    pub(super) fn connection_limit(&self, id: ServiceId) -> Option<Evidence> {
+        self.service(id).connections.map(|most| Evidence::Seen(format!("the limit is {most} per replica")))
+    }
+
+    /// The size of a pool or lock, if requests held it while others waited.
+    pub(super) fn size_limit(&self, id: ComponentId) -> Option<Evidence> {
+        let (size, is_shared) = match &self.layout.scenario.components[usize::from(id.0)] {
+            Component::Pool(pool) => (pool.max as usize, pool.shared),
+            Component::PgBouncer(bouncer) => (bouncer.pool_size() as usize, bouncer.shared),
+            Component::Lock(lock) => (lock.holders, lock.shared),
+            _ => return None,
+        };
+        let held: f64 = self.holders(Held::Place(Part::Component(id))).map(|(_, count)| count).sum();
+        let each = if is_shared { "" } else { " per replica" };
+        let is_reached = held >= LIKELY * (size * self.during.len()) as f64;
+        is_reached.then(|| Evidence::Seen(format!("its size is {size}{each}")))
+    }
+
+    /// The rate of calls from a site, and the rate that its limit admits.
+    pub(super) fn rate_limit(&self, site: SiteId) -> Option<Evidence> {
+        let failures = self.steps().iter().flat_map(|step| &step.holders);
+        let throttled = failures.filter(|(holder, _)| {
+            holder.held == Held::Failure(site)
+                && holder.kept_by.is_some_and(|cause| cause.kind == Kind::Throttled && cause.site == Some(site))
+        });
+        let rejected = throttled.map(|(_, count)| *count as f64).sum::<f64>() / self.seconds(&self.during);
+        let demand = self.attempts(&[site], &self.during);
+        (0.0 < rejected && rejected < demand).then_some(Evidence::Load { capacity: demand - rejected, demand })
+    }
+}

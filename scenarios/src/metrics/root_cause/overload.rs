@@ -1,0 +1,109 @@
+//! Why is a service overloaded?
+//!
+//! Utilisation is load times service time, divided by the number of replicas. The factor that has changed the most
+//! since the baseline is followed. The first seconds are examined first, because retries, OOM kills and failing probes
+//! change the other factors later, and can keep an overload going after its trigger has ended.
+
+use std::ops::Range;
+
+use models::requests::attribution::{Held, Kind, Part};
+use models::service::ServiceId;
+use models::world::Gauge;
+use sim_core::root_cause::Evidence;
+
+use super::baseline::CHANGED;
+use super::chain::Chain;
+use super::{Analysis, is_overload, ranked};
+
+/// A service with a lower utilisation does not become saturated by chance.
+const MOSTLY_IDLE: f64 = 0.6;
+
+/// A factor of utilisation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Factor {
+    Load,
+    ServiceTime,
+    Replicas,
+}
+
+impl Analysis<'_> {
+    /// Adds what has overloaded a service, or else the limit that has been too low all along.
+    pub(super) fn explain_overload(&self, chain: &mut Chain, id: ServiceId) {
+        let steps = self.overloaded(id).unwrap_or_else(|| self.during.clone());
+        let sites = self.sites_to(id);
+        let explain = |chain: &mut Chain, part: &Analysis<'_>, factor: Factor| match factor {
+            Factor::Load => {
+                self.explain_imbalance(chain, id)
+                    || self.behind_limit(chain, id, &|chain| part.explain_load(chain, &sites))
+            }
+            Factor::ServiceTime => part.explain_service_time(chain, id),
+            Factor::Replicas => part.explain_missing(chain, id),
+        };
+        let explain_from_start = |chain: &mut Chain, steps: &Range<usize>| {
+            self.earliest_first(steps).iter().any(|part| {
+                part.factors(id).into_iter().any(|(factor, _)| explain(chain, part, factor))
+                    || part.explain_load(chain, &sites)
+            })
+        };
+        if self.explain_restricted_routing(chain, id)
+            || explain_from_start(chain, &steps)
+            || self.build_up(id, steps.start).is_some_and(|earlier| explain_from_start(chain, &earlier))
+            || self.explain_imbalance(chain, id)
+            || self.explain_misses(chain, id)
+            || self.explain_limit(chain, id)
+        {
+            return;
+        }
+        // A short queue at a service with spare capacity is more often an effect than a cause. So is the saturation of
+        // a service that was mostly idle before: something has changed, even if it was not found.
+        if self.has_headroom(id) || self.before(|steps| self.utilisation(id, steps)) < MOSTLY_IDLE {
+            chain.root().is_certain = false;
+        }
+    }
+
+    /// The steps before `onset` in which a service already held more requests than usual. A short trigger can be over
+    /// before the service is saturated.
+    fn build_up(&self, id: ServiceId, onset: usize) -> Option<Range<usize>> {
+        let held = |steps: &Range<usize>| self.gauge(id, Gauge::Busy, steps) + self.gauge(id, Gauge::Waiting, steps);
+        let usual = self.before(held);
+        let first = (0..onset).rev().take_while(|step| held(&(*step..step + 1)) > CHANGED * usual).last()?;
+        Some(first..onset)
+    }
+
+    /// Whether a service has a capacity that it does not reach and, on average, less than one request waits for it.
+    pub(super) fn has_headroom(&self, id: ServiceId) -> bool {
+        self.utilisation(id, &self.during).is_finite()
+            && self.overloaded(id).is_none()
+            && self.gauge(id, Gauge::Waiting, &self.during) < 1.0
+    }
+
+    /// The factors that have clearly changed for the worse, and by how many times. The largest comes first.
+    fn factors(&self, id: ServiceId) -> Vec<(Factor, f64)> {
+        let load = self.risen(&|steps| self.first_attempts(id, steps)).map(|(before, during)| during / before);
+        let time = match self.service_time_evidence(id, &self.during) {
+            Some(Evidence::Changed { before, during, .. }) => Some(during / before),
+            _ => None,
+        };
+        let replicas = Some(self.before(|steps| self.serving(id, steps)) / self.serving(id, &self.during));
+        let all = [
+            (Factor::Load, load),
+            (Factor::ServiceTime, time),
+            (Factor::Replicas, replicas.filter(|times| *times >= CHANGED.sqrt())),
+        ];
+        ranked(all.into_iter().filter_map(|(factor, times)| Some((factor, times?))))
+    }
+
+    /// Adds why requests stay longer in a service: a dependency, or its own replicas.
+    fn explain_service_time(&self, chain: &mut Chain, id: ServiceId) -> bool {
+        let at = Part::Service(id);
+        let blocked = self
+            .kept_by(Held::Place(at))
+            .filter(|link| link.cause.kind != Kind::LongWork && !(link.cause.at == at && is_overload(link.cause.kind)));
+        blocked.is_some_and(|link| self.extend(chain, link))
+            || self.replicas(id, |states| states.slow) > 0.0 && self.extend_at(chain, Kind::SlowServer, at)
+            || self.slower(&self.reached_from(&[id]), None).is_some_and(|(slower, cause)| {
+                // More requests in service slow each other down, so a service's own time can be a mere effect.
+                (slower != id || self.new_version(id).is_some()) && chain.push(cause, Part::Service(slower))
+            })
+    }
+}

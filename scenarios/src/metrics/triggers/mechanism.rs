@@ -1,0 +1,213 @@
+//! Classifies how an event can cause harm, and judges whether an incident shows the symptoms of that mechanism.
+
+use language::schema::{Scenario, Version};
+use models::chaos::Disruption;
+use models::chaos::operator::OperatorAction;
+use models::component::ComponentId;
+use models::requests::attribution::{Kind, Part};
+use models::service::ServiceId;
+use sim_core::harm::Harm;
+use sim_core::{Distribution, Recordings};
+
+use super::scope::{Involvement, Scope};
+
+/// Symptoms of replicas that are missing or not ready.
+const DOWN: &[Kind] = &[Kind::LostNode, Kind::Refused, Kind::Reset, Kind::NoBackend, Kind::Paused];
+/// Symptoms of too little capacity.
+pub(super) const OVERLOAD: &[Kind] =
+    &[Kind::Queue, Kind::FullQueue, Kind::Shed, Kind::Contention, Kind::NoConnection, Kind::Wait, Kind::Throttled];
+
+/// A slowdown or load increase is severe from this factor on.
+const SEVERE_FACTOR: f64 = 1.5;
+/// An error or loss rate is severe from this fraction on.
+const SEVERE_RATE: f64 = 0.05;
+/// An added network delay is severe from this many seconds on.
+const SEVERE_DELAY: f64 = 0.1;
+/// A service is close to saturation from this utilisation on.
+const BUSY: f64 = 0.85;
+
+/// A way in which an event can cause harm.
+#[derive(Clone, Copy)]
+pub(super) enum Mechanism {
+    /// Work takes longer by this factor.
+    Slowdown(f64),
+    /// Traffic grows by this factor.
+    Load(f64),
+    /// This fraction of calls fails with this symptom.
+    Failures(Kind, f64),
+    /// Messages are delayed or lost, severely or not.
+    Network(bool),
+    /// Replicas or members stop working.
+    Outage,
+    /// Replicas are removed or replaced in an orderly way, which is normally harmless.
+    Churn,
+    /// Replicas are added. They can get traffic before they are ready, exhaust connections or cause a rebalance.
+    ScaleOut,
+    /// Nodes are drained: churn that a disruption budget can block.
+    Drain,
+    /// A change whose symptoms cannot be predicted, such as new settings or lost data.
+    Other,
+}
+
+/// How well a mechanism matches an incident.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Fit {
+    /// Whether its symptoms were observed.
+    pub(super) explains: bool,
+    /// Whether it is strong enough to harm a system that has normal headroom.
+    pub(super) is_severe: bool,
+}
+
+/// The mechanisms of a fault or operator action. `index` counts the faults first, then the actions.
+pub(super) fn of_injection(scenario: &Scenario, index: usize) -> Vec<Mechanism> {
+    let Some(fault) = scenario.faults.get(index) else {
+        return match &scenario.actions[index - scenario.faults.len()].deed {
+            // A release is judged by its version, and the end of a fault together with that fault.
+            OperatorAction::Release(_) | OperatorAction::End(_) => Vec::new(),
+            // These touch only what has already failed.
+            OperatorAction::OutOfService(_) | OperatorAction::DeleteNodes(_) | OperatorAction::ForceDeletePods(_) => {
+                Vec::new()
+            }
+            OperatorAction::Load(load) => vec![Mechanism::Load(load.to.fraction())],
+            OperatorAction::Scale(scale) if scale.to >= scenario.services[&scale.service].replica_count() => {
+                vec![Mechanism::ScaleOut]
+            }
+            OperatorAction::Scale(_) | OperatorAction::DeletePods(_) | OperatorAction::Stop(_) => {
+                vec![Mechanism::Outage]
+            }
+            OperatorAction::Drain(_) => vec![Mechanism::Drain],
+            OperatorAction::Throttle(_)
+            | OperatorAction::Set(_)
+            | OperatorAction::Replace(_)
+            | OperatorAction::Reshard(_)
+            | OperatorAction::Restore(_) => vec![Mechanism::Other],
+        };
+    };
+    vec![match &fault.what {
+        Disruption::Deploy(_) => return Vec::new(),
+        Disruption::BrownOut(both) => {
+            return vec![Mechanism::Slowdown(both.slow), Mechanism::Failures(Kind::Error, both.errors.fraction())];
+        }
+        Disruption::Slow(factor) => Mechanism::Slowdown(factor.0),
+        Disruption::DiskStress(factor) => Mechanism::Slowdown(factor.0),
+        Disruption::CpuStress(taken) => Mechanism::Slowdown(1.0 / (1.0 - taken.0.fraction()).max(0.01)),
+        Disruption::Errors(rate) => Mechanism::Failures(Kind::Error, rate.0.fraction()),
+        Disruption::Script(_) => Mechanism::Failures(Kind::Error, 1.0),
+        Disruption::DnsFailure(dns) => Mechanism::Failures(Kind::Unresolved, dns.share.fraction()),
+        Disruption::ExpiredCertificate(_) => Mechanism::Failures(Kind::Certificate, 1.0),
+        Disruption::Latency(latency) => Mechanism::Network(is_long(&latency.delay)),
+        Disruption::Reordering(reordering) => Mechanism::Network(reordering.gap.as_secs_f64() >= SEVERE_DELAY),
+        Disruption::Loss(loss) => Mechanism::Network(loss.share.fraction() >= SEVERE_RATE),
+        Disruption::Bandwidth(_) => Mechanism::Network(false),
+        Disruption::Partition(_) => return vec![Mechanism::Network(true), Mechanism::Outage],
+        Disruption::Drain(_) => Mechanism::Drain,
+        Disruption::Crash(_)
+        | Disruption::DeletePods(_)
+        | Disruption::Disconnect(_)
+        | Disruption::Pause(_)
+        | Disruption::MemoryStress(_)
+        | Disruption::LoseNodes(_)
+        | Disruption::LoseZone(_)
+        | Disruption::LoseRegion(_)
+        | Disruption::LoseMembers(_)
+        | Disruption::CapacityLoss(_)
+        | Disruption::Reclaim(_) => Mechanism::Outage,
+        Disruption::ClockSkew(_) | Disruption::GreedyAgents(_) | Disruption::Duplication(_) | Disruption::Flush(_) => {
+            Mechanism::Other
+        }
+    }]
+}
+
+/// Whether a network delay is severe. Recordings are not available here, so recorded delays count as severe.
+fn is_long(delay: &Distribution) -> bool {
+    !delay.recordings().is_empty() || delay.mean(&Recordings::default()).is_none_or(|mean| mean >= SEVERE_DELAY)
+}
+
+/// The mechanisms of a version's defects.
+pub(super) fn of_version(version: &Version) -> Vec<Mechanism> {
+    let errors = version.error_rate.fraction() + version.bad_keys.fraction();
+    let is_unpredictable = version.under_load.is_some() || !version.endpoints.is_empty() || version.migration.is_some();
+    let all = [
+        (version.latency > 1.0).then_some(Mechanism::Slowdown(version.latency)),
+        (errors > 0.0).then_some(Mechanism::Failures(Kind::Error, errors)),
+        (version.leak.is_some() || version.crash_after.is_some()).then_some(Mechanism::Outage),
+        is_unpredictable.then_some(Mechanism::Other),
+    ];
+    all.into_iter().flatten().collect()
+}
+
+impl Mechanism {
+    /// How well this explains the incident, for an event at `at_s` that affected `services`. `place` is the closest
+    /// involvement of what it affected.
+    pub(super) fn fit(self, scope: &Scope<'_>, place: Involvement, services: &[ServiceId], at_s: f64) -> Fit {
+        let (harm, is_in_chain) = (scope.incident.harm(), place >= Involvement::Chain);
+        let is_overloaded = || harm == Harm::Backlog || scope.shows_anywhere(OVERLOAD);
+        let is_disrupted =
+            || is_in_chain && (scope.shows(services, DOWN) || scope.shows_anywhere(&[Kind::NoConnection]));
+        let (explains, is_severe) = match self {
+            Mechanism::Slowdown(factor) => {
+                let is_severe = factor >= SEVERE_FACTOR;
+                // The load before the event must have been normal, and the factor enough to exhaust the headroom.
+                let tips = |id: &ServiceId| (BUSY / factor..0.98).contains(&utilisation(scope, *id, at_s));
+                let saturates = is_in_chain && is_overloaded() && (is_severe || services.iter().any(tips));
+                let is_slow = scope.shows(services, &[Kind::SlowServer]) && (is_severe || place == Involvement::Root);
+                (saturates || is_slow || (is_severe && is_in_chain && harm != Harm::Requests), is_severe)
+            }
+            Mechanism::Load(factor) => {
+                (factor > 1.0 && (place == Involvement::Root || is_overloaded()), factor >= SEVERE_FACTOR)
+            }
+            Mechanism::Failures(kind, rate) => {
+                let is_enough = harm != Harm::Requests || rate >= SEVERE_RATE.min(0.1 * scope.incident.share());
+                let is_seen = scope.shows(services, &[kind]) || (place == Involvement::Root && harm != Harm::Requests);
+                (is_enough && is_seen, rate >= SEVERE_RATE)
+            }
+            Mechanism::Network(is_severe) => {
+                let is_seen = scope.shows(services, &[Kind::Network]) && (is_severe || place == Involvement::Root);
+                (is_seen || (is_severe && is_in_chain && scope.shows_anywhere(&[Kind::Network])), is_severe)
+            }
+            Mechanism::Outage => (is_in_chain || scope.shows(services, DOWN), true),
+            Mechanism::Drain if harm == Harm::BlockedDrain => (true, true),
+            Mechanism::Churn | Mechanism::Drain => {
+                // Fewer or cold replicas overload the root. Rebalancing and failover disturb messages and data.
+                let is_exposed = match harm {
+                    Harm::Requests | Harm::DegradedResponses => place == Involvement::Root && is_overloaded(),
+                    _ => place == Involvement::Root || (is_in_chain && scope.incident.why.chain.len() <= 1),
+                };
+                (scope.incident.from_s.is_some() && (is_disrupted() || is_exposed), false)
+            }
+            Mechanism::ScaleOut => {
+                let rebalances = is_in_chain && matches!(harm, Harm::Redelivery | Harm::RepeatedOperations);
+                (scope.incident.from_s.is_some() && (is_disrupted() || rebalances), false)
+            }
+            Mechanism::Other => (is_in_chain, true),
+        };
+        Fit { explains, is_severe }
+    }
+
+    /// Whether the incident shows the symptoms of this mechanism at a component.
+    pub(super) fn shows_at(self, scope: &Scope<'_>, id: ComponentId) -> bool {
+        let is_root = scope.place(Part::Component(id)) == Involvement::Root;
+        // A store has this symptom if a database whose leader lease it holds has no primary.
+        let has_lost_lease = scope.shows_at(id, &[Kind::NoBackend]);
+        match self {
+            // A short delay is enough to saturate a lock, because it adds to the time for which the lock is held.
+            Mechanism::Network(is_severe) => {
+                (is_root && scope.shows_at(id, &[Kind::Network, Kind::Wait])) || (is_severe && has_lost_lease)
+            }
+            Mechanism::Failures(kind, rate) => rate >= SEVERE_RATE && (has_lost_lease || scope.shows_at(id, &[kind])),
+            Mechanism::Slowdown(factor) => factor >= SEVERE_FACTOR && has_lost_lease,
+            _ => false,
+        }
+    }
+}
+
+/// The utilisation of a service's workers or cores, whichever is higher, in the sampling intervals before `at_s`.
+fn utilisation(scope: &Scope<'_>, id: ServiceId, at_s: f64) -> f64 {
+    let service = &scope.layout.scenario.services[usize::from(id.0)];
+    let [busy, working, _, running] = &scope.replication.measure.services[usize::from(id.0)].gauges;
+    let end = running.steps.partition_point(|(end, _)| end.as_secs_f64() <= at_s);
+    let sum =
+        |steps: &[(_, f64)]| steps.iter().take(end).skip(end.saturating_sub(10)).map(|(_, mean)| mean).sum::<f64>();
+    let used = |steps, each: Option<f64>| each.map_or(0.0, |each| sum(steps) / (each * sum(&running.steps)));
+    used(&busy.steps, service.workers.map(f64::from)).max(used(&working.steps, service.usable_cores()))
+}

@@ -1,0 +1,133 @@
+//! `gameday advise`: ranks candidate changes by simulating them on identical traffic.
+//!
+//! The selection itself is in `scenarios::study`. This module sets its budget and prints the ranking.
+
+mod json;
+mod text;
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use anyhow::Context;
+use rayon::ThreadPool;
+use scenarios::study::{Factor, Request, Share, Store, Work};
+use scenarios::text::{Code, Diagnostic, Diagnostics};
+
+use crate::args::{AdviseArgs, Format};
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::folder::{self, Kind};
+use crate::interrupt::{self, Budget};
+use crate::progress::StudyReporter;
+use crate::shell_command;
+use crate::study::{StudyFolder, save_and_print, stopped, threads};
+
+/// The fraction of the remaining time that is planned for, because some changes make a run slower.
+const PLANNED: f64 = 0.8;
+/// The fraction of the budget that is set aside for ranking the changes and writing the results.
+const RESERVED: f64 = 0.03;
+
+pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exit> {
+    args.out.iter().try_for_each(|path| folder::check(path, Kind::Study))?;
+    interrupt::listen()?;
+    let (threads, budget) = (threads(args.threads)?, Budget::new(args.shard.is_none().then_some(args.budget)));
+    budget.reserve(Duration::from_secs_f64(RESERVED * args.budget.as_secs_f64()));
+    budget.watch(|over| advise_until(args, console, &threads, &budget, over))
+}
+
+fn advise_until(
+    args: &AdviseArgs,
+    console: &Console,
+    threads: &ThreadPool,
+    budget: &Budget,
+    over: &AtomicBool,
+) -> anyhow::Result<Exit> {
+    let prepared = request(args).and_then(|(mut request, own)| {
+        let candidates = threads.install(|| request.candidates(&own, over))?;
+        Ok((request, candidates))
+    });
+    let (request, candidates) = match prepared {
+        Ok(prepared) => prepared,
+        Err(diagnostics) => {
+            console.diagnostics(&diagnostics);
+            return Ok(Exit::Invalid);
+        }
+    };
+    console.caveats([candidates.baseline()]);
+    // The plan is incomplete if the preparation was cut short, and must not replace a stored one.
+    if over.load(Ordering::Relaxed) {
+        return Ok(without_baseline(args, None, console));
+    }
+    let plan = candidates.plan().clone();
+    let place =
+        args.out.as_ref().map(|path| StudyFolder::begin(path, &plan, args.shard.is_some(), console)).transpose()?;
+    let reporter = StudyReporter::new(args.progress, console.is_quiet());
+    let store = place.as_ref().map_or(&() as &dyn Store, |place| &place.cells);
+    let work = Work { plan: &plan, scenarios: &[], store, progress: &reporter, stop: over, share: Share::ALL };
+    let pace = Pace { budget, threads: threads.current_num_threads(), begun: budget.spent(), first: OnceLock::new() };
+    let runs = |default: u64, spent: u64| args.runs.unwrap_or_else(|| default.min(pace.affordable(spent)));
+    let found = threads.install(|| request.recommend(candidates, &work, &runs));
+    reporter.finish();
+    let Some(recommendation) = found.context("cannot save a completed run")? else {
+        return Ok(without_baseline(args, place.as_ref(), console));
+    };
+    let advice = &recommendation.advice;
+    let exit = save_and_print(&advice.results, &recommendation.plan, place, console, || match args.format {
+        Format::Json => console.result(&format!("{:#}\n", json::data(&recommendation))),
+        Format::Human => console.result(&console.fit(|width, _| text::describe(&recommendation, width))),
+    })?;
+    if let Some(best) = advice.cures.first() {
+        console.next(&shell_command::suggested("run", &args.file, &[&args.overrides.set[..], &best.set].concat()));
+    }
+    Ok(exit)
+}
+
+/// Ends a command that was stopped before it had evaluated the scenario without a change.
+fn without_baseline(args: &AdviseArgs, place: Option<&StudyFolder>, console: &Console) -> Exit {
+    if interrupt::is_requested() {
+        return stopped(place, console);
+    }
+    console.error(&anyhow::anyhow!(
+        "a budget of {} is too short to simulate the baseline, so no change was tested; increase --budget",
+        args.budget
+    ));
+    Exit::Failure
+}
+
+/// Estimates how many runs fit into a budget. Times count from the start of the process.
+struct Pace<'a> {
+    budget: &'a Budget,
+    threads: usize,
+    /// The start of the first run, which is the diagnosis.
+    begun: Duration,
+    /// The end of the first run.
+    first: OnceLock<Duration>,
+}
+
+impl Pace<'_> {
+    /// The total number of runs that there is time for, of which `spent` are done.
+    fn affordable(&self, spent: u64) -> u64 {
+        let now = self.budget.spent();
+        let first = *self.first.get_or_init(|| now);
+        // The first few runs leave threads idle, and share their time with the diagnosis.
+        let per_second = match spent < 4 * self.threads as u64 {
+            true => self.threads as f64 / (first - self.begun).as_secs_f64(),
+            false => spent as f64 / (now - first).as_secs_f64(),
+        };
+        spent.saturating_add((PLANNED * per_second * self.budget.left().as_secs_f64()) as u64)
+    }
+}
+
+/// The study to run, and the user's own candidate changes.
+fn request(args: &AdviseArgs) -> Result<(Request, Vec<Factor>), Diagnostics> {
+    let mut request = Request::of_scenario(&args.file);
+    request.command = shell_command::command(std::slice::from_ref(&args.file));
+    request.set.clone_from(&args.overrides.set);
+    request.goal.clone_from(&args.goal);
+    request.limits.clone_from(&args.subject_to);
+    let factor =
+        |text: &String| Factor::parse(text).map_err(|why| Diagnostic::new(Code::Override, "--vary", why).into());
+    let own = args.vary.iter().map(factor).collect::<Result<_, Diagnostics>>()?;
+    Ok((request, own))
+}

@@ -1,0 +1,141 @@
+//! `gameday capacity`: finds the highest load that a scenario can take, or its cheapest sizes for a target load. See
+//! docs/guides/capacity-planning.md.
+
+mod files;
+mod text;
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context;
+use planning::{Capacity, Error, Question, Runner, Status, Survive};
+use serde_json::json;
+
+use crate::args::{CapacityArgs, Format, Lost, Repetitions};
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::folder::{self, Folder, Kind};
+use crate::interrupt::{self, Budget};
+use crate::progress::StudyReporter;
+use crate::shell_command;
+use crate::stored::{Simulator, marked};
+use crate::study::{Cells, threads};
+
+/// The time that is set aside for writing the results.
+const RESERVED: Duration = Duration::from_millis(500);
+
+pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result<Exit> {
+    interrupt::listen()?;
+    let overrides: Vec<String> =
+        args.overrides.set.iter().cloned().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
+    let question = match Question::read(&args.file, &overrides) {
+        Ok(question) => with_options(question, args),
+        Err(diagnostics) => {
+            console.diagnostics(&diagnostics);
+            return Ok(Exit::Invalid);
+        }
+    };
+    let cells = begin(args)?;
+    let (threads, limit) = (threads(args.threads)?, args.shard.is_none().then_some(args.budget));
+    let (budget, reporter) = (Budget::new(limit), StudyReporter::new(args.progress, console.is_quiet()).within(limit));
+    budget.reserve(RESERVED);
+    let answer = budget.watch(|stop| threads.install(|| question.answer(&Runner::new(&cells, &reporter, stop))));
+    reporter.finish();
+    let capacity = match answer {
+        Ok(capacity) => capacity,
+        Err(error @ Error::Unsuitable(_)) => {
+            console.error(&error.into());
+            return Ok(Exit::Invalid);
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let caveats = caveats(&question, &capacity);
+    let summary = text::CapacitySummary::new(&capacity, &caveats);
+    let mut data = marked(json!(capacity));
+    data["caveats"] = json!(caveats);
+    let (data, place) = (format!("{data:#}\n"), cells.folder.place().to_owned());
+    // An incomplete answer must not replace a complete one.
+    let is_kept = !capacity.stopped_early || !cells.folder.has_complete_results();
+    let written = is_kept.then(|| files::write(cells, (&question, &capacity), &summary, &data, args)).transpose();
+    match args.format {
+        Format::Json => console.result(&data)?,
+        Format::Human => console.result(&console.fit(|width, _| summary.text(width)))?,
+    }
+    if written?.is_some() {
+        console.report(&place.join("report.html"));
+    }
+    Ok(conclude(&capacity, (args, &overrides), &place, console))
+}
+
+fn with_options(mut question: Question, args: &CapacityArgs) -> Question {
+    question.workload.clone_from(&args.workload);
+    question.survive = args.survive.map(|lost| match lost {
+        Lost::Pod => Survive::Pod,
+        Lost::Node => Survive::Node,
+        Lost::Zone => Survive::Zone,
+    });
+    question.replications = if let Repetitions::Times(times) = args.reps { Some(times) } else { None };
+    (question.target, question.precision, question.cap) = (args.target, args.ci_width, args.cap);
+    question
+}
+
+/// Opens the results folder, which keeps the completed runs.
+fn begin(args: &CapacityArgs) -> anyhow::Result<Cells> {
+    let stem = Path::new(&args.file).file_stem().unwrap_or_default().to_string_lossy();
+    let place = args.out.clone().unwrap_or_else(|| Path::new("results").join(format!("{stem}-capacity")));
+    let folder = Folder::begin(&place, Kind::Capacity)?;
+    let plan = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "capacity": true }));
+    let written = folder.write_now(folder::PLAN, format!("{plan:#}\n"));
+    written.with_context(|| format!("cannot write to {}", place.display()))?;
+    Ok(Cells { folder, simulator: Simulator::current_with_verdicts() })
+}
+
+/// The warnings that a run of the scenario would show, and one if the answer is beyond the load of its calibration.
+fn caveats(question: &Question, capacity: &Capacity) -> Vec<String> {
+    let scenarios::Loaded { scenario, inputs, .. } = question.loaded();
+    let found =
+        scenarios::validate::caveats(scenario, inputs).into_iter().filter(|caveat| caveat.path != "calibration");
+    let mut caveats: Vec<String> = found.map(|caveat| caveat.message).collect();
+    let highest = capacity.sizing.as_ref().map(|sizing| sizing.rate).or(capacity.max_rate).unwrap_or(capacity.tried.1);
+    if scenario.calibration.is_some() && highest > capacity.rate {
+        caveats.insert(0, "the answer extrapolates from the calibrated load; confirm it with a load test".to_owned());
+    }
+    if scenario.min_resilience_score.is_some() {
+        caveats.push("`min_resilience_score` was not checked; use `gameday run` for that".to_owned());
+    }
+    caveats
+}
+
+/// Suggests the next command, and returns the exit code.
+fn conclude(
+    capacity: &Capacity,
+    (args, overrides): (&CapacityArgs, &[String]),
+    place: &Path,
+    console: &Console,
+) -> Exit {
+    if capacity.stopped_early {
+        let cause = if interrupt::is_requested() { "interrupted" } else { "the budget ended" };
+        console.note(&format!("{cause}: completed runs are in {}; repeat the command to resume", place.display()));
+    }
+    match &capacity.sizing {
+        Some(sizing) if sizing.cost.is_some() => {
+            console.next(&shell_command::suggested(
+                "run",
+                &args.file,
+                &[overrides, &sizing.load, &sizing.set].concat(),
+            ));
+        }
+        None if capacity.status == Status::FailsAtAnyLoad && args.survive.is_none() => {
+            console.next(&shell_command::suggested("advise", &args.file, overrides));
+        }
+        _ => {}
+    }
+    match (&capacity.sizing, capacity.status) {
+        _ if interrupt::is_requested() => Exit::Interrupted,
+        (Some(sizing), _) if sizing.is_confirmed => Exit::Pass,
+        (Some(_), _) => Exit::CheckFailed,
+        (None, status) if status == Status::Unknown || args.target.is_some() => Exit::Failure,
+        _ if capacity.headroom.is_some_and(|headroom| headroom < 0.0) => Exit::CheckFailed,
+        _ => Exit::Pass,
+    }
+}

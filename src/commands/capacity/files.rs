@@ -1,0 +1,61 @@
+//! Writes the results folder of `capacity`: its data, chart and report.
+
+use planning::{Capacity, Question};
+use reports::capacity::{Curve, LoadPoint};
+use scenarios::schema::{Expect, Scenario};
+use serde_json::json;
+
+use super::text::CapacitySummary;
+use crate::args::CapacityArgs;
+use crate::shell_command;
+use crate::study::Cells;
+
+const DATA: &str = "capacity.json";
+
+pub(super) fn write(
+    cells: Cells,
+    (question, capacity): (&Question, &Capacity),
+    summary: &CapacitySummary,
+    data: &str,
+    args: &CapacityArgs,
+) -> anyhow::Result<()> {
+    let _turn = cells.lock_results()?;
+    let mut folder = cells.folder;
+    if args.shard.is_some() && folder.has_already(DATA, data) {
+        return Ok(());
+    }
+    let curve = curve(&question.loaded().scenario, capacity, args.workload.as_deref());
+    if let Some(plot) = curve.plot() {
+        folder.write(&format!("plots/{}.png", plot.name), reports::png(&plot))?;
+        folder.write(&format!("plots/{}.svg", plot.name), plot.svg)?;
+    }
+    let (headline, command) =
+        ((summary.headline.as_str(), summary.verdict), shell_command::command(std::slice::from_ref(&args.file)));
+    folder.write(
+        "report.html",
+        reports::html::capacity(&capacity.scenario, headline, &summary.sentences(), &curve, &command),
+    )?;
+    folder.write(DATA, data)?;
+    folder.finish(
+        json!({ "gameday": env!("CARGO_PKG_VERSION"), "capacity": true, "interrupted": capacity.stopped_early }),
+    )?;
+    Ok(())
+}
+
+fn curve(scenario: &Scenario, capacity: &Capacity, workload: Option<&str>) -> Curve {
+    let mut curve = Curve::default();
+    let point =
+        |point: &planning::CurvePoint| LoadPoint::new(point.rate, point.good_share, (point.p50_ms, point.p99_ms));
+    curve.points = capacity.curve.iter().map(point).collect();
+    (curve.today, curve.limit) = (capacity.rate, capacity.max_rate);
+    curve.recovery_limit = capacity.recovery.as_ref().map(|recovery| recovery.max_rate);
+    let is_own = |check: &&Expect| check.slo.as_deref().is_some_and(|name| workload.is_none_or(|own| own == name));
+    let slo = scenario.expect.iter().find(is_own);
+    let of_latency = |check: &Expect| check.below.as_ref().filter(|_| check.metric.is_some())?.in_unit("ms").ok();
+    let is_latency =
+        |check: &&Expect| check.metric.as_deref().is_some_and(|name| name.ends_with("p99") || name.ends_with("p50"));
+    curve.latency_ms = slo.and_then(|slo| slo.within).map(|within| 1e3 * within.as_secs_f64());
+    curve.latency_ms = curve.latency_ms.or_else(|| scenario.expect.iter().filter(is_latency).find_map(of_latency));
+    curve.good_share = slo.and_then(|slo| slo.good).map(|good| 100.0 * good.fraction());
+    curve
+}

@@ -1,0 +1,226 @@
+//! Describes a capacity in sentences, for the terminal and the report.
+
+use planning::{Bottleneck, Capacity, CheckValue, Cost, GuessEffect, Guesses, Recovery, Sizing, Status};
+use reports::terminal::{paragraph, quantity};
+use sim_core::SimDuration;
+use sim_core::results::Verdict;
+
+use crate::shell_command::quoted;
+
+/// The most checks, losses and guesses that are listed. The JSON has all.
+const LISTED_MAX: usize = 8;
+/// The width of the labels in the terminal.
+const LABEL: usize = 16;
+
+pub(super) struct CapacitySummary {
+    scenario: String,
+    pub(super) headline: String,
+    pub(super) verdict: Verdict,
+    /// The findings, each with its label.
+    facts: Vec<(&'static str, String)>,
+    /// The `--set` options of a sizing.
+    options: Vec<String>,
+    notes: Vec<String>,
+}
+
+impl CapacitySummary {
+    pub(super) fn new(capacity: &Capacity, caveats: &[String]) -> CapacitySummary {
+        let (mut headline, mut verdict) = limit(capacity);
+        let (mut facts, mut options) = (Vec::new(), Vec::new());
+        if let Some(sizing) = &capacity.sizing {
+            facts.extend(
+                sizing
+                    .changes
+                    .iter()
+                    .map(|change| ("Change", format!("{}: {} to {}", change.path, change.from, change.to))),
+            );
+            facts.extend(checks(if sizing.cost.is_some() { "On fresh seeds" } else { "Largest size" }, &sizing.checks));
+            facts.extend(sizing.obstacle.iter().map(|obstacle| ("Root cause", obstacle.clone())));
+            facts.push(("Today's sizes", headline));
+            (headline, verdict) = sized(sizing);
+            options.extend(sizing.set.iter().map(|set| format!("--set {}", quoted(set))));
+        } else {
+            let label = if capacity.status == Status::Limited { "Fails first" } else { "Check" };
+            let shown =
+                capacity.checks.iter().filter(|check| !check.passes || capacity.status == Status::PassesAtEveryLoad);
+            facts.extend(checks(label, &shown.cloned().collect::<Vec<_>>()));
+        }
+        let labels = ["Bottleneck", "Next"].into_iter().zip(&capacity.bottlenecks);
+        facts.extend(labels.map(|(label, found)| (label, bottleneck(found, &capacity.bottlenecks[0]))));
+        facts.extend(capacity.recovery.iter().map(|found| ("Recovery limit", recovery(found))));
+        facts.extend(capacity.guesses.iter().flat_map(|found| guesses(found, capacity.sizing.is_some())));
+        let mut notes = capacity.notes.clone();
+        if capacity.default_checks {
+            let default = "The scenario has no checks, so a default SLO applies: 99% of each workload's requests succeed \
+                           within 1 s, and the consumers of queues keep up.";
+            notes.insert(0, default.to_owned());
+        }
+        notes.extend(
+            capacity.stopped_early.then(|| "The work was stopped early, so this answer is incomplete.".to_owned()),
+        );
+        notes.extend(caveats.iter().map(|caveat| format!("Warning: {caveat}.")));
+        let is_metastable_today =
+            capacity.recovery.as_ref().is_some_and(|found| found.is_metastable && found.max_rate < capacity.rate);
+        if is_metastable_today {
+            headline += " At today's load, it does not recover from a short overload.";
+        }
+        if verdict == Verdict::Pass && (capacity.stopped_early || is_metastable_today) {
+            verdict = Verdict::Inconclusive;
+        }
+        CapacitySummary { scenario: capacity.scenario.clone(), headline, verdict, facts, options, notes }
+    }
+
+    pub(super) fn text(&self, width: usize) -> String {
+        let mut text = paragraph("", &format!("{}: {}", self.scenario, self.headline), width) + "\n";
+        let mut previous = "";
+        for (label, fact) in &self.facts {
+            let shown = if std::mem::replace(&mut previous, label) == *label { "" } else { label };
+            text += &paragraph(&format!("{shown:LABEL$}"), fact, width);
+        }
+        if !self.options.is_empty() {
+            text += &format!("\n  {}\n", self.options.join(" \\\n  "));
+        }
+        if !self.notes.is_empty() {
+            text += "\n";
+        }
+        text.extend(self.notes.iter().map(|note| paragraph("", note, width)));
+        text
+    }
+
+    /// The findings, options and notes as sentences, without the headline.
+    pub(super) fn sentences(&self) -> Vec<String> {
+        let facts = self.facts.iter().map(|(label, fact)| format!("{label}: {}.", fact.trim_end_matches(['.', ':'])));
+        let options = (!self.options.is_empty()).then(|| format!("Options: {}", self.options.join(" ")));
+        facts.chain(options).chain(self.notes.iter().cloned()).collect()
+    }
+}
+
+fn number(value: f64) -> String {
+    quantity(value, "")
+}
+
+fn rate(value: f64) -> String {
+    format!("{} req/s", number(value))
+}
+
+fn listed(mut items: Vec<String>) -> Vec<String> {
+    let more = items.split_off(items.len().min(LISTED_MAX)).len();
+    items.extend((more > 0).then(|| format!("{more} more")));
+    items
+}
+
+/// The sentence about the limit of today's sizes.
+fn limit(capacity: &Capacity) -> (String, Verdict) {
+    let without = match &capacity.worst_losses[..] {
+        [] => String::new(),
+        losses => format!("Without {}, the", listed(losses.to_vec()).join(" or ")),
+    };
+    let (subject, today) = (if without.is_empty() { "The" } else { &without }, rate(capacity.rate));
+    let (limit, headroom) = (capacity.max_rate.unwrap_or(0.0), capacity.headroom.unwrap_or(0.0));
+    match capacity.status {
+        Status::Limited => {
+            let (interval, is_certain) = match (capacity.max_rate_low, capacity.max_rate_high) {
+                (Some(low), Some(high)) => (format!("{} to {}", number(low), number(high)), low >= capacity.rate),
+                (Some(low), None) => (format!("at least {}", number(low)), low >= capacity.rate),
+                _ => ("no interval: too few replications or requests".to_owned(), false),
+            };
+            let (room, verdict) = match headroom {
+                ..0.0 => (
+                    format!("Today's {today} is too much by {:.0}%", -100.0 * headroom / (1.0 + headroom)),
+                    Verdict::Fail,
+                ),
+                _ if is_certain => (format!("That is {:.0}% above today's {today}", 100.0 * headroom), Verdict::Pass),
+                _ => (format!("Today's {today} may already be too much"), Verdict::Inconclusive),
+            };
+            (format!("{subject} checks pass up to {} ({interval}). {room}.", rate(limit)), verdict)
+        }
+        Status::FailsAtAnyLoad => {
+            (format!("{subject} checks fail at any load, down to {}.", rate(capacity.tried.0)), Verdict::Fail)
+        }
+        Status::PassesAtEveryLoad => {
+            let doubt = "The scenario may lack a limit that the real system has, such as `workers`, `cores` or a pool";
+            let text = format!("{subject} checks pass at every load tried, up to {}. {doubt}.", rate(capacity.tried.1));
+            (text, Verdict::Inconclusive)
+        }
+        _ => ("No limit was found before the work was stopped.".to_owned(), Verdict::Inconclusive),
+    }
+}
+
+fn sized(sizing: &Sizing) -> (String, Verdict) {
+    let target = rate(sizing.rate);
+    let Some(Cost { unit, today, sized, .. }) = sizing.cost else {
+        return (format!("No number of replicas, connections or nodes passes the checks at {target}."), Verdict::Fail);
+    };
+    let amount =
+        |value: f64| if unit == "$/h" { format!("{} per hour", quantity(value, "$")) } else { quantity(value, unit) };
+    let cost = format!("{} (today {})", amount(sized), amount(today));
+    match (sizing.is_confirmed, sizing.checks.iter().all(|check| check.is_certain)) {
+        (false, _) => {
+            (format!("Sizes were found for {target}, but they fail on fresh seeds. They take {cost}."), Verdict::Fail)
+        }
+        (true, is_certain) => {
+            let which = if sizing.changes.is_empty() { "Today's sizes are the cheapest" } else { "The cheapest sizes" };
+            let verb = if sizing.changes.is_empty() { ", and take" } else { " take" };
+            let doubt = if is_certain { "" } else { " They pass narrowly, so a single run can fail." };
+            (
+                format!("{which} for {target}{verb} {cost}.{doubt}"),
+                if is_certain { Verdict::Pass } else { Verdict::Inconclusive },
+            )
+        }
+    }
+}
+
+fn checks(label: &'static str, checks: &[CheckValue]) -> Vec<(&'static str, String)> {
+    let describe = |check: &CheckValue| match check.value {
+        Some(value) => format!("{}: {}", check.check, quantity(value, &check.unit)),
+        None => format!("{}: {}", check.check, check.reason),
+    };
+    listed(checks.iter().map(describe).collect()).into_iter().map(|text| (label, text)).collect()
+}
+
+fn bottleneck(found: &Bottleneck, first: &Bottleneck) -> String {
+    let mut text = found.name.clone();
+    if !std::ptr::eq(found, first) {
+        let again = if found.name == first.name { " again" } else { "" };
+        text += &format!("{again}, at about {} with four times the capacity of {}", rate(found.rate), first.name);
+    } else if let Some(percent) = found.utilisation {
+        text += &format!(", {percent:.0}% busy at the limit");
+    }
+    text.extend(
+        found.cause.iter().filter(|_| found.utilisation.is_none() || found.is_idle).map(|cause| format!(": {cause}")),
+    );
+    if found.is_confirmed == Some(false) && std::ptr::eq(found, first) {
+        text += ". More capacity for it alone does not raise the limit by 10%";
+    }
+    text
+}
+
+fn recovery(recovery: &Recovery) -> String {
+    let [length, within] = [recovery.overload_s, recovery.within_s].map(SimDuration::from_secs_f64);
+    let overload = format!("{length} at {}", rate(recovery.overload_rate));
+    if !recovery.is_metastable {
+        return format!("{}. Up to there, it recovers by itself from {overload}", rate(recovery.max_rate));
+    }
+    let from = match recovery.max_rate {
+        0.0 => "none. At any load".to_owned(),
+        limit => format!("{}. Above that", rate(limit)),
+    };
+    let cause = recovery.cause.as_ref().map(|cause| format!(" ({cause})")).unwrap_or_default();
+
+    format!("{from}, the system is metastable: {within} after {overload}, it is not recovering{cause}")
+}
+
+fn guesses(Guesses { count, varied, decisive, .. }: &Guesses, is_sizing: bool) -> Vec<(&'static str, String)> {
+    let effect = if is_sizing { "make these sizes fail" } else { "move the limit by over 10%" };
+    let outcome = match (varied, decisive.len()) {
+        (0, _) => String::new(),
+        (_, 0) => format!(" None of these can {effect}."),
+        _ => format!(" These can {effect}:"),
+    };
+    let describe = |guess: &GuessEffect| {
+        let change = if guess.is_doubled { "doubled" } else { "halved" };
+        format!("line {}, {} if {change}: {}", guess.line, if guess.is_worse { "worse" } else { "better" }, guess.text)
+    };
+    let summary = format!("{varied} of {count} were halved and doubled.{outcome}");
+    [summary].into_iter().chain(listed(decisive.iter().map(describe).collect())).map(|text| ("Guesses", text)).collect()
+}

@@ -1,0 +1,267 @@
+//! `gameday compare`: compares scenarios, variants or recorded results with a baseline, in paired runs.
+//!
+//! With `--fail-on-regression` it is a CI gate. See docs/guides/ci.md.
+
+mod gate;
+mod recorded;
+mod resilience;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::bail;
+use scenarios::study::gate::{Change, Observed, REPLICATIONS_MAX};
+use scenarios::study::{
+    Cell, CellName, Limit, MARGIN, Record, Replications, Request, Variant, across_metrics, split_outside,
+};
+use scenarios::text::Diagnostics;
+use serde_json::json;
+use sim_core::metric_value::Metric;
+use sim_core::results;
+use sim_core::study::{StudyResults, Verdict};
+
+use crate::args::{CompareArgs, Format, StudyArgs};
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::folder::{self, Kind};
+use crate::importable;
+use crate::shell_command;
+use crate::stored::sweep::{self, StoredPlan};
+use crate::stored::{Simulator, marked};
+use crate::study::{Addition, Ended, Session, StudyFolder, cell_files, save_and_print, summary};
+use gate::Gate;
+use recorded::Recordings;
+
+pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
+    let places: Vec<PathBuf> = args.files.iter().map(PathBuf::from).collect();
+    places.iter().try_for_each(|path| folder::check_format(path))?;
+    if let Some(search) = places.iter().find(|path| folder::kind(path) == Some(Kind::Search)) {
+        bail!("{} contains a search; compare its finding-N.ron files instead", search.display());
+    }
+    if let Some(plan) = places.iter().find(|path| folder::kind(path) == Some(Kind::Capacity)) {
+        bail!("{} contains a capacity plan; compare scenarios, runs or sweeps instead", plan.display());
+    }
+    if let Some(review) = places.iter().find(|path| folder::kind(path) == Some(Kind::Review)) {
+        bail!("{} contains a review; compare its finding-N-old.ron and finding-N-new.ron instead", review.display());
+    }
+    let folders = args.files.iter().filter(|file| is_folder(file) && folder::kind(Path::new(file)).is_none());
+    let manifests = Diagnostics(folders.filter_map(|folder| importable::hint(folder)).collect());
+    if !manifests.0.is_empty() {
+        console.diagnostics(&manifests);
+        return Ok(Exit::Invalid);
+    }
+    let kept = places.iter().filter(|path| folder::kind(path) == Some(Kind::Study)).count();
+    if kept == 0 {
+        return compare_runs(args, console);
+    }
+    if kept < places.len() || !args.set.is_empty() || !args.common.is_empty() {
+        bail!("a study's results can be compared only with another study's, without --set or --common");
+    }
+    let studies = places.iter().map(|path| Ok((path.display().to_string(), sweep::results(path)?)));
+    let studies: Vec<(String, StudyResults)> = studies.collect::<anyhow::Result<_>>()?;
+    let margin = args.fail_on_regression.map_or(MARGIN, |threshold| threshold.fraction());
+    let results = across_metrics(&studies, &args.study.metric, margin).map_err(anyhow::Error::msg)?;
+    warn_unused_options(&args.study, console);
+    let is_dropped = |metric: &&Metric| {
+        args.study.metric.is_empty() && !results.metrics.iter().any(|compared| compared.measures_same(metric))
+    };
+    warn_not_compared(studies.iter().flat_map(|(_, study)| &study.metrics).filter(is_dropped), console);
+    let gate = sweep_gate(&places, margin)?;
+    show(&results, &[], &gate, args.study.format, console)?;
+    Ok(verdict(args, &results, &gate, console))
+}
+
+/// Compares the harm of the configurations that sweeps have in common with the first.
+fn sweep_gate(places: &[PathBuf], margin: f64) -> anyhow::Result<Gate> {
+    let mut gate = Gate::default();
+    gate.warn("sweep folders do not record checks, so none were compared".to_owned());
+    let baselines = sweep_points(&places[0])?;
+    for place in &places[1..] {
+        for (label, other) in sweep_points(place)? {
+            if let Some(baseline) = baselines.get(&label) {
+                let [base, name] = [&places[0], place].map(|place| format!("{} ({label})", place.display()));
+                gate.compare((&base, baseline), (&name, &other), margin);
+            }
+        }
+    }
+    Ok(gate)
+}
+
+/// The recorded replications of each configuration of a sweep, by label.
+fn sweep_points(place: &Path) -> anyhow::Result<BTreeMap<String, Observed>> {
+    let (files, stored) = (cell_files(place)?, StoredPlan::find(place)?);
+    let cell = |name: CellName| {
+        let (_, body) = Simulator::decode(&fs::read_to_string(files.get(&name)?).ok()?).ok()??;
+        Cell::parse(&body)
+    };
+    let points = stored.iter().flat_map(|stored| &stored.plan.points);
+    let by_label: BTreeMap<_, _> = points.rev().map(|point| (point.label.clone(), point)).collect();
+    let observed = |label: String| {
+        let planned = by_label.get(&label);
+        let most = stored.as_ref().map_or(0, |stored| stored.plan.repeat.most().min(REPLICATIONS_MAX));
+        let cells = (0..most).map_while(|replication| cell(CellName { point: planned?.fingerprint, replication }));
+        let cells = cells.collect();
+        (label, Observed::new(Vec::new(), cells))
+    };
+    Ok(sweep::results(place)?.points.into_iter().map(|point| observed(point.label)).collect())
+}
+
+fn show(
+    results: &StudyResults,
+    limits: &[Limit],
+    gate: &Gate,
+    format: Format,
+    console: &Console,
+) -> anyhow::Result<()> {
+    console.result(&match format {
+        Format::Json => {
+            let mut object = json!(results);
+            object["gate"] = gate.json();
+            format!("{:#}\n", marked(object))
+        }
+        Format::Human => console.fit(|width, color| gate.terminal(&summary(results, limits, width, color), width)),
+    })
+}
+
+/// Whether `file` names a folder. One that contains no results does not hide the built-in scenario of its name.
+fn is_folder(file: &str) -> bool {
+    let path = Path::new(file);
+    path.is_dir() && (path.join("scenario.ron").exists() || scenarios::built_in::text(file).is_none())
+}
+
+/// Sweep folders are compared as recorded, so the options that plan or store runs do not apply.
+fn warn_unused_options(args: &StudyArgs, console: &Console) {
+    let given = [
+        ("--reps", args.reps.is_some()),
+        ("--ci-width", args.ci_width.is_some()),
+        ("--cap", args.cap.is_some()),
+        ("--warm-up", args.warm_up.is_some()),
+        ("--goal", args.goal.is_some()),
+        ("--subject-to", !args.subject_to.is_empty()),
+        ("--out", args.out.is_some()),
+    ];
+    for (option, _) in given.iter().filter(|(_, is_given)| *is_given) {
+        console.warning(&format!("{option} has no effect, because sweep folders are compared as they were recorded"));
+    }
+}
+
+fn warn_not_compared<'a>(metrics: impl Iterator<Item = &'a Metric>, console: &Console) {
+    let labels = Vec::from_iter(metrics.map(Metric::label).collect::<BTreeSet<_>>());
+    if !labels.is_empty() {
+        console.warning(&format!("not compared, because not every folder recorded them: {}", labels.join(", ")));
+    }
+}
+
+/// Compares scenario files, which are simulated, and results folders, which are read.
+fn compare_runs(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
+    let mut request = Request::of_scenario(&args.files[0]);
+    request.variants = variants(args)?;
+    request.set.clone_from(&args.common);
+    request.margin = args.fail_on_regression.map_or(MARGIN, |threshold| threshold.fraction());
+    args.study.out.iter().try_for_each(|path| folder::check(path, Kind::Study))?;
+    let session = Session::begin(&args.study, console)?;
+    let mut recordings = Recordings::read(args, console)?;
+    let prepared = recordings.load_scenarios(&request).and_then(|scenarios| {
+        let Some(scenarios) = scenarios else { return Ok(None) };
+        request.replications = Replications::Constant(recordings.default_replications());
+        let request = session.with_options(request, &args.files);
+        recordings.choose(&request.replications)?;
+        session.threads.install(|| request.study_of_variants(scenarios, session.stop))
+    });
+    let mut prepared = match session.accept(prepared) {
+        Ok(prepared) => prepared,
+        Err(exit) => return Ok(exit),
+    };
+    warn_not_compared(recordings.adapt(&mut prepared.plan)?.iter(), console);
+    let plan = &prepared.plan;
+    let mut place = args.study.out.as_ref().map(|path| StudyFolder::begin(path, plan, false, console)).transpose()?;
+    let (results, observed) = match recordings.run(&session, &prepared, place.as_ref())? {
+        (Ended::Results(results), observed) => (results, observed),
+        (Ended::Missing(missing), _) => bail!("{missing} runs are missing"),
+        (Ended::Stopped, _) => return Ok(session.stopped(place.as_ref())),
+    };
+    let sides = plan.points.iter().map(|point| point.label.as_str()).zip(&observed);
+    let sides: Vec<_> = sides.collect();
+    let mut gate = Gate::default();
+    gate.check_disruption(&sides, &prepared.configurations);
+    sides[1..].iter().for_each(|other| gate.compare(sides[0], *other, plan.margin));
+    if let Some(place) = &mut place {
+        let is_regression = !gate.with(Change::Regression).is_empty();
+        let colour = if is_regression { results::Verdict::Fail } else { results::Verdict::Inconclusive };
+        let headline = gate.headline().map(|text| (text, colour));
+        place.addition = Some(Addition { json: gate.json(), headline, sentences: gate.sentences() });
+    }
+    let print = || show(&results, &plan.limits, &gate, args.study.format, console);
+    if let exit @ Exit::Interrupted = save_and_print(&results, plan, place, console, print)? {
+        return Ok(exit);
+    }
+    let exit = verdict(args, &results, &gate, console);
+    if args.fail_on_inconclusive && prepared.configurations.iter().any(|loaded| loaded.scenario.contradicts_recording())
+    {
+        console.note("inconclusive: a scenario does not match its recording");
+        return Ok(Exit::Regression);
+    }
+    Ok(exit)
+}
+
+/// The variants to compare: each file, followed by the `--set` variants of the first.
+fn variants(args: &CompareArgs) -> anyhow::Result<Vec<Variant>> {
+    let mut variants = Vec::new();
+    let mut known = BTreeMap::new();
+    for file in &args.files {
+        // The results folder of a run holds its scenario, and the replications that were run.
+        let path = Path::new(file);
+        let scenario =
+            if is_folder(file) { path.join("scenario.ron").to_string_lossy().into_owned() } else { file.clone() };
+        let label = path.file_stem().map_or(file.clone(), |stem| stem.to_string_lossy().into_owned());
+        *known.entry(label.clone()).or_insert(0) += 1;
+        variants.push(Variant { label, file: scenario, set: Vec::new() });
+    }
+    // Files of one name in several folders are told apart by their paths.
+    for (variant, name) in variants.iter_mut().zip(shell_command::names(&args.files)) {
+        if known[&variant.label] > 1 {
+            variant.label = name;
+        }
+    }
+    let file = variants[0].file.clone();
+    variants.extend(args.set.iter().map(|text| {
+        let set: Vec<String> = split_outside(text, ';').into_iter().map(|setting| setting.trim().to_owned()).collect();
+        Variant { label: label(&set), file: file.clone(), set }
+    }));
+    if variants.len() < 2 {
+        bail!("nothing to compare: pass a second scenario, or add a variant with --set");
+    }
+    Ok(variants)
+}
+
+/// A variant's label: its overrides with only the last part of each path, as in `balancer=Random, queue=20`.
+fn label(set: &[String]) -> String {
+    let short = |setting: &String| match setting.split_once('=') {
+        Some((path, value)) => format!("{}={value}", split_outside(path, '.').last().unwrap_or(&path)),
+        None => setting.clone(),
+    };
+    set.iter().map(short).collect::<Vec<_>>().join(", ")
+}
+
+/// Reports everything that makes the comparison fail under the `--fail-on-*` options.
+fn verdict(args: &CompareArgs, results: &StudyResults, gate: &Gate, console: &Console) -> Exit {
+    let mut reasons = Vec::new();
+    if args.fail_on_regression.is_some() || args.fail_on_inconclusive {
+        reasons.extend(gate.with(Change::Regression).iter().map(|text| format!("regression: {text}")));
+    }
+    if args.fail_on_inconclusive {
+        reasons.extend(gate.with(Change::Inconclusive).iter().map(|text| format!("inconclusive: {text}")));
+    }
+    if let Some(threshold) = args.fail_on_regression {
+        let regressed = results.comparisons.iter().filter(|comparison| {
+            let by = comparison.relative.map_or(f64::INFINITY, |(share, ..)| share.abs());
+            comparison.verdict == Verdict::Worse && by >= threshold.fraction()
+        });
+        reasons.extend(
+            regressed.map(|comparison| format!("regression: {}", reports::describe_regression(results, comparison))),
+        );
+    }
+    reasons.iter().for_each(|reason| console.note(reason));
+    if reasons.is_empty() { Exit::Pass } else { Exit::Regression }
+}

@@ -1,0 +1,188 @@
+//! The checks and the harm of a comparison, as text, as JSON and as an exit code. See docs/guides/ci.md.
+
+use reports::terminal::paragraph;
+use scenarios::schema::Scenario;
+use scenarios::study::Configurations;
+use scenarios::study::gate::{self, Change, CheckChange, HarmChange, Observed};
+use serde_json::{Value, json};
+use sim_core::harm::Harm;
+use sim_core::metric::INCIDENTS;
+use sim_core::results::Check;
+
+/// What a comparison found, apart from the differences of its metrics.
+#[derive(Default)]
+pub(super) struct Gate {
+    checks: Vec<Finding>,
+    harm: Vec<Finding>,
+    /// Whether the harm of any two variants could be compared.
+    has_harm: bool,
+    /// What limits the meaning of the comparison.
+    warnings: Vec<String>,
+    missed: Vec<Value>,
+    /// Whether a fault, an action or a release took effect in any variant. `None` if the scenarios are not known.
+    disrupted: Option<bool>,
+}
+
+/// A check or a kind of harm in one variant, compared with the baseline.
+struct Finding {
+    change: Change,
+    text: String,
+    json: Value,
+}
+
+/// A variant's label and results.
+pub(super) type Side<'a> = (&'a str, &'a Observed);
+
+impl Gate {
+    /// Compares a variant with its baseline. A relative change in harm of at most `margin` does not count.
+    pub(super) fn compare(&mut self, (base, baseline): Side<'_>, (label, other): Side<'_>, margin: f64) {
+        let finding = |change, what: String, [before, after]: [String; 2], mut json: Value| {
+            json["variant"] = json!(label);
+            Finding { change, text: format!("{what}: {before} in {base}, {after} in {label}"), json }
+        };
+        for compared in gate::checks(baseline, other) {
+            let CheckChange { baseline, other, change, .. } = &compared;
+            let Some(check) = baseline.as_ref().or(other.as_ref()) else { continue };
+            let results = [baseline, other].map(|side| result(check, side.as_ref()));
+            self.checks.push(finding(*change, name(check), results, json!(compared)));
+        }
+        if other.is_overloaded() && !baseline.is_overloaded() {
+            let results = ["kept", "exceeded"].map(str::to_owned);
+            let json = json!({ "metric": "size_limit", "change": Change::Regression });
+            self.harm.push(finding(Change::Regression, "simulation size limit".to_owned(), results, json));
+        }
+        for compared in gate::harm(baseline, other, margin) {
+            let HarmChange { metric, baseline, other, change, .. } = compared;
+            let kind = Harm::ALL.iter().find(|harm| harm.metric() == metric);
+            let what = kind.map_or_else(|| "unrecovered incidents".to_owned(), |harm| harm.label());
+            let what = compared.subject.as_ref().map_or(what.clone(), |subject| format!("{what} of {subject}"));
+            let size = |size: f64| if size == 0.0 { "none".to_owned() } else { reports::terminal::quantity(size, "") };
+            self.harm.push(finding(change, format!("{what} per run"), [baseline, other].map(size), json!(compared)));
+        }
+        if other.has_incidents() && !baseline.has_harm() && !baseline.is_overloaded() {
+            let results = ["not recorded", "some"].map(str::to_owned);
+            let json = json!({ "metric": INCIDENTS, "change": Change::Inconclusive });
+            self.harm.push(finding(Change::Inconclusive, "incidents".to_owned(), results, json));
+        }
+        self.has_harm |= baseline.has_harm() && other.has_harm();
+        for (label, side) in [(base, baseline), (label, other)] {
+            if !side.has_harm() && !side.is_overloaded() {
+                self.warn(format!("the results of {label} have no harm metrics, so harm is not compared"));
+            }
+        }
+    }
+
+    /// Reports the faults that hit nothing, and a comparison without disruption. The baseline comes first.
+    pub(super) fn check_disruption(&mut self, variants: &[Side<'_>], configurations: &Configurations) {
+        let mut undisrupted = Vec::new();
+        for ((label, observed), loaded) in variants.iter().zip(configurations.iter()) {
+            let missed = observed.missed();
+            for miss in &missed {
+                self.warn(format!("in {label}, {}", miss.describe()));
+                let reason = miss.reason.id();
+                self.missed.push(json!({ "variant": label, "kind": miss.kind, "name": miss.name, "reason": reason }));
+            }
+            let Scenario { faults, actions, releases, pipelines, .. } = &loaded.scenario;
+            if faults.len() + actions.len() == missed.len() && releases.is_empty() && pipelines.is_empty() {
+                undisrupted.push(*label);
+            }
+        }
+        self.disrupted = Some(undisrupted.len() < variants.len());
+        // The scorecard injects faults of its own.
+        let is_scored = configurations.iter().any(|loaded| loaded.scenario.min_resilience_score.is_some());
+        if undisrupted.len() == variants.len() && !is_scored {
+            self.warn("nothing was disrupted (no fault, release or drain), so resilience was not compared".to_owned());
+        } else if variants.first().is_some_and(|(base, _)| !undisrupted.contains(base)) && !undisrupted.is_empty() {
+            self.warn(format!("the baseline was disrupted, but nothing was in {}", undisrupted.join(", ")));
+        }
+    }
+
+    pub(super) fn warn(&mut self, text: String) {
+        let text = format!("Warning: {text}.");
+        if !self.warnings.contains(&text) {
+            self.warnings.push(text);
+        }
+    }
+
+    /// The description of each check and kind of harm with this `change`.
+    pub(super) fn with(&self, change: Change) -> Vec<&str> {
+        let all = self.checks.iter().chain(&self.harm);
+        all.filter(|finding| finding.change == change).map(|finding| finding.text.as_str()).collect()
+    }
+
+    /// The verdict, if anything regressed or became inconclusive.
+    pub(super) fn headline(&self) -> Option<String> {
+        [Change::Regression, Change::Inconclusive].into_iter().find_map(|change| {
+            let found = self.with(change);
+            let more = if found.len() > 1 { format!(" (and {} more)", found.len() - 1) } else { String::new() };
+            found.first().map(|first| format!("{}: {first}{more}.", label(change)))
+        })
+    }
+
+    /// The warnings, followed by every finding as a sentence.
+    pub(super) fn sentences(&self) -> Vec<String> {
+        let findings =
+            self.checks.iter().chain(&self.harm).map(|finding| format!("{}: {}.", label(finding.change), finding.text));
+        self.warnings.iter().cloned().chain(findings).collect()
+    }
+
+    /// The verdict and the warnings, then the summary of the `study`, then the checks and the harm.
+    pub(super) fn terminal(&self, study: &str, width: usize) -> String {
+        let opening = self.headline().into_iter().chain(self.warnings.iter().cloned());
+        let opening: String = opening.map(|text| paragraph("", &text, width)).collect();
+        let section = |heading: &str, findings: &[Finding]| {
+            let indent = findings.iter().map(|finding| label(finding.change).len()).max().unwrap_or(0);
+            let line =
+                |finding: &Finding| paragraph(&format!("  {:indent$}  ", label(finding.change)), &finding.text, width);
+            if findings.is_empty() {
+                String::new()
+            } else {
+                format!("{heading}\n") + &String::from_iter(findings.iter().map(line))
+            }
+        };
+        let no_harm = self.has_harm && self.harm.is_empty();
+        let harm = if no_harm { "Harm: no incidents.\n".to_owned() } else { section("Harm", &self.harm) };
+        let parts = [opening, study.to_owned(), section("Checks", &self.checks), harm];
+        Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join("\n")
+    }
+
+    pub(super) fn json(&self) -> Value {
+        let list = |findings: &[Finding]| Value::from_iter(findings.iter().map(|finding| finding.json.clone()));
+        json!({
+            "checks": list(&self.checks),
+            "harm": (self.has_harm || !self.harm.is_empty()).then(|| list(&self.harm)),
+            "missed": self.missed,
+            "disrupted": self.disrupted,
+        })
+    }
+}
+
+fn label(change: Change) -> &'static str {
+    match change {
+        Change::Regression => "REGRESSION",
+        Change::Inconclusive => "INCONCLUSIVE",
+        Change::Improved => "improved",
+        _ => "unchanged",
+    }
+}
+
+/// "users SLO (at least 99% within 250ms)" or "latency.p99 (below 1s, during faults)".
+fn name(check: &Check) -> String {
+    let whole = scenarios::schema::During::Whole.to_string();
+    let during = if check.during == whole { String::new() } else { format!(", {}", check.during) };
+    match (check.slo(), check.guarantees_of()) {
+        (Some((workload, within)), _) => format!("{workload} SLO ({}{within}{during})", check.demand),
+        (None, Some(store)) => format!("consistency guarantees of {store}"),
+        (None, None) => format!("{} ({}{during})", check.figure, check.demand),
+    }
+}
+
+/// "pass (99.9%)": the result of `check` on one side.
+fn result(check: &Check, side: Option<&Check>) -> String {
+    match side {
+        None if check.guarantees_of().is_some() => "pass".to_owned(),
+        None => "not evaluated".to_owned(),
+        Some(side) if side.value.is_none() => side.verdict.label().to_owned(),
+        Some(side) => format!("{} ({})", side.verdict.label(), reports::terminal::observed(side)),
+    }
+}

@@ -1,0 +1,122 @@
+//! Presents a calibration: the files, the comparison with the measurements, the unknown limits and the verdict.
+
+use measured::{Calibration, EndpointMetrics, Recordings, Row, Verdict};
+use serde_json::{Value, json};
+
+/// The items of a section that are shown without `--verbose`.
+const SHOWN: usize = 12;
+
+/// The report as text.
+pub(super) fn text(recordings: &Recordings, calibration: &Calibration, is_verbose: bool) -> String {
+    let file = |(file, format): (&measured::ImportSummary, &&str)| {
+        let broken = match file.broken {
+            0 => String::new(),
+            count => format!("; skipped {count} malformed lines, starting at line {}", file.first_broken),
+        };
+        format!("{}: {} {}, {format}{broken}", file.file, file.count, file.what)
+    };
+    let unknown =
+        |entry: &measured::Unknown| format!("{}: {}\n    To settle it, {}.", entry.about, entry.limit, entry.measure);
+    let part = if calibration.is_held_out { " IN THE LAST QUARTER" } else { "" };
+    let [endpoints, entry_points] =
+        ["ENDPOINTS", "ENTRY POINTS"].map(|rows| format!("{rows}{part}, SIMULATED (MEASURED)"));
+    let sections = [
+        ("TELEMETRY", recordings.files.iter().zip(recordings.formats()).map(file).collect()),
+        ("NOTES ON THE TELEMETRY", calibration.notes.clone()),
+        (endpoints.as_str(), table(&calibration.endpoints)),
+        (entry_points.as_str(), table(&calibration.entry_points)),
+        ("UNKNOWN LIMITS", calibration.unknowns.iter().map(unknown).collect()),
+    ];
+    let mut text = String::new();
+    for (title, items) in sections.into_iter().filter(|(_, items)| !items.is_empty()) {
+        let shown = if is_verbose || items.len() <= SHOWN + 2 { items.len() } else { SHOWN };
+        text += &format!("{title}\n");
+        text.extend(items[..shown].iter().map(|item| format!("  {item}\n")));
+        if shown < items.len() {
+            text += &format!("  and {} more; add --verbose to see them\n", items.len() - shown);
+        }
+        text.push('\n');
+    }
+    text + &verdict(calibration) + "\n"
+}
+
+pub(super) fn verdict(calibration: &Calibration) -> String {
+    let start = match calibration.verdict {
+        Verdict::Matches => "The simulation matches the recording",
+        Verdict::Mismatch => "Mismatch",
+        _ => "Not validated",
+    };
+    format!("{start}. {}\n{}", calibration.summary, calibration.advice)
+}
+
+/// A header and a line for each row.
+fn table(rows: &[Row]) -> Vec<String> {
+    let milliseconds = |seconds: f64| match seconds * 1e3 {
+        millis if millis < 10.0 => format!("{millis:.2}"),
+        millis if millis < 100.0 => format!("{millis:.1}"),
+        millis => format!("{millis:.0}"),
+    };
+    let cells = |metrics: &EndpointMetrics| {
+        let [p50, p95, p99] = metrics.latency.map(|latency| latency.map(milliseconds));
+        let decimals = |rate: f64| match rate {
+            ..0.001 => 6,
+            ..0.1 => 4,
+            _ => 1,
+        };
+        let rate = metrics.rate.map(|rate| format!("{rate:.*}", decimals(rate)));
+        [rate, metrics.ok.map(|ok| format!("{:.1}%", 100.0 * (1.0 - ok))), p50, p95, p99]
+    };
+    let line = |row: &Row| {
+        let pair = |(simulated, measured): (Option<String>, Option<String>)| {
+            format!("{} ({})", simulated.as_deref().unwrap_or("-"), measured.as_deref().unwrap_or("-"))
+        };
+        std::iter::once(row.place.clone())
+            .chain(cells(&row.simulated).into_iter().zip(cells(&row.measured)).map(pair))
+            .collect()
+    };
+    let header = ["", "req/s", "errors", "p50 ms", "p95 ms", "p99 ms"].map(str::to_owned).to_vec();
+    let lines: Vec<Vec<String>> = std::iter::once(header).chain(rows.iter().map(line)).collect();
+    let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
+    let widths: Vec<usize> = (0..lines[0].len()).map(width).collect();
+    let aligned = |line: &Vec<String>| {
+        let values = line.iter().zip(&widths).skip(1).map(|(cell, width)| format!("  {cell:>width$}"));
+        std::iter::once(format!("{:1$}", line[0], widths[0])).chain(values).collect()
+    };
+    lines.iter().filter(|_| !rows.is_empty()).map(aligned).collect()
+}
+
+/// The value of the key `calibration` in `--format json`.
+pub(super) fn json(recordings: &Recordings, calibration: &Calibration) -> Value {
+    let metrics = |metrics: &EndpointMetrics| {
+        let [p50, p95, p99] = metrics.latency.map(|latency| latency.map(|seconds| seconds * 1e3));
+        json!({ "rate": metrics.rate, "ok_share": metrics.ok, "p50_ms": p50, "p95_ms": p95, "p99_ms": p99 })
+    };
+    let rows = |rows: &[Row]| -> Value {
+        let row = |row: &Row| {
+            let (measured, simulated) = (metrics(&row.measured), metrics(&row.simulated));
+            json!({ "name": row.place, "measured": measured, "simulated": simulated })
+        };
+        rows.iter().map(row).collect()
+    };
+    let file = |(file, format): (&measured::ImportSummary, &&str)| {
+        let measured::ImportSummary { file, count, what, broken, .. } = file;
+        json!({ "file": file, "format": format, "records": count, "kind": what, "malformed": broken })
+    };
+    let unknown =
+        |entry: &measured::Unknown| json!({ "about": entry.about, "limit": entry.limit, "measure": entry.measure });
+    let verdict = match calibration.verdict {
+        Verdict::Matches => "matches",
+        Verdict::Mismatch => "mismatch",
+        _ => "unvalidated",
+    };
+    json!({
+        "verdict": verdict,
+        "summary": calibration.summary,
+        "held_out": calibration.is_held_out,
+        "files": recordings.files.iter().zip(recordings.formats()).map(file).collect::<Value>(),
+        "entry_points": rows(&calibration.entry_points),
+        "endpoints": rows(&calibration.endpoints),
+        "unknowns": calibration.unknowns.iter().map(unknown).collect::<Value>(),
+        "notes": calibration.notes,
+    })
+}

@@ -1,0 +1,57 @@
+//! Converts configuration to a scenario, as the options ask.
+
+use std::env;
+use std::path::{Component, Path, PathBuf};
+
+use import::Draft;
+use import::layout::{Disk, Imported, Input, Request};
+
+use crate::args::ImportArgs;
+use crate::shell_command::quoted_path;
+
+/// The variable with which `gameday mcp` confines an import to its working folder.
+pub(crate) const BOUNDARY_VARIABLE: &str = "GAMEDAY_MCP_FOLDER";
+
+/// The system that `inputs` describe, and its scenario.
+pub(super) fn convert(inputs: Vec<Input>, args: &ImportArgs) -> anyhow::Result<(Imported, Draft)> {
+    let mut request = Request::default();
+    request.inputs = inputs;
+    request.values.clone_from(&args.values);
+    request.skip_missing_charts = args.skip_missing_charts;
+    request.options.profiles.clone_from(&args.profile);
+    request.options.env_files.clone_from(&args.env_file);
+    request.command_suffix = args.out.as_deref().map(|out| format!(" --out {}", quoted_path(out))).unwrap_or_default();
+    if let Some(folder) = env::var_os(BOUNDARY_VARIABLE) {
+        request.disk = Disk::confined_to(Path::new(&folder));
+    }
+    let mut imported = import::layout::import(request)?;
+    let folder = folder(args);
+    imported.system.rule_files.iter_mut().for_each(|file| *file = relative_to(folder, file));
+    let draft = imported.draft(&name(args));
+    Ok((imported, draft))
+}
+
+/// The name of the scenario: that of the output file, or else of the first input.
+pub(super) fn name(args: &ImportArgs) -> String {
+    let path = args.out.as_ref().unwrap_or(&args.files[0]);
+    let name = path.file_stem().filter(|name| *name != "-");
+    name.map_or_else(|| "imported".to_owned(), |name| name.to_string_lossy().into_owned())
+}
+
+/// The folder that the paths in the scenario are relative to.
+pub(super) fn folder(args: &ImportArgs) -> &Path {
+    args.out.as_deref().and_then(Path::parent).unwrap_or(Path::new(""))
+}
+
+/// The path of `file` from `folder`, which need not exist yet.
+fn relative_to(folder: &Path, file: &str) -> String {
+    let folder = Path::new(".").join(folder);
+    let real = |part: &Path| Some(part.canonicalize().ok()?.join(folder.strip_prefix(part).ok()?));
+    let (Some(folder), Ok(path)) = (folder.ancestors().find_map(real), Path::new(file).canonicalize()) else {
+        return file.to_owned();
+    };
+    let common = folder.components().zip(path.components()).take_while(|(a, b)| a == b).count();
+    let up = folder.components().skip(common).map(|_| Component::ParentDir);
+    let relative: PathBuf = up.chain(path.components().skip(common)).collect();
+    relative.to_string_lossy().replace('\\', "/")
+}

@@ -1,0 +1,225 @@
+//! `gameday list`: lists scenarios and the variants that a file can use, or describes one type, field or metric.
+
+use std::path::Path;
+
+use anyhow::anyhow;
+use scenarios::catalog::search::{Group, search};
+use scenarios::catalog::{self, Choice, Setting};
+use scenarios::text::closest;
+use serde_json::json;
+
+use crate::args::{Format, ListArgs};
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::reference::metrics::{self, Metric, Section};
+
+/// The folder that is searched for scenarios.
+const FOLDER: &str = "scenarios";
+/// The folder that is searched for studies.
+const STUDIES: &str = "scenarios/studies";
+/// The widest first column, in characters. A wider cell gets a line of its own.
+const WIDE: usize = 40;
+/// The most names that are suggested for an unknown one.
+const SUGGESTIONS_MAX: usize = 6;
+/// The name that lists all metrics.
+const METRICS: &str = "metrics";
+/// k6 metrics, with the metrics that correspond to them.
+const METRIC_ALIASES: &[(&str, &str)] = &[("http_req_failed", "error_rate")];
+
+pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
+    let text = match &args.name {
+        Some(name) => look_up(name, args.format, console)?,
+        None => {
+            let scenarios = scenarios::library(Path::new(FOLDER));
+            let library = scenarios::built_in_library();
+            let outages = scenarios::public_outages();
+            let studies = scenarios::studies(Path::new(STUDIES));
+            match args.format {
+                Format::Json => {
+                    let file = |(file, about): &(String, String)| json!({ "file": file, "about": about });
+                    let files = |all: &[(String, String)]| all.iter().map(file).collect::<Vec<_>>();
+                    let (strategies, schema) = (catalog::choices(), catalog::file());
+                    let (scenarios, studies) = (files(&scenarios), files(&studies));
+                    let all = json!({
+                        "scenarios": scenarios, "outages": files(&outages), "studies": studies,
+                        "library": files(&library), "strategies": strategies, "schema": schema,
+                    });
+                    format!("{all:#}\n")
+                }
+                Format::Human => table(&[
+                    ("scenarios", &scenarios),
+                    ("built-in scenarios (gameday run NAME, or copy one with gameday new NAME --out FILE)", &library),
+                    ("outages", &outages),
+                    ("studies", &studies),
+                ]),
+            }
+        }
+    };
+    console.result(&text)?;
+    Ok(Exit::Pass)
+}
+
+/// Describes every metric, type, variant and field that `name` matches.
+fn look_up(name: &str, format: Format, console: &Console) -> anyhow::Result<String> {
+    let alias = METRIC_ALIASES.iter().find(|(alias, _)| alias.eq_ignore_ascii_case(name));
+    let name = alias.map_or(name, |(_, metric)| *metric);
+    let found = search(name);
+    // `Lock` is the component, not the metric `lock.mean`.
+    let metrics = metrics_named(&if found.is_ok() { name.to_owned() } else { name.to_lowercase() });
+    let groups = match found {
+        Err(known) if metrics.is_empty() => return Err(unknown(name, &known)),
+        found => found.unwrap_or_default(),
+    };
+    Ok(match format {
+        Format::Json => {
+            let choices = groups.into_iter().flat_map(|group| group.choices);
+            format!("{:#}\n", json!(choices.chain(metrics.iter().map(as_choice)).collect::<Vec<_>>()))
+        }
+        Format::Human => console.fit(|width, _| {
+            let mut parts: Vec<String> = metrics.iter().map(|section| described_metrics(section, width)).collect();
+            for group in &groups {
+                parts.extend(heading(group, groups.len() + metrics.len() > 1, width));
+                parts.extend(group.choices.iter().map(|choice| described(choice, width)));
+            }
+            parts.join("\n")
+        }),
+    })
+}
+
+/// The sections that define the metric `name`, each with only that metric.
+fn metrics_named(name: &str) -> Vec<Section> {
+    let mut sections = metrics::sections();
+    if !name.eq_ignore_ascii_case(METRICS) {
+        sections.iter_mut().for_each(|section| section.metrics.retain(|metric| metric.is_named(name)));
+        sections.retain(|section| !section.metrics.is_empty());
+    }
+    sections
+}
+
+/// The error for an unknown name. It suggests the nearest name, or else names that contain it.
+fn unknown(name: &str, known: &[String]) -> anyhow::Error {
+    let sections = metrics::sections();
+    let mut known: Vec<&str> = known.iter().map(String::as_str).collect();
+    for metric in sections.iter().flat_map(|section| &section.metrics) {
+        known.extend(metric.names.split(", "));
+    }
+    if let Some(near) = closest(name, known.iter().copied()) {
+        return anyhow!("unknown name `{name}`: did you mean `{near}`?");
+    }
+    let mut similar = Vec::new();
+    for candidate in known.into_iter().filter(|candidate| candidate.to_lowercase().contains(&name.to_lowercase())) {
+        if similar.len() < SUGGESTIONS_MAX && !similar.contains(&candidate) {
+            similar.push(candidate);
+        }
+    }
+    match similar.is_empty() {
+        true => anyhow!("unknown name `{name}`: run `gameday list` or `gameday list metrics` to see the names"),
+        false => anyhow!("unknown name `{name}`: similar names are {}", similar.join(", ")),
+    }
+}
+
+/// The heading of a group. An enum always has one, and other groups only if several are shown.
+fn heading(Group { title, about, .. }: &Group, has_others: bool, width: usize) -> Option<String> {
+    let about = if about.is_empty() { String::new() } else { wrapped(about, width, 0) };
+    (has_others || !about.is_empty()).then(|| format!("== {title} ==\n{about}"))
+}
+
+fn described_metrics(Section { title, kinds, about, metrics }: &Section, width: usize) -> String {
+    let row = |metric: &Metric| (format!("{} [{}]", metric.names, metric.unit), metric.definition);
+    let rows: Vec<(String, &str)> = metrics.iter().map(row).collect();
+    let about = wrapped(&format!("Kind: {kinds}. {about}"), width, 0);
+    format!("== Metrics: {title} ==\n{about}\n{}", columns(&rows, width))
+}
+
+/// A section of metrics in the shape of the other JSON entries.
+fn as_choice(Section { title, kinds, about, metrics }: &Section) -> Choice {
+    let mut settings = Vec::new();
+    for Metric { names, unit, definition } in metrics {
+        let about = format!("{definition} Unit: {unit}.");
+        settings.extend(names.split(", ").map(|name| Setting {
+            name: name.to_owned(),
+            default: None,
+            about: about.clone(),
+        }));
+    }
+    let about = format!("Kind: {kinds}. {about}");
+    Choice { family: METRICS.to_owned(), name: (*title).to_owned(), about, settings, example: String::new() }
+}
+
+/// A variant or struct: its description, its fields with their defaults, and an example.
+fn described(choice: &Choice, width: usize) -> String {
+    let cell = |Setting { name, default, .. }: &Setting| match (name.as_str(), default.as_deref()) {
+        ("", _) => "(…)".to_owned(),
+        // A nested struct, which has an entry of its own.
+        (name, Some(default)) if default.len() > WIDE && default.starts_with('(') => format!("{name}: (…)"),
+        (name, default) => format!("{name}: {}", default.unwrap_or("…")),
+    };
+    let rows: Vec<(String, &str)> =
+        choice.settings.iter().map(|setting| (cell(setting), setting.about.as_str())).collect();
+    let mut text = wrapped(&format!("{}: {}", choice.name, choice.about), width, 0);
+    if !rows.is_empty() {
+        text.push_str(&format!("\n{}", columns(&rows, width)));
+    }
+    if !choice.example.is_empty() {
+        text.push_str(&format!("\n{}", wrapped(&choice.example, width, 2)));
+    }
+    text
+}
+
+/// Two indented columns, of which the second is wrapped.
+fn columns(rows: &[(String, &str)], width: usize) -> String {
+    let widths = rows.iter().map(|(cell, _)| cell.chars().count());
+    let first = widths.filter(|width| *width <= WIDE).max().unwrap_or(0);
+    let mut text = String::new();
+    for (cell, about) in rows {
+        let (before, cell) =
+            if cell.chars().count() > first { (wrapped(cell, width, 2), "") } else { (String::new(), cell.as_str()) };
+        text.push_str(&format!(
+            "{before}  {cell:first$}  {}",
+            wrapped(about, width, first + 4).trim_start_matches(' ')
+        ));
+    }
+    text
+}
+
+/// Wraps `text` to `width` columns and indents every line.
+fn wrapped(text: &str, width: usize, indent: usize) -> String {
+    let (mut lines, mut column) = (String::new(), 0);
+    for word in text.split(' ') {
+        let length = word.chars().count() + 1;
+        if column == 0 || column + length > width {
+            lines.push_str(&format!("{}{:indent$}{word}", if column == 0 { "" } else { "\n" }, ""));
+            column = indent + length;
+        } else {
+            lines.push_str(&format!(" {word}"));
+            column += length;
+        }
+    }
+    lines + "\n"
+}
+
+fn table(sections: &[(&str, &[(String, String)])]) -> String {
+    let mut text = String::new();
+    let mut section = |heading: &str, rows: Vec<(&str, &str)>| {
+        let width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0);
+        text.push_str(&format!("{heading}\n"));
+        for (name, about) in rows {
+            text.push_str(&format!("  {name:width$}  {about}\n"));
+        }
+        text.push('\n');
+    };
+    for (heading, files) in sections {
+        if !files.is_empty() {
+            section(heading, files.iter().map(|(file, about)| (file.as_str(), about.as_str())).collect());
+        }
+    }
+    for family in catalog::choices().chunk_by(|choice, next| choice.family == next.family) {
+        section(&family[0].family, family.iter().map(|choice| (choice.name.as_str(), choice.about.as_str())).collect());
+    }
+    text.push_str(concat!(
+        "Run `gameday list NAME` for the fields of one of these, or of a type such as Service, Fault or Study.\n",
+        "NAME can also be a field, an upstream name such as minReadySeconds, or a metric.\n",
+        "Run `gameday list metrics` for the metrics that `expect`, --metric and --goal accept.\n",
+    ));
+    text
+}

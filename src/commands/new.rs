@@ -1,0 +1,90 @@
+//! `gameday new`: copies a template, a built-in scenario or a GitHub Actions workflow.
+
+use std::fs::File;
+use std::io::{ErrorKind, Write};
+use std::path::Path;
+
+use anyhow::{Context, bail};
+use scenarios::built_in;
+use scenarios::text::did_you_mean;
+
+use crate::args::NewArgs;
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::shell_command;
+use crate::stored::data;
+
+/// The name, description and text of each template.
+const TEMPLATES: &[(&str, &str, &str)] = &[
+    ("hello", "one service and one workload", include_str!("../templates/hello.ron")),
+    ("cluster", "a Kubernetes cluster with an autoscaler and a zone failure", include_str!("../templates/cluster.ron")),
+    ("release", "a canary release that detects a bad version", include_str!("../templates/release.ron")),
+    ("chaos", "fault injection: a zone outage and a slow dependency", include_str!("../templates/chaos.ron")),
+    ("retries", "two services, a slow dependency, timeouts and retries", include_str!("../templates/retries.ron")),
+    ("model", "LLM serving on GPUs: capacity and cost", include_str!("../templates/model.ron")),
+];
+
+/// A workflow for GitHub Actions.
+const WORKFLOW: &str = include_str!("../templates/ci.yml");
+
+const REVIEW_WORKFLOW: &str = include_str!("../templates/review.yml");
+
+pub(crate) fn new(args: &NewArgs, console: &Console) -> anyhow::Result<Exit> {
+    if args.list {
+        let lines = TEMPLATES.iter().map(|(name, about, _)| format!("{name:10}{about}\n"));
+        console.result(&lines.collect::<String>())?;
+        console.note("`gameday new NAME` also copies any built-in scenario (see `gameday list`)");
+        return Ok(Exit::Pass);
+    }
+    if args.ci {
+        write(if args.review { REVIEW_WORKFLOW } else { WORKFLOW }, args.out.as_deref(), console)?;
+        if args.out.is_some() {
+            console.note(&format!(
+                "commit it as .github/workflows/{}.yml",
+                if args.review { "review" } else { "gameday" }
+            ));
+        }
+        return Ok(Exit::Pass);
+    }
+    let template = TEMPLATES.iter().find(|(name, ..)| *name == args.template).map(|(.., text)| *text);
+    // `hello` is a template, so `hello.ron` names the scenario of the library.
+    let Some(text) = template.or_else(|| built_in::text(args.template.trim_end_matches(".ron"))) else {
+        let known = TEMPLATES.iter().map(|(name, ..)| *name).chain(built_in::all().into_iter().map(|(name, _)| name));
+        bail!("unknown template `{}`: {}", args.template, did_you_mean(&args.template, known));
+    };
+    let data = data::built_in_files(text);
+    match &args.out {
+        // An existing file is reported by `write`, and no data is written for it.
+        Some(path) if path.exists() => {}
+        Some(path) => {
+            for file in data::extract(&data, path)? {
+                console.note(&format!("wrote {}", file.display()));
+            }
+        }
+        None if data.is_empty() => {}
+        None => console.warning("this scenario uses files in data/; pass --out FILE to copy them too"),
+    }
+    write(text, args.out.as_deref(), console)?;
+    if let Some(path) = &args.out {
+        console.next(&shell_command::suggested("run", path, &[]));
+    }
+    Ok(Exit::Pass)
+}
+
+/// Writes `text` to the new file `out`, or to standard output.
+pub(super) fn write(text: &str, out: Option<&Path>, console: &Console) -> anyhow::Result<()> {
+    match out {
+        None => console.result(text)?,
+        Some(path) => {
+            let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
+            folder.with_context(|| format!("cannot write {}", path.display()))?;
+            let file = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
+            if file.as_ref().is_err_and(|error| error.kind() == ErrorKind::AlreadyExists) {
+                bail!("{} already exists; choose another name", path.display());
+            }
+            file.with_context(|| format!("cannot write {}", path.display()))?;
+            console.note(&format!("wrote {}", path.display()));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,130 @@
+//! `gameday play`: runs a scenario interactively in the browser. See docs/guides/play.md.
+//!
+//! The page drives the clock: several times per second it requests the next slice of simulation and draws the response.
+//! A paused or closed page therefore uses no CPU. The session stays on the main thread, and the HTTP server passes it
+//! one request at a time.
+
+mod server;
+
+use std::fs::File;
+use std::io::{ErrorKind, Write as _};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context;
+use scenarios::Loaded;
+use scenarios::play::Session;
+use scenarios::task::{Attempt, SEEDS};
+use scenarios::text::{Diagnostics, Source};
+use scripting::Failure;
+use serde_json::{Value, json};
+
+use crate::args::PlayArgs;
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::opener;
+use crate::stored::data;
+
+/// The wall-clock time spent simulating before the page gets a response.
+const SLICE: Duration = Duration::from_millis(100);
+
+pub(crate) fn play(args: &PlayArgs, console: &Console) -> anyhow::Result<Exit> {
+    let mut session = match Session::open(&args.file, &args.overrides.set) {
+        Ok(session) => session,
+        Err(diagnostics) => {
+            console.diagnostics(&diagnostics);
+            return Ok(Exit::Invalid);
+        }
+    };
+    let (address, requests) = server::start(args.port.unwrap_or(0))?;
+    console.result(&format!("{address}\n"))?;
+    console.note("listening on this machine only; save your session before you stop it with Ctrl-C");
+    if !args.no_open
+        && let Err(error) = opener::open(Path::new(&address))
+    {
+        console.note(&format!("{error}; open the URL manually"));
+    }
+    for (request, reply) in requests {
+        let answer =
+            Failure::catch(|| answer(&mut session, &request, Path::new(&args.file))).unwrap_or_else(|failure| {
+                session.restart();
+                Err(failure.into())
+            });
+        // Sending fails if the page has been closed, which is harmless.
+        let _ = reply.send(answer.unwrap_or_else(|error| json!({ "error": format!("{error:#}") })));
+    }
+    anyhow::bail!("the HTTP server stopped unexpectedly")
+}
+
+#[expect(clippy::disallowed_types, reason = "the wall clock only decides when to respond")]
+fn answer(session: &mut Session, request: &[u8], file: &Path) -> anyhow::Result<Value> {
+    let request: Value = serde_json::from_slice(request)?;
+    let error_response = |found: Diagnostics| json!({ "error": found.render(false), "diagnostics": found });
+    let command = &request["command"];
+    if let Some(text) = command["check"].as_str() {
+        return Ok(session
+            .check(text)
+            .map_or_else(error_response, |warnings| json!({ "warnings": warnings.render(false) })));
+    }
+    Ok(match command.as_str() {
+        Some("save") => json!({ "saved": save(&session.text(), file)?.display().to_string() }),
+        Some("choices") => {
+            json!({ "choices": scenarios::catalog::choices(), "has_task": load(session, file).is_ok_and(|loaded| loaded.scenario.task.is_some()) })
+        }
+        Some("incidents") => json!({ "incidents": session.incidents() }),
+        Some("judge") => judge(session, file).map_or_else(error_response, |verdict| json!({ "verdict": verdict })),
+        _ => {
+            let begun = std::time::Instant::now();
+            let done = session.apply(serde_json::from_value(command.clone())?, &|| begun.elapsed() >= SLICE);
+            done.map_or_else(error_response, |()| session.view(&request["seen"]))
+        }
+    })
+}
+
+fn load(session: &Session, file: &Path) -> Result<Loaded, Diagnostics> {
+    scenarios::parse(&Source::new(file.to_string_lossy(), session.text()), file.parent().unwrap_or(Path::new("")))
+}
+
+/// Evaluates the session's current scenario as `run --task` does.
+fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
+    let attempt = Attempt::new(load(session, file)?, &file.to_string_lossy())?;
+    let (mut is_fixed, mut good, mut servers) = (true, 1.0_f64, 0.0_f64);
+    for Loaded { scenario, inputs, .. } in SEEDS.map(|seed| attempt.on(seed)) {
+        let run = scenarios::run::run(&scenario, &inputs, &(), &Default::default());
+        if let Some(overload) = run.overload {
+            return Ok(format!("The task was not evaluated: {overload}."));
+        }
+        let score = attempt.score(&run.results);
+        is_fixed &= score.is_fixed();
+        (good, servers) = (good.min(score.good_share), servers.max(score.servers));
+    }
+    let (verdict, task) = (if is_fixed { "Fixed" } else { "Not fixed" }, &attempt.task);
+    Ok(format!(
+        "{verdict}: worst case {:.2}% good requests (target {}) and {servers:.1} replicas (limit {}).",
+        100.0 * good,
+        task.good,
+        task.servers
+    ))
+}
+
+/// Saves a scenario under an unused name beside the `original`, so that its relative paths still work.
+fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
+    if scenarios::built_in::provides(&original.to_string_lossy()) {
+        // The session used a local data file wherever there was one.
+        let mut missing = data::built_in_files(text);
+        missing.retain(|(name, _)| !original.with_file_name(name).exists());
+        data::extract(&missing, original)?;
+    }
+    let (stem, mut number) = (original.file_stem().unwrap_or_default().to_string_lossy(), 1);
+    loop {
+        let path = original.with_file_name(format!("{stem}-played-{number}.ron"));
+        match File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes())) {
+            Ok(()) => return Ok(path),
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
+            Err(error) => {
+                return Err(error)
+                    .context(format!("cannot write {} (copy the text from the Scenario tab)", path.display()));
+            }
+        }
+    }
+}

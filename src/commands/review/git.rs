@@ -1,0 +1,147 @@
+//! Copies an earlier commit into a temporary folder. The work tree and the index are not touched, and no filter runs.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::path::{Component, Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::{env, fs};
+
+use anyhow::{Context, bail, ensure};
+use planning::review::Review;
+use tempfile::TempDir;
+
+use crate::commands::import::BOUNDARY_VARIABLE;
+
+/// Outside the reviewed paths, larger files are not copied. An import would not search them.
+const BYTES_MAX: u64 = 1 << 20;
+const LINK_MODE: &str = "120000";
+
+pub(super) struct Checkout {
+    folder: TempDir,
+    /// The root of the work tree.
+    root: PathBuf,
+    commit: String,
+    /// The current folder, from the root.
+    prefix: PathBuf,
+}
+
+fn git(folder: &Path, arguments: &[&str]) -> anyhow::Result<String> {
+    let output = Command::new("git").current_dir(folder).args(arguments).stdin(Stdio::null()).output();
+    let output = output.context("cannot run git, which --base needs")?;
+    ensure!(output.status.success(), "git {}: {}", arguments[0], String::from_utf8_lossy(&output.stderr).trim());
+    Ok(String::from_utf8_lossy(&output.stdout).trim_end_matches('\n').to_owned())
+}
+
+impl Checkout {
+    /// The commit at which the current branch left `reference`, in the repository of `paths`.
+    pub(super) fn new(reference: &str, paths: &[PathBuf]) -> anyhow::Result<Checkout> {
+        let real = |path: &PathBuf| path.canonicalize().with_context(|| format!("cannot read {}", path.display()));
+        let paths: Vec<PathBuf> = paths.iter().map(real).collect::<anyhow::Result<_>>()?;
+        let start = paths[0].ancestors().find(|path| path.is_dir()).unwrap_or(&paths[0]);
+        let root = real(&git(start, &["rev-parse", "--show-toplevel"])?.into())?;
+        let Ok(tip) = git(&root, &["rev-parse", "--verify", "--end-of-options", &format!("{reference}^{{commit}}")])
+        else {
+            bail!("Git has no branch or commit {reference}; in a shallow clone, fetch it first");
+        };
+        // A shallow clone can lack the common ancestor.
+        let commit = git(&root, &["merge-base", &tip, "HEAD"]).unwrap_or(tip);
+        let place = env::var_os(BOUNDARY_VARIABLE).map_or_else(env::temp_dir, PathBuf::from);
+        let folder = tempfile::Builder::new().prefix(".gameday-base-").tempdir_in(real(&place)?)?;
+        let prefix = real(&".".into())?.strip_prefix(&root).unwrap_or(Path::new("")).to_owned();
+        let checkout = Checkout { folder, root, commit, prefix };
+        checkout.copy(&paths).context("cannot copy the old version from Git")?;
+        Ok(checkout)
+    }
+
+    /// Where a path of the work tree is in the copy.
+    pub(super) fn path(&self, path: &Path) -> PathBuf {
+        let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+        real.strip_prefix(&self.root).map_or_else(|_| path.to_owned(), |inner| self.folder.path().join(inner))
+    }
+
+    /// The old version of the file of an option. One that Git ignores, such as one with secrets, serves both versions.
+    pub(super) fn file(&self, path: &Path) -> anyhow::Result<PathBuf> {
+        let (old, real) = (self.path(path), path.canonicalize()?);
+        let is_shared = || git(&self.root, &["check-ignore", "-q", "--", &real.to_string_lossy()]).is_ok();
+        ensure!(
+            old.exists() || is_shared(),
+            "{} is new; import each version with its own files, and review the two scenarios",
+            path.display()
+        );
+        Ok(if old.exists() { old } else { path.to_owned() })
+    }
+
+    fn copy(&self, paths: &[PathBuf]) -> anyhow::Result<()> {
+        let is_reviewed = |name: &str| paths.iter().any(|path| self.root.join(name).starts_with(path));
+        let mut reader = Command::new("git");
+        reader.current_dir(&self.root).args(["cat-file", "--batch"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut reader = reader.spawn()?;
+        let (mut input, output) = reader.stdin.take().zip(reader.stdout.take()).context("git has no pipes")?;
+        let (mut output, mut links) = (BufReader::new(output), Vec::new());
+        for entry in git(&self.root, &["ls-tree", "-r", "-l", "-z", &self.commit])?.split_terminator('\0') {
+            let (details, name) = entry.split_once('\t').context("unexpected output of git ls-tree")?;
+            let [mode, "blob", id, size] = details.split_whitespace().collect::<Vec<_>>()[..] else { continue };
+            let size: u64 = size.parse()?;
+            ensure!(
+                Path::new(name).components().all(|part| matches!(part, Component::Normal(_))),
+                "invalid path {name}"
+            );
+            if size > BYTES_MAX && !is_reviewed(name) {
+                continue;
+            }
+            let mut content = Vec::new();
+            writeln!(input, "{id}")?;
+            output.read_line(&mut String::new())?;
+            output.by_ref().take(size + 1).read_to_end(&mut content)?;
+            content.pop();
+            let path = self.folder.path().join(name);
+            path.parent().map_or(Ok(()), fs::create_dir_all)?;
+            if mode == LINK_MODE { links.push((path, content)) } else { fs::write(path, content)? }
+        }
+        drop(input);
+        reader.wait()?;
+        // The import looks for the root of the repository.
+        fs::create_dir_all(self.folder.path().join(".git"))?;
+        self.copy_untracked()?;
+        // Links come last, so that nothing is written through one.
+        links.iter().try_for_each(|(path, target)| link(path, &String::from_utf8_lossy(target)))
+    }
+
+    /// Copies the downloaded charts and the `.env` files that Git ignores, which both versions need.
+    fn copy_untracked(&self) -> anyhow::Result<()> {
+        let patterns = [":(glob)**/charts/*.tgz", ":(glob)**/.env"];
+        let arguments =
+            [&["ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--"], &patterns[..]].concat();
+        for name in git(&self.root, &arguments)?.split_terminator('\0').filter(|name| self.root.join(name).is_file()) {
+            let path = self.folder.path().join(name);
+            if !path.exists() {
+                path.parent().map_or(Ok(()), fs::create_dir_all)?;
+                fs::copy(self.root.join(name), path)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the files of the copy the names that they have in the work tree, and says which commit it is.
+    pub(super) fn name_files(&self, review: &mut Review) {
+        let name = |file: &mut String| {
+            if let Ok(inner) = Path::new(file.as_str()).strip_prefix(self.folder.path()) {
+                *file = inner.strip_prefix(&self.prefix).unwrap_or(inner).to_string_lossy().replace('\\', "/");
+            }
+        };
+        for change in review.changes.iter_mut().map(|reviewed| &mut reviewed.change) {
+            change.set_by.iter_mut().chain([&mut change.position]).for_each(|position| name(&mut position.file));
+        }
+        review.notes.push(format!("The old version is commit {}.", &self.commit[..self.commit.len().min(12)]));
+    }
+}
+
+#[cfg(unix)]
+fn link(path: &Path, target: &str) -> anyhow::Result<()> {
+    Ok(std::os::unix::fs::symlink(target, path)?)
+}
+
+/// Without symbolic links, Git writes the target as the content too.
+#[cfg(not(unix))]
+fn link(path: &Path, target: &str) -> anyhow::Result<()> {
+    Ok(fs::write(path, target)?)
+}

@@ -1,0 +1,273 @@
+//! `gameday run`: simulates a scenario, writes its results folder and prints the summary.
+#![allow(clippy::disallowed_types, reason = "the wall clock is only for timing.json and for stopping after Ctrl-C")]
+
+pub(super) mod ci;
+mod files;
+mod task;
+
+use std::io;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::slice;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+use anyhow::Context;
+use reports::terminal;
+use scenarios::run::Run;
+use scenarios::text::Diagnostics;
+use scenarios::{Loaded, built_in};
+use sim_core::results::{Results, Score, Table, Verdict};
+
+use self::files::{Finished, Written};
+use crate::args::{Format, ProgressStyle, RunArgs};
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::folder::{Folder, Kind};
+use crate::progress::{Reporter, StudyReporter};
+use crate::stored::data;
+use crate::{export, interrupt, opener, shell_command, study, summary};
+
+pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
+    anyhow::ensure!(
+        args.otlp_start.is_none() || args.export.contains(&crate::args::Export::Otlp),
+        "--otlp-start needs --export otlp"
+    );
+    let loaded = match load(&args.file, &args.all_overrides()) {
+        Ok(loaded) => loaded,
+        Err(diagnostics) => {
+            console.diagnostics(&diagnostics);
+            return Ok(Exit::Invalid);
+        }
+    };
+    if args.task {
+        return task::judge(loaded, args, console);
+    }
+    for unmeasured in scenarios::validate::unmeasured(&loaded.inputs) {
+        console.note(&unmeasured.message);
+    }
+    note_local_files(&args.file, &loaded, console);
+    // Read now, because they may be edited during a long run.
+    let data = data::read(&args.file, &loaded)?;
+    let stop = interrupt::listen()?;
+    // Check the output paths first, so that a long run does not end in a write error.
+    let place = args.out.clone().unwrap_or_else(|| default_folder(&args.file));
+    let folder = Folder::begin(&place, Kind::Run)?;
+    ci::check(args, &place)?;
+    let begun = Instant::now();
+    let mut run = simulate(&loaded, args.threads, args.progress, console, stop)?;
+    let seconds = begun.elapsed().as_secs_f64();
+    console.detail(&format!("{seconds:.2} s, {:.1} million events/s", run.results.events as f64 / seconds / 1e6));
+    let is_unconfirmed = args.confirm_cause && (run.interrupted || !confirm(&loaded, &mut run, args, console, stop)?);
+    if loaded.scenario.has_scorecard() && !run.interrupted {
+        let scores = score(&loaded, &run, args, console, stop)?;
+        scenarios::scorecard::attach(&loaded, &mut run.results, scores);
+    }
+    run.results.tables.extend(qualifications(&loaded, run.interrupted));
+    let finished = Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), seconds };
+    let Finished { loaded, run, .. } = &finished;
+    // The summary is printed even if the files cannot be written.
+    let (written, written_for_ci) = (files::write(folder, args, &finished, stop), ci::write(args, run));
+    match args.format {
+        Format::Json => console.result(&format!("{}\n", summary::object(run)))?,
+        Format::Human => console.result(&console.fit(|width, color| terminal::summary(&run.results, width, color)))?,
+    }
+    conclude(args, &finished, (&written?, &place), is_unconfirmed, console);
+    written_for_ci?;
+    if let Some(overload) = &run.overload {
+        anyhow::bail!("{overload}; the metrics cover only the completed part of the run");
+    }
+    if run.interrupted {
+        console.note("interrupted: the metrics cover only the completed part of the run");
+    } else if stop.load(Ordering::Relaxed) {
+        console.note("interrupted after the simulation: the metrics cover the whole run");
+    } else if !is_unconfirmed {
+        return Ok(verdict(args, loaded, &run.results, console));
+    }
+    Ok(Exit::Interrupted)
+}
+
+/// Says where the results are, what they lack and what to do next. `wanted` is the folder that was asked for.
+fn conclude(
+    args: &RunArgs,
+    Finished { loaded, run, .. }: &Finished,
+    (written, wanted): (&Written, &Path),
+    is_unconfirmed: bool,
+    console: &Console,
+) {
+    match &written.report {
+        Some(page) => console.report(page),
+        None => console.note(&format!("Results {}", written.place.display())),
+    }
+    suggest_next(args, run, console);
+    if is_unconfirmed && !run.results.troubles.is_empty() {
+        console.note("the triggers are inferred, because the runs that would confirm them did not complete");
+    }
+    if args.export.contains(&crate::args::Export::ChaosMesh) {
+        export::chaos_mesh::manifest(&loaded.scenario).1.iter().for_each(|gap| console.warning(gap));
+    }
+    if !written.skipped.is_empty() {
+        console.warning(&format!("not exported, because the run was stopped: {}", export::names(&written.skipped)));
+    }
+    if written.report.is_none() && !args.no_report {
+        console.warning("the report and its charts were not written, because the run was stopped");
+    }
+    if written.skipped_images > 0 {
+        let count = written.skipped_images;
+        console.warning(&format!("plots/ has {count} of the charts only as SVG, because the run was stopped"));
+    }
+    console.detail(&format!("wrote {} files to {}", written.files, written.place.display()));
+    if written.place != wanted {
+        console.note(&format!("the results of the last complete run remain in {}", wanted.display()));
+    }
+    if loaded.scenario.task.is_some() {
+        console.note("the checks verify that the published outage is reproduced; use --task to test a fix");
+    }
+    if let Some(page) = written.report.as_ref().filter(|_| args.open)
+        && let Err(error) = opener::open(page)
+    {
+        console.error(&error.context(format!("cannot open {}", page.display())));
+    }
+}
+
+/// The exit code of a complete run. Reports what fails only because of `--fail-on-inconclusive`.
+fn verdict(args: &RunArgs, loaded: &Loaded, results: &Results, console: &Console) -> Exit {
+    let mut has_failed = results.checked(Verdict::Fail) > 0;
+    if args.fail_on_inconclusive {
+        let checks = results.checks.iter().filter(|check| check.verdict == Verdict::Inconclusive);
+        let doubts = checks
+            .map(|check| format!("the check `{} {}` is inconclusive: {}", check.figure, check.demand, check.reason));
+        let mismatch =
+            loaded.scenario.contradicts_recording().then(|| "the scenario does not match its recording".to_owned());
+        for doubt in doubts.chain(mismatch) {
+            console.error(&anyhow::anyhow!("{doubt} (--fail-on-inconclusive)"));
+            has_failed = true;
+        }
+    }
+    if has_failed && !args.no_fail { Exit::CheckFailed } else { Exit::Pass }
+}
+
+/// The tables that qualify the results of a run.
+pub(crate) fn qualifications(loaded: &Loaded, is_interrupted: bool) -> impl Iterator<Item = Table> {
+    [guesses(loaded), caveats(loaded, is_interrupted), calibration(loaded)].into_iter().flatten()
+}
+
+/// The table of the values that are marked `// guess`, if there are any.
+fn guesses(loaded: &Loaded) -> Option<Table> {
+    let rows = loaded.guesses.iter().map(|guess| vec![guess.line.to_string(), guess.text.clone()]);
+    (!loaded.guesses.is_empty()).then(|| Table::new("guesses", "line,text", rows.collect()))
+}
+
+/// The table of the warnings that qualify the result, if there are any.
+fn caveats(loaded: &Loaded, is_interrupted: bool) -> Option<Table> {
+    let found = scenarios::validate::caveats(&loaded.scenario, &loaded.inputs).into_iter();
+    let mut rows: Vec<_> =
+        found.map(|caveat| vec![caveat.path, caveat.message, caveat.help.unwrap_or_default()]).collect();
+    if is_interrupted {
+        let row =
+            ["interrupted", "the checks cover only the completed part of the run", "run it to its end for a verdict"];
+        rows.insert(0, row.map(str::to_owned).into());
+    }
+    (!rows.is_empty()).then(|| Table::new("caveats", "path,message,help", rows))
+}
+
+/// The table with the verdict of calibration, if the scenario was calibrated.
+fn calibration(loaded: &Loaded) -> Option<Table> {
+    let calibration = loaded.scenario.calibration.as_ref()?;
+    let row = vec![calibration.verdict.label().to_owned(), calibration.summary.clone()];
+    Some(Table::new("calibration", "verdict,summary", vec![row]))
+}
+
+/// Suggests how to fix the incidents of a run, if it had any, and how to confirm their triggers.
+fn suggest_next(args: &RunArgs, run: &Run, console: &Console) {
+    if run.results.troubles.is_empty() || args.file == STANDARD_INPUT {
+        return;
+    }
+    let suggested = |subcommand| shell_command::suggested(subcommand, &args.file, &args.all_overrides());
+    console.next(&suggested("advise"));
+    if !args.confirm_cause && run.results.troubles.iter().any(|incident| incident.trigger.is_some()) {
+        console.note(&format!("Confirm {} --confirm-cause", suggested("run")));
+    }
+}
+
+/// Tests the trigger of each incident by counterfactual runs. Returns false if they were interrupted.
+fn confirm(
+    loaded: &Loaded,
+    run: &mut Run,
+    args: &RunArgs,
+    console: &Console,
+    stop: &AtomicBool,
+) -> anyhow::Result<bool> {
+    let reporter = StudyReporter::new(args.progress, console.is_quiet());
+    let confirm = || scenarios::confirm::confirm(&loaded.scenario, &loaded.inputs, &mut run.results, &reporter, stop);
+    let is_complete = study::threads(args.threads)?.install(confirm);
+    reporter.finish();
+    Ok(is_complete)
+}
+
+/// Reports local files that take the place of built-in ones.
+fn note_local_files(name: &str, loaded: &Loaded, console: &Console) {
+    if built_in::provides(name) {
+        let local =
+            built_in::DATA.iter().filter(|(file, _)| loaded.inputs.files.contains(*file) && Path::new(file).exists());
+        local.for_each(|(file, _)| console.note(&format!("using the local {file} instead of the built-in file")));
+    } else if built_in::text(name).is_some() {
+        console.note(&format!("using the local file instead of the built-in scenario {name}"));
+    }
+}
+
+/// The name that stands for standard input.
+const STANDARD_INPUT: &str = "-";
+
+fn load(file: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
+    match file {
+        STANDARD_INPUT => scenarios::load_from(&mut io::stdin().lock(), "standard input", overrides),
+        file => scenarios::load(file, overrides),
+    }
+}
+
+/// `results/` and the scenario's file name without its ending.
+fn default_folder(file: &str) -> PathBuf {
+    let name = if file == STANDARD_INPUT { "stdin".as_ref() } else { Path::new(file).file_stem().unwrap_or_default() };
+    Path::new("results").join(name)
+}
+
+/// Runs the scenario on as many threads as asked for.
+pub(super) fn simulate(
+    loaded: &Loaded,
+    threads: Option<NonZeroUsize>,
+    progress: ProgressStyle,
+    console: &Console,
+    stop: &AtomicBool,
+) -> anyhow::Result<Run> {
+    let threads = rayon::ThreadPoolBuilder::new().num_threads(threads.map_or(0, usize::from)).build();
+    let threads = threads.context("cannot start threads")?;
+    let reporter = Reporter::new(progress, console.is_quiet(), loaded.scenario.replications);
+    let run = threads.install(|| scenarios::run::run(&loaded.scenario, &loaded.inputs, &reporter, stop));
+    reporter.finish();
+    Ok(run)
+}
+
+/// Runs the resilience scorecard. If it does not complete, prints a note and returns no scores.
+fn score(
+    loaded: &Loaded,
+    run: &Run,
+    args: &RunArgs,
+    console: &Console,
+    stop: &AtomicBool,
+) -> anyhow::Result<Vec<Score>> {
+    let reporter = StudyReporter::new(args.progress, console.is_quiet());
+    let threads = study::threads(args.threads)?;
+    let scores = threads.install(|| scenarios::scorecard::score(loaded, &run.results, &reporter, stop));
+    reporter.finish();
+    if scores.is_none() {
+        console.note("no scorecard: its runs were interrupted or exceeded the simulation size limit");
+    }
+    Ok(scores.unwrap_or_default())
+}
+
+/// The command that reproduces this run.
+fn command(args: &RunArgs) -> String {
+    shell_command::command(slice::from_ref(&args.file))
+}

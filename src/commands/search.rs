@@ -1,0 +1,227 @@
+//! `gameday search`: searches for fault schedules that violate a goal. See docs/guides/fault-search.md.
+//!
+//! The results folder stores the failing schedules, and the next search tries them first. A `finding-N.ron` file is
+//! never overwritten, because the user may have edited it.
+
+mod output;
+mod scope;
+
+use std::fs;
+use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use anyhow::Context;
+use scenarios::study::{Fingerprint, Progress, Store};
+use search::{Finding, Goal, Limits, ScheduledFault, Strategy, Subject};
+use serde_json::{Value, json};
+use sim_core::SimDuration;
+
+use crate::args::{Format, SearchArgs};
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::folder::{self, Folder, Kind};
+use crate::interrupt::{self, Budget};
+use crate::progress::StudyReporter;
+use crate::shell_command;
+use crate::stored::{Simulator, data, marked};
+use crate::study::{Cells, threads};
+use output::{FindingAnalysis, SearchReport};
+
+/// The limits on runs and time if neither is given. The search ends at whichever comes first.
+const DEFAULT_LIMITS: (u64, SimDuration) = (300, SimDuration::from_secs(600));
+/// The number of times that reporting a finding simulates it, at most.
+const REPORT_RUNS: u32 = 5;
+/// The most schedules that a folder remembers.
+const KNOWN_MAX: usize = 20;
+
+pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exit> {
+    let (interrupted, threads) = (interrupt::listen()?, threads(args.threads)?);
+    let overrides: Vec<String> =
+        args.overrides.set.iter().cloned().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
+    let mut subject = match Subject::read(&args.file, &overrides, &args.expect) {
+        Ok(subject) => subject,
+        Err(diagnostics) => {
+            console.diagnostics(&diagnostics);
+            return Ok(Exit::Invalid);
+        }
+    };
+    console.caveats([&subject.given]);
+    let stem = Path::new(&args.file).file_stem().unwrap_or_default().to_string_lossy();
+    let place = args.out.clone().unwrap_or_else(|| Path::new("results").join(format!("{stem}-search")));
+    let folder = Folder::begin(&place, Kind::Search)?;
+    let known = known(&folder, &subject, args)?;
+    let cells = Cells { folder, simulator: Simulator::current_with_verdicts() };
+    let (runs, limit) = match (args.runs, args.budget) {
+        (None, None) => (Some(DEFAULT_LIMITS.0), Some(DEFAULT_LIMITS.1)),
+        given => given,
+    };
+    let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);
+    reporter.planned(runs.unwrap_or(0) as usize);
+    let progress = Timed { reporter: &reporter, budget: Budget::new(limit), runs: AtomicU32::new(0) };
+    let found = |goal: &Goal| {
+        progress.reserve(REPORT_RUNS * threads.current_num_threads() as u32);
+        reporter.note(&format!("goal violated: {}; shrinking the fault schedule", goal.words()))
+    };
+    let store: &dyn Store = if args.shard.is_some() { &cells } else { &() };
+    let strategy = if args.guided { Strategy::Guided } else { Strategy::Random };
+    let (explored, was_stopped) = progress.budget.watch(|stop| {
+        let limits = Limits { store, runs: runs.unwrap_or(u64::MAX), stop, progress: &progress, found: &found };
+        (threads.install(|| search::explore(&mut subject, &known, &limits, strategy)), stop.load(Ordering::Relaxed))
+    });
+    reporter.finish();
+    let (outcome, scope) = explored.context("cannot save a completed run")?;
+    progress.budget.reserve(Duration::ZERO);
+    let analyse =
+        |finding| progress.budget.watch(|stop| threads.install(|| FindingAnalysis::new(&subject, finding, stop)));
+    let analysis = outcome.finding.as_ref().and_then(analyse);
+    if outcome.finding.is_some() && analysis.is_none() && !interrupt::is_requested() {
+        console.note("the budget ended before the finding was analysed; run its scenario to see the cause");
+    } else if was_stopped && !interrupt::is_requested() {
+        console.note(&format!("the budget ended after {}", output::counted(outcome.runs, "run")));
+    }
+    let (is_analysed, analysis) = (analysis.is_some(), analysis.unwrap_or_default());
+    let (subject, outcome, scope) = (&subject, &outcome, &scope);
+    let mut report = SearchReport { subject, outcome, scope, analysis, is_analysed, was_stopped, file: None };
+    let kept = save(cells, &mut report, args);
+    match args.format {
+        Format::Json => console.result(&format!("{:#}\n", marked(report.data())))?,
+        Format::Human => console.result(&console.fit(|width, _| report.text(width)))?,
+    }
+    kept?;
+    if interrupted.load(Ordering::Relaxed) {
+        console.note("interrupted: the results are incomplete");
+    }
+    Ok(conclude(&report, &place, (args, &overrides), console))
+}
+
+/// Suggests the next command, and returns the exit code.
+fn conclude(
+    report: &SearchReport<'_>,
+    place: &Path,
+    (args, overrides): (&SearchArgs, &[String]),
+    console: &Console,
+) -> Exit {
+    let outcome = report.outcome;
+    if let Some(file) = &report.file {
+        // The finding's file already contains the overrides. Repeating them would undo its shrinking.
+        for subcommand in ["run", "advise"] {
+            console.next(&shell_command::suggested(subcommand, place.join(file), &[]));
+        }
+    } else if !outcome.missed.is_empty() {
+        console.next(&shell_command::suggested("advise", &args.file, overrides));
+    } else if outcome.tried.is_empty() && outcome.unjudged > 0 {
+        console.next(&shell_command::suggested("run", &args.file, overrides));
+    }
+    match &outcome.finding {
+        _ if interrupt::is_requested() => Exit::Interrupted,
+        Some(_) => Exit::CheckFailed,
+        None if !outcome.missed.is_empty() => Exit::CheckFailed,
+        None if !report.has_tested_faults() || outcome.unjudged + outcome.open > 0 => Exit::Failure,
+        None => Exit::Pass,
+    }
+}
+
+/// Reports progress, and counts the runs so that time can be set aside for more of them.
+struct Timed<'a> {
+    reporter: &'a StudyReporter,
+    budget: Budget,
+    runs: AtomicU32,
+}
+
+impl Timed<'_> {
+    /// Sets aside the time that a number of `runs` have taken on average, on all threads together.
+    fn reserve(&self, runs: u32) {
+        self.budget.reserve(self.budget.spent() / self.runs.load(Ordering::Relaxed).max(1) * runs);
+    }
+}
+
+impl Progress for Timed<'_> {
+    fn advanced(&self, share: f64, events: u64) {
+        self.runs.fetch_add(1, Ordering::Relaxed);
+        self.reporter.advanced(share, events);
+    }
+}
+
+/// The failing schedules of earlier searches. All shards use those that were known when the first shard started.
+fn known(folder: &Folder, subject: &Subject, args: &SearchArgs) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
+    let of = args.shard.as_ref().map(|_| json!([Fingerprint::of(&subject.given), args.expect, args.runs]));
+    let plan = folder::plan(folder.place()).filter(|plan| Some(&plan["of"]) == of.as_ref()).unwrap_or_else(|| {
+        let known = folder::manifest(folder.place()).unwrap_or_default();
+        json!({ "gameday": env!("CARGO_PKG_VERSION"), "of": of, "search": known["search"] })
+    });
+    let known = remembered(&plan, folder.place())?;
+    let written = folder.write_now(folder::PLAN, format!("{:#}\n", marked(plan)));
+    written.with_context(|| format!("cannot write to {}", folder.place().display()))?;
+    Ok(known)
+}
+
+/// The schedules that a manifest or a plan in `place` remembers.
+fn remembered(kept: &Value, place: &Path) -> anyhow::Result<Vec<Vec<ScheduledFault>>> {
+    let schedules = serde_json::from_value(kept["search"].clone()).map(Option::unwrap_or_default);
+    schedules.with_context(|| {
+        format!("the fault schedules in {} are damaged; choose another folder with --out", place.display())
+    })
+}
+
+/// Writes the results folder, including the finding's scenario file.
+fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs) -> anyhow::Result<()> {
+    let _turn = cells.lock_results()?;
+    let mut folder = cells.folder;
+    let (place, finding) = (folder.place().to_owned(), report.outcome.finding.as_ref());
+    // Remember a schedule that violated its goal when no runs were left to confirm it, so that the next search tries it
+    // first.
+    let suspect =
+        report.outcome.closest.iter().filter(|(.., measured)| finding.is_none() && measured.is_clearly_missed());
+    let known = suspect
+        .map(|(schedule, ..)| schedule.clone())
+        .chain(remembered(&folder::manifest(&place).unwrap_or_default(), &place)?);
+    let mut schedules = Vec::new();
+    for schedule in finding.iter().flat_map(|found| [found.schedule.clone(), found.unshrunk.clone()]).chain(known) {
+        if !schedules.contains(&schedule) && schedules.len() < KNOWN_MAX {
+            schedules.push(schedule);
+        }
+    }
+    if let Some(finding) = finding {
+        // An earlier finding may have other data under the same name.
+        let files = data::read(&args.file, &report.subject.given)?;
+        let text = data::copy(&files, scenario(report, finding, args), |name, content| match name {
+            "manifest.json" | "search.json" => Ok(None),
+            name => add(&folder, name, content, |there| there == content),
+        })?;
+        let is_same = |there: &[u8]| body(&String::from_utf8_lossy(there)) == body(&text);
+        let mut added = (1..).map(|number| add(&folder, &format!("finding-{number}.ron"), text.as_bytes(), is_same));
+        report.file = added.find_map(Result::transpose).transpose()?;
+    }
+    let data = format!("{:#}\n", marked(report.data()));
+    if !folder.has_already("search.json", &data) {
+        folder.write("search.json", data)?;
+        folder.finish(json!({ "gameday": env!("CARGO_PKG_VERSION"), "search": schedules }))?;
+    }
+    Ok(())
+}
+
+/// Adds a file that no later search replaces, and returns its name. `None` if a different file has that name.
+fn add(folder: &Folder, name: &str, bytes: &[u8], is_same: impl Fn(&[u8]) -> bool) -> anyhow::Result<Option<String>> {
+    let path = folder.place().join(name);
+    if path.symlink_metadata().is_err() {
+        folder.write_now(name, bytes).with_context(|| format!("cannot write {}", path.display()))?;
+    } else if !fs::read(&path).is_ok_and(|there| is_same(&there)) {
+        return Ok(None);
+    }
+    Ok(Some(name.to_owned()))
+}
+
+/// A scenario without the comment that it opens with.
+fn body(text: &str) -> String {
+    text.split_inclusive('\n').skip_while(|line| line.trim().is_empty() || line.starts_with("//")).collect()
+}
+
+/// The text of a finding's file: its analysis as a comment, followed by the scenario.
+fn scenario(report: &SearchReport<'_>, finding: &Finding, args: &SearchArgs) -> String {
+    let command = shell_command::command(std::slice::from_ref(&args.file));
+    let opening = format!("Found by: {command}\n\n{}", report.analysis.text(116));
+    let opening: String =
+        opening.trim_end().lines().map(|line| format!("// {line}").trim_end().to_owned() + "\n").collect();
+    opening + &body(&finding.text)
+}

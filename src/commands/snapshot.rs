@@ -1,0 +1,124 @@
+//! `gameday snapshot`: compares the metrics of scenarios with stored snapshots (golden files). See docs/guides/ci.md.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+
+use anyhow::Context;
+use reports::snapshot;
+use sim_core::format::FormatError;
+use sim_core::metric_value::Metric;
+
+use super::run::simulate;
+use crate::args::{ProgressStyle, SnapshotArgs};
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::interrupt;
+
+pub(crate) fn snapshot(args: &SnapshotArgs, console: &Console) -> anyhow::Result<Exit> {
+    let stop = interrupt::listen()?;
+    let mut exit = Exit::Pass;
+    for file in &args.files {
+        match check_file(file, args, console, stop)? {
+            Exit::Pass => {}
+            Exit::Interrupted => return Ok(Exit::Interrupted),
+            // An invalid scenario takes precedence over a difference in the exit code.
+            worse if exit != Exit::Invalid => exit = worse,
+            _ => {}
+        }
+    }
+    Ok(exit)
+}
+
+fn check_file(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicBool) -> anyhow::Result<Exit> {
+    let loaded = match scenarios::load(file, &[]) {
+        Ok(loaded) => loaded,
+        Err(diagnostics) => {
+            console.diagnostics(&diagnostics);
+            return Ok(Exit::Invalid);
+        }
+    };
+    let place = snapshot_path(file);
+    let golden = match fs::read_to_string(&place) {
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        read => Some(read.with_context(|| format!("cannot read {}", place.display()))?),
+    };
+    // Also with --update, which must not replace the file of a newer release.
+    if let Some(Err(newer @ FormatError::Newer(_))) = golden.as_deref().map(snapshot::check_format) {
+        return Err(newer).context(place.display().to_string());
+    }
+    let run = simulate(&loaded, args.threads, ProgressStyle::Auto, console, stop)?;
+    if let Some(overload) = &run.overload {
+        anyhow::bail!("{file}: {overload}");
+    }
+    if run.interrupted {
+        console.note(&format!("{file}: interrupted; the snapshot was not compared or updated"));
+        return Ok(Exit::Interrupted);
+    }
+    let possible = scenarios::metrics(&loaded.scenario);
+    let now = snapshot::file_text(&run.results, &possible);
+    let (holds, message) = match &golden {
+        None => (false, format!("{file}: no snapshot at {}", place.display())),
+        Some(golden) => match compare(file, golden, &now, &possible, args) {
+            Err(_) if args.update => (false, format!("{file}: the snapshot could not be read")),
+            message => message.with_context(|| format!("{} is damaged", place.display()))?,
+        },
+    };
+    if args.update && golden.as_deref() != Some(&now) {
+        write(&place, &now).with_context(|| format!("cannot write {}", place.display()))?;
+        console.result(&format!("{message}\nwrote {}\n", place.display()))?;
+        return Ok(Exit::Pass);
+    }
+    let help = if golden.is_none() { "; create it with --update" } else { "" };
+    console.result(&format!("{message}{help}\n"))?;
+    Ok(if holds { Exit::Pass } else { Exit::Regression })
+}
+
+/// Whether the metrics match the snapshot, and the text to print.
+fn compare(
+    file: &str,
+    golden: &str,
+    now: &str,
+    possible: &[Metric],
+    args: &SnapshotArgs,
+) -> anyhow::Result<(bool, String)> {
+    let (comparison, added) = snapshot::compare_across_releases(golden, now, args.tolerance.fraction(), possible)
+        .map_err(anyhow::Error::msg)?;
+    let beyond = comparison.differences.iter().filter(|difference| !difference.tolerated).count();
+    let metrics = comparison.figures;
+    let verdict = match (comparison.holds(), comparison.differences.len()) {
+        (true, 0) => format!("{file}: all {metrics} metrics match the snapshot"),
+        (true, changed) => {
+            format!("{file}: {changed} of {metrics} metrics changed, none by more than {}", args.tolerance)
+        }
+        (false, _) if !comparison.settings.is_empty() => format!("{file}: the run settings differ from the snapshot"),
+        (false, _) => format!("{file}: {beyond} metrics differ from the snapshot, which has {metrics}"),
+    };
+    let mut text = format!("{verdict}\n{}", comparison.text());
+    if !added.is_empty() {
+        text += &format!(
+            "note: new metrics that the snapshot does not have yet (--update adds them):\n  {}",
+            added.join("\n  ")
+        );
+    }
+    Ok((comparison.holds(), text.trim_end().to_owned()))
+}
+
+/// The path of a scenario's snapshot: `snapshots/NAME.snap` beside the scenario.
+fn snapshot_path(file: &str) -> PathBuf {
+    let file = Path::new(file);
+    let mut name = file.file_stem().unwrap_or_default().to_owned();
+    name.push(".snap");
+    file.with_file_name("snapshots").join(name)
+}
+
+/// Writes a file atomically.
+fn write(place: &Path, text: &str) -> std::io::Result<()> {
+    if let Some(folder) = place.parent() {
+        fs::create_dir_all(folder)?;
+    }
+    let aside = place.with_extension("snap.partial");
+    fs::write(&aside, text)?;
+    fs::rename(aside, place)
+}

@@ -1,0 +1,73 @@
+//! `gameday sweep`: runs replications of a scenario for each combination of parameters. See docs/guides/sweeps.md.
+
+use scenarios::study::{Request, Share};
+use serde_json::json;
+
+use crate::args::{Format, Shard, SweepArgs};
+use crate::console::Console;
+use crate::exit::Exit;
+use crate::folder::{self, Kind};
+use crate::interrupt;
+use crate::shell_command;
+use crate::study::{Ended, Session, StudyFolder, default_folder, describe, save_and_print, show};
+
+pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit> {
+    let path = args.study.out.clone().unwrap_or_else(|| default_folder(&args.file));
+    if !args.dry_run {
+        folder::check(&path, Kind::Study)?;
+    }
+    let session = Session::begin(&args.study, console)?;
+    let files = std::slice::from_ref(&args.file);
+    let prepared = request(args).and_then(|request| session.prepare(request, files));
+    let prepared = match session.accept(prepared) {
+        Ok(prepared) => prepared,
+        Err(exit) => return Ok(exit),
+    };
+    if args.dry_run {
+        let threads = session.threads.current_num_threads();
+        let text = match args.study.format {
+            Format::Json => format!("{:#}\n", json!(prepared.plan)),
+            Format::Human => describe(&prepared, threads, session.stop),
+        };
+        // An estimate from runs that were cut short would be too low.
+        if interrupt::is_requested() {
+            return Ok(session.stopped(None));
+        }
+        console.result(&text)?;
+        return Ok(Exit::Pass);
+    }
+    let place = StudyFolder::begin(&path, &prepared.plan, args.shard.is_some(), console)?;
+    let share = match args.shard {
+        Some(Shard::Part(share)) => share,
+        Some(Shard::Auto) | None => Share::ALL,
+    };
+    match session.run(&prepared, &place.cells, share)? {
+        Ended::Results(results) => {
+            let print = || show(&results, &prepared.plan.limits, args.study.format, console);
+            save_and_print(&results, &prepared.plan, Some(place), console, print)
+        }
+        Ended::Missing(missing) => {
+            console.note(&format!(
+                "this shard is complete; {missing} runs of other shards are missing from {}\n\
+                 when they finish, merge all their folders: gameday merge {} ...",
+                path.display(),
+                shell_command::quoted_path(&path)
+            ));
+            Ok(Exit::Pass)
+        }
+        Ended::Stopped => Ok(session.stopped(Some(&place))),
+    }
+}
+
+/// Builds the study from the file and the command-line options.
+fn request(args: &SweepArgs) -> Result<Request, scenarios::text::Diagnostics> {
+    let mut request = Request::read(&args.file)?;
+    request.set.extend(args.overrides.set.iter().cloned());
+    args.param.iter().try_for_each(|param| request.vary(param))?;
+    request.constraints.extend(args.constraint.iter().cloned());
+    if let Some(design) = &args.design {
+        request.design = design.clone();
+    }
+    request.compare = args.compare.clone().or(request.compare);
+    Ok(request)
+}

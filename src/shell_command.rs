@@ -1,0 +1,100 @@
+//! Builds shell commands: the one that reproduces a report, and suggested next steps.
+//!
+//! A report's command leaves out the options that do not affect results, such as the output folder and the thread
+//! count. Shards, resumed studies and runs from another folder therefore write identical files.
+
+use std::path::{Path, PathBuf};
+
+/// Options that take a value and do not affect results.
+const WITH_VALUE: [&str; 10] = [
+    "--out",
+    "--threads",
+    "--shard",
+    "--format",
+    "--progress",
+    "--color",
+    "--export",
+    "--trace-every",
+    "--junit",
+    "--github-summary",
+];
+/// Flags that do not affect results.
+const FLAGS: [&str; 6] = ["--quiet", "--verbose", "-q", "-v", "--dry-run", "--no-fail"];
+
+/// The shell command that reproduces this invocation, whose input files are `files`.
+pub(crate) fn command(files: &[String]) -> String {
+    let arguments = std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
+    reproducing_command(arguments, files, &names(files))
+}
+
+/// The names of `files` in reports: their paths relative to their closest common folder.
+pub(crate) fn names(files: &[String]) -> Vec<String> {
+    let real = |file: &String| {
+        let path = std::path::absolute(file).unwrap_or_else(|_| PathBuf::from(file));
+        let folder = path.parent().and_then(|folder| folder.canonicalize().ok());
+        folder.zip(path.file_name()).map_or(path.clone(), |(folder, name)| folder.join(name))
+    };
+    let files: Vec<PathBuf> = files.iter().map(real).collect();
+    let is_common =
+        |folder: &&Path| files.iter().all(|file| file.parent().is_some_and(|parent| parent.starts_with(folder)));
+    let folder = files.first().and_then(|file| file.ancestors().skip(1).find(is_common)).unwrap_or(Path::new(""));
+    files.iter().map(|file| file.strip_prefix(folder).unwrap_or(file).to_string_lossy().into_owned()).collect()
+}
+
+/// Builds a `gameday` command from the `arguments` that affect results, replacing each of `files` with its name.
+fn reproducing_command(arguments: impl Iterator<Item = String>, files: &[String], names: &[String]) -> String {
+    let mut words = vec!["gameday".to_owned()];
+    let mut arguments = arguments;
+    while let Some(argument) = arguments.next() {
+        let name = argument.split_once('=').map_or(argument.as_str(), |(name, _)| name);
+        if WITH_VALUE.contains(&argument.as_str()) {
+            // Skip the option's value too.
+            arguments.next();
+        } else if !WITH_VALUE.contains(&name) && !FLAGS.contains(&name) {
+            let file = files.iter().position(|file| *file == argument);
+            words.push(quoted(file.map_or(&argument, |at| &names[at])));
+        }
+    }
+    words.join(" ")
+}
+
+/// The command that runs `subcommand` on the scenario `file`, with each of `overrides` as a `--set` option.
+pub(crate) fn suggested(subcommand: &str, file: impl AsRef<Path>, overrides: &[String]) -> String {
+    let sets: String = overrides.iter().map(|set| format!(" --set {}", quoted(set))).collect();
+    format!("gameday {subcommand} {}{sets}", quoted_path(file.as_ref()))
+}
+
+/// Quotes `path` for a POSIX shell, in a form that is not mistaken for an option.
+pub(crate) fn quoted_path(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    if text.starts_with('-') { quoted(&format!("./{text}")) } else { quoted(&text) }
+}
+
+/// Quotes `word` for a POSIX shell, unless it is safe without quotes.
+pub(crate) fn quoted(word: &str) -> String {
+    let plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:=,%+".contains(letter);
+    match !word.is_empty() && word.chars().all(plain) {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', "'\\''")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn irrelevant_options_are_dropped_and_arguments_are_quoted() {
+        let arguments = "-q sweep here/my.ron --out x --threads=2 --shard 1/2 --reps 5 --set";
+        let arguments = arguments.split(' ').chain(["a=B(c: \"1ms\")", "--goal", "min p99", "--set", "name=it's"]);
+        let built = reproducing_command(
+            arguments.map(str::to_owned),
+            &["here/my.ron".to_owned()],
+            &["my;touch PWN.ron".to_owned()],
+        );
+        assert_eq!(
+            built,
+            r#"gameday sweep 'my;touch PWN.ron' --reps 5 --set 'a=B(c: "1ms")' --goal 'min p99' --set 'name=it'\''s'"#
+        );
+    }
+}

@@ -1,0 +1,159 @@
+//! The results folder of a study. The plan is written first, then each completed run, and finally the analysis.
+//!
+//! The plan and the runs are in `cells/`, which several processes can share. The results of an earlier study remain
+//! until the new ones are complete. See docs/guides/distributed-runs.md.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
+use scenarios::study::{Plan, variants};
+use serde_json::json;
+use sim_core::digest::Digest;
+use sim_core::results::Verdict;
+use sim_core::study::StudyResults;
+
+use super::cells::{Cells, remove_stale_claims};
+use crate::console::Console;
+use crate::folder::{self, Folder, Kind, PLAN};
+use crate::interrupt::is_requested;
+use crate::stored::sweep::{STUDY, StoredPlan};
+use crate::stored::{Simulator, marked};
+
+/// A study's results folder, opened for writing.
+#[derive(Debug)]
+pub(crate) struct StudyFolder {
+    pub(crate) cells: Cells,
+    shared: bool,
+    /// What the report and `study.json` get in addition to the results.
+    pub(crate) addition: Option<Addition>,
+}
+
+/// The checks and the harm of a comparison.
+#[derive(Debug)]
+pub(crate) struct Addition {
+    /// The value of the key `gate`.
+    pub(crate) json: serde_json::Value,
+    pub(crate) headline: Option<(String, Verdict)>,
+    pub(crate) sentences: Vec<String>,
+}
+
+impl StudyFolder {
+    /// Prepares the folder at `path` for `plan`, keeping the finished runs in it.
+    ///
+    /// `shared` means that other processes may be at work there.
+    pub(crate) fn begin(path: &Path, plan: &Plan, shared: bool, console: &Console) -> anyhow::Result<StudyFolder> {
+        folder::check(path, Kind::Study)?;
+        let simulator = Simulator::current();
+        if let Some(stored) = StoredPlan::find(path)? {
+            // A folder in format 1 has no running shards that this release could disturb.
+            if shared && stored.simulator != Simulator::format1() {
+                stored.check_same(plan, &simulator, path)?;
+            } else if stored.simulator != simulator {
+                console.warning(&format!(
+                    "the runs in {} are from another version with different models, so they are simulated again",
+                    path.display()
+                ));
+            } else if has_changed(&stored.plan, plan) {
+                console.warning(&format!(
+                    "the runs in {} do not match the current scenario and its files, so they are simulated again",
+                    path.display()
+                ));
+            }
+        }
+        StudyFolder::open(path, plan, simulator, shared)
+    }
+
+    /// Makes the folder at `path` ready to receive the recorded runs of `from`.
+    pub(crate) fn for_merge(path: &Path, from: &StoredPlan) -> anyhow::Result<StudyFolder> {
+        folder::check(path, Kind::Study)?;
+        if let Some(stored) = StoredPlan::find(path)? {
+            stored.check_same(&from.plan, &from.simulator, path)?;
+        }
+        StudyFolder::open(path, &from.plan, from.simulator.clone(), true)
+    }
+
+    fn open(path: &Path, plan: &Plan, simulator: Simulator, shared: bool) -> anyhow::Result<StudyFolder> {
+        let text = marked(json!({ "gameday": env!("CARGO_PKG_VERSION"), "sources": simulator.id(), "plan": plan }));
+        let place = StudyFolder {
+            cells: Cells { folder: Folder::begin(path, Kind::Study)?, simulator },
+            shared,
+            addition: None,
+        };
+        let written = place.cells.folder.write_now(PLAN, format!("{text:#}\n"));
+        written.with_context(|| format!("cannot write to {}", path.display()))?;
+        remove_stale_claims(path)?;
+        Ok(place)
+    }
+
+    /// Writes the study's results, moves them into place and returns their path. After Ctrl-C, it returns the
+    /// unfinished folder instead.
+    pub(crate) fn finish(
+        mut self,
+        results: &StudyResults,
+        plan: &Plan,
+    ) -> anyhow::Result<Result<PathBuf, StudyFolder>> {
+        if is_requested() {
+            return Ok(Err(self));
+        }
+        let _turn = self.shared.then(|| self.cells.lock_results()).transpose()?;
+        let (mut study, addition) = (json!(results), self.addition.take());
+        if let Some(addition) = &addition {
+            study["gate"] = addition.json.clone();
+        }
+        let study = format!("{:#}\n", marked(study));
+        // Of the processes that share a folder, only the first to finish writes the results.
+        if self.shared && self.cells.folder.has_already(STUDY, &study) {
+            return Ok(Ok(self.path().to_owned()));
+        }
+        for (name, text) in reports::csv::study(results) {
+            self.cells.folder.write(&name, text)?;
+        }
+        let variants = variants(plan, results, &self.cells);
+        let plots = reports::study_plots(results, variants.as_ref());
+        let image = |plot| (!is_requested()).then(|| reports::png(plot));
+        let Some(images) = plots.par_iter().map(image).collect::<Option<Vec<_>>>() else { return Ok(Err(self)) };
+        for (plot, image) in plots.iter().zip(images) {
+            self.cells.folder.write(&format!("plots/{}.svg", plot.name), &plot.svg)?;
+            self.cells.folder.write(&format!("plots/{}.png", plot.name), image)?;
+        }
+        let (headline, sentences) =
+            addition.map(|addition| (addition.headline, addition.sentences)).unwrap_or_default();
+        let headline = headline.as_ref().map(|(text, verdict)| (text.as_str(), *verdict));
+        let source = (plan.text.as_str(), plan.command.as_str());
+        let page = reports::html::study_with_findings(results, variants.as_ref(), source, headline, &sentences);
+        self.cells.folder.write("report.html", page)?;
+        self.cells.folder.write(STUDY, study)?;
+        let digest = Digest::combine(results.points.iter().map(|point| point.digest));
+        let path = self.path().to_owned();
+        self.cells.folder.finish(json!({
+            "gameday": env!("CARGO_PKG_VERSION"),
+            "study": results.study,
+            "scenario": results.scenario,
+            "seed": results.seed,
+            "points": results.points.len(),
+            "runs": results.points.iter().map(|point| u64::from(point.replications)).sum::<u64>(),
+            "digest": format!("{digest:016x}"),
+        }))?;
+        // Remove the lock files that other processes released while the folder was being exchanged.
+        remove_stale_claims(&path)?;
+        Ok(Ok(path))
+    }
+
+    /// Whether the folder holds the results of an earlier study.
+    pub(super) fn has_results(&self) -> bool {
+        self.cells.folder.has_complete_results()
+    }
+
+    /// The path of the folder.
+    pub(crate) fn path(&self) -> &Path {
+        self.cells.folder.place()
+    }
+}
+
+/// Whether `new` simulates something else under one of the labels of `old`.
+fn has_changed(old: &Plan, new: &Plan) -> bool {
+    let old: BTreeMap<_, _> = old.points.iter().map(|point| (&point.label, point.fingerprint)).collect();
+    new.points.iter().any(|point| old.get(&point.label).is_some_and(|old| *old != point.fingerprint))
+}
