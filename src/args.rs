@@ -11,13 +11,12 @@ mod study;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
+pub(crate) use capacity::{CapacityArgs, Lost};
 use clap::builder::{EnumValueParser, NonEmptyStringValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use sim_core::{Ratio, SimDuration};
-
-pub(crate) use capacity::{CapacityArgs, Lost};
 pub(crate) use review::{ReviewArgs, ReviewFormat};
+use sim_core::{Ratio, SimDuration};
 pub(crate) use study::{
     AdviseArgs, CompareArgs, MergeArgs, Repetitions, SearchArgs, Shard, StudyArgs, SweepArgs, TuneArgs,
 };
@@ -268,7 +267,7 @@ impl RunArgs {
             (!self.rules.is_empty()).then(|| {
                 // The scenario's own files are relative to its folder, these are not.
                 let whole = |path: &PathBuf| std::path::absolute(path).unwrap_or_else(|_| path.clone());
-                let files = self.rules.iter().flat_map(|path| match scenarios::inputs::rule_files(path) {
+                let files = self.rules.iter().flat_map(|path| match language::inputs::rule_files(path) {
                     found if found.is_empty() => vec![path.clone()],
                     found => found,
                 });

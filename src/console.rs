@@ -10,9 +10,9 @@ use std::path::Path;
 
 use ::console::Term;
 use anyhow::Context;
-use scenarios::Loaded;
-use scenarios::text::Diagnostics;
-use scenarios::validate::{calibration_caveats, caveats, load_factor};
+use language::Loaded;
+use language::text::Diagnostics;
+use language::validate::{calibration_caveats, caveats, load_factor};
 
 use crate::args::{Global, When};
 use crate::importable;

@@ -8,12 +8,12 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use clap::ValueEnum;
-use scenarios::Loaded;
-use scenarios::access_log::AccessLogObserver;
-use scenarios::counters::Count;
-use scenarios::monitor::scraped_series;
-use scenarios::run::{Run, observe};
-use scenarios::spans::Spans;
+use gameday_analysis::run::{Run, observe};
+use gameday_analysis::scraped_series;
+use gameday_engine::access_log::AccessLogObserver;
+use gameday_engine::counters::Count;
+use gameday_engine::spans::Spans;
+use language::Loaded;
 use sim_core::results::Results;
 
 use crate::args::{Export, RunArgs};

@@ -13,10 +13,9 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use partial::Partial;
 use serde_json::{Value, json};
 use sim_core::rng::hash_name;
-
-use partial::Partial;
 
 use crate::stored::{self, format1};
 

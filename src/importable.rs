@@ -6,8 +6,8 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
+use language::text::{Code, Diagnostic, Diagnostics};
 use measured::Recordings;
-use scenarios::text::{Code, Diagnostic, Diagnostics};
 
 use crate::commands::import::SNIFFED_BYTES;
 use crate::shell_command::quoted_path;

@@ -19,14 +19,24 @@
 //! # }
 //! ```
 //!
+//! This registers a balancer under the name `Mine`, and tests it:
+//!
+//! ```
+//! use gameday::models::balance::PeakEwma;
+//!
+//! # fn main() -> Result<(), gameday::Error> {
+//! gameday::Registry::new("my-strategies", "1.0.0").balancer::<PeakEwma>("Mine").install()?;
+//! gameday::contract::balancer("Mine(choices: 3)");
+//! # Ok(())
+//! # }
+//! ```
+//!
 //! The traits of the strategies are in [`models`], and times and quantities in [`sim_core`].
 
-mod api;
 mod args;
 pub mod cli;
 mod commands;
 mod console;
-pub mod contract;
 mod exit;
 mod export;
 mod folder;
@@ -38,8 +48,7 @@ mod reference;
 mod shell_command;
 mod stored;
 mod study;
-mod summary;
 
-pub use {models, sim_core};
-
-pub use self::api::{Error, Registry, Run, Scenario, Sweep};
+pub use gameday_api::{Error, Registry, Run, Scenario, Sweep, contract};
+pub use models;
+pub use sim_core;

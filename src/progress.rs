@@ -5,8 +5,8 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use gameday_analysis::run::Progress;
 use indicatif::{ProgressBar, ProgressStyle as BarStyle};
-use scenarios::run::Progress;
 
 use crate::args::ProgressStyle;
 
@@ -166,7 +166,7 @@ impl StudyReporter {
     }
 }
 
-impl scenarios::study::Progress for StudyReporter {
+impl gameday_experiments::study::Progress for StudyReporter {
     fn planned(&self, cells: usize) {
         if let Ok(mut state) = self.state.lock() {
             state.planned += cells;

@@ -9,11 +9,11 @@
 use std::path::Path;
 
 use allocation_counter::{AllocationInfo, measure};
+use gameday_engine::assemble::assemble;
+use gameday_engine::measure::Measure;
+use language::layout::Layout;
+use language::text::Source;
 use models::world::World;
-use scenarios::assemble::assemble;
-use scenarios::layout::Layout;
-use scenarios::measure::Measure;
-use scenarios::text::Source;
 use sim_core::{Seed, Sim, SimDuration, Time};
 
 /// The length of the load spike, plus a quiet period in which histograms also see their lowest latencies.
@@ -64,7 +64,7 @@ fn shop(balancer: &str, discipline: &str, sample_every: &str) -> String {
 
 /// Simulates the scenario until the load spike is over.
 fn after_spike(text: &str) -> Sim<World, Measure> {
-    let loaded = match scenarios::parse(&Source::new("shop", text), Path::new("")) {
+    let loaded = match gameday_analysis::parse(&Source::new("shop", text), Path::new("")) {
         Ok(loaded) => loaded,
         Err(problems) => panic!("{problems:?}"),
     };

@@ -8,7 +8,7 @@
 
 use std::process::{Command, ExitCode};
 
-use scenarios::Loaded;
+use language::Loaded;
 use sim_core::SimDuration;
 
 #[path = "../scenarios/benches/paths/mod.rs"]
@@ -35,7 +35,7 @@ fn world(name: &str) -> Loaded {
         "fleet-guarded" => paths::fleet_guarded(),
         "fleet-apart" => paths::fleet_apart(),
         "fleet-limited" => paths::fleet_limited(),
-        _ => scenarios::load(path, &["sample_every=2s".to_owned()]).expect("the scenario is valid"),
+        _ => gameday_analysis::load(path, &["sample_every=2s".to_owned()]).expect("the scenario is valid"),
     }
 }
 

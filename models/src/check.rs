@@ -7,14 +7,14 @@
 //!
 //! Both are meant for tests: each check takes time proportional to the size of the world.
 
+use gameday_algorithms::connection::Owner;
+use gameday_algorithms::ids::{ComponentId, InjectionId, PodId, ReplicaId, ReplicaSetId, ServiceId};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::{NodeId, Reachability};
+use gameday_algorithms::self_healing::{Affected, Incident};
 use sim_core::{Observer, SimDuration, Time};
 
-use crate::connection::Owner;
-use crate::ids::{ComponentId, InjectionId, PodId, ReplicaId, ReplicaSetId, ServiceId};
-use crate::kubernetes::cluster::{Command, Issued, MAIN};
-use crate::kubernetes::self_healing::{Affected, Incident};
-use crate::outcome::Outcome;
-use crate::place::{NodeId, Reachability};
+use crate::cluster::{Command, Issued, MAIN};
 use crate::service::{Service, SplitStats};
 use crate::world::{Fact, World};
 

@@ -1,6 +1,6 @@
 //! Consensus groups: the Raft members of a control plane or a store, placed in the simulated topology.
 //!
-//! A Raft [group](crate::raft::group) on its own is isolated. This module gives its members locations, so that a zone
+//! A Raft [group](gameday_algorithms::raft::group) on its own is isolated. This module gives its members locations, so that a zone
 //! outage stops the members in that zone and a partition between regions separates them. Disk and clock faults also
 //! apply. The group's owner defines what the log entries mean.
 //!
@@ -18,6 +18,12 @@ mod replacement;
 
 use std::collections::VecDeque;
 
+pub use gameday_algorithms::ids::ConsensusGroupId;
+use gameday_algorithms::ids::InjectionId;
+use gameday_algorithms::place::{Place, ZoneId};
+use gameday_algorithms::raft::check::{Checks, Rule};
+use gameday_algorithms::raft::group::{Group, GroupSettings};
+use gameday_algorithms::raft::{Input, Loss, Member, MemberId, Members, Output, Role, Settings, Term};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::order::Order;
@@ -26,12 +32,6 @@ use sim_core::{Distribution, EventHandle, Seed, SimDuration, Time};
 
 use self::replacement::Replacement;
 use crate::chaos::{ClockSkew, Hits, Side, Target};
-pub use crate::ids::ConsensusGroupId;
-use crate::ids::InjectionId;
-use crate::place::{Place, ZoneId};
-use crate::raft::check::{Checks, Rule};
-use crate::raft::group::{Group, GroupSettings};
-use crate::raft::{Input, Loss, Member, MemberId, Members, Output, Role, Settings, Term};
 use crate::world::{Event, Fact, World};
 
 /// A Raft consensus group, such as an etcd cluster.
@@ -558,10 +558,8 @@ impl World {
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ConsensusGroup`")]
 pub use self::ConsensusGroup as Council;
-
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ConsensusGroupId`")]
 pub use self::ConsensusGroupId as CouncilId;
-
 #[doc(hidden)]
 pub use self::ConsensusGroupSettings as CouncilSettings;

@@ -89,34 +89,23 @@
 //! assert_eq!(sim.world().requests_in_flight(), 0);
 //! ```
 
-pub mod balance;
 pub mod chaos;
 pub mod check;
+pub mod cluster;
 pub mod component;
-pub mod connection;
 pub mod consensus;
 pub mod cpu;
-mod delivery;
-mod ids;
-mod kubernetes;
-pub mod metric_spec;
-pub mod network;
-pub mod outcome;
-pub mod place;
-pub mod plugin;
-pub mod policy;
-pub mod raft;
+pub mod pipeline;
 pub mod requests;
-pub mod script;
 pub mod service;
-mod support;
-pub mod traffic;
+#[cfg(test)]
+mod test_settings;
 pub mod world;
 
-// Folders group the modules by subject. The public paths are flat.
-pub use delivery::{gitops, pipeline, rollout};
-pub use kubernetes::{amount, api, cluster, cluster_autoscaler, node, pod, scale, schedule, self_healing, stateful};
-pub use support::slots;
+pub use gameday_algorithms::{
+    amount, api, balance, cluster_autoscaler, connection, gitops, metric_spec, network, node, outcome, place, plugin,
+    pod, policy, raft, rollout, scale, schedule, script, self_healing, slots, stateful, traffic,
+};
 
 /// A hash of the sources of this crate that affect simulation results.
 #[doc(hidden)]
@@ -124,9 +113,7 @@ pub const SOURCE_HASH: &str = env!("SOURCE_HASH");
 
 #[doc(hidden)]
 pub use self::consensus as council;
-
 #[doc(hidden)]
 pub use self::metric_spec as reading;
-
 #[doc(hidden)]
 pub use self::self_healing as incident;

@@ -11,34 +11,33 @@ mod timer;
 use std::collections::VecDeque;
 use std::sync::mpsc::Sender;
 
+pub use event::Event;
+pub use fact::{Fact, Gauge};
+use gameday_algorithms::balance::{Balance, Pool};
+use gameday_algorithms::ids::{
+    CallId, ComponentId, DeploymentId, PolicyId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId, WorkloadId,
+};
+use gameday_algorithms::network::Network;
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::RegionId;
+use gameday_algorithms::policy::Turn;
+use gameday_algorithms::support::table::Table;
 use sim_core::queue::Queue;
 use sim_core::sim::{self, Cx};
 use sim_core::{Seed, SimDuration, Time};
+pub(crate) use timer::Subsystem;
 
-use crate::balance::{Balance, Pool};
 use crate::chaos::Chaos;
+use crate::cluster::{Cluster, ClusterSettings, Command};
 use crate::component::{Admission, ComponentModel, Effect, ProcessEvent};
 use crate::cpu::{CpuSettings, CpuUsage};
-use crate::delivery::pipeline::Pipelines;
-use crate::ids::{
-    CallId, ComponentId, DeploymentId, PolicyId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId, WorkloadId,
-};
-use crate::kubernetes::cluster::{Cluster, ClusterSettings, Command};
-use crate::network::Network;
-use crate::outcome::Outcome;
-use crate::place::RegionId;
-use crate::policy::Turn;
+use crate::pipeline::Pipelines;
 use crate::requests::Requests;
 use crate::requests::attribution::DegradationCause;
 use crate::requests::call::Origin;
 use crate::requests::plan::{Plan, Position};
 use crate::requests::workload::{ClientNumber, Workload};
 use crate::service::{ReplicaSettings, Servers, Service, ServiceSettings};
-use crate::support::table::Table;
-
-pub use event::Event;
-pub use fact::{Fact, Gauge};
-pub(crate) use timer::Subsystem;
 
 /// The maximum number of calls in flight, and of attempts on replicas. The simulation halts above it. The limit
 /// corresponds to about 1 GB of memory, and is many times what the library's scenarios reach when they collapse.

@@ -11,9 +11,8 @@ use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::{Results, Table};
 
-use crate::format;
-use crate::metrics;
 use crate::metrics::index::Index;
+use crate::{format, metrics};
 
 /// The replica counts of one service.
 #[derive(Clone, Debug)]

@@ -13,7 +13,6 @@ use std::fmt::Write as _;
 
 use sim_core::metric_value::Metric;
 use sim_core::results::{Results, Series};
-
 pub use study::study;
 
 /// All metrics, one per row: `kind,subject,metric,value,low,high,unit`.

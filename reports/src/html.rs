@@ -24,15 +24,14 @@ use std::fmt::Write as _;
 use sim_core::metric_value::MetricValue;
 use sim_core::order::Order;
 use sim_core::results::Results;
+pub use study::{study, study_with_findings};
 
+pub use self::capacity::capacity;
 use crate::metrics::ranking::{Ranking, Role};
 use crate::metrics::{self, LOADS, PERCENTILES, Row};
 use crate::plot::RunCharts;
 use crate::summary::{margins, summarise};
 use crate::{format, placeholder};
-
-pub use self::capacity::capacity;
-pub use study::{study, study_with_findings};
 
 /// The script and style sheet that draw interactive time series charts, for use in other pages.
 pub const CHARTS: (&str, &str) = (include_str!("html/chart.js"), include_str!("html/explore.css"));

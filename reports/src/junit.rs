@@ -9,9 +9,8 @@ use std::fmt::Write as _;
 
 use sim_core::results::{Check, Results, Verdict};
 
-use crate::checks;
-use crate::format;
 use crate::summary::{UNRELIABLE, contradicts_recording, summarise};
+use crate::{checks, format};
 
 /// The checks of `results` as an XML document. The first test case reports an error unless `whole` is set, which means
 /// that the run was not interrupted.

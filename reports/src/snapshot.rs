@@ -9,12 +9,12 @@ mod file;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use file::Snapshot;
+pub use file::{check_format, file_text};
 use sim_core::metric_value::Metric;
 use sim_core::results::Results;
 
 use crate::{format, placeholder};
-use file::Snapshot;
-pub use file::{check_format, file_text};
 
 /// The kind of subject that is left out, because there are too many individual replicas.
 const LEFT_OUT: &str = "server";

@@ -5,6 +5,7 @@
 
 mod ranking;
 
+pub(crate) use ranking::{headline, infeasible, leaders, sentence};
 use sim_core::metric;
 use sim_core::order::Order;
 use sim_core::results::possible;
@@ -12,7 +13,6 @@ use sim_core::stats::Interval;
 use sim_core::study::{Comparison, Estimate, StudyResults, Winner};
 
 use crate::{format, placeholder};
-pub(crate) use ranking::{headline, infeasible, leaders, sentence};
 
 /// The confidence level of all intervals.
 const LEVEL: f64 = 0.95;

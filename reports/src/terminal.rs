@@ -15,10 +15,9 @@ mod subjects;
 mod table;
 
 use sim_core::results::{Results, Verdict};
+pub use study::{study, study_with_constraints};
 
 use crate::{format, metrics, summary};
-
-pub use study::{study, study_with_constraints};
 
 /// The smallest width at which tables are legible, in columns.
 const WIDTH_MIN: usize = 40;

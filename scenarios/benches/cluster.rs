@@ -8,7 +8,7 @@
 use std::path::Path;
 use std::time::Instant;
 
-use scenarios::text::Source;
+use language::text::Source;
 
 const RUNS: usize = 5;
 
@@ -35,11 +35,12 @@ fn scenario() -> String {
 }
 
 fn main() {
-    let loaded = scenarios::parse(&Source::new("cluster", scenario()), Path::new("")).expect("the scenario is valid");
+    let loaded =
+        gameday_analysis::parse(&Source::new("cluster", scenario()), Path::new("")).expect("the scenario is valid");
     let mut seconds: Vec<f64> = Vec::new();
     for _ in 0..RUNS {
         let began = Instant::now();
-        let run = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default());
+        let run = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default());
         seconds.push(began.elapsed().as_secs_f64());
         let metric =
             |kind, subject, name| run.results.figure(kind, subject, name).map_or(f64::NAN, |found| found.value);

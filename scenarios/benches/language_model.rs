@@ -7,8 +7,8 @@
 
 use std::path::Path;
 
+use language::text::Source;
 use models::component::model_server::{Limits, Policy, Request, Scheduler};
-use scenarios::text::Source;
 
 const HOUR: &str = r#"Scenario(
     name: "hour", duration: "1h",
@@ -26,10 +26,10 @@ fn cpu() -> f64 {
 
 fn main() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("data");
-    let loaded = scenarios::parse(&Source::new("hour", HOUR.to_owned()), &folder);
+    let loaded = gameday_analysis::parse(&Source::new("hour", HOUR.to_owned()), &folder);
     let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
     let began = cpu();
-    let run = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default());
+    let run = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default());
     let seconds = cpu() - began;
     println!("the hour: {seconds:.2} s, {} events", run.results.events);
     for name in ["prompt_tokens", "output_tokens", "time_to_first_token.p99", "time_per_output_token.mean"] {

@@ -5,7 +5,7 @@
 
 #![expect(clippy::print_stdout, reason = "a benchmark shows its result")]
 
-use scenarios::Loaded;
+use language::Loaded;
 use sim_core::SimDuration;
 
 mod paths;
@@ -51,7 +51,7 @@ fn time_ns(path: &Path, expected: u64) -> f64 {
 fn main() {
     // Cargo adds --bench.
     let chosen: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with("--")).collect();
-    let world_cup = scenarios::load(WORLD_CUP, &[WORLD_CUP_DURATION.to_owned()]).expect("the scenario is valid");
+    let world_cup = gameday_analysis::load(WORLD_CUP, &[WORLD_CUP_DURATION.to_owned()]).expect("the scenario is valid");
     let mut all = vec![
         Path::phold(),
         Path::requests("fleet", paths::fleet()),

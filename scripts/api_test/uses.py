@@ -145,7 +145,8 @@ def implementations(printer: Printer, identifiers: list[int]) -> Iterator[str]:
         if block["is_synthetic"]:
             # Rustdoc omits the bounds that the type itself declares.
             declared = tagged(printer.crate.item(block["for"]["resolved_path"]["id"])["inner"])[1]["generics"]
-            generics = Generics([], generics.predicates).extended(scoped, declared)
+            predicates = [predicate.replace("?std::marker::Sized", "") for predicate in generics.predicates]
+            generics = Generics([], predicates).extended(scoped, declared)
         members = [printer.crate.item(member) for member in block["items"]]
         if block["trait"] is None:
             yield from associated(scoped, members, f"<{owner}>", generics)

@@ -108,19 +108,15 @@ pub use units::{Bytes, Cores, Rate, Ratio};
 pub const SOURCE_HASH: &str = env!("SOURCE_HASH");
 
 #[doc(hidden)]
-#[deprecated(note = "renamed to `SimDuration`")]
-pub use self::SimDuration as Span;
-
+#[deprecated(note = "renamed to `EventHandle`")]
+pub use self::EventHandle as Ticket;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `RequestRng`")]
 pub use self::RequestRng as Draws;
-
 #[doc(hidden)]
-#[deprecated(note = "renamed to `EventHandle`")]
-pub use self::EventHandle as Ticket;
-
+#[deprecated(note = "renamed to `SimDuration`")]
+pub use self::SimDuration as Span;
 #[doc(hidden)]
 pub use self::metric_value as figure;
-
 #[doc(hidden)]
 pub use self::root_cause as why;

@@ -23,6 +23,10 @@ pub const RATE: &str = "rate";
 /// The percentage of requests that succeeded. An unfinished request counts as failed once it has waited longer than the
 /// slowest success.
 pub const OK_SHARE: &str = "ok_share";
+/// The percentage of requests that failed or hang.
+pub const ERROR_RATE: &str = "error_rate";
+/// An alias of [`OK_SHARE`].
+pub const AVAILABILITY: &str = "availability";
 /// The percentage of requests that succeeded within the latency threshold. Services do not have this metric.
 pub const GOOD_SHARE: &str = "good_share";
 /// Degraded responses, such as fallbacks.

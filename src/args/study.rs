@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::Args;
-use scenarios::study::{Design, Share, WarmUp};
+use gameday_experiments::study::{Design, Share, WarmUp};
 use sim_core::{Ratio, SimDuration};
 
 use super::{CHECKS, Format, Overrides, ProgressStyle, RESULTS, RUNS, WORK, threads};

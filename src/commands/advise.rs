@@ -1,6 +1,6 @@
 //! `gameday advise`: ranks candidate changes by simulating them on identical traffic.
 //!
-//! The selection itself is in `scenarios::study`. This module sets its budget and prints the ranking.
+//! The selection itself is in `gameday_experiments::study`. This module sets its budget and prints the ranking.
 
 mod json;
 mod text;
@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
+use gameday_experiments::study::{Factor, Request, Share, Store, Work};
+use language::text::{Code, Diagnostic, Diagnostics};
 use rayon::ThreadPool;
-use scenarios::study::{Factor, Request, Share, Store, Work};
-use scenarios::text::{Code, Diagnostic, Diagnostics};
 
 use crate::args::{AdviseArgs, Format};
 use crate::console::Console;

@@ -92,9 +92,8 @@ fn begin(args: &CapacityArgs) -> anyhow::Result<Cells> {
 
 /// The warnings that a run of the scenario would show, and one if the answer is beyond the load of its calibration.
 fn caveats(question: &Question, capacity: &Capacity) -> Vec<String> {
-    let scenarios::Loaded { scenario, inputs, .. } = question.loaded();
-    let found =
-        scenarios::validate::caveats(scenario, inputs).into_iter().filter(|caveat| caveat.path != "calibration");
+    let language::Loaded { scenario, inputs, .. } = question.loaded();
+    let found = language::validate::caveats(scenario, inputs).into_iter().filter(|caveat| caveat.path != "calibration");
     let mut caveats: Vec<String> = found.map(|caveat| caveat.message).collect();
     let highest = capacity.sizing.as_ref().map(|sizing| sizing.rate).or(capacity.max_rate).unwrap_or(capacity.tried.1);
     if scenario.calibration.is_some() && highest > capacity.rate {

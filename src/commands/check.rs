@@ -2,8 +2,8 @@
 
 use std::sync::atomic::AtomicBool;
 
-use scenarios::study::{Request, WarmUp};
-use scenarios::text::Diagnostics;
+use gameday_experiments::study::{Request, WarmUp};
+use language::text::Diagnostics;
 use serde_json::{Value, json};
 
 use crate::args::{CheckArgs, Format};
@@ -48,7 +48,7 @@ pub(crate) fn check(args: &CheckArgs, console: &Console) -> anyhow::Result<Exit>
 fn checked(file: &str, overrides: &[String]) -> Result<Diagnostics, Diagnostics> {
     let mut request = Request::read(file)?;
     if !request.is_study() {
-        return scenarios::warnings(file, overrides);
+        return gameday_analysis::warnings(file, overrides);
     }
     // As in a sweep, these overrides apply after the study's own.
     request.set.extend_from_slice(overrides);

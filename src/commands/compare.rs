@@ -11,11 +11,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
-use scenarios::study::gate::{Change, Observed, REPLICATIONS_MAX};
-use scenarios::study::{
+use gameday_experiments::study::gate::{Change, Observed, REPLICATIONS_MAX};
+use gameday_experiments::study::{
     Cell, CellName, Limit, MARGIN, Record, Replications, Request, Variant, across_metrics, split_outside,
 };
-use scenarios::text::Diagnostics;
+use gate::Gate;
+use language::text::Diagnostics;
+use recorded::Recordings;
 use serde_json::json;
 use sim_core::metric_value::Metric;
 use sim_core::results;
@@ -25,13 +27,10 @@ use crate::args::{CompareArgs, Format, StudyArgs};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::folder::{self, Kind};
-use crate::importable;
-use crate::shell_command;
 use crate::stored::sweep::{self, StoredPlan};
 use crate::stored::{Simulator, marked};
 use crate::study::{Addition, Ended, Session, StudyFolder, cell_files, save_and_print, summary};
-use gate::Gate;
-use recorded::Recordings;
+use crate::{importable, shell_command};
 
 pub(crate) fn compare(args: &CompareArgs, console: &Console) -> anyhow::Result<Exit> {
     let places: Vec<PathBuf> = args.files.iter().map(PathBuf::from).collect();
@@ -127,7 +126,7 @@ fn show(
 /// Whether `file` names a folder. One that contains no results does not hide the built-in scenario of its name.
 fn is_folder(file: &str) -> bool {
     let path = Path::new(file);
-    path.is_dir() && (path.join("scenario.ron").exists() || scenarios::built_in::text(file).is_none())
+    path.is_dir() && (path.join("scenario.ron").exists() || gameday_analysis::built_in::text(file).is_none())
 }
 
 /// Sweep folders are compared as recorded, so the options that plan or store runs do not apply.

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use anyhow::anyhow;
-use scenarios::catalog::search::{Group, search};
-use scenarios::catalog::{self, Choice, Setting};
-use scenarios::text::closest;
+use language::catalog::search::{Group, search};
+use language::catalog::{self, Choice, Setting};
+use language::text::closest;
 use serde_json::json;
 
 use crate::args::{Format, ListArgs};

@@ -10,11 +10,10 @@
 
 mod tools;
 
-use std::env;
 use std::ffi::OsString;
-use std::fs;
 use std::path::PathBuf;
 use std::process::Stdio;
+use std::{env, fs};
 
 use anyhow::Context;
 use rmcp::model::{

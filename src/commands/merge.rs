@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use anyhow::{Context, bail};
-use scenarios::study::{Finished, Share, Work, analyse};
+use gameday_experiments::study::{Finished, Share, Work, analyse};
 
 use crate::args::MergeArgs;
 use crate::console::Console;

@@ -5,8 +5,8 @@ use std::io::{ErrorKind, Write};
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use scenarios::built_in;
-use scenarios::text::did_you_mean;
+use gameday_analysis::built_in;
+use language::text::did_you_mean;
 
 use crate::args::NewArgs;
 use crate::console::Console;

@@ -12,10 +12,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
-use scenarios::Loaded;
-use scenarios::play::Session;
-use scenarios::task::{Attempt, SEEDS};
-use scenarios::text::{Diagnostics, Source};
+use gameday_experiments::play::Session;
+use gameday_experiments::task::{Attempt, SEEDS};
+use language::Loaded;
+use language::text::{Diagnostics, Source};
 use scripting::Failure;
 use serde_json::{Value, json};
 
@@ -69,7 +69,7 @@ fn answer(session: &mut Session, request: &[u8], file: &Path) -> anyhow::Result<
     Ok(match command.as_str() {
         Some("save") => json!({ "saved": save(&session.text(), file)?.display().to_string() }),
         Some("choices") => {
-            json!({ "choices": scenarios::catalog::choices(), "has_task": load(session, file).is_ok_and(|loaded| loaded.scenario.task.is_some()) })
+            json!({ "choices": language::catalog::choices(), "has_task": load(session, file).is_ok_and(|loaded| loaded.scenario.task.is_some()) })
         }
         Some("incidents") => json!({ "incidents": session.incidents() }),
         Some("judge") => judge(session, file).map_or_else(error_response, |verdict| json!({ "verdict": verdict })),
@@ -82,7 +82,10 @@ fn answer(session: &mut Session, request: &[u8], file: &Path) -> anyhow::Result<
 }
 
 fn load(session: &Session, file: &Path) -> Result<Loaded, Diagnostics> {
-    scenarios::parse(&Source::new(file.to_string_lossy(), session.text()), file.parent().unwrap_or(Path::new("")))
+    gameday_analysis::parse(
+        &Source::new(file.to_string_lossy(), session.text()),
+        file.parent().unwrap_or(Path::new("")),
+    )
 }
 
 /// Evaluates the session's current scenario as `run --task` does.
@@ -90,7 +93,7 @@ fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
     let attempt = Attempt::new(load(session, file)?, &file.to_string_lossy())?;
     let (mut is_fixed, mut good, mut servers) = (true, 1.0_f64, 0.0_f64);
     for Loaded { scenario, inputs, .. } in SEEDS.map(|seed| attempt.on(seed)) {
-        let run = scenarios::run::run(&scenario, &inputs, &(), &Default::default());
+        let run = gameday_analysis::run::run(&scenario, &inputs, &(), &Default::default());
         if let Some(overload) = run.overload {
             return Ok(format!("The task was not evaluated: {overload}."));
         }
@@ -109,7 +112,7 @@ fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
 
 /// Saves a scenario under an unused name beside the `original`, so that its relative paths still work.
 fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
-    if scenarios::built_in::provides(&original.to_string_lossy()) {
+    if gameday_analysis::built_in::provides(&original.to_string_lossy()) {
         // The session used a local data file wherever there was one.
         let mut missing = data::built_in_files(text);
         missing.retain(|(name, _)| !original.with_file_name(name).exists());

@@ -128,7 +128,7 @@ fn publish(
 /// Copies the data files of a finding's scenario into the results, and returns its text with their new paths.
 fn with_data_files(side: &Side, text: &str, folder: &mut Folder) -> anyhow::Result<String> {
     let Side::Scenario(source, place) = side else { return Ok(text.to_owned()) };
-    let Ok(loaded) = scenarios::parse(&scenarios::text::Source::new(source.name(), text), place) else {
+    let Ok(loaded) = gameday_analysis::parse(&language::text::Source::new(source.name(), text), place) else {
         return Ok(text.to_owned());
     };
     data::copy(&data::read(source.name(), &loaded)?, text.to_owned(), |name, bytes| folder.write_new(name, bytes))

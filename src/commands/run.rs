@@ -5,20 +5,21 @@ pub(super) mod ci;
 mod files;
 mod task;
 
-use std::io;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
+use std::{io, slice};
 
 use anyhow::Context;
+use gameday_analysis::built_in;
+use gameday_analysis::run::Run;
+use gameday_api::{qualifications, summary};
+use language::Loaded;
+use language::text::Diagnostics;
 use reports::terminal;
-use scenarios::run::Run;
-use scenarios::text::Diagnostics;
-use scenarios::{Loaded, built_in};
-use sim_core::results::{Results, Score, Table, Verdict};
+use sim_core::results::{Results, Score, Verdict};
 
 use self::files::{Finished, Written};
 use crate::args::{Format, ProgressStyle, RunArgs};
@@ -27,7 +28,7 @@ use crate::exit::Exit;
 use crate::folder::{Folder, Kind};
 use crate::progress::{Reporter, StudyReporter};
 use crate::stored::data;
-use crate::{export, interrupt, opener, shell_command, study, summary};
+use crate::{export, interrupt, opener, shell_command, study};
 
 pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     anyhow::ensure!(
@@ -44,7 +45,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     if args.task {
         return task::judge(loaded, args, console);
     }
-    for unmeasured in scenarios::validate::unmeasured(&loaded.inputs) {
+    for unmeasured in language::validate::unmeasured(&loaded.inputs) {
         console.note(&unmeasured.message);
     }
     note_local_files(&args.file, &loaded, console);
@@ -62,7 +63,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let is_unconfirmed = args.confirm_cause && (run.interrupted || !confirm(&loaded, &mut run, args, console, stop)?);
     if loaded.scenario.has_scorecard() && !run.interrupted {
         let scores = score(&loaded, &run, args, console, stop)?;
-        scenarios::scorecard::attach(&loaded, &mut run.results, scores);
+        gameday_experiments::scorecard::attach(&loaded, &mut run.results, scores);
     }
     run.results.tables.extend(qualifications(&loaded, run.interrupted));
     let finished = Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), seconds };
@@ -148,37 +149,6 @@ fn verdict(args: &RunArgs, loaded: &Loaded, results: &Results, console: &Console
     if has_failed && !args.no_fail { Exit::CheckFailed } else { Exit::Pass }
 }
 
-/// The tables that qualify the results of a run.
-pub(crate) fn qualifications(loaded: &Loaded, is_interrupted: bool) -> impl Iterator<Item = Table> {
-    [guesses(loaded), caveats(loaded, is_interrupted), calibration(loaded)].into_iter().flatten()
-}
-
-/// The table of the values that are marked `// guess`, if there are any.
-fn guesses(loaded: &Loaded) -> Option<Table> {
-    let rows = loaded.guesses.iter().map(|guess| vec![guess.line.to_string(), guess.text.clone()]);
-    (!loaded.guesses.is_empty()).then(|| Table::new("guesses", "line,text", rows.collect()))
-}
-
-/// The table of the warnings that qualify the result, if there are any.
-fn caveats(loaded: &Loaded, is_interrupted: bool) -> Option<Table> {
-    let found = scenarios::validate::caveats(&loaded.scenario, &loaded.inputs).into_iter();
-    let mut rows: Vec<_> =
-        found.map(|caveat| vec![caveat.path, caveat.message, caveat.help.unwrap_or_default()]).collect();
-    if is_interrupted {
-        let row =
-            ["interrupted", "the checks cover only the completed part of the run", "run it to its end for a verdict"];
-        rows.insert(0, row.map(str::to_owned).into());
-    }
-    (!rows.is_empty()).then(|| Table::new("caveats", "path,message,help", rows))
-}
-
-/// The table with the verdict of calibration, if the scenario was calibrated.
-fn calibration(loaded: &Loaded) -> Option<Table> {
-    let calibration = loaded.scenario.calibration.as_ref()?;
-    let row = vec![calibration.verdict.label().to_owned(), calibration.summary.clone()];
-    Some(Table::new("calibration", "verdict,summary", vec![row]))
-}
-
 /// Suggests how to fix the incidents of a run, if it had any, and how to confirm their triggers.
 fn suggest_next(args: &RunArgs, run: &Run, console: &Console) {
     if run.results.troubles.is_empty() || args.file == STANDARD_INPUT {
@@ -200,7 +170,8 @@ fn confirm(
     stop: &AtomicBool,
 ) -> anyhow::Result<bool> {
     let reporter = StudyReporter::new(args.progress, console.is_quiet());
-    let confirm = || scenarios::confirm::confirm(&loaded.scenario, &loaded.inputs, &mut run.results, &reporter, stop);
+    let confirm =
+        || gameday_experiments::confirm::confirm(&loaded.scenario, &loaded.inputs, &mut run.results, &reporter, stop);
     let is_complete = study::threads(args.threads)?.install(confirm);
     reporter.finish();
     Ok(is_complete)
@@ -222,8 +193,8 @@ const STANDARD_INPUT: &str = "-";
 
 fn load(file: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
     match file {
-        STANDARD_INPUT => scenarios::load_from(&mut io::stdin().lock(), "standard input", overrides),
-        file => scenarios::load(file, overrides),
+        STANDARD_INPUT => gameday_analysis::load_from(&mut io::stdin().lock(), "standard input", overrides),
+        file => gameday_analysis::load(file, overrides),
     }
 }
 
@@ -244,7 +215,7 @@ pub(super) fn simulate(
     let threads = rayon::ThreadPoolBuilder::new().num_threads(threads.map_or(0, usize::from)).build();
     let threads = threads.context("cannot start threads")?;
     let reporter = Reporter::new(progress, console.is_quiet(), loaded.scenario.replications);
-    let run = threads.install(|| scenarios::run::run(&loaded.scenario, &loaded.inputs, &reporter, stop));
+    let run = threads.install(|| gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &reporter, stop));
     reporter.finish();
     Ok(run)
 }
@@ -259,7 +230,7 @@ fn score(
 ) -> anyhow::Result<Vec<Score>> {
     let reporter = StudyReporter::new(args.progress, console.is_quiet());
     let threads = study::threads(args.threads)?;
-    let scores = threads.install(|| scenarios::scorecard::score(loaded, &run.results, &reporter, stop));
+    let scores = threads.install(|| gameday_experiments::scorecard::score(loaded, &run.results, &reporter, stop));
     reporter.finish();
     if scores.is_none() {
         console.note("no scorecard: its runs were interrupted or exceeded the simulation size limit");

@@ -12,7 +12,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
-use scenarios::study::{Fingerprint, Progress, Store};
+use gameday_experiments::study::{Fingerprint, Progress, Store};
+use output::{FindingAnalysis, SearchReport};
 use search::{Finding, Goal, Limits, ScheduledFault, Strategy, Subject};
 use serde_json::{Value, json};
 use sim_core::SimDuration;
@@ -26,7 +27,6 @@ use crate::progress::StudyReporter;
 use crate::shell_command;
 use crate::stored::{Simulator, data, marked};
 use crate::study::{Cells, threads};
-use output::{FindingAnalysis, SearchReport};
 
 /// The limits on runs and time if neither is given. The search ends at whichever comes first.
 const DEFAULT_LIMITS: (u64, SimDuration) = (300, SimDuration::from_secs(600));

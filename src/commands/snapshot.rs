@@ -32,7 +32,7 @@ pub(crate) fn snapshot(args: &SnapshotArgs, console: &Console) -> anyhow::Result
 }
 
 fn check_file(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicBool) -> anyhow::Result<Exit> {
-    let loaded = match scenarios::load(file, &[]) {
+    let loaded = match gameday_analysis::load(file, &[]) {
         Ok(loaded) => loaded,
         Err(diagnostics) => {
             console.diagnostics(&diagnostics);
@@ -56,7 +56,7 @@ fn check_file(file: &str, args: &SnapshotArgs, console: &Console, stop: &AtomicB
         console.note(&format!("{file}: interrupted; the snapshot was not compared or updated"));
         return Ok(Exit::Interrupted);
     }
-    let possible = scenarios::metrics(&loaded.scenario);
+    let possible = gameday_analysis::known_metrics(&loaded.scenario);
     let now = snapshot::file_text(&run.results, &possible);
     let (holds, message) = match &golden {
         None => (false, format!("{file}: no snapshot at {}", place.display())),

@@ -1,15 +1,14 @@
 //! `gameday sweep`: runs replications of a scenario for each combination of parameters. See docs/guides/sweeps.md.
 
-use scenarios::study::{Request, Share};
+use gameday_experiments::study::{Request, Share};
 use serde_json::json;
 
 use crate::args::{Format, Shard, SweepArgs};
 use crate::console::Console;
 use crate::exit::Exit;
 use crate::folder::{self, Kind};
-use crate::interrupt;
-use crate::shell_command;
 use crate::study::{Ended, Session, StudyFolder, default_folder, describe, save_and_print, show};
+use crate::{interrupt, shell_command};
 
 pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit> {
     let path = args.study.out.clone().unwrap_or_else(|| default_folder(&args.file));
@@ -60,7 +59,7 @@ pub(crate) fn sweep(args: &SweepArgs, console: &Console) -> anyhow::Result<Exit>
 }
 
 /// Builds the study from the file and the command-line options.
-fn request(args: &SweepArgs) -> Result<Request, scenarios::text::Diagnostics> {
+fn request(args: &SweepArgs) -> Result<Request, language::text::Diagnostics> {
     let mut request = Request::read(&args.file)?;
     request.set.extend(args.overrides.set.iter().cloned());
     args.param.iter().try_for_each(|param| request.vary(param))?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use anyhow::{Context, bail};
-use scenarios::study::{Request, Search, Share, Store, Study, Tuned, Work, tune_on};
+use gameday_experiments::study::{Request, Search, Share, Store, Study, Tuned, Work, tune_on};
 use serde_json::json;
 
 use crate::args::{Format, TuneArgs};
@@ -75,7 +75,7 @@ fn remove_duplicates(study: &mut Study) {
 }
 
 /// The search that the options ask for.
-fn request(args: &TuneArgs) -> Result<Request, scenarios::text::Diagnostics> {
+fn request(args: &TuneArgs) -> Result<Request, language::text::Diagnostics> {
     let mut request = Request::read(&args.file)?;
     request.set.extend(args.overrides.set.iter().cloned());
     args.vary.iter().try_for_each(|param| request.vary(param))?;
@@ -85,7 +85,7 @@ fn request(args: &TuneArgs) -> Result<Request, scenarios::text::Diagnostics> {
 }
 
 /// Describes the best candidate and the rounds that found it.
-fn answer(tuned: &Tuned, plan: &scenarios::study::Plan, search: &Search) -> String {
+fn answer(tuned: &Tuned, plan: &gameday_experiments::study::Plan, search: &Search) -> String {
     let mut text = String::from("\n");
     let rounds: Vec<String> = tuned.rounds.iter().map(|(points, runs)| format!("{points} × {runs}")).collect();
     // Writing to a String cannot fail.

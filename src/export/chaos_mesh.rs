@@ -3,8 +3,8 @@
 //! Source: Chaos Mesh 2.8, `api/v1alpha1`. One fault becomes an experiment, and several a Workflow that keeps their
 //! timing. What Chaos Mesh cannot inject is listed in the comment at the top.
 
+use language::schema::{Fault, Scenario, Target};
 use models::chaos::{Disruption, Schedule};
-use scenarios::schema::{Fault, Scenario, Target};
 use serde_json::{Value, json};
 use sim_core::SimDuration;
 

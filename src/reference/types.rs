@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use scenarios::catalog::definitions::{Definition, Description, Field, TypePart, Variant};
+use language::catalog::definitions::{Definition, Description, Field, TypePart, Variant};
 
 use super::markdown::{anchor, code, escape, paragraph, table};
 

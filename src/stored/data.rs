@@ -5,8 +5,9 @@ use std::io::{ErrorKind, Read};
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
+use gameday_analysis::built_in;
+use language::Loaded;
 use monitoring::{alertmanager, rules};
-use scenarios::{Loaded, built_in};
 
 /// A file that a scenario names.
 pub(crate) struct DataFile {

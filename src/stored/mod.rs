@@ -13,7 +13,6 @@ use std::path::Path;
 use anyhow::Context;
 use serde_json::{Value, json};
 use sim_core::format;
-
 pub(crate) use simulator::Simulator;
 
 /// The JSON `object` with the format marker.

@@ -5,11 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use scenarios::inputs::Inputs;
-use scenarios::schema::Scenario;
-use scenarios::study::{Cell, CellName, Fingerprint, Record, Summary};
-use scenarios::text::{Diagnostics, Source};
-use scenarios::{Loaded, derived_metrics};
+use gameday_analysis::derived_metrics;
+use gameday_experiments::study::{Cell, CellName, Fingerprint, Record, Summary};
+use language::Loaded;
+use language::inputs::Inputs;
+use language::schema::Scenario;
+use language::text::{Diagnostics, Source};
 use sim_core::harm::Harm;
 use sim_core::metric::{INCIDENTS, INCIDENTS_UNRECOVERED, RESILIENCE_SCORE};
 use sim_core::metric_value::{Attention, Metric};

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use scenarios::study::Plan;
+use gameday_experiments::study::Plan;
 use sim_core::study::StudyResults;
 
 use super::{Simulator, format1, read_json};

@@ -10,9 +10,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use scenarios::Loaded;
-use scenarios::run::Run;
-use scenarios::study::{CellName, Claim, ClaimResult, Fingerprint, Record, Store, gather};
+use gameday_analysis::run::Run;
+use gameday_experiments::study::{CellName, Claim, ClaimResult, Fingerprint, Record, Store, gather};
+use language::Loaded;
 
 use crate::folder::Folder;
 use crate::stored::Simulator;

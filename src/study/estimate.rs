@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
-use scenarios::run;
-use scenarios::study::{Plan, Repeat, Study};
+use gameday_analysis::run;
+use gameday_experiments::study::{Plan, Repeat, Study};
 
 /// The maximum number of points that are timed.
 const TRIED: usize = 5;

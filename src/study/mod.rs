@@ -9,24 +9,24 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use anyhow::Context;
+pub(crate) use cells::{Cells, cell_files, of_run};
+pub(crate) use estimate::describe;
+use gameday_experiments::study::{
+    Finished, Limit, Plan, Replications, Request, Sample, Share, Store, Study, Work, analyse,
+};
+use language::text::Diagnostics;
 use rayon::ThreadPool;
 use reports::{Constraint, terminal};
-use scenarios::study::{Finished, Limit, Plan, Replications, Request, Sample, Share, Store, Study, Work, analyse};
-use scenarios::text::Diagnostics;
 use serde_json::json;
 use sim_core::study::{Point, StudyResults};
+pub(crate) use study_folder::{Addition, StudyFolder};
 
 use crate::args::{Format, StudyArgs};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::interrupt;
 use crate::progress::StudyReporter;
-use crate::shell_command;
 use crate::stored::marked;
-
-pub(crate) use cells::{Cells, cell_files, of_run};
-pub(crate) use estimate::describe;
-pub(crate) use study_folder::{Addition, StudyFolder};
+use crate::{interrupt, shell_command};
 
 /// The options and resources of a running study.
 pub(crate) struct Session<'a> {

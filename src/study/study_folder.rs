@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use gameday_experiments::study::{Plan, variants};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
-use scenarios::study::{Plan, variants};
 use serde_json::json;
 use sim_core::digest::Digest;
 use sim_core::results::Verdict;

@@ -4,12 +4,12 @@ mod outliers;
 
 use std::path::Path;
 
+use gameday_engine::assemble::assemble;
+use language::text::Source;
 use models::balance::{BackendId, Balancer, BuildContext, Choice, Outliers, Picked, Pool, Priorities, Settled};
 use models::outcome::Outcome;
 use models::place::{Place, RegionId};
 use models::world::{Fact, World};
-use scenarios::assemble::assemble;
-use scenarios::text::Source;
 use serde::Deserialize;
 use sim_core::{Observer, Ratio, RequestRng, Seed, Sim, SimDuration, Time};
 
@@ -202,8 +202,8 @@ pub(crate) fn limits(file: &str) -> Vec<Case> {
              rate: Steps([(\"0s\", \"100/s\"), (\"{}ms\", \"0/s\")]), policies: [{policies}]) }})",
             10 * count + 5,
         );
-        let loaded =
-            scenarios::parse(&Source::new("limits", text), Path::new(".")).map_err(|errors| errors.render(false))?;
+        let loaded = gameday_analysis::parse(&Source::new("limits", text), Path::new("."))
+            .map_err(|errors| errors.render(false))?;
         let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), Counts::default());
         sim.prime(World::start);
         sim.run_until(Time::ZERO + SimDuration::from_secs(60));

@@ -10,13 +10,13 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::path::Path;
 
+use gameday_engine::assemble::assemble;
+use language::Loaded;
+use language::text::Source;
 use models::outcome::Outcome;
 use models::service::ServiceId;
 use models::world::{Fact, Gauge, World};
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
-use scenarios::Loaded;
-use scenarios::assemble::assemble;
-use scenarios::text::Source;
 use sim_core::results::Results;
 use sim_core::sim::{Observer, Sim};
 use sim_core::stats::Histogram;
@@ -25,7 +25,7 @@ use sim_core::{Seed, SimDuration, Time, rng};
 /// Runs the scenario `text` and returns its results.
 pub(crate) fn results(text: &str) -> Result<Results, String> {
     let loaded = load(text)?;
-    Ok(scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results)
+    Ok(gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results)
 }
 
 /// A system and its traffic. Cases with equal experiments share their runs.
@@ -331,6 +331,6 @@ impl Experiment {
 }
 
 fn load(text: &str) -> Result<Loaded, String> {
-    let loaded = scenarios::parse(&Source::new("conformance", text), Path::new("."));
+    let loaded = gameday_analysis::parse(&Source::new("conformance", text), Path::new("."));
     loaded.map_err(|errors| format!("{}\n{text}", errors.render(false)))
 }

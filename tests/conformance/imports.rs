@@ -7,13 +7,12 @@
 use std::path::Path;
 
 use import::{File, Route, System};
-use scenarios::text::Source;
+use language::text::Source;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::case::Case;
-use crate::inputs;
-use crate::json;
+use crate::{inputs, json};
 
 #[derive(Deserialize)]
 struct Cases {
@@ -78,8 +77,8 @@ fn run(place: &Path, input: &Input, kind: &str, expected: &Value) -> Result<(), 
 /// Checks that the imported scenario is valid and generates requests.
 fn runs(text: &str, place: &Path) -> Result<(), String> {
     let source = Source::new("imported.ron", text).set("duration=30s").map_err(|error| error.message)?;
-    let loaded = scenarios::parse(&source, place).map_err(|error| error.render(false))?;
-    let results = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
+    let loaded = gameday_analysis::parse(&source, place).map_err(|error| error.render(false))?;
+    let results = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
     if results.requests == 0 { Err("nobody asks for anything".to_owned()) } else { Ok(()) }
 }
 

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use gameday_engine::assemble::assemble;
+use language::text::Source;
 use models::outcome::Outcome;
 use models::world::{Fact, World};
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
-use scenarios::assemble::assemble;
-use scenarios::text::Source;
 use serde::Deserialize;
 use sim_core::stats::Welford;
 use sim_core::{Observer, Seed, Sim, Time};
@@ -97,7 +97,7 @@ fn matches_published_run(recorded: &Run) -> Result<(), String> {
         return Err(format!("{seconds} seconds are too few"));
     }
     let source = Source::new("collapse", scenario(&recorded.run)?);
-    let loaded = scenarios::parse(&source, Path::new(".")).map_err(|errors| errors.render(false))?;
+    let loaded = gameday_analysis::parse(&source, Path::new(".")).map_err(|errors| errors.render(false))?;
     let run = |index: u32| {
         let world = assemble(&loaded.scenario, &loaded.inputs, Seed::new(98).replication(index));
         let mut sim = Sim::new(world, Seconds(vec![[0.0; 2]; seconds]));

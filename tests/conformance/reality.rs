@@ -14,10 +14,10 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use flate2::read::GzDecoder;
+use language::inputs::Inputs;
+use language::schema::{Scenario, Step};
 use models::traffic::{Arrivals, Times};
 use models::world::{Fact, World};
-use scenarios::inputs::Inputs;
-use scenarios::schema::{Scenario, Step};
 use serde::Deserialize;
 use sim_core::sim::Observer;
 use sim_core::{Ratio, SimDuration, Time};
@@ -165,17 +165,17 @@ impl Row {
     /// Runs the row's scenario with the row's plan as its traffic.
     fn simulate(&self, folder: &Path) -> Result<Vec<Metrics>, String> {
         let scenario = folder.join("scenarios").join(self.scenario.as_deref().unwrap_or_default());
-        let loaded =
-            scenarios::load(&scenario.display().to_string(), &self.settings()).map_err(|error| error.render(false))?;
+        let loaded = gameday_analysis::load(&scenario.display().to_string(), &self.settings())
+            .map_err(|error| error.render(false))?;
         let mut scenario = with_plan(loaded.scenario, &unpacked(folder, &self.plan)?)?;
         scenario.duration += DRAIN_TIMEOUT;
         let inputs = Inputs::read(&scenario, Path::new(""));
-        if let Some(problem) = scenarios::validate::validate(&scenario, &inputs).first() {
+        if let Some(problem) = language::validate::validate(&scenario, &inputs).first() {
             return Err(format!("{problem:?}"));
         }
         let run = |seed| {
             let scenario = Scenario { seed, ..scenario.clone() };
-            let seen = scenarios::run::observe(&scenario, &inputs, Requests::default(), &AtomicBool::new(false));
+            let seen = gameday_analysis::run::observe(&scenario, &inputs, Requests::default(), &AtomicBool::new(false));
             seen.expect("nobody stops it").metrics(self.requests)
         };
         (1..=RUNS).map(run).collect()

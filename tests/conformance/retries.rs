@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use gameday_engine::assemble::assemble;
+use language::text::Source;
 use models::world::{Fact, World};
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
-use scenarios::assemble::assemble;
-use scenarios::text::Source;
 use serde::Deserialize;
 use sim_core::{Observer, Seed, Sim, Time};
 
@@ -150,8 +150,8 @@ fn strategy(row: &Row) -> Result<(), String> {
          workloads: {{ \"clients\": (to: \"server/ask\", users: (count: {clients}, think: Exponential(mean: \"1s\")), \
          policies: [{policies}]) }})"
     );
-    let loaded =
-        scenarios::parse(&Source::new("strategies", text), Path::new(".")).map_err(|error| error.render(false))?;
+    let loaded = gameday_analysis::parse(&Source::new("strategies", text), Path::new("."))
+        .map_err(|error| error.render(false))?;
     let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), RequestCounts::default());
     sim.prime(World::start);
     sim.run_until(Time::from_nanos(seconds * 1_000_000_000));

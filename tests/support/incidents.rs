@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use scenarios::Loaded;
+use language::Loaded;
 use sim_core::results::Results;
 
 /// The path of a file in `tests/incidents/`.
@@ -14,7 +14,7 @@ pub(crate) fn path(file: &str) -> String {
 /// Loads `tests/incidents/NAME.ron` with overrides.
 pub(crate) fn load(name: &str, overrides: &[&str]) -> Loaded {
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-    let loaded = scenarios::load(&path(&format!("{name}.ron")), &overrides);
+    let loaded = gameday_analysis::load(&path(&format!("{name}.ron")), &overrides);
     loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false)))
 }
 

@@ -12,10 +12,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
-use scenarios::Loaded;
-use sim_core::results::Results;
-
+use language::Loaded;
 pub(crate) use short_scenarios::SHORT_SCENARIOS;
+use sim_core::results::Results;
 
 /// Reports that the current test, or the rest of it, does not run. Panics under `CI` unless the reason is allowed.
 pub(crate) fn skip(reason: &str) {
@@ -60,7 +59,7 @@ pub(crate) fn folder() -> PathBuf {
 pub(crate) fn load(name: &str, overrides: &[&str]) -> Loaded {
     let path = folder().join(format!("{name}.ron"));
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-    let loaded = scenarios::load(path.to_str().expect("a path in text"), &overrides);
+    let loaded = gameday_analysis::load(path.to_str().expect("a path in text"), &overrides);
     loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false)))
 }
 
@@ -84,5 +83,5 @@ pub(crate) fn run_shared(loaded: &Loaded) -> Results {
 
 /// Simulates a scenario on the current threads.
 pub(crate) fn simulate(loaded: &Loaded) -> Results {
-    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }

@@ -14,10 +14,10 @@ mod phold;
 #[path = "../fixtures/format-2/examples/outage_pictures.rs"]
 mod outage_pictures;
 
+use language::Loaded;
 use models::balance::{BackendId, Backends, Balance, Choice};
 use models::service::ServiceId;
 use models::world::World;
-use scenarios::Loaded;
 use sim_core::{Draw, Time};
 
 use crate::support;
@@ -51,7 +51,7 @@ fn a_balancer_that_cannot_be_copied_serves_both_versions_of_a_canary() {
             world.set_balancer(ServiceId(0), Box::new(Cached { open: Vec::new(), can_duplicate }));
             *world = world.clone();
         };
-        scenarios::run::run_with(&scenario, &inputs, &prepare, &(), &Default::default()).results
+        gameday_analysis::run::run_with(&scenario, &inputs, &prepare, &(), &Default::default()).results
     });
     assert_eq!(shared.digest, copied.digest);
     assert!(shared.metric("run", "", "failed").unwrap().value > 0.0, "the bad version received requests");

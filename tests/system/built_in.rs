@@ -1,7 +1,7 @@
 //! The built-in scenario library, used from a folder outside the checkout's `scenarios/`.
 
-use scenarios::built_in;
-use scenarios::study::Fingerprint;
+use gameday_analysis::built_in;
+use gameday_experiments::study::Fingerprint;
 
 use crate::support::scratch::Scratch;
 use crate::support::{self, SHORT_SCENARIOS};
@@ -16,7 +16,11 @@ fn every_scenario_is_listed_and_can_be_copied_with_its_data() {
         assert!(list.contains(&format!("  {name} ")) && list.contains(&original.scenario.description), "{name}");
         scratch.expect(0, &format!("new {name}.ron --out {name}.ron"));
         for path in [name, scratch.0.join(format!("{name}.ron")).to_str().unwrap()] {
-            assert_eq!(Fingerprint::of(&scenarios::load(path, &[]).unwrap()), Fingerprint::of(&original), "{path}");
+            assert_eq!(
+                Fingerprint::of(&gameday_analysis::load(path, &[]).unwrap()),
+                Fingerprint::of(&original),
+                "{path}"
+            );
         }
     }
     assert!(scratch.read("data/WORLDCUP98-NOTICE.txt").contains("Arlitt"));

@@ -156,8 +156,9 @@ fn metric_snapshots_are_stored_and_compared() {
 fn metric_snapshots_work_with_insta() {
     let scratch = Scratch::new("insta", "");
     let file = scratch.0.join("shop.ron");
-    let loaded = scenarios::load(file.to_str().unwrap(), &["duration=10s".to_owned(), "expect=[]".to_owned()]).unwrap();
-    let run = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default());
+    let loaded =
+        gameday_analysis::load(file.to_str().unwrap(), &["duration=10s".to_owned(), "expect=[]".to_owned()]).unwrap();
+    let run = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default());
     insta::assert_snapshot!("insta_user", reports::snapshot::text(&run.results));
 }
 

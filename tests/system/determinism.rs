@@ -6,12 +6,12 @@
 
 use std::process::Command;
 
+use gameday_engine::assemble::assemble;
+use gameday_engine::measure::Measure;
+use language::Loaded;
+use language::layout::Layout;
 use models::world::World;
 use rayon::prelude::*;
-use scenarios::Loaded;
-use scenarios::assemble::assemble;
-use scenarios::layout::Layout;
-use scenarios::measure::Measure;
 use sim_core::results::Results;
 use sim_core::{Seed, Sim, Time};
 
@@ -112,7 +112,8 @@ fn a_replication_does_not_depend_on_how_many_there_are() {
 fn the_general_request_path_gives_the_results_of_the_fast_path() {
     for &(name, overrides) in SHORT_SCENARIOS {
         let Loaded { scenario, inputs, .. } = support::load(name, overrides);
-        let general = scenarios::run::run_with(&scenario, &inputs, &World::disable_fast_path, &(), &Default::default());
+        let general =
+            gameday_analysis::run::run_with(&scenario, &inputs, &World::disable_fast_path, &(), &Default::default());
         let fast = support::run(name, overrides);
         assert_eq!(general.results.digest, fast.digest, "{name}");
         assert!(text(&general.results) == text(&fast), "{name}: same events, but different results");

@@ -14,7 +14,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use scenarios::Loaded;
+use language::Loaded;
 use sim_core::metric;
 use sim_core::results::Verdict;
 
@@ -98,11 +98,11 @@ impl Page {
 
     /// Loads the first scenario that contains `needle`, with overrides.
     fn scenario(&self, needle: &str, overrides: &[&str]) -> Loaded {
-        let mut source = scenarios::text::Source::new(self.path.as_str(), self.block(needle));
+        let mut source = language::text::Source::new(self.path.as_str(), self.block(needle));
         for text in overrides {
             source = source.set(text).unwrap_or_else(|error| panic!("{error:?}"));
         }
-        scenarios::parse(&source, Path::new("")).unwrap_or_else(|error| panic!("{}", error.render(false)))
+        gameday_analysis::parse(&source, Path::new("")).unwrap_or_else(|error| panic!("{}", error.render(false)))
     }
 
     /// A scratch folder with the page's files. `test` makes its name unique.
@@ -277,8 +277,8 @@ fn every_complete_scenario_is_valid() {
         for block in page.blocks.iter().filter(is_scenario) {
             // A scenario can name the page's data files.
             let scratch = page.scratch("docs-valid");
-            let source = scenarios::text::Source::new(page.path.as_str(), block.text.as_str());
-            if let Err(error) = scenarios::parse(&source, &scratch.0) {
+            let source = language::text::Source::new(page.path.as_str(), block.text.as_str());
+            if let Err(error) = gameday_analysis::parse(&source, &scratch.0) {
                 panic!("{}", error.render(false));
             }
         }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::harm::Harm;
 use sim_core::results::{Results, Verdict};
 use sim_core::root_cause::Evidence;
@@ -11,7 +11,7 @@ use crate::support::simulate;
 
 fn run(fields: &str) -> Results {
     let source = Source::new("large.ron", format!("Scenario(name: \"large\", {fields})"));
-    simulate(&scenarios::parse(&source, Path::new("")).unwrap_or_else(|found| panic!("{}", found.render(false))))
+    simulate(&gameday_analysis::parse(&source, Path::new("")).unwrap_or_else(|found| panic!("{}", found.render(false))))
 }
 
 /// `entry` for each number below `count`, separated by commas.

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use scenarios::Loaded;
-use scenarios::schema::ControlPlane;
+use language::Loaded;
+use language::schema::ControlPlane;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 
@@ -39,12 +39,12 @@ const LASTING: [&str; 19] = [
 ];
 
 fn parse(text: &str) -> Loaded {
-    let loaded = scenarios::load_from(&mut text.as_bytes(), "a small scenario", &[]);
+    let loaded = gameday_analysis::load_from(&mut text.as_bytes(), "a small scenario", &[]);
     loaded.unwrap_or_else(|diagnostics| panic!("{}\n{text}", diagnostics.render(false)))
 }
 
 fn run(loaded: &Loaded) -> Results {
-    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
 fn short_scenario(name: &str, overrides: &[&str]) -> Loaded {

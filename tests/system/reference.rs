@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use scenarios::catalog;
-use scenarios::text::did_you_mean;
+use language::catalog;
+use language::text::did_you_mean;
 use serde_json::Value;
 
 use crate::support;

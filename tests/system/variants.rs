@@ -5,9 +5,10 @@ mod budgets;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use scenarios::study::{Fingerprint, Request, WarmUp};
-use scenarios::text::Source;
-use scenarios::{Loaded, Template, built_in};
+use gameday_analysis::{Template, built_in};
+use gameday_experiments::study::{Fingerprint, Request, WarmUp};
+use language::Loaded;
+use language::text::Source;
 
 use crate::support::scratch::Scratch;
 
@@ -16,7 +17,7 @@ use crate::support::scratch::Scratch;
 fn assert_same(template: &Template, overrides: &[String]) -> bool {
     // Each `set` scans the whole text again.
     let edited = overrides.iter().try_fold(template.source().clone(), |source, text| source.set(text));
-    let whole = edited.map_err(Into::into).and_then(|source| scenarios::parse(&source, Path::new("")));
+    let whole = edited.map_err(Into::into).and_then(|source| gameday_analysis::parse(&source, Path::new("")));
     match (template.load(overrides), whole) {
         (Ok(derived), Ok(whole)) => {
             let content = |loaded: &Loaded| (loaded.scenario.written(), loaded.text.clone(), loaded.guesses.clone());

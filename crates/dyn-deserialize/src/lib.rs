@@ -17,10 +17,9 @@ pub mod yaml;
 
 use std::marker::PhantomData;
 
-use serde::de::{Deserialize, DeserializeOwned, DeserializeSeed, Deserializer};
-
 use format::Seed;
 use protocol::take;
+use serde::de::{Deserialize, DeserializeOwned, DeserializeSeed, Deserializer};
 use typed::with_seed;
 
 /// Deserializes a `T` through trait objects, from any format.

@@ -38,7 +38,6 @@ pub mod catalog;
 mod files;
 pub mod inputs;
 pub mod layout;
-pub mod outages;
 pub mod schema;
 pub mod series;
 mod template;
@@ -47,6 +46,7 @@ mod trace;
 pub mod validate;
 
 pub use files::DataFiles;
+pub use gameday_syntax::outages;
 use inputs::Inputs;
 use schema::{Fault, Scenario};
 pub use template::Template;

@@ -12,7 +12,7 @@
 //! # Example
 //!
 //! ```
-//! use scenarios::text::Source;
+//! use language::text::Source;
 //!
 //! let line = |second| format!("::1 - - [10/Oct/2025:13:55:{second:02} +0000] \"GET /cart HTTP/1.1\" 200 512 0.025\n");
 //! let log: String = (0..60).map(line).collect();
@@ -46,7 +46,7 @@ mod write;
 use std::io::Read;
 use std::path::Path;
 
-use scenarios::text::{Diagnostics, Source};
+use language::text::{Diagnostics, Source};
 use telemetry::{ReadOptions, Telemetry};
 
 pub use self::model::Unknown;
@@ -149,8 +149,7 @@ impl Recordings {
 }
 
 #[doc(hidden)]
+pub use self::EndpointMetrics as Figures;
+#[doc(hidden)]
 #[deprecated(note = "renamed to `ImportSummary`")]
 pub use self::ImportSummary as Told;
-
-#[doc(hidden)]
-pub use self::EndpointMetrics as Figures;

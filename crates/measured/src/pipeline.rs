@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use scenarios::schema::Scenario;
-use scenarios::text::{Code, Diagnostics, Problem, Source};
+use language::schema::Scenario;
+use language::text::{Code, Diagnostics, Problem, Source};
 
 use crate::base::Base;
 use crate::fit::{fit, simulate};
@@ -25,7 +25,7 @@ pub(crate) fn calibrate(
 ) -> Result<Calibration, Diagnostics> {
     let scenario = Scenario::from_source(source)?;
     if !scenario.services.is_empty() && !scenario.workloads.is_empty() {
-        scenarios::parse(source, folder)?;
+        gameday_analysis::parse(source, folder)?;
     }
     let base = Base::new(source, &scenario)?;
     let runs = std::cell::Cell::new(0.0);
@@ -44,7 +44,7 @@ pub(crate) fn calibrate(
     unknowns::add(&base, &mut model, simulation.as_ref());
     let validation = validate::verdict(held_out, Comparison::new(&model, &model, simulation.as_ref()));
     let source = Source::new(source.name(), write::scenario(&base, &model, Some(&validation)));
-    scenarios::parse(&source, folder)?;
+    gameday_analysis::parse(&source, folder)?;
     let mut seen = BTreeSet::new();
     model.notes.retain(|note| seen.insert(note.clone()));
     Ok(Calibration {

@@ -123,7 +123,7 @@ impl LoadProfile {
 
     /// The highest rate that lasts long enough to count as validated.
     pub(crate) fn sustained(&self) -> f64 {
-        scenarios::schema::Calibration::sustained_rate(&self.steps, self.seconds)
+        language::schema::Calibration::sustained_rate(&self.steps, self.seconds)
     }
 
     /// The highest rate of any step, if it lasts too briefly to be sustained.

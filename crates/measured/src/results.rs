@@ -1,6 +1,6 @@
 //! The result types of reading telemetry and of calibration.
 
-use scenarios::text::Source;
+use language::text::Source;
 
 use crate::Unknown;
 

@@ -3,9 +3,9 @@
 //! The suspects are the causes of the incident above the limit, and the busiest services. A caller whose workers wait
 //! for a dependency looks as busy as that dependency, but relieving it raises the limit less.
 
+use language::layout::{Caller, each_call};
+use language::schema::{Scenario, split_reference};
 use models::policy::CallPolicy;
-use scenarios::layout::{Caller, each_call};
-use scenarios::schema::{Scenario, split_reference};
 
 use crate::limit::Limit;
 use crate::results::Bottleneck;

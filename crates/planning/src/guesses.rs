@@ -1,7 +1,8 @@
 //! Halves and doubles each value that is marked as a guess, to see whether the answer depends on it.
 
-use scenarios::text::Source;
-use scenarios::{Loaded, Template};
+use gameday_analysis::Template;
+use language::Loaded;
+use language::text::Source;
 use sim_core::SimDuration;
 
 use crate::results::{GuessEffect, Guesses};

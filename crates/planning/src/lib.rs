@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A trial is the scenario with some overrides, run and judged as `gameday run --reps N` would. All trials have the same
-//! seed, so they see the same requests. They are kept in the [store](scenarios::study::Store) of a study, so the work can
+//! seed, so they see the same requests. They are kept in the [store](gameday_experiments::study::Store) of a study, so the work can
 //! be resumed and shared between processes.
 //!
 //! # Example

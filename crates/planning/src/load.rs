@@ -1,8 +1,8 @@
 //! Scales the load of workloads, as overrides.
 
+use language::schema::{Scenario, Workload};
+use language::text::{self, did_you_mean, key};
 use models::traffic::{Arrivals, Profile};
-use scenarios::schema::{Scenario, Workload};
-use scenarios::text::{self, did_you_mean, key};
 use sim_core::{Rate, Ratio, SimDuration, Time};
 
 use crate::runner::Error;

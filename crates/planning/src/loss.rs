@@ -1,7 +1,7 @@
 //! The losses of a pod, node or zone that a system must survive, as overrides.
 
-use scenarios::schema::{During, Scenario};
-use scenarios::text::key;
+use language::schema::{During, Scenario};
+use language::text::key;
 use sim_core::SimDuration;
 
 use crate::question::Survive;

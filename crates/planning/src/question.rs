@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
 
+use gameday_analysis::Template;
+use language::Loaded;
+use language::schema::Scenario;
+use language::text::{Diagnostics, Outline, key};
 use models::component::Component;
-use scenarios::schema::Scenario;
-use scenarios::text::{Diagnostics, Outline, key};
-use scenarios::{Loaded, Template};
 use sim_core::{Rate, Ratio};
 
 /// A scenario, and the settings of the search for its capacity.

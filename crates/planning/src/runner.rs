@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::{fmt, io};
 
-use scenarios::study::{CellName, ClaimResult, Fingerprint, Progress, Store, gather, once};
-use scenarios::text::Diagnostics;
-use scenarios::{Loaded, Template, run};
+use gameday_analysis::{Template, run};
+use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Progress, Store, gather, once};
+use language::Loaded;
+use language::text::Diagnostics;
 use sim_core::rng::{hash_name, mix};
 
 use crate::trial::Trial;

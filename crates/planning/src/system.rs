@@ -5,8 +5,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use scenarios::Template;
-use scenarios::schema::Scenario;
+use gameday_analysis::Template;
+use language::schema::Scenario;
 
 use crate::load::Load;
 use crate::loss::{self, Loss};

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use scenarios::text::{Diagnostics, GUESS, Outline, Source};
+use language::text::{Diagnostics, GUESS, Outline, Source};
 
 const INDENT: &str = "    ";
 

@@ -1,8 +1,8 @@
 //! A trial: the checks and metrics that are kept from the replications of one variant of a scenario.
 
-use scenarios::run::Run;
-use scenarios::schema::{Bound, During, Expect, Scenario};
-use scenarios::study::Record;
+use gameday_analysis::run::Run;
+use gameday_experiments::study::Record;
+use language::schema::{Bound, During, Expect, Scenario};
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::{Metric, MetricValue};
 use sim_core::results::{Check, Results, Verdict};

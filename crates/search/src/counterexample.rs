@@ -9,15 +9,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{Receiver, channel};
 
+use gameday_analysis::derived_metrics;
+use language::Loaded;
+use language::layout::{Caller, each_call};
+use language::schema::{Expect, LIMIT_DEFAULT, Scenario};
 use models::component::{ComponentId, Effect, SideEffect};
 use models::policy::CallPolicy;
 use models::requests::call::CallId;
 use models::world::{Event, Fact, World};
-use scenarios::layout::{Caller, each_call};
-use scenarios::schema::{Expect, LIMIT_DEFAULT, Scenario};
-use scenarios::{Loaded, derived_metrics};
-use sim_core::{Observer, SimDuration, Time};
-use sim_core::{harm, metric};
+use sim_core::{Observer, SimDuration, Time, harm, metric};
 
 use crate::goal::counted;
 use crate::{Finding, Subject};
@@ -121,7 +121,7 @@ fn watch<W: EffectObserver>(loaded: &Loaded, mut observer: W, stop: &AtomicBool)
     let (sender, receiver) = channel();
     let mut forwarder = EffectForwarder(&mut observer, receiver, Time::ZERO);
     let prepare = |world: &mut World| world.report_effects(sender.clone());
-    scenarios::run::checked((&loaded.scenario, &loaded.inputs), 0, &prepare, &mut forwarder, stop)?;
+    gameday_analysis::run::checked((&loaded.scenario, &loaded.inputs), 0, &prepare, &mut forwarder, stop)?;
     forwarder.forward_effects();
     Some(observer)
 }

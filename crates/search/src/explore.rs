@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use scenarios::study::{ClaimResult, Progress, Store, gather};
+use gameday_experiments::study::{ClaimResult, Progress, Store, gather};
 use sim_core::order::Order;
 use sim_core::rng::{hash_name, mix};
 use sim_core::search::{Coverage, Explorer};

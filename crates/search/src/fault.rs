@@ -185,8 +185,8 @@ impl ScheduledFault {
 
 #[cfg(test)]
 mod tests {
-    use scenarios::schema::Scenario;
-    use scenarios::text::Source;
+    use language::schema::Scenario;
+    use language::text::Source;
 
     use super::*;
 

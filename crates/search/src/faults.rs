@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use language::Loaded;
+use language::schema::{Scenario, Search};
 use models::component::Component;
-use scenarios::Loaded;
-use scenarios::schema::{Scenario, Search};
 use sim_core::order::Order;
 use sim_core::search::{Space, fewer};
 use sim_core::{Draw, RequestRng, Time};

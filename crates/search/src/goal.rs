@@ -4,15 +4,14 @@
 //! with different units, each has an allowance, like the error budget of an SLO: 99.8% uses twice the allowance of
 //! "above 99.9%".
 
+use language::schema::{Bound, During, Expect, LIMIT_DEFAULT, Scenario};
+use language::text::closest;
 use models::component::{Component, SideEffect};
 use models::metric_spec::{self, Reading};
-use scenarios::schema::{Bound, During, Expect, LIMIT_DEFAULT, Scenario};
-use scenarios::text::closest;
-use sim_core::SimDuration;
 use sim_core::harm::Harm;
-use sim_core::metric;
 use sim_core::metric_value::Better;
 use sim_core::results::{Check, Verdict};
+use sim_core::{SimDuration, metric};
 
 use crate::harm::{HarmGoal, Incident};
 
@@ -400,7 +399,7 @@ mod tests {
             }) },
             workloads: { "users": (to: "db/pay", rate: "1/s", keys: Uniform(keys: 10)) },
         )"#;
-        let scenario = Scenario::from_source(&scenarios::text::Source::new("", text)).unwrap();
+        let scenario = Scenario::from_source(&language::text::Source::new("", text)).unwrap();
         let recovers = RECOVERS.map(|spelling| format!("{spelling} 10s"));
         for [new, old] in NAMED.map(|(_, spellings, _)| spellings.map(str::to_owned)).into_iter().chain([recovers]) {
             let goals = Goal::parse(&old, &scenario).unwrap();

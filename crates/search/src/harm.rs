@@ -2,7 +2,7 @@
 //!
 //! Harm is defined by [`sim_core::harm`] and detected by the run. This module only compares incidents with a deadline.
 
-use scenarios::schema::{Bound, During, Expect};
+use language::schema::{Bound, During, Expect};
 use sim_core::SimDuration;
 use sim_core::harm::Harm;
 use sim_core::results::DegradedPeriod;

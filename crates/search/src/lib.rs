@@ -56,12 +56,10 @@ pub use scope::{Scope, Untested};
 pub use subject::Subject;
 
 #[doc(hidden)]
-#[deprecated(note = "renamed to `ScheduledFault`")]
-pub use self::ScheduledFault as Blow;
-
-#[doc(hidden)]
 #[deprecated(note = "renamed to `CounterexampleTrace`")]
 pub use self::CounterexampleTrace as Testimony;
-
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ScheduledFault`")]
+pub use self::ScheduledFault as Blow;
 #[doc(hidden)]
 pub use self::trace_counterexample as testimony;

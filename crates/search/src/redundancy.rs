@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use language::schema::{Scenario, Step, walk};
 use models::component::{Component, Queue, Stream};
-use scenarios::schema::{Scenario, Step, walk};
 
 use crate::fault::{Effect, Extent, Kind, ScheduledFault};
 

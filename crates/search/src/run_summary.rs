@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use language::schema::{LIMIT_DEFAULT, Scenario};
 use models::outcome::Outcome;
 use models::world::{Fact, World};
-use scenarios::schema::{LIMIT_DEFAULT, Scenario};
 use sim_core::rng::mix;
 use sim_core::{Observer, SimDuration, Time};
 

@@ -7,10 +7,10 @@
 
 use std::collections::BTreeMap;
 
+use language::schema::Scenario;
 use models::consensus::ConsensusGroupId;
 use models::metric_spec::{Kind, Reading};
 use models::world::{Event, Fact, Gauge, World};
-use scenarios::schema::Scenario;
 use sim_core::metric_value::Better;
 use sim_core::search::Coverage;
 use sim_core::{Observer, Time};

@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use gameday_analysis::Template;
+use gameday_experiments::study::Fingerprint;
+use language::Loaded;
+use language::schema::{During, Expect, Scenario, Service};
+use language::text::{Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
 use models::component::Component;
-use scenarios::schema::{During, Expect, Scenario, Service};
-use scenarios::study::Fingerprint;
-use scenarios::text::{Code, Diagnostic, Diagnostics, Outline, Problem, Source, key};
-use scenarios::{Loaded, Template};
 use sim_core::SimDuration;
 
 use crate::fault::{Kind, ScheduledFault};
@@ -177,9 +178,9 @@ impl Subject {
     ///
     /// # Errors
     ///
-    /// As [`scenarios::parse`].
+    /// As [`gameday_analysis::parse`].
     pub fn load(&self, text: &str) -> Result<Loaded, Diagnostics> {
-        scenarios::parse(&Source::new(self.template.source().name(), text), &self.folder)
+        gameday_analysis::parse(&Source::new(self.template.source().name(), text), &self.folder)
     }
 
     /// The validated scenario of a run, and its fingerprint.

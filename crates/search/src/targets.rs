@@ -1,9 +1,9 @@
 //! Finds which faults a scenario accepts, without validating it once for each of them.
 
-use scenarios::Loaded;
-use scenarios::schema::{Fault, Scenario};
-use scenarios::text::Source;
-use scenarios::validate::valid_faults;
+use language::Loaded;
+use language::schema::{Fault, Scenario};
+use language::text::Source;
+use language::validate::valid_faults;
 
 use crate::fault::{Extent, Kind, ScheduledFault};
 
@@ -59,12 +59,12 @@ mod tests {
     #[test]
     fn batch_validation_matches_validating_each_fault() {
         let (mut accepted, mut refused) = (0, 0);
-        for (name, _) in scenarios::built_in::all() {
-            let given = scenarios::load(name, &[]).unwrap();
+        for (name, _) in gameday_analysis::built_in::all() {
+            let given = gameday_analysis::load(name, &[]).unwrap();
             let is_valid = |fault: &ScheduledFault| {
                 let faults = vec![Fault::from_source(&Source::new("", fault.written())).unwrap()];
                 let problems =
-                    scenarios::validate::validate(&Scenario { faults, ..given.scenario.clone() }, &given.inputs);
+                    language::validate::validate(&Scenario { faults, ..given.scenario.clone() }, &given.inputs);
                 problems.iter().all(|problem| !problem.path.starts_with("faults"))
             };
             for (kind, _, effect) in KINDS.into_iter().filter(|(kind, ..)| *kind != Kind::Load) {

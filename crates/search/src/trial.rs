@@ -3,8 +3,8 @@
 use std::io;
 use std::sync::atomic::Ordering;
 
-use scenarios::Loaded;
-use scenarios::study::{CellName, ClaimResult, Fingerprint, Record, once};
+use gameday_experiments::study::{CellName, ClaimResult, Fingerprint, Record, once};
+use language::Loaded;
 use sim_core::Time;
 use sim_core::harm::Harm;
 use sim_core::rng::{hash_name, mix};
@@ -69,7 +69,7 @@ impl SearchTrial {
 fn run(subject: &Subject, loaded: &Loaded, replication: u32, limits: &Limits<'_>) -> Option<SearchTrial> {
     let Loaded { scenario, inputs, .. } = loaded;
     let mut observers = (States::new(scenario), RunSummaryCollector::new(scenario));
-    let found = scenarios::run::assess((scenario, inputs), replication, &|_| {}, &mut observers, limits.stop)?;
+    let found = gameday_analysis::run::assess((scenario, inputs), replication, &|_| {}, &mut observers, limits.stop)?;
     limits.progress.advanced(1.0, found.events);
     // Violated guarantees come first. The file's expectations follow, and the last of those are the goals.
     let goals: Vec<&Goal> = subject.goals.iter().filter(|goal| goal.expect.is_some()).collect();

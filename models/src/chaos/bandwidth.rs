@@ -5,6 +5,7 @@
 //!
 //! Not modelled: TCP congestion control, which slows senders before the link saturates.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
@@ -12,7 +13,6 @@ use sim_core::{Bytes, SettingsError, SimDuration, forward_check};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// Bandwidth limit: messages share a rate-limited link with a finite buffer.

@@ -2,12 +2,12 @@
 //!
 //! Requests in flight on the process are reset. This corresponds to the container kill of Chaos Monkey and Chaos Mesh.
 
+use gameday_algorithms::self_healing::Cause;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::kubernetes::self_healing::Cause;
 use crate::world::World;
 
 /// Container kill: the target pods' processes exit immediately and are restarted in place.

@@ -1,11 +1,11 @@
 //! Pod deletion, as with `kubectl delete pod`: the pods terminate gracefully and are replaced.
 
+use gameday_algorithms::self_healing::Cause;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Replaced, Settings};
-use crate::kubernetes::self_healing::Cause;
 use crate::world::World;
 
 /// Pod deletion: the target pods terminate gracefully and are replaced.

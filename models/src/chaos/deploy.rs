@@ -2,12 +2,12 @@
 //!
 //! The release's rollout strategy decides whether a problem is detected and whether the release is rolled back.
 
+use gameday_algorithms::ids::ReleaseId;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::ids::ReleaseId;
 use crate::world::World;
 
 /// Starts a release, named by its service and version, as in `Deploy("shop v2")`.

@@ -3,7 +3,7 @@
 //! Callers see the outcome `NoBackend`. Calls in flight are unaffected.
 //!
 //! Not modelled: client-side DNS caches, which would hide a short failure. Caching is modelled only where DNS depends
-//! on the [Kubernetes API](crate::api).
+//! on the [Kubernetes API](gameday_algorithms::api).
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -2,12 +2,12 @@
 //!
 //! When the fault ends, the nodes are uncordoned, unless another drain holds them or they are being removed.
 
+use gameday_algorithms::self_healing::Cause;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Settings};
-use crate::kubernetes::self_healing::Cause;
 use crate::world::World;
 
 /// Node drain: cordons the target nodes and evicts their pods, subject to PodDisruptionBudgets.

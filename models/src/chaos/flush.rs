@@ -3,12 +3,12 @@
 //! A cache goes cold and a queue is emptied; both refill with use. A database's tables are dropped on all its replicas
 //! at once, and only a restore from backup recovers them.
 
+use gameday_algorithms::ids::ComponentId;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::ids::ComponentId;
 use crate::world::World;
 
 /// Empties the named component, as in `Flush("pages")`.

@@ -5,6 +5,8 @@
 //!
 //! Source: OpenAI's outage of 11 December 2024.
 
+use gameday_algorithms::api::Level;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
@@ -12,8 +14,6 @@ use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use super::latency::all;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
-use crate::kubernetes::api::Level;
-use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// API server overload: an agent on each node repeatedly lists pods.

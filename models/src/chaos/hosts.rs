@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::ids::{ComponentId, InjectionId};
+use gameday_algorithms::place::{RegionId, ZoneId};
+
 use super::Side;
 use crate::component::Host;
-use crate::ids::{ComponentId, InjectionId};
-use crate::place::{RegionId, ZoneId};
 
 /// What an injection has taken down.
 #[derive(Clone, Copy, PartialEq, Eq)]

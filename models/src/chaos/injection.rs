@@ -1,5 +1,9 @@
 //! The life cycle of an injection: selecting its victims, applying the fault, and reverting exactly its own effects.
 
+use gameday_algorithms::ids::{FaultId, InjectionId, PodId, PoolId};
+use gameday_algorithms::place::{NodeId, RegionId, ZoneId};
+use gameday_algorithms::raft::Loss;
+use gameday_algorithms::self_healing::Affected;
 use sim_core::order::Order;
 use sim_core::rng::hash_name;
 use sim_core::sim::Cx;
@@ -8,12 +12,8 @@ use sim_core::{Rng, Sampler, Seed, SimDuration, Time};
 use super::operator::Act;
 use super::target::Drawn;
 use super::{Chaos, Disrupt, Fault, Hits, Occurrence, Operator, Target, Trigger};
+use crate::cluster::Command;
 use crate::consensus::{GroupMember, MemberFault};
-use crate::ids::{FaultId, InjectionId, PodId, PoolId};
-use crate::kubernetes::cluster::Command;
-use crate::kubernetes::self_healing::Affected;
-use crate::place::{NodeId, RegionId, ZoneId};
-use crate::raft::Loss;
 use crate::service::Effect;
 use crate::world::{Event, Fact, World};
 

@@ -6,22 +6,22 @@
 //!
 //! Kubelet probes stay on their node and are never affected.
 
+use gameday_algorithms::api::DnsCache;
+use gameday_algorithms::ids::{CallId, InjectionId, ReplicaId, ServiceId};
+use gameday_algorithms::network::{self, Route};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::policy::limit::Limit;
+use gameday_algorithms::support::slots::{SlotId, Slots};
 use sim_core::rng::hash_words;
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, Sampler, SimDuration, Time};
 
 use super::target::{Drawn, Side};
 use super::{Bandwidth, Chaos, Injection, Target};
-use crate::ids::{CallId, InjectionId, ReplicaId, ServiceId};
-use crate::kubernetes::api::DnsCache;
-use crate::kubernetes::cluster::Cluster;
-use crate::network::{self, Route};
-use crate::outcome::Outcome;
-use crate::policy::limit::Limit;
+use crate::cluster::Cluster;
 use crate::requests::attribution::Kind;
 use crate::requests::call::Origin;
 use crate::service::Servers;
-use crate::support::slots::{SlotId, Slots};
 use crate::world::{Event, World};
 
 /// The effect of a network rule on matching messages.

@@ -4,13 +4,13 @@
 //! a quorum; otherwise nothing commits until enough members return. A member that loses its disk does not rejoin by
 //! itself; see [`consensus`](crate::consensus).
 
+use gameday_algorithms::raft::Loss;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::{Disrupt, Hits, Injection, Settings};
 use crate::consensus::MemberFault;
-use crate::raft::Loss;
 use crate::world::World;
 
 /// Loss of Raft members of the control plane, or of the target's `component`, leader first. One member fails unless the

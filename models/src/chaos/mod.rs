@@ -56,6 +56,8 @@ mod steady;
 mod target;
 mod trigger;
 
+use std::collections::BTreeSet;
+
 pub use bandwidth::Bandwidth;
 pub use brown_out::BrownOut;
 pub use capacity_loss::CapacityLoss;
@@ -69,9 +71,13 @@ pub use disk_stress::DiskStress;
 pub use dns_failure::DnsFailure;
 pub use drain::Drain;
 pub use duplication::Duplication;
+use dyn_clone::DynClone;
 pub use errors::Errors;
 pub use expired_certificate::ExpiredCertificate;
 pub use flush::Flush;
+pub use gameday_algorithms::ids::{AlertId, CheckId, FaultId, InjectionId};
+use gameday_algorithms::ids::{ComponentId, ReleaseId, ServiceId, TaskId, WorkloadId};
+use gameday_algorithms::support::table::Table;
 pub use greedy_agents::GreedyAgents;
 pub(crate) use hosts::Hosts;
 pub use injection::Injection;
@@ -90,6 +96,8 @@ pub use reclaim::Reclaim;
 pub use reordering::Reordering;
 pub use schedule::{At, BusinessHours, Day, Every, Monkey, On, Random, Recur, Schedule, Times};
 pub use script::{Answer, Script};
+use sim_core::sim::Cx;
+use sim_core::{Distribution, Recordings, Rng, Sampler, SettingsError, SimDuration, strategies};
 pub use slow::Slow;
 pub use steady::SteadyState;
 pub(crate) use steady::Watch;
@@ -97,16 +105,7 @@ pub(crate) use target::Side;
 pub use target::Target;
 pub use trigger::{Awaited, Occurrence, Trigger};
 
-use std::collections::BTreeSet;
-
-use dyn_clone::DynClone;
-use sim_core::sim::Cx;
-use sim_core::{Distribution, Recordings, Rng, Sampler, SettingsError, SimDuration, strategies};
-
 use crate::component::Transits;
-pub use crate::ids::{AlertId, CheckId, FaultId, InjectionId};
-use crate::ids::{ComponentId, ReleaseId, ServiceId, TaskId, WorkloadId};
-use crate::support::table::Table;
 use crate::world::World;
 
 /// The kind of object that a fault affects. It decides how victims are selected from the [`Target`].
@@ -200,7 +199,7 @@ pub trait Settings: Build<dyn Disrupt> {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        gameday_algorithms::support::refuse::from_check(self.check())
     }
 
     /// Returns the kind of object that the fault affects.
@@ -528,9 +527,7 @@ fn check_share(place: &str, share: sim_core::Ratio) -> Result<(), SettingsError>
 #[doc(hidden)]
 #[deprecated(note = "renamed to `BuildContext`")]
 pub use self::BuildContext as Surroundings;
-
-#[doc(hidden)]
-pub use self::operator as people;
-
 #[doc(hidden)]
 pub use self::Operator as People;
+#[doc(hidden)]
+pub use self::operator as people;

@@ -1,5 +1,6 @@
 //! Message reordering: a percentage of messages is delayed, so that later ones overtake them.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
@@ -7,7 +8,6 @@ use sim_core::{Ratio, SettingsError, SimDuration, forward_check};
 
 use super::links::Disturbance;
 use super::{Disrupt, Hits, Injection, Settings, check_share};
-use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// Message reordering: delays a percentage of messages, so that later ones overtake them.

@@ -5,12 +5,12 @@
 //! Requests are counted on completion, in buckets of a tenth of the window, and evaluated at the end of each bucket. A
 //! window without requests passes. Ready replicas are evaluated at the start and whenever their number changes.
 
+use gameday_algorithms::ids::{CheckId, ServiceId, WorkloadId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
 use super::{Chaos, Occurrence};
-use crate::ids::{CheckId, ServiceId, WorkloadId};
-use crate::outcome::Outcome;
 use crate::requests::call::Origin;
 use crate::world::{Event, Fact, World};
 

@@ -1,15 +1,17 @@
 //! Targets, which select the pods, nodes and locations that a fault may affect.
 
+use gameday_algorithms::ids::{
+    ComponentId, ConsensusGroupId, PodId, PoolId, ReplicaId, ReplicaSetId, ServiceId, WorkloadId,
+};
+use gameday_algorithms::network::Network;
+use gameday_algorithms::place::{NodeId, Place, RegionId, ZoneId};
+use gameday_algorithms::raft::MemberId;
 use sim_core::order::Order;
 use sim_core::rng::hash_words;
 use sim_core::{Draw, RequestRng, Rng};
 
+use crate::cluster::Cluster;
 use crate::consensus::GroupMember;
-use crate::ids::{ComponentId, ConsensusGroupId, PodId, PoolId, ReplicaId, ReplicaSetId, ServiceId, WorkloadId};
-use crate::kubernetes::cluster::Cluster;
-use crate::network::Network;
-use crate::place::{NodeId, Place, RegionId, ZoneId};
-use crate::raft::MemberId;
 use crate::service::Servers;
 
 /// A selector for the victims of a fault. All conditions that are set must hold; the default selects everything.

@@ -4,15 +4,15 @@
 //! objects by name. Subsystems report occurrences through `Chaos::occurred`, which costs one branch if there are no
 //! faults.
 
+use gameday_algorithms::ids::{AlertId, CheckId, FaultId, PolicyId, ReleaseId, ServiceId};
+use gameday_algorithms::policy::Turn;
+use gameday_algorithms::rollout::Phase;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Ratio, SimDuration, Time};
 
 use super::{BuildContext, Chaos};
-use crate::delivery::rollout::Phase;
-use crate::ids::{AlertId, CheckId, FaultId, PolicyId, ReleaseId, ServiceId};
-use crate::policy::Turn;
 use crate::world::{Event, Fact, World};
 
 /// A simulation event that a schedule can react to in [`Recur::occurred`](super::Recur::occurred).

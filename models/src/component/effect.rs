@@ -5,7 +5,7 @@
 //!
 //! Not recorded: effects in stores, queues and caches, and which write a leaderless database lost.
 
-use crate::ids::{ComponentId, ReplicaId};
+use gameday_algorithms::ids::{ComponentId, ReplicaId};
 
 /// Something that a component did for a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,20 +10,19 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use gameday_algorithms::ids::TaskId;
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{SettingsError, forward_check, metric};
-use sim_core::{SimDuration, Time};
+use sim_core::{SettingsError, SimDuration, Time, forward_check, metric};
 
 use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, Reading, Settings, SideEffect, Use,
 };
-use crate::ids::TaskId;
-use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
 
 /// Idempotency keys: records completed operations so that retries do not repeat them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

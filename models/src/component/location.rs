@@ -5,10 +5,9 @@
 //!
 //! Not modelled: the failover between zones, which is instantaneous here, and replication across regions.
 
+use gameday_algorithms::place::{NodeId, Place, RegionId, ZoneId};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::place::{NodeId, Place, RegionId, ZoneId};
 
 /// The location of a component that is reached over the network. If either field is set, every use also takes the
 /// network's round trip to this location. Otherwise only faults add latency.

@@ -10,6 +10,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_algorithms::ids::{ReplicaId, TaskId};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
@@ -19,9 +22,6 @@ use sim_core::{EventHandle, SettingsError, SimDuration, Time, forward_check};
 use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, Location, ProcessEvent, Reading, Settings, Use,
 };
-use crate::ids::{ReplicaId, TaskId};
-use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
 
 /// A mutex or semaphore that limits how many requests run the nested steps concurrently.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -10,6 +10,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_algorithms::ids::{ReplicaId, ServiceId};
+use gameday_algorithms::outcome::Outcome;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
@@ -17,8 +19,6 @@ use sim_core::strategy::CandidateChange;
 use sim_core::{Draw, EventHandle, Rng, SettingsError, SimDuration, forward_check};
 
 use super::{AccessContext, Admission, BuildContext, ComponentModel, Env, Kind, ProcessEvent, Reading, Settings, Use};
-use crate::ids::{ReplicaId, ServiceId};
-use crate::outcome::Outcome;
 
 /// A full mesh: each replica that uses it keeps one thread per peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -35,15 +35,17 @@ mod store;
 pub mod stream;
 mod timer;
 
-use dyn_clone::DynClone;
-use sim_core::strategy::CandidateChange;
-use sim_core::{Ratio, RequestRng, Seed, SettingsError, SimDuration, Time, strategies};
-
 pub use cache::Cache;
 pub use database::{Database, Migration};
+use dyn_clone::DynClone;
 pub use effect::{Effect, SideEffect};
 pub use env::Env;
 pub(crate) use env::Transits;
+pub use gameday_algorithms::ids::ComponentId;
+use gameday_algorithms::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
+pub use gameday_algorithms::metric_spec::{Kind, Reading};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::RegionId;
 pub use harm::{HarmSignal, Names};
 pub use ledger::Ledger;
 pub use location::{Host, Location};
@@ -52,15 +54,12 @@ pub use mesh::Mesh;
 pub use model_server::{Batcher, Gpus, Llm};
 pub use pool::{PgBouncer, Pool};
 pub use queue::Queue;
+use sim_core::strategy::CandidateChange;
+use sim_core::{Ratio, RequestRng, Seed, SettingsError, SimDuration, Time, strategies};
 pub use store::{AtFollower, Store};
 pub use stream::Stream;
 
 use crate::consensus::{ConsensusGroup, ConsensusGroupSettings, RaftGroup};
-pub use crate::ids::ComponentId;
-use crate::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId, SiteId, TaskId};
-pub use crate::metric_spec::{Kind, Reading};
-use crate::outcome::Outcome;
-use crate::place::RegionId;
 use crate::requests::plan::Position;
 use crate::requests::workload::RequestClient;
 
@@ -107,7 +106,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        gameday_algorithms::support::refuse::from_check(self.check())
     }
 
     /// Returns the operations that steps can perform on the component. The first is the default.
@@ -510,37 +509,29 @@ pub enum Admission {
 }
 
 #[doc(hidden)]
-#[deprecated(note = "renamed to `ComponentModel`")]
-pub use self::ComponentModel as Bracket;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `SideEffect`")]
-pub use self::SideEffect as Deed;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `BuildContext`")]
-pub use self::BuildContext as Surroundings;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `DataOwner`")]
-pub use self::DataOwner as Keeper;
-
-#[doc(hidden)]
 #[deprecated(note = "renamed to `AccessContext`")]
 pub use self::AccessContext as User;
-
 #[doc(hidden)]
 #[deprecated(note = "renamed to `Admission`")]
 pub use self::Admission as Answer;
-
+#[doc(hidden)]
+#[deprecated(note = "renamed to `BuildContext`")]
+pub use self::BuildContext as Surroundings;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ComponentModel`")]
+pub use self::ComponentModel as Bracket;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `DataOwner`")]
+pub use self::DataOwner as Keeper;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `EligibleReplicas`")]
 pub use self::EligibleReplicas as Answers;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `RoutingQuery`")]
-pub use self::RoutingQuery as Ask;
-
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ProcessEvent`")]
 pub use self::ProcessEvent as Program;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `RoutingQuery`")]
+pub use self::RoutingQuery as Ask;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `SideEffect`")]
+pub use self::SideEffect as Deed;

@@ -14,13 +14,13 @@
 //! Not modelled: the time to transfer a large snapshot, and moving a member to a new location. The new member reuses
 //! the old member's name.
 
+use gameday_algorithms::place::Place;
+use gameday_algorithms::raft::{Configuration, Input, MemberId, Members};
 use sim_core::order::Order;
 use sim_core::{SimDuration, Time};
 
 use super::{ConsensusGroup, MemberFault};
 use crate::chaos::Target;
-use crate::place::Place;
-use crate::raft::{Configuration, Input, MemberId, Members};
 
 /// A member that is being replaced.
 #[derive(Clone, Copy, Debug)]

@@ -1,10 +1,10 @@
 //! Records, per service and sample, how much CPU its pods used and why they did not get more.
 
+use gameday_algorithms::ids::ServiceId;
+use gameday_algorithms::support::table::Id;
 use sim_core::Time;
 
 use super::cgroup::{CORE, Counters};
-use crate::ids::ServiceId;
-use crate::support::table::Id;
 
 /// The CPU statistics of a service's pods over an interval. Times are in CPU seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

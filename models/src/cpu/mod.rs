@@ -18,17 +18,16 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
-use sim_core::sim::Cx;
-use sim_core::{Cores, EventHandle, SimDuration, Time};
-
+use gameday_algorithms::ids::{ReplicaId, ServiceId, TaskId};
+use gameday_algorithms::place::NodeId;
 pub use history::CpuUsage;
 pub use settings::{CpuSettings, ProcessWarmUp};
+use sim_core::sim::Cx;
+use sim_core::{Cores, EventHandle, SimDuration, Time};
 
 use self::cgroup::{CORE, Cgroup, Counters, Quota};
 use self::history::History;
 use self::scheduler::{Scheduler, Slot};
-use crate::ids::{ReplicaId, ServiceId, TaskId};
-use crate::place::NodeId;
 use crate::world::{Event, Subsystem, World};
 
 /// The kubelet's default `cpuCFSQuotaPeriod`.

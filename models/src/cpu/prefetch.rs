@@ -1,10 +1,10 @@
 //! Prefetches a control group in three steps. Each reads only what the one before has prefetched.
 
+use gameday_algorithms::ids::TaskId;
 use sim_core::prefetch;
 use sim_core::queue::Queue;
 
 use super::{CgroupId, Cpus, Job};
-use crate::ids::TaskId;
 use crate::world::Event;
 
 impl Cpus {

@@ -17,14 +17,13 @@ mod replicas;
 mod trail;
 
 pub(super) use cause::Cause;
+use gameday_algorithms::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
+use gameday_algorithms::support::labelled::labelled;
 pub use holders::{Held, Holder, QueuedReplicas};
 pub(super) use record::WaitOrFailure;
 pub(super) use replicas::StateLog;
 pub use replicas::{DeclinedFailover, ReplicaStates};
 pub(super) use trail::Trail;
-
-use crate::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
-use crate::support::labelled::labelled;
 
 labelled! {
     /// The kind of cause that made a request fail or slowed it down.
@@ -113,6 +112,5 @@ labelled! {
 #[doc(hidden)]
 #[deprecated(note = "renamed to `DegradationCause`")]
 pub use self::DegradationCause as Setback;
-
 #[doc(hidden)]
 pub use self::QueuedReplicas as Lines;

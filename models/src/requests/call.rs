@@ -6,26 +6,26 @@ mod upstream;
 
 use std::collections::VecDeque;
 
+use gameday_algorithms::balance::{Choice, Picked, Settled};
+pub use gameday_algorithms::ids::{Call, CallId};
+use gameday_algorithms::ids::{ComponentId, PodId, PolicyId, ReplicaId, SiteId, TaskId, WorkloadId};
+use gameday_algorithms::outcome::{ErrorDetail, Outcome};
+use gameday_algorithms::place::{Place, RegionId};
+use gameday_algorithms::policy::{Admit, CallContext, CallState, Effect, FastPathHint, Settle, To, Wake};
+use gameday_algorithms::support::slots::ListId;
+use gameday_algorithms::support::table::Table;
+pub(crate) use pending_queue::Queued;
 use sim_core::sim::Cx;
 use sim_core::{EventHandle, RequestRng, SimDuration, Time};
 
-use crate::balance::{Choice, Picked, Settled};
 use crate::chaos::{Message, Side};
 use crate::component::ComponentModel;
-pub use crate::ids::{Call, CallId};
-use crate::ids::{ComponentId, PodId, PolicyId, ReplicaId, SiteId, TaskId, WorkloadId};
-use crate::outcome::{ErrorDetail, Outcome};
-use crate::place::{Place, RegionId};
-use crate::policy::{Admit, CallContext, CallState, Effect, FastPathHint, Settle, To, Wake};
 use crate::requests::Requests;
 use crate::requests::attribution::{Kind, Repeat};
 use crate::requests::plan::{CallSite, Position, SitePolicy};
 use crate::requests::task::TaskRecord;
 use crate::requests::workload::RequestClient;
-use crate::support::slots::ListId;
-use crate::support::table::Table;
 use crate::world::{Due, Event, Fact, IN_FLIGHT_MAX, Transit, World};
-pub(crate) use pending_queue::Queued;
 
 /// A call in flight: a client's request, or a downstream call made by a task.
 #[derive(Clone, Copy, Debug)]
@@ -355,7 +355,7 @@ impl World {
                 FastPathHint::Passes | FastPathHint::Wakes(_) if outcome.is_ok() => Settle::Deliver(outcome),
                 _ => {
                     let context = &mut policy_context(id, call, state, &mut self.requests.effects);
-                    let settled = crate::policy::settle(&mut **policy, cx.now, context, outcome, detail);
+                    let settled = gameday_algorithms::policy::settle(&mut **policy, cx.now, context, outcome, detail);
                     apply_effects(
                         &mut self.agenda,
                         &mut self.requests.effects,

@@ -3,7 +3,7 @@
 //! A connection starts as an ordinary request: the balancer picks a replica, and the endpoint's steps model the cost of
 //! connecting, such as a login. On success, the client stays on that replica until its process exits or the connection
 //! is closed, even if other replicas are added or removed. The client then waits and reconnects. An idle client is one
-//! entry of the [connection table](crate::connection) and generates no events.
+//! entry of the [connection table](gameday_algorithms::connection) and generates no events.
 //!
 //! A terminating replica does not wait for its clients, just as Go's `http.Server.Shutdown` does not wait for
 //! WebSockets. Each client detects a failed node at its next heartbeat.
@@ -13,16 +13,16 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::ids::{ReplicaId, WorkloadId};
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Draw, SimDuration, Time};
 
 use super::Requests;
 use super::call::CallRecord;
-use crate::ids::{ReplicaId, WorkloadId};
 use crate::world::{Event, Fact, World};
 
-/// The metrics of [`Clients`](crate::traffic::Clients::READINGS), in their order.
+/// The metrics of [`Clients`](gameday_algorithms::traffic::Clients::READINGS), in their order.
 #[derive(Clone, Copy)]
 enum ClientMetric {
     Connected,

@@ -1,4 +1,4 @@
-//! The runtime of the [connection model](crate::connection), and its entry points in the world.
+//! The runtime of the [connection model](gameday_algorithms::connection), and its entry points in the world.
 //!
 //! [`Runtime`] changes connections, and queues whatever would run a task or a policy. The methods here call it and then
 //! run those actions, so the table is consistent whenever a request re-enters it.
@@ -15,6 +15,12 @@ mod streams;
 
 use std::sync::Arc;
 
+use gameday_algorithms::balance::Choice;
+use gameday_algorithms::connection::{
+    Caller, ClientConnections, Closure, ConnectionId, ConnectionStats, GroupKey, ServerConnections,
+};
+use gameday_algorithms::ids::{CallId, ReplicaId, ServiceId, TaskId, WorkloadId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::sim::Cx;
 use sim_core::{Seed, SimDuration, Time};
 
@@ -24,12 +30,6 @@ pub(crate) use self::runtime::Runtime;
 use super::call::CallRecord;
 use super::clients::Clients;
 use super::workload::{ClientNumber, MIN_THINK_TIME, RequestClient};
-use crate::balance::Choice;
-use crate::connection::{
-    Caller, ClientConnections, Closure, ConnectionId, ConnectionStats, GroupKey, ServerConnections,
-};
-use crate::ids::{CallId, ReplicaId, ServiceId, TaskId, WorkloadId};
-use crate::outcome::Outcome;
 use crate::world::{Due, World};
 
 impl World {

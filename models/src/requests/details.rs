@@ -3,13 +3,13 @@
 //! Events carry only an [`Outcome`], so the detail waits beside the call until that outcome arrives. A successful call
 //! never touches this state.
 
+use gameday_algorithms::ids::{CallId, FaultId, InjectionId, TaskId};
+use gameday_algorithms::outcome::{ErrorDetail, ErrorStatuses, Outcome};
 use sim_core::Draw;
 
 use super::Requests;
 use super::call::Origin;
 use crate::chaos::Chaos;
-use crate::ids::{CallId, FaultId, InjectionId, TaskId};
-use crate::outcome::{ErrorDetail, ErrorStatuses, Outcome};
 use crate::service::{Effect, Servers};
 
 /// Separates the draw that attributes an error to a fault from the task's other draws.

@@ -5,12 +5,11 @@
 //!
 //! Source: nginx 1.31, `ngx_http_upstream_next`.
 
+use gameday_algorithms::balance::{BackendId, Choice, GroupState, ServerGroup};
+use gameday_algorithms::ids::{ServiceId, TaskId};
+use gameday_algorithms::outcome::{ErrorClass, ErrorDetail, Outcome};
+use gameday_algorithms::place::RegionId;
 use sim_core::{RequestRng, SimDuration, Time};
-
-use crate::balance::{BackendId, Choice, GroupState, ServerGroup};
-use crate::ids::{ServiceId, TaskId};
-use crate::outcome::{ErrorClass, ErrorDetail, Outcome};
-use crate::place::RegionId;
 
 /// How a step continues after a failed call.
 #[derive(Clone, Debug)]

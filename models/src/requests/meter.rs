@@ -6,13 +6,13 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::ids::{CallId, EndpointId, ReplicaId, SiteId, TaskId};
+use gameday_algorithms::outcome::{ErrorDetail, Outcome};
 use sim_core::{SimDuration, Time};
 
 use super::Requests;
 use super::attribution::Kind;
 use super::call::Origin;
-use crate::ids::{CallId, EndpointId, ReplicaId, SiteId, TaskId};
-use crate::outcome::{ErrorDetail, Outcome};
 
 /// Where a request is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -21,6 +21,12 @@ pub mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_algorithms::balance::{BackendId, Picked};
+use gameday_algorithms::ids::{Call, CallId, EndpointId, ReplicaId, ServiceId, SiteId, Task, TaskId, WorkloadId};
+use gameday_algorithms::policy::Effect;
+use gameday_algorithms::support::slots::{Lists, Slots};
+use gameday_algorithms::support::table::{Table, found_by_id};
+
 use self::attribution::{Cause, StateLog, Trail};
 use self::call::{CallRecord, Layer};
 use self::connections::Connections;
@@ -29,11 +35,6 @@ use self::meter::RequestMeter;
 use self::plan::Plan;
 use self::task::TaskRecord;
 use self::workload::Workload;
-use crate::balance::{BackendId, Picked};
-use crate::ids::{Call, CallId, EndpointId, ReplicaId, ServiceId, SiteId, Task, TaskId, WorkloadId};
-use crate::policy::Effect;
-use crate::support::slots::{Lists, Slots};
-use crate::support::table::{Table, found_by_id};
 
 /// All workloads, endpoints, calls and tasks.
 #[derive(Clone)]

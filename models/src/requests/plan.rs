@@ -2,17 +2,17 @@
 //!
 //! An endpoint's steps can nest, as in branches. Flattening them lets a task store only its position.
 
+use gameday_algorithms::ids::{ComponentId, ServiceId};
+pub use gameday_algorithms::ids::{EndpointId, PolicyId, SiteId};
+use gameday_algorithms::outcome::{ErrorStatuses, Outcome};
+use gameday_algorithms::policy::{FastPathHint, Policy};
+use gameday_algorithms::support::table::Table;
 use sim_core::dist::Sampler;
 use sim_core::stats::ensemble::Skill;
 use sim_core::{KeySampler, RequestRng};
 
 pub use super::failover::Failover;
 use super::failover::{FailoverCall, Failovers};
-use crate::ids::{ComponentId, ServiceId};
-pub use crate::ids::{EndpointId, PolicyId, SiteId};
-use crate::outcome::{ErrorStatuses, Outcome};
-use crate::policy::{FastPathHint, Policy};
-use crate::support::table::Table;
 
 /// An operation's position in the world's [`Plan`].
 pub(crate) type Position = u32;

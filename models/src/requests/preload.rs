@@ -4,13 +4,13 @@
 //! handler follows ids from one record to the next, and would wait for each in turn. Each loop here takes one such
 //! step for all events, and prefetches the records that the next step reads.
 
+use gameday_algorithms::ids::{CallId, ReplicaId, TaskId};
 use sim_core::prefetch;
 use sim_core::queue::Queue;
 
 use super::Requests;
 use super::call::{Layer, Origin};
 use crate::cpu::CgroupId;
-use crate::ids::{CallId, ReplicaId, TaskId};
 use crate::service::Servers;
 use crate::world::Event;
 

@@ -8,16 +8,16 @@ mod responses;
 mod steps;
 mod uses;
 
+use gameday_algorithms::ids::{CallId, ReplicaId, WorkloadId};
+pub use gameday_algorithms::ids::{Task, TaskId};
+use gameday_algorithms::network::Route;
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::{Reachability, RegionId};
 use responses::JoinState;
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, Time};
 
-use crate::ids::{CallId, ReplicaId, WorkloadId};
-pub use crate::ids::{Task, TaskId};
-use crate::kubernetes::cluster::MAIN;
-use crate::network::Route;
-use crate::outcome::Outcome;
-use crate::place::{Reachability, RegionId};
+use crate::cluster::MAIN;
 use crate::requests::attribution::{Kind, WaitOrFailure};
 use crate::requests::call::CallRecord;
 use crate::requests::plan::Position;

@@ -3,12 +3,11 @@
 //! Lengths are drawn from the request's own random number generator, so every replica sees the same length for a
 //! request.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::dist::{Distribution, Recordings, Sampler};
 use sim_core::{RequestRng, SettingsError, SimDuration};
-
-use crate::support::refuse::refuse;
 
 /// A log-normal distribution of token counts.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

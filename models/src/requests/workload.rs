@@ -3,19 +3,18 @@
 //! Each request draws a seed from its workload's stream, in arrival order. Its origin, target, key and all later random
 //! draws derive from that seed, so compared strategies see identical traffic (common random numbers).
 
+pub use gameday_algorithms::ids::WorkloadId;
+use gameday_algorithms::ids::{InjectionId, SiteId};
+use gameday_algorithms::place::{NodeId, Place, RegionId, ZoneId};
+use gameday_algorithms::traffic::{Arrive, Works};
 use sim_core::dist::Sampler;
 use sim_core::sim::Cx;
 use sim_core::{Draw, KeySampler, RequestRng, Rng, SimDuration, Time};
 
-pub use crate::ids::WorkloadId;
-use crate::ids::{InjectionId, SiteId};
-use crate::place::{NodeId, Place, RegionId, ZoneId};
 use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
 use crate::requests::clients::Clients;
-
 use crate::requests::tokens::Lengths;
-use crate::traffic::{Arrive, Works};
 use crate::world::{Event, Fact, World};
 
 /// The minimum think time after an instant response, such as a rejection. Without it, a user with zero think time would

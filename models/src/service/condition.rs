@@ -5,14 +5,14 @@
 //! while any injection pauses it. Overlapping injections can therefore end in any order. A replica without effects has
 //! no `Condition`, which is all that the fast path checks.
 
+use gameday_algorithms::ids::{FaultId, InjectionId, PodId, ReplicaId, TaskId};
+use gameday_algorithms::self_healing::Cause;
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
 use super::{Replica, ReplicaSettings, Servers, ServiceSettings};
 use crate::chaos::{ClockSkew, Script};
-use crate::ids::{FaultId, InjectionId, PodId, ReplicaId, TaskId};
-use crate::kubernetes::cluster::MAIN;
-use crate::kubernetes::self_healing::Cause;
+use crate::cluster::MAIN;
 use crate::world::{Due, Event, World};
 
 /// What an injection does to a replica.

@@ -1,13 +1,13 @@
 //! Connects replicas to the [CPU model](crate::cpu), and keeps their CPU usage gauges.
 
+use gameday_algorithms::ids::ReplicaId;
+use gameday_algorithms::place::NodeId;
 use sim_core::sim::Cx;
 use sim_core::stats::TimeWeighted;
 use sim_core::{Cores, SimDuration, Time};
 
 use super::{Discipline, Replica, Servers, Service};
 use crate::cpu::{CgroupId, CgroupSpec, Job, Usage};
-use crate::ids::ReplicaId;
-use crate::place::NodeId;
 use crate::world::World;
 
 /// The maximum number of threads that run a process's start-up.

@@ -13,26 +13,25 @@ mod versions;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use schema_derive::JsonSchema;
-use serde::{Deserialize, Serialize};
-use sim_core::stats::TimeWeighted;
-use sim_core::{Bytes, Cores, EventHandle, SettingsError, SimDuration, Time, forward_check};
-
 pub(crate) use condition::Condition;
 pub use condition::Effect;
 pub(crate) use cpu::PodCpu;
+use gameday_algorithms::balance::{BackendId, Choice, Pool, Proxy, Settled};
+use gameday_algorithms::ids::{ComponentId, DefectsId, PodId};
+pub use gameday_algorithms::ids::{ReplicaId, ServiceId};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::{Place, Reachability, RegionId};
 pub(crate) use queue::WaitQueue;
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
 pub(crate) use servers::Servers;
 use shed::Shedder;
 pub use shed::Shedding;
+use sim_core::stats::TimeWeighted;
+use sim_core::{Bytes, Cores, EventHandle, SettingsError, SimDuration, Time, forward_check};
 pub(crate) use versions::{SplitStats, Versions};
 
-use crate::balance::{BackendId, Choice, Pool, Proxy, Settled};
 use crate::cpu::{CgroupId, CpuSettings};
-use crate::ids::{ComponentId, DefectsId, PodId};
-pub use crate::ids::{ReplicaId, ServiceId};
-use crate::outcome::Outcome;
-use crate::place::{Place, Reachability, RegionId};
 use crate::requests::call::Queued;
 
 /// Queue discipline: the order in which a replica serves waiting requests.

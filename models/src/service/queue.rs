@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::ids::TaskId;
+use gameday_algorithms::ids::TaskId;
 
 type ByPriority = BTreeMap<u8, VecDeque<TaskId>>;
 

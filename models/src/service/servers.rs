@@ -1,12 +1,12 @@
 //! Storage for all services and their replicas.
 
+use gameday_algorithms::balance::{Balance, Checks};
+use gameday_algorithms::ids::{ReplicaId, ServiceId};
+use gameday_algorithms::support::table::{Table, found_by_id};
 use sim_core::{SimDuration, Time};
 
 use super::{PodCpu, Pool, Replica, ReplicaSettings, Service, Shedding, Upstream, Versions};
-use crate::balance::{Balance, Checks};
 use crate::cpu::Cpus;
-use crate::ids::{ReplicaId, ServiceId};
-use crate::support::table::{Table, found_by_id};
 
 /// All services and their replicas.
 #[derive(Clone, Default)]
@@ -117,7 +117,7 @@ impl Servers {
 
     /// Replaces a service's balancer, with a separate instance for each upstream.
     pub(crate) fn exchange_balancer(&mut self, now: Time, service: ServiceId, balancer: Box<dyn Balance>) {
-        let balancer = crate::balance::cloneable(balancer);
+        let balancer = gameday_algorithms::balance::cloneable(balancer);
         for upstream in &mut self.services[service].upstreams {
             upstream.pool.set_balancer(now, balancer.clone());
         }

@@ -4,12 +4,11 @@
 //! picks a pod. If the subset has no pods, the request fails. The choice uses the request's own random draw, so retries
 //! go to the same subset. Successive versions alternate between the two subsets.
 
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::rollout::canary::WEIGHT_MAX;
+use gameday_algorithms::rollout::{Observed, Traffic};
 use sim_core::rng::hash_words;
 use sim_core::{Draw, RequestRng, SimDuration};
-
-use crate::delivery::rollout::canary::WEIGHT_MAX;
-use crate::delivery::rollout::{Observed, Traffic};
-use crate::outcome::Outcome;
 
 /// The branch of a request's random stream that selects its version.
 const SPLIT: u64 = u64::MAX;

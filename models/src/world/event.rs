@@ -2,16 +2,16 @@
 
 use std::hash::{Hash, Hasher};
 
-use sim_core::RequestRng;
-
-use crate::chaos::ResendId;
-use crate::ids::{
+use gameday_algorithms::ids::{
     CallId, CheckId, ComponentId, DeploymentId, FaultId, InjectionId, JobId, PipelineId, PodId, PoolId, ReleaseId,
     ReplicaId, ReplicaSetId, TaskId, WorkloadId,
 };
-use crate::kubernetes::cluster::{IssuedId, PodEvent};
-use crate::outcome::Outcome;
-use crate::place::NodeId;
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::NodeId;
+use sim_core::RequestRng;
+
+use crate::chaos::ResendId;
+use crate::cluster::{IssuedId, PodEvent};
 
 /// An event that is scheduled for a point in simulated time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,24 +1,24 @@
 //! Facts: everything that the simulation reports to its observers.
 
-use sim_core::SimDuration;
-
-use crate::consensus::Status;
-use crate::delivery::pipeline::PipelineEvent;
-use crate::delivery::rollout::{Phase, Reason as RolloutReason};
-use crate::ids::{
+use gameday_algorithms::api;
+use gameday_algorithms::ids::{
     CallId, CheckId, ComponentId, ConsensusGroupId, EndpointId, FaultId, InjectionId, PipelineId, PolicyId, PoolId,
     ReleaseId, ReplicaId, ReplicaSetId, ServiceId, SiteId, WorkloadId,
 };
-use crate::kubernetes::api;
-use crate::kubernetes::cluster::{ClusterGauge, Command};
-use crate::kubernetes::pod::probe::ProbeKind;
-use crate::kubernetes::scale::Reason;
-use crate::kubernetes::self_healing::{Affected, Recovery};
-use crate::outcome::Outcome;
-use crate::place::{NodeId, RegionId};
-use crate::policy::{Report, Turn};
-use crate::raft::MemberId;
-use crate::raft::check::Rule;
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::{NodeId, RegionId};
+use gameday_algorithms::pod::probe::ProbeKind;
+use gameday_algorithms::policy::{Report, Turn};
+use gameday_algorithms::raft::MemberId;
+use gameday_algorithms::raft::check::Rule;
+use gameday_algorithms::rollout::{Phase, Reason as RolloutReason};
+use gameday_algorithms::scale::Reason;
+use gameday_algorithms::self_healing::{Affected, Recovery};
+use sim_core::SimDuration;
+
+use crate::cluster::{ClusterGauge, Command};
+use crate::consensus::Status;
+use crate::pipeline::PipelineEvent;
 use crate::requests::attribution::{DegradationCause, Holder, QueuedReplicas, Repeat};
 
 /// Something that happened in the simulation, as reported to observers.
@@ -184,7 +184,7 @@ pub enum Fact {
     /// A metric of a workload's clients with long-lived connections.
     Client {
         workload: WorkloadId,
-        /// The metric, as an index into [`Clients::READINGS`](crate::traffic::Clients::READINGS).
+        /// The metric, as an index into [`Clients::READINGS`](gameday_algorithms::traffic::Clients::READINGS).
         reading: u8,
         value: u64,
     },

@@ -3,10 +3,10 @@
 //! [`Event`] is public and exhaustive, so it cannot gain variants. A subsystem's timer is an [`Event::Component`] with
 //! one of the highest component ids, which validation keeps unused.
 
+use gameday_algorithms::ids::{ComponentId, ReplicaSetId};
 use sim_core::sim::Cx;
 
 use super::{Event, World};
-use crate::ids::{ComponentId, ReplicaSetId};
 
 /// A part of the runtime that sets timers of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,8 +3,7 @@
 use sim_core::results::{Check, Results};
 
 use super::table::{Column, table};
-use crate::checks;
-use crate::format;
+use crate::{checks, format};
 
 pub(super) fn section(page: &mut String, results: &Results) {
     if results.checks.is_empty() {

@@ -193,8 +193,9 @@ fn power_of_ten(power: i32) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     fn labels(axis: &Axis) -> String {
         axis.ticks.iter().map(|tick| tick.label.as_str()).collect::<Vec<_>>().join(" ")

@@ -27,10 +27,9 @@ use super::display;
 use super::lanes::split;
 use super::style::{AXIS, BLUE, GREEN, LINES, SKY, VERMILION};
 use super::windows::{Window, kinds, windows};
-use crate::format;
-use crate::metrics;
 use crate::metrics::ranking::Ranking;
 use crate::summary::total_traffic;
+use crate::{format, metrics};
 
 /// The approximate number of ticks on a vertical axis.
 const TICKS: usize = 5;

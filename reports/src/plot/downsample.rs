@@ -121,8 +121,9 @@ fn extremes(column: &[(f64, f64)]) -> Vec<(f64, f64)> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     #[test]
     fn lines_are_split_at_gaps_and_short_ones_keep_all_points() {

@@ -30,8 +30,9 @@ pub(crate) fn spread(preferred: &[f64], height: f64, top: f64, bottom: f64) -> V
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     #[test]
     fn only_overlapping_labels_are_moved_apart() {

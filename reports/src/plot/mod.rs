@@ -37,11 +37,10 @@ pub(crate) mod windows;
 mod tests;
 
 use chart::{Caption, Chart};
+pub use png::png;
 use sim_core::results::{Results, Series};
 use sim_core::rng::hash_name;
 use sim_core::study::StudyResults;
-
-pub use png::png;
 pub(crate) use study::misses_constraint;
 use style::{Canvas, PHONE, WIDE};
 

@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use scenarios::Loaded;
-use scenarios::text::Source;
+use language::Loaded;
+use language::text::Source;
 
 /// 1,000 replicas at 70% utilisation, with a power-of-two-choices balancer and a timeout that rarely fires.
 const FLEET: &str = r#"Scenario(
@@ -53,11 +53,11 @@ pub(crate) fn fleet_limited() -> Loaded {
 }
 
 fn parse(text: &str) -> Loaded {
-    scenarios::parse(&Source::new("request path", text), Path::new("")).expect("the scenario is valid")
+    gameday_analysis::parse(&Source::new("request path", text), Path::new("")).expect("the scenario is valid")
 }
 
 /// Runs a scenario, and returns the number of requests and the digest.
 pub(crate) fn run(loaded: &Loaded) -> (u64, u64) {
-    let run = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &AtomicBool::new(false));
+    let run = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &AtomicBool::new(false));
     (run.results.requests, run.results.digest)
 }

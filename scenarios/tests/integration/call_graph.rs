@@ -20,8 +20,8 @@ fn the_call_graph_reports_the_rate_of_each_caller_and_callee() {
             "readers": (mix: { "search/find": 1, "shop/buy": 1 }, rate: "10/s"),
         },
     )"#;
-    let loaded = scenarios::parse(&Source::new("graph.ron", text), Path::new("")).expect("a valid scenario");
-    let results = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
+    let loaded = gameday_analysis::parse(&Source::new("graph.ron", text), Path::new("")).expect("a valid scenario");
+    let results = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
     let table = results.tables.iter().find(|table| table.name == "call_graph").expect("services call each other");
     let rate = |caller: &str, callee: &str| {
         let row = table.rows.iter().find(|row| row[1] == caller && row[2] == callee);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::results::{Check, Verdict};
 
 /// Two servers with a total capacity of 200 req/s. One is down from minute 5 to minute 10 of 15.
@@ -24,8 +24,9 @@ const SCENARIO: &str = r#"Scenario(
 fn checks(expect: &str, replications: u32) -> Vec<Check> {
     let text = SCENARIO.replace("EXPECT", expect);
     let source = Source::new("half.ron", text).set(&format!("replications={replications}")).expect("a number");
-    let loaded = scenarios::parse(&source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)));
-    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results.checks
+    let loaded =
+        gameday_analysis::parse(&source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)));
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results.checks
 }
 
 #[test]
@@ -119,8 +120,8 @@ fn latency_is_infinite_if_no_request_succeeds() {
         workloads: { "crowd": (to: "shop/buy", rate: "10/s") },
         expect: [(metric: "crowd.latency.p99", below: "250ms"), (metric: "shop.wait.mean", below: "1ms")],
     )"#;
-    let loaded = scenarios::parse(&Source::new("down.ron", text), Path::new("")).expect("a scenario");
-    let checks = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results.checks;
+    let loaded = gameday_analysis::parse(&Source::new("down.ron", text), Path::new("")).expect("a scenario");
+    let checks = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results.checks;
     assert_eq!((checks[0].verdict, checks[0].value, checks[0].low), (Verdict::Fail, Some(f64::INFINITY), None));
     assert_eq!(checks[0].reason, "no request succeeded");
     assert_eq!(
@@ -148,9 +149,9 @@ fn hanging_requests_miss_the_slo() {
             (metric: "crowd.latency.p99", below: "1s", during: Between("70s", "2min")),
         ],
     )"#;
-    let loaded = scenarios::parse(&Source::new("cut.ron", text), Path::new(""));
+    let loaded = gameday_analysis::parse(&Source::new("cut.ron", text), Path::new(""));
     let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
-    let results = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
+    let results = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
     let failed = results.figure("workload", "crowd", "failed");
     assert_eq!(failed.map(|metric| metric.value), Some(0.0));
     let verdicts: Vec<Verdict> = results.checks.iter().map(|check| check.verdict).collect();
@@ -180,8 +181,9 @@ fn a_missed_limit_fails_in_a_run_with_a_fault_or_an_incident() {
         let late_fault = r#"faults=[(what: Errors("1%"), when: At("590s"), lasts: "1s")]"#;
         let faults = if expect.contains("BeforeFaults") { late_fault } else { "faults=[]" };
         let set = [faults.to_owned(), disruption.to_owned(), format!("expect=[({expect})]")];
-        let loaded = scenarios::load_from(&mut HEALTHY.as_bytes(), "gate", &set).unwrap();
-        let checks = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results.checks;
+        let loaded = gameday_analysis::load_from(&mut HEALTHY.as_bytes(), "gate", &set).unwrap();
+        let checks =
+            gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results.checks;
         assert_eq!(checks[0].verdict, Verdict::Fail, "{set:?}: {checks:?}");
         assert!(checks[0].reason.contains("a fault or an incident"), "{set:?}: {checks:?}");
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::metric_value::MetricValue;
 use sim_core::results::{Check, Results, Verdict};
 
@@ -58,7 +58,9 @@ fn a_static_system_has_the_declared_values() {
         let [of_errors, of_throughput, of_availability] = [0, 1, 2].map(|at| half_width(&results.checks[at]));
         near(of_errors, of_availability, 0.1);
         assert!(of_throughput > 0.0 && of_throughput < 10.0, "{of_throughput}");
-        assert!(results.figures.iter().all(|measured| !scenarios::derived_metrics::is_derived(&measured.metric)));
+        assert!(
+            results.figures.iter().all(|measured| !gameday_analysis::derived_metrics::is_derived(&measured.metric))
+        );
     }
 }
 
@@ -114,11 +116,12 @@ fn recorded_means_give_the_same_estimates_as_replications() {
         ([&metric.kind, &metric.subject, &metric.name].map(String::clone), (*value, high.map(|high| high - value)))
     };
     let recorded: BTreeMap<_, _> = results.figures.iter().map(row).collect();
-    let loaded = scenarios::parse(&Source::new("test.ron", scenario("")), Path::new("")).expect("a valid scenario");
+    let loaded =
+        gameday_analysis::parse(&Source::new("test.ron", scenario("")), Path::new("")).expect("a valid scenario");
     for check in &results.checks {
         let metric = MetricValue::new("run", "", &check.figure, &check.unit, 0.0).metric;
         let (mean, half_width) =
-            scenarios::derived_metrics::estimate(&metric, &loaded.scenario, &recorded).expect("defined");
+            gameday_analysis::derived_metrics::estimate(&metric, &loaded.scenario, &recorded).expect("defined");
         near(mean, check.value.unwrap(), 1e-3);
         near(half_width.unwrap(), check.high.unwrap() - check.value.unwrap(), 0.1);
     }

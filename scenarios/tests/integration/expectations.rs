@@ -9,7 +9,7 @@ use language::text::Source;
 const GOOD: &str = include_str!("good.ron");
 
 fn diagnostics(text: &str) -> Option<String> {
-    let parsed = scenarios::parse(&Source::new("shop.ron", text), Path::new("."));
+    let parsed = gameday_analysis::parse(&Source::new("shop.ron", text), Path::new("."));
     parsed.err().map(|diagnostics| diagnostics.render(false))
 }
 

@@ -3,14 +3,15 @@
 use std::cell::Cell;
 use std::path::Path;
 
-use scenarios::text::Source;
-use scenarios::{Loaded, assemble};
+use gameday_engine::assemble;
+use language::Loaded;
+use language::text::Source;
 use sim_core::results::Results;
 use sim_core::sim::Sim;
 use sim_core::{Seed, Time};
 
 fn load(text: &str) -> Loaded {
-    let loaded = scenarios::parse(&Source::new("pods.ron", text.to_owned()), Path::new(""));
+    let loaded = gameday_analysis::parse(&Source::new("pods.ron", text.to_owned()), Path::new(""));
     loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)))
 }
 
@@ -30,7 +31,7 @@ fn run(probes: &str) -> Results {
         )"#
     );
     let loaded = load(&text);
-    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
 fn value(results: &Results, subject: &str, name: &str) -> f64 {

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
+use language::text::Source;
 use models::world::{Fact, World};
-use scenarios::text::Source;
 use sim_core::sim::Observer;
 use sim_core::{SimDuration, Time};
 
@@ -56,9 +56,10 @@ impl Observer<World> for Responses {
 
 fn responses(test: &str, text: &str) -> Vec<(u64, u64, bool)> {
     let folder = Folder::new(test);
-    let loaded = scenarios::parse(&Source::new("log.ron", text), &folder.0);
+    let loaded = gameday_analysis::parse(&Source::new("log.ron", text), &folder.0);
     let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
-    let seen = scenarios::run::observe(&loaded.scenario, &loaded.inputs, Responses::default(), &AtomicBool::new(false));
+    let seen =
+        gameday_analysis::run::observe(&loaded.scenario, &loaded.inputs, Responses::default(), &AtomicBool::new(false));
     let mut responses = seen.expect("nobody stops it").0;
     responses.sort_unstable();
     responses
@@ -93,7 +94,7 @@ fn a_retry_repeats_the_same_recorded_work() {
 /// The error and help lines of a scenario's diagnostics, without the source excerpts.
 fn diagnostics(test: &str, text: &str) -> String {
     let folder = Folder::new(test);
-    let errors = scenarios::parse(&Source::new("log.ron", text), &folder.0).expect_err("it should be wrong");
+    let errors = gameday_analysis::parse(&Source::new("log.ron", text), &folder.0).expect_err("it should be wrong");
     let messages = errors.render(false).replace(&format!("{}/", folder.0.display()), "");
     let is_message = |line: &&str| line.starts_with("error") || line.trim_start().starts_with("= help");
     messages.lines().filter(is_message).collect::<Vec<_>>().join("\n")
@@ -139,7 +140,7 @@ fn explain_output_parses_to_the_same_scenario() {
     let log = r#""log": (to: "shop", arrivals: Times(file: "log.csv", column: "t_ms", work: "cpu_ms"))"#;
     let path = folder.0.join("log.ron");
     std::fs::write(&path, scenario("RecordedWork", "", log)).unwrap();
-    let explained = scenarios::explain(path.to_str().unwrap(), &[]).unwrap();
-    let again = scenarios::parse(&Source::new("log.ron", explained), Path::new(&folder.0)).unwrap();
-    assert_eq!(again.scenario, scenarios::load(path.to_str().unwrap(), &[]).unwrap().scenario);
+    let explained = gameday_analysis::explain(path.to_str().unwrap(), &[]).unwrap();
+    let again = gameday_analysis::parse(&Source::new("log.ron", explained), Path::new(&folder.0)).unwrap();
+    assert_eq!(again.scenario, gameday_analysis::load(path.to_str().unwrap(), &[]).unwrap().scenario);
 }

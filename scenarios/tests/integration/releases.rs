@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::results::Results;
 
 /// Runs a service with ten replicas, and releases a new version after 30 s.
@@ -47,9 +47,9 @@ fn healthy(replicas: u32, rollout: &str, lag: &str, probes: &str) -> Results {
 }
 
 fn run_text(text: String) -> Results {
-    let loaded = scenarios::parse(&Source::new("release.ron", text), Path::new(""));
+    let loaded = gameday_analysis::parse(&Source::new("release.ron", text), Path::new(""));
     let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
-    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
 fn value(results: &Results, subject: &str, name: &str) -> f64 {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::results::{DegradedPeriod, Results};
 use sim_core::root_cause::Evidence;
 
@@ -54,8 +54,9 @@ fn run(changes: &str) -> Results {
         };
     let mut all = changes.split(" | ").filter(|change| !change.is_empty());
     let source = all.try_fold(Source::new("why.ron", SHOP), |source, change| source.set(&set(change))).expect(changes);
-    let loaded = scenarios::parse(&source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)));
-    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+    let loaded =
+        gameday_analysis::parse(&source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)));
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
 fn worst(results: &Results) -> Option<&DegradedPeriod> {

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use scenarios::Loaded;
-use scenarios::text::Source;
+use language::Loaded;
+use language::text::Source;
 use sim_core::results::{Mark, Score};
 
 /// A shop that violates every resilience principle.
@@ -54,13 +54,13 @@ const STURDY: &str = r#"Scenario(
 )"#;
 
 fn load(source: &Source) -> Loaded {
-    scenarios::parse(source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
+    gameday_analysis::parse(source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
 }
 
 fn scores(text: &str) -> Vec<Score> {
     let loaded = load(&Source::new("shop.ron", text.to_owned()));
-    let run = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
-    scenarios::scorecard::score(&loaded, &run, &(), &Default::default()).expect("nobody stops it")
+    let run = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
+    gameday_experiments::scorecard::score(&loaded, &run, &(), &Default::default()).expect("nobody stops it")
 }
 
 #[test]

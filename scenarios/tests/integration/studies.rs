@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use scenarios::study::*;
+use gameday_experiments::study::*;
 use sim_core::study::{StudyResults, Verdict};
 
 /// Writes a file to the test's own temporary folder.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::results::{DegradedPeriod, Results};
 
 /// Runs a shop that depends on a store, and a mail service that is not on the request path.
@@ -22,9 +22,9 @@ fn run(chaos: &str) -> Results {
             {chaos}
         )"#
     );
-    let loaded = scenarios::parse(&Source::new("causes.ron", text), Path::new(""));
+    let loaded = gameday_analysis::parse(&Source::new("causes.ron", text), Path::new(""));
     let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
-    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
 fn worst(results: &Results) -> &DegradedPeriod {

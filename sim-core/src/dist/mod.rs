@@ -11,11 +11,10 @@ mod moments;
 mod recordings;
 mod sampler;
 
-use schema_derive::JsonSchema;
-use serde::{Deserialize, Serialize};
-
 pub use recordings::{Recording, Recordings};
 pub use sampler::{Sampler, beta};
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 use crate::time::SimDuration;
 use crate::{SettingsError, forward_check};

@@ -1,6 +1,6 @@
 //! The result of `gameday advise --format json`.
 
-use scenarios::study::{CheckResult, Mitigation, Outcome, Reason, Recommendation, Rejection, Standing};
+use gameday_experiments::study::{CheckResult, Mitigation, Outcome, Reason, Recommendation, Rejection, Standing};
 use serde_json::{Map, Value, json};
 
 use super::text::explain;
@@ -52,7 +52,7 @@ pub(super) fn data(recommendation: &Recommendation) -> Value {
         "stopped_early": recommendation.was_stopped,
         "baseline": outcome(&recommendation.without_change),
         "incidents": incidents.collect::<Vec<_>>(),
-        "missed": recommendation.missed.iter().map(crate::summary::missed_object).collect::<Vec<_>>(),
+        "missed": recommendation.missed.iter().map(gameday_api::summary::missed_object).collect::<Vec<_>>(),
         "overload": recommendation.overload,
         "rejected": recommendation.rejected.iter().map(rejection).collect::<Vec<_>>(),
     })

@@ -1,9 +1,9 @@
 //! The text output of `gameday advise`: a warning if the fix is incomplete, the ranking, and the evidence.
 
-use reports::terminal::wrapped;
-use scenarios::study::{
+use gameday_experiments::study::{
     CheckResult, ExtraCost, INDIFFERENCE, Mitigation, Outcome, Reason, Recommendation, Rejection, Shift, Standing,
 };
+use reports::terminal::wrapped;
 use sim_core::harm::Harm;
 use sim_core::metric::{self, FAILURE_MS};
 use sim_core::metric_value::{Attention, Metric};

@@ -1,8 +1,8 @@
 //! Writes the results folder of `capacity`: its data, chart and report.
 
+use language::schema::{Expect, Scenario};
 use planning::{Capacity, Question};
 use reports::capacity::{Curve, LoadPoint};
-use scenarios::schema::{Expect, Scenario};
 use serde_json::json;
 
 use super::text::CapacitySummary;

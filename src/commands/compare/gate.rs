@@ -1,9 +1,9 @@
 //! The checks and the harm of a comparison, as text, as JSON and as an exit code. See docs/guides/ci.md.
 
+use gameday_experiments::study::Configurations;
+use gameday_experiments::study::gate::{self, Change, CheckChange, HarmChange, Observed};
+use language::schema::Scenario;
 use reports::terminal::paragraph;
-use scenarios::schema::Scenario;
-use scenarios::study::Configurations;
-use scenarios::study::gate::{self, Change, CheckChange, HarmChange, Observed};
 use serde_json::{Value, json};
 use sim_core::harm::Harm;
 use sim_core::metric::INCIDENTS;
@@ -168,7 +168,7 @@ fn label(change: Change) -> &'static str {
 
 /// "users SLO (at least 99% within 250ms)" or "latency.p99 (below 1s, during faults)".
 fn name(check: &Check) -> String {
-    let whole = scenarios::schema::During::Whole.to_string();
+    let whole = language::schema::During::Whole.to_string();
     let during = if check.during == whole { String::new() } else { format!(", {}", check.during) };
     match (check.slo(), check.guarantees_of()) {
         (Some((workload, within)), _) => format!("{workload} SLO ({}{within}{during})", check.demand),

@@ -2,10 +2,12 @@
 
 use std::sync::atomic::AtomicBool;
 
-use scenarios::schema::Scenario;
-use scenarios::study::gate::Observed;
-use scenarios::study::{Configurations, Progress};
-use scenarios::{Loaded, run, scorecard};
+use gameday_analysis::run;
+use gameday_experiments::scorecard;
+use gameday_experiments::study::gate::Observed;
+use gameday_experiments::study::{Configurations, Progress};
+use language::Loaded;
+use language::schema::Scenario;
 use sim_core::Ratio;
 use sim_core::metric::RESILIENCE_SCORE;
 use sim_core::results::Score;

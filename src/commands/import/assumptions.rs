@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use language::text::{Diagnostics, Source};
 use planning::Assumptions;
-use scenarios::text::{Diagnostics, Source};
 
 use crate::console::Console;
 

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use import::summary::Summary;
+use language::text::Source;
 use measured::{Options, Recordings, Verdict};
-use scenarios::text::Source;
 
 use super::{comparison, output};
 use crate::args::{DurationUnit, Format, ImportArgs};

@@ -15,8 +15,8 @@ use std::{fs, panic, thread};
 use anyhow::{Context, bail, ensure};
 use import::layout::Input;
 use import::summary::Summary;
+use language::text::{Diagnostics, SIZE_MAX, Source};
 use measured::Recordings;
-use scenarios::text::{Diagnostics, SIZE_MAX, Source};
 
 pub(crate) use self::configuration::BOUNDARY_VARIABLE;
 pub(crate) use self::inputs::SNIFFED_BYTES;
@@ -92,7 +92,7 @@ fn check(source: &Source, args: &ImportArgs) -> anyhow::Result<Option<Diagnostic
     }
     let folder = configuration::folder(args);
     fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
-    Ok(scenarios::parse(source, folder).err())
+    Ok(gameday_analysis::parse(source, folder).err())
 }
 
 /// The scenario that telemetry alone is fitted to: that of `--into`, or an empty one.
@@ -118,7 +118,7 @@ fn uncalibrated(inputs: &[Input], args: &ImportArgs) -> anyhow::Result<Result<So
         "Scenario(\n    name: {name:?},\n    duration: \"10min\",\n    services: {{}},\n    workloads: {{}},\n)\n"
     );
     Ok(match &args.into {
-        Some(path) => scenarios::built_in::read(path).map_err(Diagnostics::from),
+        Some(path) => gameday_analysis::built_in::read(path).map_err(Diagnostics::from),
         None => Ok(Source::new(UNSAVED, empty)),
     })
 }

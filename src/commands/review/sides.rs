@@ -6,10 +6,10 @@ use std::{env, fs};
 
 use anyhow::{Context, ensure};
 use import::layout::{Disk, Input, Request, Snapshot, is_configuration};
+use language::text::Diagnostics;
 use measured::Recordings;
 use planning::Assumptions;
 use planning::review::{Proposal, Side};
-use scenarios::text::Diagnostics;
 
 use super::git::Checkout;
 use crate::args::ReviewArgs;
@@ -56,7 +56,7 @@ fn side(
         && (path.extension().is_some_and(|extension| extension == "ron")
             || path.extension().is_none() && !path.exists())
     {
-        let source = scenarios::built_in::read(&path.to_string_lossy()).map_err(Diagnostics::from);
+        let source = gameday_analysis::built_in::read(&path.to_string_lossy()).map_err(Diagnostics::from);
         return Ok(source.map(|source| Side::Scenario(source, parent(path))));
     }
     paths.iter().try_for_each(|path| ensure_configuration(path))?;

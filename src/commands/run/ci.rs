@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::path::Path;
 
 use anyhow::Context;
-use scenarios::run::Run;
+use gameday_analysis::run::Run;
 
 use super::command;
 use crate::args::RunArgs;

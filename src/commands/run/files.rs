@@ -5,17 +5,18 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use gameday_analysis::run::Run;
+use gameday_api::summary;
+use language::Loaded;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use reports::{Plot, RunCharts};
-use scenarios::Loaded;
-use scenarios::run::Run;
 use serde_json::json;
 
 use crate::args::{Export, RunArgs};
 use crate::export::{self, Files};
 use crate::folder::Folder;
 use crate::stored::data::{self, DataFile};
-use crate::{interrupt, stored, study, summary};
+use crate::{interrupt, stored, study};
 
 /// The name of the HTML report in the folder.
 const REPORT: &str = "report.html";

@@ -2,16 +2,15 @@
 //!
 //! It prints a verdict and writes no results folder. See docs/guides/outages.md.
 
-use scenarios::Loaded;
-use scenarios::schema::Task;
-use scenarios::task::{Attempt, SEEDS, Score};
+use gameday_experiments::task::{Attempt, SEEDS, Score};
+use language::Loaded;
+use language::schema::Task;
 use serde_json::json;
 
 use crate::args::{Format, RunArgs};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::interrupt;
-use crate::shell_command;
+use crate::{interrupt, shell_command};
 
 pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let attempt = match Attempt::new(loaded, &args.file) {

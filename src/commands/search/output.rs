@@ -66,8 +66,8 @@ impl FindingAnalysis {
     /// Runs the finding as `gameday run` would. Returns `None` if that is interrupted.
     pub(super) fn new(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<FindingAnalysis> {
         let loaded = (!stop.load(Ordering::Relaxed)).then(|| subject.load(&finding.text))?.ok()?;
-        let mut run =
-            Some(scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), stop)).filter(|run| !run.interrupted)?;
+        let mut run = Some(gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), stop))
+            .filter(|run| !run.interrupted)?;
         if let Some(index) = finding.incident(subject, &run.results.troubles) {
             move_to_front(&mut run.results, index);
         }

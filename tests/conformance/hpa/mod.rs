@@ -10,7 +10,6 @@ mod limits;
 pub(crate) use calculation::replica_calc;
 pub(crate) use controller::controller;
 pub(crate) use limits::{behavior, stabilization};
-
 use models::pod::Phase;
 use models::scale::Hpa;
 use models::scale::hpa::behavior::{Behavior, Policy, ScalingRules, Select};

@@ -9,7 +9,6 @@ pub(crate) use analysis::argo_analysis;
 pub(crate) use canary::argo_canary;
 pub(crate) use deployment::rolling_update;
 pub(crate) use flagger::flagger;
-
 use models::rollout::SetView;
 use serde::Deserialize;
 

@@ -7,7 +7,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Child, Stdio};
 
-use scenarios::play::Session;
+use gameday_experiments::play::Session;
 use serde_json::{Value, json};
 
 use super::CONTRAST;

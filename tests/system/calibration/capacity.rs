@@ -1,6 +1,6 @@
 //! Limits that a calm recording must reveal: workers, cores, pools, locks and consumers.
 
-use scenarios::text::Source;
+use language::text::Source;
 
 use super::calls::publish;
 use super::generate::{Servers, combined, counter, database, log, reply, traces};

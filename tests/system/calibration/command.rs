@@ -1,6 +1,6 @@
 //! `gameday import` with telemetry: its arguments, output and exit codes.
 
-use scenarios::text::Source;
+use language::text::Source;
 use serde_json::Value;
 
 use super::generate::{combined, compose, log, traces};

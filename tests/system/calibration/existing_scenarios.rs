@@ -1,7 +1,7 @@
 //! Which parts of an existing scenario calibration keeps, and the warnings that a run then gives about its load.
 
-use scenarios::text::Source;
-use scenarios::validate::calibration_caveats;
+use language::text::Source;
+use language::validate::calibration_caveats;
 
 use super::generate::{CLIENT, CONSUMER, PRODUCER, combined, log, span, traces};
 use super::support::{Calibrated, EMPTY, SHOP, calibrate, configured, load, near};

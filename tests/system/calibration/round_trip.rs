@@ -3,13 +3,13 @@
 use std::sync::LazyLock;
 use std::sync::atomic::AtomicBool;
 
+use gameday_analysis::run::observe;
+use gameday_engine::access_log::AccessLogObserver;
+use gameday_engine::counters::Count;
+use gameday_engine::spans::Spans;
+use language::schema::{Step, walk};
+use language::text::Source;
 use measured::Verdict;
-use scenarios::access_log::AccessLogObserver;
-use scenarios::counters::Count;
-use scenarios::run::observe;
-use scenarios::schema::{Step, walk};
-use scenarios::spans::Spans;
-use scenarios::text::Source;
 
 use super::support::{Calibrated, EMPTY, calibrate, load, near};
 

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use import::File;
+use language::Loaded;
+use language::schema::Scenario;
+use language::text::Source;
 use measured::{Calibration, Options, Recordings};
-use scenarios::Loaded;
-use scenarios::schema::Scenario;
-use scenarios::text::Source;
 use sim_core::results::Results;
 
 use super::generate::compose;
@@ -108,7 +108,7 @@ pub(super) fn mean_rate(scenario: &Scenario) -> f64 {
 pub(super) fn load(source: &Source, overrides: &[&str]) -> Loaded {
     let set = |source: Source, setting: &&str| source.set(setting).unwrap_or_else(|error| panic!("{}", error.message));
     let source = overrides.iter().fold(source.clone(), set);
-    scenarios::parse(&source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
+    gameday_analysis::parse(&source, Path::new("")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
 }
 
 /// The results of a scenario's only workload, or of `customers`.
@@ -125,7 +125,7 @@ impl CalibratedRun {
             [only] => only.clone(),
             _ => "customers".to_owned(),
         };
-        let rate = format!("workloads.{}.rate={rate}/s", scenarios::text::key(&workload));
+        let rate = format!("workloads.{}.rate={rate}/s", language::text::key(&workload));
         let loaded = load(source, &[&[rate.as_str(), &format!("duration={seconds}s")], overrides].concat());
         CalibratedRun { results: crate::support::simulate(&loaded), scenario: loaded.scenario, workload }
     }

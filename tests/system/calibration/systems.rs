@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use scenarios::text::Source;
+use language::text::Source;
 use serde_json::Value;
 
 use super::support::CalibratedRun;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::harm::Harm;
 use sim_core::results::Results;
 use sim_core::root_cause::{Cause, Evidence};
@@ -98,7 +98,7 @@ fn outlier_ejection_is_named_with_the_errors_that_set_it_off() {
     let file = import::File { name: name.to_owned(), text: std::fs::read_to_string(path(name)).unwrap() };
     let source = Source::new("imported.ron", import::read(&[file]).unwrap().scenario("ejection", &[name]));
     let fault = r#"faults=[(what: Errors("100%"), target: (service: "hello"), when: At("1min"), lasts: "5s")]"#;
-    let results = support::simulate(&scenarios::parse(&source.set(fault).unwrap(), Path::new(".")).unwrap());
+    let results = support::simulate(&gameday_analysis::parse(&source.set(fault).unwrap(), Path::new(".")).unwrap());
     assert_eq!(outline(chain(&results)), "no backend at hello < ejection at hello < error at hello");
 }
 
@@ -108,7 +108,7 @@ fn a_pool_deadlock_is_named_with_the_size_that_prevents_it() {
     assert_ends_with(chain(&results), "wait at pool < deadlock at pool");
     assert_seen(chain(&results).last().unwrap(), "a size of 51 cannot deadlock");
     let warnings =
-        |set: &str| scenarios::warnings(&path("pool-deadlock.ron"), &[set.to_owned()]).unwrap().render(false);
+        |set: &str| gameday_analysis::warnings(&path("pool-deadlock.ron"), &[set.to_owned()]).unwrap().render(false);
     assert!(warnings("components.pool.max=50").contains("raise the size to 51"));
     assert!(warnings("services.app.workers=None").contains("no size is safe"));
     assert!(!warnings("components.pool.max=51").contains("can deadlock"));
@@ -223,7 +223,7 @@ fn pushed(value: &str) -> Results {
             actions: [(do: Set(values: [{value:?}]), when: At("1min"))],
         )"#
     );
-    support::simulate(&scenarios::parse(&Source::new("push.ron", text), Path::new("")).unwrap())
+    support::simulate(&gameday_analysis::parse(&Source::new("push.ron", text), Path::new("")).unwrap())
 }
 
 #[test]

@@ -7,13 +7,13 @@ use std::hash::Hasher;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use gameday_experiments::confirm::{RUNS_MAX, confirm, without};
+use gameday_experiments::study::Progress;
+use language::Loaded;
+use language::schema::Scenario;
+use language::text::Source;
 use models::world::{Event, Fact, World};
 use rayon::prelude::*;
-use scenarios::Loaded;
-use scenarios::confirm::{RUNS_MAX, confirm, without};
-use scenarios::schema::Scenario;
-use scenarios::study::Progress;
-use scenarios::text::Source;
 use sim_core::digest::Digest;
 use sim_core::results::Results;
 use sim_core::trigger::{self, Attribution, Role, Status};
@@ -45,7 +45,7 @@ fn text(rate: &str, more: &str) -> String {
 }
 
 fn parse(text: &str) -> Loaded {
-    let loaded = scenarios::parse(&Source::new("shop.ron", text), Path::new(""));
+    let loaded = gameday_analysis::parse(&Source::new("shop.ron", text), Path::new(""));
     loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false)))
 }
 
@@ -237,7 +237,7 @@ fn assert_identical_until_removed(loaded: &Loaded, event: &trigger::Event) -> [F
     let observe = |scenario: &Scenario| {
         // The table of triggers rounds times to milliseconds.
         let fingerprint = Fingerprint { until: event.at_s - 1e-3, ..Fingerprint::default() };
-        scenarios::run::observe(scenario, &loaded.inputs, fingerprint, &AtomicBool::new(false)).unwrap()
+        gameday_analysis::run::observe(scenario, &loaded.inputs, fingerprint, &AtomicBool::new(false)).unwrap()
     };
     let [with, without] = [&loaded.scenario, &changed].map(observe);
     assert_ne!(with.events, Digest::default());

@@ -142,14 +142,14 @@ fn harm_that_an_earlier_release_did_not_record_is_not_zero() {
     for format in 1..=3 {
         let folder = format!("{}/tests/fixtures/format-{format}", env!("CARGO_MANIFEST_DIR"));
         let (recorded, file) = (format!("{folder}/run"), format!("{folder}/../inputs/shop.ron"));
-        let loaded = scenarios::load(&file, &[outage.to_owned()]).unwrap();
+        let loaded = gameday_analysis::load(&file, &[outage.to_owned()]).unwrap();
         assert!(gate(&scratch, &[&recorded, &file])["harm"].is_null(), "format {format}");
         let (_, output) = scratch.code_and_output(&["compare", &recorded, &file]);
         assert!(unwrapped(&output).contains("run have no harm metrics"), "format {format}: {output}");
 
         // In a snapshot, the harm metrics are additions rather than differences.
         let golden = std::fs::read_to_string(format!("{folder}/snapshots/shop.snap")).unwrap();
-        let possible = scenarios::metrics(&loaded.scenario);
+        let possible = gameday_analysis::known_metrics(&loaded.scenario);
         let now = reports::snapshot::file_text(&simulate(&loaded), &possible);
         let (comparison, added) = reports::snapshot::compare_across_releases(&golden, &now, 0.01, &possible).unwrap();
         assert!(added.contains(&"run: harm.requests".to_owned()), "format {format}: {added:?}");
@@ -198,7 +198,7 @@ fn a_fault_that_hit_nothing_has_a_reason() {
         ),
     ];
     for (set, reason) in cases {
-        let loaded = scenarios::load_from(&mut SHOP.as_bytes(), "shop", std::slice::from_ref(&set));
+        let loaded = gameday_analysis::load_from(&mut SHOP.as_bytes(), "shop", std::slice::from_ref(&set));
         let results = simulate(&loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false))));
         assert_eq!(results.missed().first().map(|missed| missed.reason), reason, "{set}");
     }
@@ -238,7 +238,7 @@ fn the_starter_scenarios_pass_the_gate_of_the_ci_template() {
     let folder = format!("{}/src/templates", env!("CARGO_MANIFEST_DIR"));
     assert!(std::fs::read_to_string(format!("{folder}/ci.yml")).unwrap().contains("--fail-on-inconclusive"));
     for name in ["hello", "cluster", "release", "chaos", "retries", "model"] {
-        let loaded = scenarios::load(&format!("{folder}/{name}.ron"), &[]).unwrap();
+        let loaded = gameday_analysis::load(&format!("{folder}/{name}.ron"), &[]).unwrap();
         if !loaded.scenario.expect.is_empty() {
             let results = simulate(&loaded);
             let passed = results.checked(sim_core::results::Verdict::Pass);

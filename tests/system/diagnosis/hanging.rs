@@ -21,7 +21,7 @@ const SHOP: &str = r#"Scenario(
 
 fn shop(overrides: &[&str]) -> Results {
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-    let loaded = scenarios::load_from(&mut SHOP.as_bytes(), "shop", &overrides);
+    let loaded = gameday_analysis::load_from(&mut SHOP.as_bytes(), "shop", &overrides);
     support::simulate(&loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false))))
 }
 

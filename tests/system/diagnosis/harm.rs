@@ -166,7 +166,7 @@ fn a_blocked_drain_names_its_budget_or_the_lack_of_room() {
 #[test]
 fn check_warns_about_a_budget_that_never_allows_an_eviction() {
     let warnings = |overrides: [&str; 2]| {
-        let found = scenarios::warnings(&path("blocked-drain.ron"), &overrides.map(str::to_owned));
+        let found = gameday_analysis::warnings(&path("blocked-drain.ron"), &overrides.map(str::to_owned));
         found.unwrap_or_else(|errors| panic!("{}", errors.render(false))).render(false)
     };
     for (replicas, budget, is_strict) in [

@@ -6,14 +6,14 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
+use gameday_engine::assemble::assemble;
+use language::Loaded;
+use language::text::Source;
 use models::balance::Balancer;
 use models::check::Ledger;
 use models::component::Component;
 use models::policy::CallPolicy;
 use models::world::World;
-use scenarios::Loaded;
-use scenarios::assemble::assemble;
-use scenarios::text::Source;
 use sim_core::{Seed, Sim, SimDuration, Time};
 
 const SECONDS: u64 = 24;
@@ -112,7 +112,7 @@ fn scenario(component: &str, balancer: &str, policy: &str, has_data: bool) -> St
 }
 
 fn parse(text: &str) -> Loaded {
-    let loaded = scenarios::parse(&Source::new("pair.ron", text), Path::new(""));
+    let loaded = gameday_analysis::parse(&Source::new("pair.ron", text), Path::new(""));
     loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false)))
 }
 
@@ -143,7 +143,7 @@ fn assert_all_run(strategies: &[(&str, String)]) {
                 let text = scenario(component, balancer, policy, has_data);
                 if *balancer == "Tiers" && (has_data || component == "Database") {
                     // The only combination that is not supported must be refused with a diagnostic.
-                    let error = scenarios::parse(&Source::new("pair.ron", &text), Path::new("")).unwrap_err();
+                    let error = gameday_analysis::parse(&Source::new("pair.ron", &text), Path::new("")).unwrap_err();
                     assert!(error.render(false).contains("cannot use a tiered balancer"));
                 } else if catch_unwind(AssertUnwindSafe(|| run_checked(&text))).is_err() {
                     failed.push((format!("{component}, {balancer}, [{policy}], database: {has_data}"), text));

@@ -37,7 +37,7 @@ impl Search {
     /// Runs the written finding.
     fn finding(&self, overrides: &[&str]) -> Results {
         let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-        let loaded = scenarios::load(self.scratch.0.join("out/finding-1.ron").to_str().unwrap(), &overrides);
+        let loaded = gameday_analysis::load(self.scratch.0.join("out/finding-1.ron").to_str().unwrap(), &overrides);
         crate::support::run_shared(&loaded.unwrap_or_else(|error| panic!("{}\n{}", error.render(false), self.text)))
     }
 

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use language::text::Source;
 use reports::Plot;
-use scenarios::text::Source;
 use serde_json::Value;
 use sim_core::harm::Harm;
 use sim_core::results::Results;
@@ -12,7 +12,7 @@ use sim_core::root_cause::Cause;
 use crate::support::large::{SERVICES, Shape};
 
 fn large(shape: Shape) -> Results {
-    let loaded = scenarios::parse(&Source::new("large.ron", shape.scenario()), Path::new(""));
+    let loaded = gameday_analysis::parse(&Source::new("large.ron", shape.scenario()), Path::new(""));
     crate::support::run_shared(&loaded.unwrap_or_else(|diagnostics| panic!("{}", diagnostics.render(false))))
 }
 
@@ -210,7 +210,7 @@ fn a_cycle_through_a_queue_is_drawn() {
     let text = r#"Scenario(name: "cycle", duration: "10s", components: { "jobs": Queue(to: "web/notify") },
         services: { "web": (endpoints: { "get": [Work("1ms"), Use(of: "jobs")], "notify": [Work("1ms")] }) },
         workloads: { "users": (to: "web/get", rate: "10/s") })"#;
-    let loaded = scenarios::parse(&Source::new("cycle.ron", text), Path::new("")).unwrap();
+    let loaded = gameday_analysis::parse(&Source::new("cycle.ron", text), Path::new("")).unwrap();
     let graph = call_graph(&crate::support::simulate(&loaded));
     assert!(graph.alt.contains("web calls jobs") && graph.alt.contains("jobs calls web"), "{}", graph.alt);
     let top = |name: &str| -> f64 {

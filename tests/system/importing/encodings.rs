@@ -18,8 +18,8 @@ fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
 /// The number of requests and the digest of a replay of `csv`, or the error.
 fn replay(scratch: &Scratch, csv: impl AsRef<[u8]>) -> Result<(u64, String), String> {
     fs::write(scratch.0.join("traffic.csv"), csv).unwrap();
-    let loaded =
-        scenarios::load(scratch.0.join("replay.ron").to_str().unwrap(), &[]).map_err(|error| error.to_string())?;
+    let loaded = gameday_analysis::load(scratch.0.join("replay.ron").to_str().unwrap(), &[])
+        .map_err(|error| error.to_string())?;
     let results = crate::support::simulate(&loaded);
     Ok((results.requests, format!("{:?}", results.digest)))
 }

@@ -10,9 +10,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use scenarios::Loaded;
-use scenarios::monitor::{ScrapedSeries, scraped_series};
-use scenarios::text::Source;
+use gameday_analysis::scraped_series;
+use gameday_engine::monitor::ScrapedSeries;
+use language::Loaded;
+use language::text::Source;
 use sim_core::results::Results;
 
 use crate::support::scratch::Scratch;
@@ -37,7 +38,7 @@ fn rules(alerts: &[(&str, &str)]) -> String {
 fn parse(scenario: &str, overrides: &[&str], folder: &Path) -> Result<Loaded, String> {
     let set = |source: Source, setting: &&str| source.set(setting).unwrap_or_else(|error| panic!("{}", error.message));
     let source = overrides.iter().fold(Source::new("test.ron", scenario), set);
-    scenarios::parse(&source, folder).map_err(|error| error.to_string())
+    gameday_analysis::parse(&source, folder).map_err(|error| error.to_string())
 }
 
 /// Loads a scenario with a rule file, in a folder named after `test`.

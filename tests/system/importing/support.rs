@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use import::{Draft, File, Omission};
-use scenarios::Loaded;
-use scenarios::text::Source;
+use language::Loaded;
+use language::text::Source;
 use sim_core::results::Results;
 
 /// An imported scenario.
@@ -38,7 +38,7 @@ impl Imported {
         let set =
             |source: Source, setting: &&str| source.set(setting).unwrap_or_else(|error| panic!("{}", error.message));
         let source = overrides.iter().fold(Source::new("imported.ron", &self.text), set);
-        scenarios::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}\n{}", self.text))
+        gameday_analysis::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}\n{}", self.text))
     }
 
     /// Runs the scenario for 30 seconds, unless an override sets the duration.

@@ -2,8 +2,8 @@
 //!
 //! Not covered: the ranking of changes (tests/system/advise.rs), and fixes that are documented as not found.
 
-use scenarios::schema::Scenario;
-use scenarios::text::Source;
+use language::schema::Scenario;
+use language::text::Source;
 
 use super::metrics::value;
 use crate::support;

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use gameday_engine::assemble::assemble;
+use language::text::Source;
 use models::world::World;
-use scenarios::assemble::assemble;
-use scenarios::text::Source;
 use sim_core::results::Results;
 use sim_core::{Seed, Sim, Time};
 
@@ -58,7 +58,7 @@ fn clients_and_servers_agree_on_their_connections() {
         ],
         releases: [(service: "gateway", version: (name: "v2"), when: At("7min"))],
     )"#;
-    let loaded = scenarios::parse(&Source::new("phones.ron", text), Path::new(""));
+    let loaded = gameday_analysis::parse(&Source::new("phones.ron", text), Path::new(""));
     let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
     let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), ());
     sim.prime(World::start);
@@ -86,9 +86,9 @@ fn cached_sessions_avoid_logins_until_the_key_is_rotated() {
                 faults: [{faults} (what: Disconnect, target: (service: "gateway"), when: Every(interval: "1min", from: "1min", until: "150s"))],
             )"#
         );
-        let loaded = scenarios::parse(&Source::new("sessions.ron", text), Path::new(""));
+        let loaded = gameday_analysis::parse(&Source::new("sessions.ron", text), Path::new(""));
         let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
-        let results = scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
+        let results = gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results;
         assert_eq!(value(&results, "phones", "cut"), 1_000.0);
         results.figure("service", "login", "attempts").expect("it is there").value
     };

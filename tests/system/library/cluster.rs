@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::results::Results;
 
 /// Runs a scenario with these parts, for ten minutes.
@@ -10,8 +10,8 @@ fn run(parts: &str) -> Results {
     let text = format!("Scenario(name: \"test\", duration: \"10min\", sample_every: \"5s\",\n{parts})");
     let source = Source::new("test", text.as_str());
     let loaded =
-        scenarios::parse(&source, Path::new("")).unwrap_or_else(|problems| panic!("{}", problems.render(false)));
-    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+        gameday_analysis::parse(&source, Path::new("")).unwrap_or_else(|problems| panic!("{}", problems.render(false)));
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
 /// The rows of a table, with their cells separated by spaces.

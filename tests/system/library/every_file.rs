@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
+use language::schema::{Probes, Service};
 use models::world::{Fact, World};
-use scenarios::schema::{Probes, Service};
 use sim_core::metric_value::MetricValue;
 use sim_core::results::Results;
 use sim_core::sim::{self, Observer, Sim};
@@ -132,7 +132,8 @@ fn no_request_is_lost_or_counted_twice() {
         let overrides = [overrides, &["warm_up=0s", "replications=1"]].concat();
         let loaded = support::load(name, &overrides);
         let scenario = &loaded.scenario;
-        let world = scenarios::assemble::assemble(scenario, &loaded.inputs, Seed::new(scenario.seed).replication(0));
+        let world =
+            gameday_engine::assemble::assemble(scenario, &loaded.inputs, Seed::new(scenario.seed).replication(0));
         let mut sim = Sim::new(world, Count::default());
         sim.prime(World::start);
         sim.run_until(Time::ZERO + scenario.duration);

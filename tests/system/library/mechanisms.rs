@@ -131,8 +131,9 @@ fn the_resilience_score_sums_up_the_scorecard_and_gates_the_run() {
 
 #[test]
 fn a_variant_without_a_resilience_score_is_inconclusive() {
-    use scenarios::study::gate::{self, Change, Observed};
-    let side = |score| Observed::new(vec![scenarios::scorecard::check("65%".parse().unwrap(), score)], Vec::new());
+    use gameday_experiments::study::gate::{self, Change, Observed};
+    let side =
+        |score| Observed::new(vec![gameday_experiments::scorecard::check("65%".parse().unwrap(), score)], Vec::new());
     for baseline in [Some(90.0), Some(10.0), None] {
         assert_eq!(gate::checks(&side(baseline), &side(None))[0].change, Change::Inconclusive, "{baseline:?}");
     }
@@ -174,7 +175,8 @@ fn a_run_warns_about_weights_and_sizes_that_it_does_not_model() {
         let loaded = crate::support::load(name, overrides);
         let caveats = language::validate::caveats(&loaded.scenario, &loaded.inputs);
         let checked =
-            scenarios::warnings(name, &Vec::from_iter(overrides.iter().map(|setting| setting.to_string()))).unwrap();
+            gameday_analysis::warnings(name, &Vec::from_iter(overrides.iter().map(|setting| setting.to_string())))
+                .unwrap();
         let is_found = caveats.iter().any(|caveat| caveat.message.contains(text));
         assert_eq!(checked.render(false).contains(text), is_found, "`check` and `run` differ for {overrides:?}");
         is_found

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use gameday_engine::assemble::assemble;
+use language::text::Source;
 use models::service::ServiceId;
 use models::world::World;
-use scenarios::assemble::assemble;
-use scenarios::text::Source;
 use sim_core::{Seed, Sim, Time};
 
 use super::metrics::{assert_between, value};
@@ -46,7 +46,7 @@ fn start(pool: &str, database: &str, more: &str) -> PoolSim {
             {more}
         )"#
     );
-    let loaded = scenarios::parse(&Source::new("pools.ron", &text), Path::new(""));
+    let loaded = gameday_analysis::parse(&Source::new("pools.ron", &text), Path::new(""));
     let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
     let mut sim = Sim::new(assemble(&loaded.scenario, &loaded.inputs, Seed::new(1)), ());
     sim.prime(World::start);

@@ -1,7 +1,7 @@
 //! Each public outage follows its published timeline and root cause, and its documented fix works.
 
-use scenarios::task::{Attempt, SEEDS};
-use scenarios::{Loaded, outages};
+use gameday_experiments::task::{Attempt, SEEDS};
+use language::{Loaded, outages};
 use sim_core::results::{Results, Verdict};
 
 use super::metrics::{assert_between, at, points, share_ok, value};
@@ -12,7 +12,7 @@ fn load(name: &str, overrides: &[&str]) -> Loaded {
 }
 
 fn simulate(loaded: &Loaded) -> Results {
-    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
 fn run(name: &str, overrides: &[&str]) -> Results {
@@ -23,7 +23,7 @@ fn run(name: &str, overrides: &[&str]) -> Results {
 fn every_file_is_built_in_and_is_its_own_task() {
     assert_eq!(std::fs::read_dir(support::folder().join("outages")).unwrap().count(), outages::names().count());
     for name in outages::names() {
-        assert_eq!(scenarios::load(name, &[]).unwrap().scenario.task.unwrap().of, name);
+        assert_eq!(gameday_analysis::load(name, &[]).unwrap().scenario.task.unwrap().of, name);
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use scenarios::Loaded;
-use scenarios::text::Source;
+use language::Loaded;
+use language::text::Source;
 use serde_json::Value;
 use sim_core::results::Verdict;
 
@@ -19,7 +19,7 @@ const BASE: &str = r#"Scenario(
 
 fn parse(overrides: &[&str]) -> Result<Loaded, String> {
     let source = overrides.iter().try_fold(Source::new("advice.ron", BASE), |source, set| source.set(set));
-    scenarios::parse(&source.unwrap(), Path::new("")).map_err(|errors| errors.render(false))
+    gameday_analysis::parse(&source.unwrap(), Path::new("")).map_err(|errors| errors.render(false))
 }
 
 fn load(overrides: &[&str]) -> Loaded {
@@ -162,7 +162,7 @@ fn a_named_field_in_a_variant_without_fields_is_explained() {
 fn hundreds_of_cores_get_a_warning() {
     let help = |overrides: &[&str]| -> Vec<String> {
         let loaded = load(overrides);
-        let warnings = scenarios::validate::overloads(&loaded.scenario, &loaded.inputs);
+        let warnings = language::validate::overloads(&loaded.scenario, &loaded.inputs);
         warnings.into_iter().filter_map(|warning| warning.help).collect()
     };
     let limit = "services.api.pod.cpu_limit=500";

@@ -75,7 +75,7 @@ fn contradictory_limits_are_reported() {
         (bouncer("min: 3, max_db_connections: 2"), "must not exceed `max_db_connections`"),
         (bouncer("reserve: (size: 2), max_db_connections: 2"), "has no effect unless `max_db_connections`"),
     ] {
-        let Err(diagnostics) = scenarios::load(&path("proxy-limits.ron"), std::slice::from_ref(&change)) else {
+        let Err(diagnostics) = gameday_analysis::load(&path("proxy-limits.ron"), std::slice::from_ref(&change)) else {
             panic!("{change} was accepted")
         };
         let text = diagnostics.render(false);

@@ -9,19 +9,19 @@ mod validation;
 
 use std::path::Path;
 
+use gameday_engine::assemble::assemble;
+use language::Loaded;
+use language::text::Source;
 use models::connection::ConnectionStats;
 use models::outcome::Outcome;
 use models::service::ServiceId;
 use models::world::{Fact, World};
-use scenarios::Loaded;
-use scenarios::assemble::assemble;
-use scenarios::text::Source;
 use sim_core::{Observer, Seed, Sim, Time};
 
 /// Loads a scenario from its fields.
 fn load(fields: &str) -> Loaded {
     let source = Source::new("test", format!("Scenario(name: \"test\", {fields})"));
-    scenarios::parse(&source, Path::new(".")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
+    gameday_analysis::parse(&source, Path::new(".")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
 }
 
 /// The end time in seconds, the outcome and the latency in milliseconds of each workload request.

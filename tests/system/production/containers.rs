@@ -8,8 +8,8 @@ mod validation;
 
 use std::path::Path;
 
-use scenarios::Loaded;
-use scenarios::text::Source;
+use language::Loaded;
+use language::text::Source;
 use sim_core::results::Results;
 
 use crate::support;
@@ -30,7 +30,7 @@ fn scenario(service: &str, rest: &str) -> String {
 }
 
 fn load(text: &str) -> Loaded {
-    scenarios::parse(&Source::new("containers", text), Path::new(".")).unwrap_or_else(|error| panic!("{error}"))
+    gameday_analysis::parse(&Source::new("containers", text), Path::new(".")).unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn run(text: &str) -> Results {

@@ -27,7 +27,9 @@ fn leaders(results: &Results) -> Vec<&str> {
 
 fn diagnostics(name: &str, overrides: &[&str]) -> String {
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-    let Err(diagnostics) = scenarios::load(&path(&format!("{name}.ron")), &overrides) else { panic!("it loads") };
+    let Err(diagnostics) = gameday_analysis::load(&path(&format!("{name}.ron")), &overrides) else {
+        panic!("it loads")
+    };
     diagnostics.render(false)
 }
 

@@ -34,7 +34,7 @@ fn hit_ratio(results: &Results) -> f64 {
 
 fn diagnostics(name: &str, overrides: &[&str]) -> String {
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-    scenarios::warnings(&path(&format!("{name}.ron")), &overrides).unwrap_or_else(|errors| errors).render(false)
+    gameday_analysis::warnings(&path(&format!("{name}.ron")), &overrides).unwrap_or_else(|errors| errors).render(false)
 }
 
 const PAGES: &str = r#"component: "pages""#;

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use language::Loaded;
+use language::text::Source;
 use models::balance::Locality;
 use models::connection::{BalancingLayer, ClientConnections, HttpProtocol, NameResolution};
-use scenarios::Loaded;
-use scenarios::text::Source;
 use sim_core::SimDuration;
 use sim_core::results::Verdict;
 
@@ -54,7 +54,7 @@ fn manifests(parts: &[&str]) -> String {
 
 fn load(text: &str, overrides: &[&str]) -> Loaded {
     let source = overrides.iter().fold(Source::new("imported", text), |source, setting| source.set(setting).unwrap());
-    scenarios::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}\n{text}"))
+    gameday_analysis::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
 fn upstream(text: &str, caller: &str) -> Option<ClientConnections> {
@@ -136,7 +136,7 @@ fn a_headless_service_is_a_guess() {
     let text = manifests(&[&web(""), &api(&format!("clusterIP: None, {GRPC}"))]);
     assert_eq!(upstream(&text, "web").unwrap().resolve, NameResolution::OnReconnect);
     assert!(is_guess(&text, "OnReconnect"), "{text}");
-    assert!(scenarios::validate::connection_hazards(&load(&text, &[]).scenario).is_empty());
+    assert!(language::validate::connection_hazards(&load(&text, &[]).scenario).is_empty());
 }
 
 #[test]
@@ -181,9 +181,9 @@ fn a_destination_rule_is_imported_or_reported() {
     assert_notes(&text, "spec.sessionAffinity = ClientIP");
     // One gRPC connection carries all requests, so the limit of one connection delays none.
     assert_eq!(verdict(&text), Verdict::Pass);
-    assert_eq!(scenarios::validate::blocked_ejections(&scenario).len(), 1);
+    assert_eq!(language::validate::blocked_ejections(&scenario).len(), 1);
     let raised = load(&text, &["services.api.outliers.share_max=20%"]);
-    assert!(scenarios::validate::blocked_ejections(&raised.scenario).is_empty());
+    assert!(language::validate::blocked_ejections(&raised.scenario).is_empty());
 }
 
 #[test]

@@ -19,7 +19,7 @@ fn failed(results: &Results) -> f64 {
 #[track_caller]
 fn assert_rejected(name: &str, overrides: &[&str], message: &str) {
     let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-    let Err(diagnostics) = scenarios::load(&path(&format!("{name}.ron")), &overrides) else {
+    let Err(diagnostics) = gameday_analysis::load(&path(&format!("{name}.ron")), &overrides) else {
         panic!("{overrides:?} was accepted");
     };
     let text = diagnostics.render(false);

@@ -22,8 +22,8 @@ fn an_action_waits_for_the_clusters_that_it_changes() {
 #[test]
 fn replicas_must_belong_to_one_cluster() {
     let path = support::folder().join("cluster-per-region.ron");
-    let error =
-        scenarios::load(path.to_str().unwrap(), &["services.shop.groups=[(replicas: 6)]".to_owned()]).unwrap_err();
+    let error = gameday_analysis::load(path.to_str().unwrap(), &["services.shop.groups=[(replicas: 6)]".to_owned()])
+        .unwrap_err();
     assert!(error.render(false).contains("must be assigned to clusters"));
 }
 

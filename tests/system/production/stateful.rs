@@ -5,10 +5,10 @@ mod lost_nodes;
 mod ordering;
 mod zones;
 
+use gameday_engine::assemble::assemble;
 use models::check::Ledger;
 use models::cluster::PodState;
 use models::world::World;
-use scenarios::assemble::assemble;
 use sim_core::results::Results;
 use sim_core::{Seed, Sim, SimDuration, Time};
 
@@ -110,7 +110,7 @@ fn impossible_and_ineffective_settings_are_rejected() {
     ];
     for (overrides, message) in cases {
         let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
-        let Err(diagnostics) = scenarios::load(&path("stateful-set.ron"), &overrides) else {
+        let Err(diagnostics) = gameday_analysis::load(&path("stateful-set.ron"), &overrides) else {
             panic!("{overrides:?} was accepted");
         };
         let text = diagnostics.render(false);
@@ -145,7 +145,7 @@ fn the_usual_fixes_are_offered_and_valid() {
 #[test]
 fn a_release_that_cannot_reach_all_pods_gets_a_warning() {
     let release = r#"releases=[(service: "db", when: At("1min"), version: (name: "v2"))]"#;
-    let warnings = |overrides: &[&str]| scenarios::validate::held_releases(&load(SCENARIO, overrides).scenario);
+    let warnings = |overrides: &[&str]| language::validate::held_releases(&load(SCENARIO, overrides).scenario);
     for setting in ["services.db.stateful.partition=2", "services.db.stateful.update=OnDelete"] {
         let paths: Vec<String> = warnings(&[release, setting]).into_iter().map(|warning| warning.path).collect();
         assert_eq!(paths, [setting.split('=').next().expect("it has a path")]);

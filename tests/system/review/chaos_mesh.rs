@@ -25,7 +25,8 @@ fn faults_are_exported_to_chaos_mesh_and_imported_again() {
     ]);
     assert_eq!(code, 0, "{output}");
     let faults_of = |file: &str, overrides: &[String]| {
-        let mut faults = scenarios::load(scratch.0.join(file).to_str().unwrap(), overrides).unwrap().scenario.faults;
+        let mut faults =
+            gameday_analysis::load(scratch.0.join(file).to_str().unwrap(), overrides).unwrap().scenario.faults;
         faults.iter_mut().for_each(|fault| fault.name = None);
         faults
     };

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::{Draw, RequestRng};
 
 const PROTOCOLS: &[&str] = &[
@@ -47,7 +47,7 @@ fn client(rng: &mut RequestRng) -> String {
 /// The scenario with a random choice of the connection settings that are valid in it.
 pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut rng = RequestRng::new(seed).branch(1);
-    let load = |source: &Source| scenarios::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
+    let load = |source: &Source| gameday_analysis::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
     let mut source = Source::new("swarm", text);
     let scenario = load(&source).expect("a generated scenario is valid").scenario;
     let mut overrides = Vec::new();

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::{Draw, RequestRng};
 
 const COMMON_SETTINGS: &[&[&str]] = &[
@@ -45,7 +45,7 @@ fn container(rng: &mut RequestRng, index: usize) -> String {
 /// A scenario of [`Cluster`](super::Cluster) with random containers in each pod, where that is valid.
 pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut rng = RequestRng::new(seed);
-    let load = |text: &str| scenarios::parse(&Source::new("swarm", text), Path::new(".")).ok();
+    let load = |text: &str| gameday_analysis::parse(&Source::new("swarm", text), Path::new(".")).ok();
     let mut text = text.to_owned();
     let mut edit = |text: &mut String, change: &mut dyn FnMut(&mut RequestRng, &str) -> String| {
         let changed = change(&mut rng, text);

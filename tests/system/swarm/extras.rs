@@ -4,8 +4,8 @@
 
 use std::path::Path;
 
+use language::text::Source;
 use models::component::Component;
-use scenarios::text::Source;
 use sim_core::{Draw, RequestRng};
 
 const SERVICE_SETTINGS: &[&str] = &[
@@ -40,7 +40,7 @@ const FAULTS: &[&str] = &[
 /// The scenario with a random choice of those additions that are valid in it.
 pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut rng = RequestRng::new(seed);
-    let load = |source: &Source| scenarios::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
+    let load = |source: &Source| gameday_analysis::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
     let mut source = Source::new("swarm", text);
     let scenario = load(&source).expect("a generated scenario is valid").scenario;
     let mut overrides = Vec::new();

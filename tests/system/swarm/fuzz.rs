@@ -10,9 +10,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use gameday_analysis::run::{Progress, Run, run};
+use language::text::Source;
 use rayon::prelude::*;
-use scenarios::run::{Progress, Run, run};
-use scenarios::text::Source;
 
 use super::cluster::Cluster;
 use super::generator::Generator;
@@ -40,7 +40,7 @@ fn library() -> PathBuf {
 /// Loads a file and runs it briefly. Returns the diagnostics if it is rejected.
 fn attempt(text: &str) -> Result<Run, String> {
     let source = Source::new("file.ron", text);
-    let mut loaded = scenarios::parse(&source, &library()).map_err(|errors| {
+    let mut loaded = gameday_analysis::parse(&source, &library()).map_err(|errors| {
         let has_locations = errors.0.iter().all(|diagnostic| diagnostic.line.is_some() && diagnostic.column.is_some());
         assert!(has_locations && !errors.0.is_empty(), "refused without a place: {errors}");
         errors.render(false)
@@ -60,7 +60,7 @@ fn valid_files() -> Vec<Tokens> {
     let swarm = (0..GENERATOR_SEEDS).flat_map(|seed| [Generator::new(seed).scenario(), Cluster::new(seed).scenario()]);
     let both = |text: String| {
         let source = Source::new("file.ron", text);
-        let loaded = scenarios::parse(&source, &self::library()).expect("a valid scenario");
+        let loaded = gameday_analysis::parse(&source, &self::library()).expect("a valid scenario");
         let resolved = loaded.scenario.written();
         [Tokens::new(source.text()), Tokens::new(&resolved)]
     };

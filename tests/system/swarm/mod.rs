@@ -21,7 +21,10 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use cluster::{Cluster, Guarantee};
+use gameday_engine::assemble::assemble;
 use generator::Generator;
+use language::Loaded;
+use language::text::Source;
 use models::check::Ledger;
 use models::component::database::failover::Failover;
 use models::component::database::log_replication::{Commit, Synchronous};
@@ -31,9 +34,6 @@ use models::component::{Component, ComponentId, Database};
 use models::scale::Autoscaler;
 use models::world::World;
 use rayon::prelude::*;
-use scenarios::Loaded;
-use scenarios::assemble::assemble;
-use scenarios::text::Source;
 use sim_core::{Seed, Sim, SimDuration, Time};
 
 const SEEDS: u64 = 300;
@@ -154,7 +154,7 @@ fn check_seeds(seeds: u64, generate: impl Fn(u64) -> (String, Guarantee) + Sync)
         let (text, guarantee) = generate(seed);
         let outcome = catch_unwind(AssertUnwindSafe(|| {
             let source = Source::new(format!("swarm seed {seed}"), text.clone());
-            let loaded = scenarios::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}"));
+            let loaded = gameday_analysis::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}"));
             let checked = run_checked(&loaded, guarantee);
             assert_eq!(
                 checked,
@@ -190,7 +190,7 @@ fn random_scenarios_keep_invariants_with_mirrored_calls() {
     check_seeds(SEEDS / 6, |seed| {
         let text = Generator::new(seed).scenario();
         let mirrored = text.replacen("Call(", "Mirror(", 1 + seed as usize % 4);
-        let is_valid = scenarios::parse(&Source::new("swarm", &mirrored), Path::new(".")).is_ok();
+        let is_valid = gameday_analysis::parse(&Source::new("swarm", &mirrored), Path::new(".")).is_ok();
         (if is_valid { mirrored } else { text }, Guarantee::None)
     });
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::{Draw, RequestRng};
 
 const POOLS: &[&str] = &[
@@ -18,7 +18,7 @@ const FAULTS: &[&str] =
 /// The extended scenario, or `None` if it has no database that a pool can connect to.
 pub(super) fn extend(seed: u64, text: &str) -> Option<String> {
     let mut rng = RequestRng::new(seed).branch(2);
-    let load = |source: &Source| scenarios::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
+    let load = |source: &Source| gameday_analysis::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
     let source = Source::new("swarm", text);
     let scenario = load(&source).expect("a generated scenario is valid").scenario;
     let (database, _) = scenario.services.iter().find(|(_, service)| scenario.keeps_data(service))?;

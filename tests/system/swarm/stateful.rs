@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::{Draw, RequestRng};
 
 const ROLLOUTS: &[&str] = &[
@@ -24,7 +24,7 @@ const ACTIONS: &[&str] = &["OutOfService", "DeleteNodes", "ForceDeletePods"];
 /// The scenario with a random choice of those additions that are valid in it.
 pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut rng = RequestRng::new(seed).branch(1);
-    let load = |source: &Source| scenarios::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
+    let load = |source: &Source| gameday_analysis::parse(&Source::new("swarm", source.text()), Path::new(".")).ok();
     let mut source = Source::new("swarm", text);
     let scenario = load(&source).expect("a generated scenario is valid").scenario;
     // The overrides of one change are valid only together.

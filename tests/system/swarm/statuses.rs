@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::{Draw, RequestRng};
 
 /// Pairs of generated text and its possible replacement.
@@ -25,7 +25,7 @@ const SERVICE_SETTINGS: &[&str] = &[
 /// The scenario with a random choice of those additions that are valid in it.
 pub(super) fn extend(seed: u64, text: &str) -> String {
     let mut rng = RequestRng::new(seed);
-    let load = |text: &str| scenarios::parse(&Source::new("swarm", text), Path::new(".")).ok();
+    let load = |text: &str| gameday_analysis::parse(&Source::new("swarm", text), Path::new(".")).ok();
     let services = load(text).expect("a generated scenario is valid").scenario.services;
     let mut text = text.to_owned();
     for (old, new) in REWRITES {

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use scenarios::study::{Progress, Recommendation, Request, Share, Work};
+use gameday_experiments::study::{Progress, Recommendation, Request, Share, Work};
 use serde_json::Value;
 
 use crate::support::scratch::Scratch;

@@ -1,7 +1,6 @@
 //! What the name of a variable, flag or configuration key says about the address in it.
 
-use crate::system::Engine;
-use crate::system::is_one_of;
+use crate::system::{Engine, is_one_of};
 
 /// Words that mark addresses that the process listens on, advertises, trusts or gives to a browser, or its peers.
 const NOT_CALLED: &str = "ADVERTISE ADVERTISED ALLOW ALLOWED ALLOWLIST ANNOUNCE AUDIENCE BIND BROWSER CALLBACK CORS \

@@ -32,14 +32,14 @@ mod strategy;
 mod unmodelled;
 mod workload;
 
+use std::collections::BTreeMap;
+
 pub(crate) use argo::{BY_REPLICA_COUNT, MATCH_TRAFFIC};
 pub(crate) use containers::{Member, Role};
 pub(crate) use mistakes::{PodPorts, UsedAddress, check_traffic, default_port, serving_targets};
 pub(crate) use probes::ProbeDetails;
 pub(crate) use stateful::{Reach, Sharing, Stateful, Volume};
 pub(crate) use strategy::is_zero;
-
-use std::collections::BTreeMap;
 
 use self::knative::KNATIVE_SERVICE;
 use self::objects::Object;

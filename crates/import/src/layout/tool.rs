@@ -1,13 +1,12 @@
 //! Runs `helm`, `kustomize` and `kubectl` without a cluster or plug-ins, and with a time limit.
 
-use std::env;
 use std::ffi::OsString;
 use std::io::Read;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::mpsc;
-use std::thread;
 use std::time::Duration;
+use std::{env, thread};
 
 use super::message::Vocabulary;
 

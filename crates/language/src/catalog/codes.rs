@@ -27,7 +27,7 @@ const CODES: [Code; 21] = [
     Code::Unmeasured,
 ];
 
-const SOURCE: &str = include_str!("../text/codes.rs");
+const SOURCE: &str = gameday_syntax::CODES_SOURCE;
 
 /// Every diagnostic code with its description.
 pub fn diagnostics() -> Vec<(Code, String)> {

@@ -23,7 +23,16 @@ mod stateful;
 mod steps;
 mod task;
 
+pub use actions::Action;
+pub use calibration::{Calibration, CalibrationUnknown, CalibrationVerdict};
+pub use chaos::{Fault, InjectionSpec, SteadyState, Target};
+pub use cluster::{Cluster, ControlPlane, Neighbour, NodePool, Pod, PoolScale, Probes, Reserved, Scope, Spot, Spread};
+pub use connections::ConnectionUse;
+pub use containers::PodContainer;
+pub use derived::{by_name, split_reference};
+pub use expect::{Bound, During, Expect, LIMIT_DEFAULT};
 use indexmap::IndexMap;
+pub use metadata::{ControllerKind, SeriesMapping, ServiceMetadata};
 use models::balance::{Balancer, Outliers, PassiveHealth, Proxy};
 use models::component::Component;
 use models::connection::{ClientConnections, ServerConnections};
@@ -39,20 +48,6 @@ use models::scale::Autoscaler;
 use models::service::{Discipline, Memory, Shedding};
 use models::stateful::StatefulSet;
 use models::traffic::{Arrivals, Clients, Profile, Users, Visit};
-use schema_derive::JsonSchema;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use sim_core::strategy::CandidateChange;
-use sim_core::{Keys, Ratio, SimDuration};
-
-pub use actions::Action;
-pub use calibration::{Calibration, CalibrationUnknown, CalibrationVerdict};
-pub use chaos::{Fault, InjectionSpec, SteadyState, Target};
-pub use cluster::{Cluster, ControlPlane, Neighbour, NodePool, Pod, PoolScale, Probes, Reserved, Scope, Spot, Spread};
-pub use connections::ConnectionUse;
-pub use containers::PodContainer;
-pub use derived::{by_name, split_reference};
-pub use expect::{Bound, During, Expect, LIMIT_DEFAULT};
-pub use metadata::{ControllerKind, SeriesMapping, ServiceMetadata};
 pub use monitoring::{
     Anomaly, BOUNDS_MILLIS, BurnRates, HttpMetrics, METRICS, Monitoring, Propagation, Silence, Slo, all_metrics,
 };
@@ -60,8 +55,12 @@ pub(crate) use monitoring::{INTERVAL_MAX, SLO_PERIODS};
 pub use pipeline::{Pipeline, Rework, Team};
 pub use release::{Leak, Release, UnderLoad, Version, When};
 pub use routing::Routing;
+use schema_derive::JsonSchema;
 pub use search::Search;
 pub(crate) use sections::Sections;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use sim_core::strategy::CandidateChange;
+use sim_core::{Keys, Ratio, SimDuration};
 pub use steps::{BalancedCalls, Call, Key, Short, Step, Usage, Way, walk};
 pub use task::Task;
 

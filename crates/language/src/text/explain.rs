@@ -3,16 +3,16 @@
 //! The `ron` crate's messages omit the value found ("Expected integer") and can be imprecise about the location: a
 //! missing field is reported at the closing parenthesis. The path and the outline supply both.
 
+use gameday_syntax::codes::Code;
+use gameday_syntax::diagnostic::Problem;
+use gameday_syntax::outline::{Body, Hit, Kind, Outline, is_identifier, is_number};
+use gameday_syntax::path::{Path, Segment, quoted};
+use gameday_syntax::suggest::{closest, unknown_name_help};
 use ron::Error;
 
-use super::codes::Code;
-use super::diagnostic::Problem;
-use super::outline::{Body, Hit, Kind, Outline, is_identifier, is_number};
 use super::parse::{Failure, Variants};
-use super::path::{Path, Segment, quoted};
 use super::quantity::is_quantity;
 use super::repair::{CONSTANT, Repair, Repairs, expects_identifier};
-use super::suggest::{closest, unknown_name_help};
 
 /// Explains a deserializer failure. `known` lists the variants that would have been valid at that position.
 pub(crate) fn explain(repairs: &Repairs<'_>, failure: &Failure, known: Option<Variants>) -> Problem {

@@ -5,9 +5,9 @@
 
 use std::ops::Range;
 
-use super::codes::Code;
-use super::diagnostic::Problem;
-use super::outline::Outline;
+use gameday_syntax::codes::Code;
+use gameday_syntax::diagnostic::Problem;
+use gameday_syntax::outline::Outline;
 
 /// Validates the marker and returns its bytes, up to the next field. `None` if the file has no marker.
 pub(super) fn find(outline: &Outline<'_>) -> Result<Option<Range<usize>>, Problem> {

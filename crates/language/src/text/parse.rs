@@ -3,20 +3,20 @@
 use std::cell::Cell;
 
 use dyn_deserialize::RonError;
+use gameday_syntax::diagnostic::Diagnostic;
+use gameday_syntax::outline::{Body, Group, Kind, Outline};
+use gameday_syntax::path::Segment;
+use gameday_syntax::scan::NESTING_MAX;
+use gameday_syntax::source::Source;
+use gameday_syntax::suggest::closest;
 use ron::error::Position;
 use ron::extensions::Extensions;
 use ron::{Deserializer, Error, Options};
 use serde::de::DeserializeOwned;
 
-use super::diagnostic::Diagnostic;
 use super::explain::explain;
 use super::marker;
-use super::outline::{Body, Group, Kind, Outline};
-use super::path::Segment;
 use super::repair::{CONSTANT, Repairs, expects_identifier};
-use super::scan::NESTING_MAX;
-use super::source::Source;
-use super::suggest::closest;
 
 /// The deserializer recurses several times per bracket: for the value, option, variant and content.
 const RECURSION_MAX: usize = 8 * NESTING_MAX;

@@ -11,13 +11,13 @@
 
 use std::collections::BTreeMap;
 
+use gameday_syntax::outline::{Body, Kind, Node, Outline, is_identifier};
+use gameday_syntax::path::Segment;
+use gameday_syntax::source::Source;
 use ron::Error;
 
-use super::outline::{Body, Kind, Node, Outline, is_identifier};
 use super::parse::Failure;
-use super::path::Segment;
 use super::quantity::is_quantity;
-use super::source::Source;
 
 /// The variant that a bare value stands for.
 pub(crate) const CONSTANT: &str = "Constant";

@@ -1,14 +1,13 @@
 //! Serialises typed values to RON, with all defaults resolved, in the form that [`parse`](super::parse()) reads.
 
+use gameday_syntax::outline::{Body, Kind, Node, Outline};
+use gameday_syntax::path::{Path, Segment};
+use gameday_syntax::source::Source;
 use ron::Options;
 use ron::extensions::Extensions;
 use ron::ser::PrettyConfig;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-use super::outline::{Body, Kind, Node, Outline};
-use super::path::{Path, Segment};
-use super::source::Source;
 
 /// The text of `value`, a struct called `name`, with all its defaults, for [`parse`](super::parse()) to read.
 ///

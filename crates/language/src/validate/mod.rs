@@ -50,14 +50,6 @@ mod tests;
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
-use indexmap::IndexMap;
-use sim_core::dist::Distribution;
-use sim_core::{Ratio, SettingsError};
-
-use crate::inputs::Inputs;
-use crate::layout::Layout;
-use crate::schema::{Scenario, Service, split_reference};
-use crate::text::{Code, Problem, did_you_mean, key};
 pub use alerts::unmeasured;
 pub use budgets::strict_budgets;
 pub use calibration::{calibration_caveats, failed_calibration, load_factor};
@@ -67,12 +59,20 @@ pub use connections::connection_hazards;
 pub use containers::undeclared_egress;
 pub use cycles::deadlocks;
 pub use gitops::unapplied_releases;
+use indexmap::IndexMap;
 pub use ineffective::ineffective_faults;
 pub use nesting::{NestedUse, nested_use};
 pub use routing::blocked_ejections;
 pub use shard_sizes::unreliable_sizes;
+use sim_core::dist::Distribution;
+use sim_core::{Ratio, SettingsError};
 pub use stateful::{held_releases, ignored_min_ready};
 pub use statuses::unused_statuses;
+
+use crate::inputs::Inputs;
+use crate::layout::Layout;
+use crate::schema::{Scenario, Service, split_reference};
+use crate::text::{Code, Problem, did_you_mean, key};
 
 /// Returns all errors in `scenario`. `inputs` holds the data files that it refers to.
 pub fn validate(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {

@@ -9,10 +9,9 @@ use std::collections::BTreeSet;
 
 use models::component::Component;
 
+use super::targets::replicas_max;
 use crate::schema::{Scenario, Step, walk};
 use crate::text::{Code, Problem, key};
-
-use super::targets::replicas_max;
 
 /// The nested use of a pool or lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

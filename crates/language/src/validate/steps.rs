@@ -1,7 +1,6 @@
 //! Validates endpoint steps, the calls that they make, and call policies and bundles.
 
-use models::balance::Balancer;
-use models::balance::ServerGroup;
+use models::balance::{Balancer, ServerGroup};
 use models::outcome::{ErrorClass, Outcome};
 use models::policy::{Bundle, CallPolicy};
 

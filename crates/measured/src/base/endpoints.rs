@@ -1,8 +1,8 @@
 //! Classifies the endpoints of the base scenario, and lists their calls.
 
+use language::schema::{Call, Step, walk};
+use language::text::key;
 use models::component::Component;
-use scenarios::schema::{Call, Step, walk};
-use scenarios::text::key;
 
 use super::{Base, PROXY_TIME, service_path};
 
@@ -77,7 +77,7 @@ impl BaseEndpoint<'_> {
 }
 
 pub(super) fn describe<'a>(base: &Base<'a>) -> Vec<Vec<BaseEndpoint<'a>>> {
-    let of_service = |(service, settings): (&'a String, &'a scenarios::schema::Service)| {
+    let of_service = |(service, settings): (&'a String, &'a language::schema::Service)| {
         let endpoint = |(name, steps): (&'a String, &'a Vec<Step>)| {
             let path = format!("{}.endpoints.{}", service_path(service), key(name));
             let mut sites = Vec::new();
@@ -153,7 +153,7 @@ fn is_structure(base: &Base<'_>, step: &Step) -> bool {
         has_calls |= !inner.calls().is_empty();
         is_special |= match inner {
             Step::Use(usage) => !is_pool(base, &usage.of),
-            Step::Call(call) => call.key != scenarios::schema::Key::Own,
+            Step::Call(call) => call.key != language::schema::Key::Own,
             Step::All(_) | Step::Branch(_) | Step::Balance(_) | Step::Mirror(_) | Step::Sleep(_) => false,
             Step::Fallback { .. } | Step::FallbackOn { .. } | Step::Fail(_) | Step::Answer(_) => false,
             _ => true,

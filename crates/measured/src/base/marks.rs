@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use scenarios::schema::Step;
-use scenarios::text::key;
+use language::schema::Step;
+use language::text::key;
 
 use super::{Base, service_path};
 use crate::units::listed;

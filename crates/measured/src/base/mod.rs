@@ -9,9 +9,9 @@ mod names;
 
 use std::ops::Range;
 
+use language::schema::{Scenario, Service};
+use language::text::{Diagnostics, GUESS, Outline, Source, key};
 use models::component::Component;
-use scenarios::schema::{Scenario, Service};
-use scenarios::text::{Diagnostics, GUESS, Outline, Source, key};
 
 pub(crate) use self::endpoints::{BaseEndpoint, Role, Site};
 use self::marks::SharedLines;

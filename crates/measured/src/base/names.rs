@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use scenarios::schema::Scenario;
+use language::schema::Scenario;
 
 /// The services of the base scenario, followed by those that only the telemetry has.
 #[derive(Clone, Debug, Default)]

@@ -9,7 +9,7 @@ mod times;
 
 use std::path::Path;
 
-use scenarios::text::{Diagnostics, Source};
+use language::text::{Diagnostics, Source};
 
 pub(crate) use self::simulate::{Simulated, Simulation, simulate};
 use crate::base::Base;
@@ -28,14 +28,14 @@ pub(crate) fn fit(
     model: &mut Model,
     folder: &Path,
     on_run: &dyn Fn(),
-) -> Result<(scenarios::Loaded, Option<Simulation>), Diagnostics> {
+) -> Result<(language::Loaded, Option<Simulation>), Diagnostics> {
     let is_loaded = model.workloads.iter().any(|workload| workload.profile.is_some());
     let mut steps = vec![times::Step::default(); model.endpoints.len()];
     let rates: Vec<f64> = model.endpoints.iter().map(|endpoint| endpoint.observed.rate.unwrap_or(0.0)).collect();
     cpu::allocate(model, &rates, is_loaded);
     for run in 1.. {
         let source = Source::new(base.source.name(), write::scenario(base, model, None));
-        let loaded = scenarios::parse(&source, folder)?;
+        let loaded = gameday_analysis::parse(&source, folder)?;
         let simulation = simulate(&loaded, model);
         on_run();
         let before = model.clone();

@@ -6,16 +6,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
+use gameday_analysis::run::observe;
+use language::Loaded;
+use language::layout::Layout;
+use language::schema::Scenario;
 use models::requests::call::CallId;
 use models::requests::plan::EndpointId;
 use models::requests::workload::WorkloadId;
 use models::service::ServiceId;
 use models::traffic::{Arrivals, Deterministic, Profile};
 use models::world::{Fact, World};
-use scenarios::Loaded;
-use scenarios::layout::Layout;
-use scenarios::run::observe;
-use scenarios::schema::Scenario;
 use sim_core::sim::Observer;
 use sim_core::stats::Histogram;
 use sim_core::{Rate, SimDuration, Time};

@@ -98,7 +98,7 @@ pub(crate) fn guessed_keys(base: &Base<'_>) -> u64 {
     counts.find(|keys| *keys <= KEYS_MAX).unwrap_or(KEYS)
 }
 
-fn uniform_keys(workload: &scenarios::schema::Workload) -> Option<u64> {
+fn uniform_keys(workload: &language::schema::Workload) -> Option<u64> {
     if let Some(Keys::Uniform { keys }) = workload.keys { Some(keys) } else { None }
 }
 

@@ -1,7 +1,7 @@
 //! Writes calls. They keep the policies and the routing that the base scenario has for their callee.
 
+use language::schema::Step;
 use models::policy::CallPolicy;
-use scenarios::schema::Step;
 
 use super::Writer;
 use super::ron::{Item, quoted};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use language::schema::{Step, walk};
 use models::component::Component;
-use scenarios::schema::{Step, walk};
 
 use super::Writer;
 use super::patch::Patch;
@@ -167,7 +167,7 @@ impl Writer<'_, '_> {
 
     /// The paths of the guessed checks on a workload or a component.
     pub(super) fn guessed_checks(&self, subject: &str) -> Vec<String> {
-        let is_about = |check: &scenarios::schema::Expect| {
+        let is_about = |check: &language::schema::Expect| {
             check.slo.as_deref() == Some(subject)
                 || check.metric.as_ref().is_some_and(|metric| metric.starts_with(&format!("{subject}.")))
         };

@@ -199,7 +199,7 @@ fn with_marks(text: &str, marks: &[(usize, Option<String>)]) -> String {
         let kept = start + mark_position(&text[start..end]).unwrap_or(end - start);
         result.push_str(text[done..kept].trim_end_matches(' '));
         let mut new: Vec<&str> = on_line.iter().filter_map(|(_, mark)| mark.as_deref()).collect();
-        new.sort_by_key(|mark| *mark == scenarios::text::GUESS);
+        new.sort_by_key(|mark| *mark == language::text::GUESS);
         new.dedup();
         result.extend(new.into_iter().flat_map(|mark| [" ", mark]));
         done = end;

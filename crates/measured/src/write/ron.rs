@@ -1,6 +1,6 @@
 //! Lays out RON values with their comments.
 
-use scenarios::text::GUESS;
+use language::text::GUESS;
 
 use crate::base::{Base, MEASURED};
 use crate::model::Mark;

@@ -1,7 +1,7 @@
 //! Writes the steps of an endpoint.
 
+use language::schema::{Step, walk};
 use models::component::Component;
-use scenarios::schema::{Step, walk};
 
 use super::Writer;
 use super::ron::{Item, quoted};

@@ -65,7 +65,7 @@ impl Writer<'_, '_> {
     fn update(
         &self,
         path: &str,
-        own: &scenarios::schema::Workload,
+        own: &language::schema::Workload,
         measured: Option<&Workload>,
         patch: &mut Patch<'_, '_>,
     ) {
@@ -78,7 +78,7 @@ impl Writer<'_, '_> {
             }
             _ => {}
         }
-        let weight = |to: &String| format!("{path}.mix.{}", scenarios::text::key(to));
+        let weight = |to: &String| format!("{path}.mix.{}", language::text::key(to));
         let is_open = own.mix.len() <= 1
             || self.base.is_open(&format!("{path}.mix"))
             || own.mix.keys().all(|to| self.base.is_open(&weight(to)));

@@ -18,12 +18,11 @@ mod matchers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sim_core::{SimDuration, Time};
-
 pub use config::Config;
 #[doc(hidden)]
 pub use extract::extract;
 pub use matchers::Matchers;
+use sim_core::{SimDuration, Time};
 
 /// The labels of an alert and their values.
 pub type Labels = BTreeMap<String, String>;

@@ -16,15 +16,14 @@ mod z_score;
 
 use std::fmt::Debug;
 
-use dyn_clone::DynClone;
-use sim_core::{SettingsError, SimDuration, Time, strategies};
-
 pub use change_point::ChangePoint;
+use dyn_clone::DynClone;
 pub use ewma::Ewma;
 pub use holt_winters::HoltWinters;
 pub use median_mad::MedianMad;
 pub use score::Score;
 pub use series::Anomalies;
+use sim_core::{SettingsError, SimDuration, Time, strategies};
 pub use z_score::ZScore;
 
 strategies! {

@@ -29,8 +29,10 @@ pub(super) enum Operator {
     Unless,
 }
 
-use Operator::{Add, And, AtLeast, AtMost, Divide, Equal, Greater, Less, Multiply, Or, Power, Remainder, Subtract};
-use Operator::{Atan2, Unequal, Unless};
+use Operator::{
+    Add, And, AtLeast, AtMost, Atan2, Divide, Equal, Greater, Less, Multiply, Or, Power, Remainder, Subtract, Unequal,
+    Unless,
+};
 
 /// Each operator with its token and precedence.
 const OPERATORS: [(&str, u8, Operator); 16] = [

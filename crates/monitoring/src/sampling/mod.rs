@@ -9,12 +9,11 @@
 mod collector;
 mod policy;
 
+pub use collector::{Collector, Tail, Trace};
+pub use policy::{AtMost, Decide, Errors, Policy, Settings, Share, Slower};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, forward_check};
-
-pub use collector::{Collector, Tail, Trace};
-pub use policy::{AtMost, Decide, Errors, Policy, Settings, Share, Slower};
 
 /// Distributed tracing: which requests are sampled.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

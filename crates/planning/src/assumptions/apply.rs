@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use scenarios::text::key;
+use language::text::key;
 
 use super::{Assumed, Assumptions, TRAFFIC, calls, match_workloads, rename_workloads};
 use crate::tree::Item;

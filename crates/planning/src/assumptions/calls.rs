@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use scenarios::schema::split_reference;
+use language::schema::split_reference;
 
 use crate::tree::Item;
 

@@ -7,7 +7,7 @@ mod apply;
 mod calls;
 mod extract;
 
-use scenarios::text::{Code, Diagnostic, Diagnostics, Source, did_you_mean};
+use language::text::{Code, Diagnostic, Diagnostics, Source, did_you_mean};
 
 pub(crate) use self::apply::references_in;
 use crate::tree::Item;
@@ -121,7 +121,7 @@ impl Assumptions {
 /// The services to which a workload sends its requests.
 pub(crate) fn entry_services(workload: &Item) -> std::collections::BTreeSet<&str> {
     let mix = workload.all("mix").iter().map(|target| target.name.as_str());
-    mix.chain(workload.get("to").and_then(Item::as_str)).map(|to| scenarios::schema::split_reference(to).0).collect()
+    mix.chain(workload.get("to").and_then(Item::as_str)).map(|to| language::schema::split_reference(to).0).collect()
 }
 
 /// Renames a workload, also in the checks.

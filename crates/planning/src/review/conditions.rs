@@ -5,10 +5,11 @@
 
 use std::path::Path;
 
-use scenarios::schema::{Expect, Scenario};
-use scenarios::study::gate;
-use scenarios::text::{self, Diagnostics, Source};
-use scenarios::{Loaded, Template};
+use gameday_analysis::Template;
+use gameday_experiments::study::gate;
+use language::Loaded;
+use language::schema::{Expect, Scenario};
+use language::text::{self, Diagnostics, Source};
 use sim_core::Bytes;
 
 use super::Proposal;

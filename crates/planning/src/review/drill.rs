@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use language::Loaded;
+use language::schema::{During, Expect, LIMIT_DEFAULT, Scenario};
+use language::text::{self, key};
 use models::traffic::Profile;
-use scenarios::Loaded;
-use scenarios::schema::{During, Expect, LIMIT_DEFAULT, Scenario};
-use scenarios::text::{self, key};
 use sim_core::{SimDuration, Time};
 
 use super::results::DrillName;

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use language::layout::each_call;
+use language::schema::{Scenario, Service, Step, split_reference, walk};
+use language::text;
 use models::component::Component;
 use models::policy::CallPolicy;
-use scenarios::layout::each_call;
-use scenarios::schema::{Scenario, Service, Step, split_reference, walk};
-use scenarios::text;
 
 use super::conditions::Candidate;
 use crate::guesses::has_guessed_rate;

@@ -21,7 +21,7 @@ mod versions;
 
 use std::collections::BTreeSet;
 
-use scenarios::text::Diagnostics;
+use language::text::Diagnostics;
 
 use self::blame::IntermediateVersions;
 use self::conditions::{Candidate, Conditions};
@@ -71,7 +71,7 @@ impl Proposal {
             [&self.base, &self.head].into_iter().filter(|_| self.assumptions.is_none() && self.overrides.is_empty())
         {
             if let Side::Scenario(source, folder) = side {
-                scenarios::parse(source, folder)?;
+                gameday_analysis::parse(source, folder)?;
             }
         }
         let versions = Versions::new(&self.base, &self.head, self.assumptions.as_ref())?;

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use scenarios::schema::split_reference;
+use language::schema::split_reference;
 
 use crate::assumptions::{Assumptions, references_in};
 use crate::tree::Item;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use scenarios::layout::{Caller, each_call};
-use scenarios::schema::{Scenario, Service, Step, split_reference, walk};
-use scenarios::text;
+use language::layout::{Caller, each_call};
+use language::schema::{Scenario, Service, Step, split_reference, walk};
+use language::text;
 
 use super::conditions::Candidate;
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::GUESS;
+use language::text::GUESS;
 use sim_core::{Bytes, Rate, SimDuration};
 
 use super::comparison::DrillComparison;

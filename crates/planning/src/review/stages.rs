@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use scenarios::schema::Scenario;
+use language::schema::Scenario;
 use sim_core::order::Order;
 
 use super::Proposal;

@@ -3,9 +3,9 @@
 //! With a measured load and service time, the surge doubles the load. Guessed ones leave a system almost idle, so no loss
 //! of capacity would show. The old version is then taken to be sized for its peak, which makes it 70% busy.
 
-use scenarios::Loaded;
-use scenarios::schema::{Scenario, Step, walk};
-use scenarios::text::{GUESS, Outline, key};
+use language::Loaded;
+use language::schema::{Scenario, Step, walk};
+use language::text::{GUESS, Outline, key};
 
 use super::conditions::Candidate;
 use super::drill::{baseline_overrides, mean_rates};

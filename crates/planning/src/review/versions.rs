@@ -6,7 +6,7 @@ use import::changes::{Action, Change, Comparison};
 use import::layout::Snapshot;
 use import::summary::Position;
 use import::{ImportError, Location, Omission, System};
-use scenarios::text::{Diagnostics, Source, key};
+use language::text::{Diagnostics, Source, key};
 
 use super::renames::{self, Rename};
 use crate::assumptions::Assumptions;
@@ -171,7 +171,7 @@ impl<'a> Versions<'a> {
         let stays_valid = |side: &Side, version: &Version| {
             let mut scenario = version.scenario.clone();
             renames::apply(&renames, &mut scenario);
-            scenarios::parse(&Source::new("", scenario.file()), side.folder()).is_ok()
+            gameday_analysis::parse(&Source::new("", scenario.file()), side.folder()).is_ok()
         };
         if !(renames.is_empty() || stays_valid(old, &base) && stays_valid(new, &head)) {
             renames.clear();

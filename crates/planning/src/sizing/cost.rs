@@ -1,6 +1,6 @@
 //! The cost of a system's pods and nodes.
 
-use scenarios::schema::Scenario;
+use language::schema::Scenario;
 
 use super::knobs::{Kind, Knob, Knobs};
 use crate::question::Question;

@@ -1,9 +1,9 @@
 //! The settings that size a system: replicas, the bounds and targets of autoscalers, pools, partitions and nodes.
 
+use language::schema::{Scenario, Service};
+use language::text::key;
 use models::component::Component;
 use models::scale::{Autoscaler, hpa};
-use scenarios::schema::{Scenario, Service};
-use scenarios::text::key;
 
 use crate::bottleneck::RELIEF;
 use crate::results::Change;

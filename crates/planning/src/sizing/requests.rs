@@ -3,7 +3,7 @@
 //! A smaller request changes nothing in a run with idle nodes, so it is derived from the use and not searched for. An
 //! HPA's target is a percentage of the request, and is changed with it, so that it never scales later than it would have.
 
-use scenarios::text::key;
+use language::text::key;
 use sim_core::Cores;
 
 use super::knobs::{Knobs, TARGET_MAX};

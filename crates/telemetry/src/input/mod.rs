@@ -13,7 +13,6 @@ mod tests;
 use std::io::Read;
 
 use flate2::read::MultiGzDecoder;
-
 pub(crate) use json::Node;
 use json::{MAX_DEPTH, Problem};
 use records::Records;

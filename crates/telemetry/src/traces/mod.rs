@@ -26,7 +26,6 @@ pub(crate) mod zipkin;
 use std::sync::OnceLock;
 
 use sim_core::digits::grouped;
-
 pub use span::{
     DatabaseAction, Kind, Link, MessageAction, Operation, Process, Protocol, Relation, Span, Status, StoreKind,
 };

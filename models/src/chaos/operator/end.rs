@@ -1,12 +1,12 @@
 //! Operator action that ends a fault.
 
+use gameday_algorithms::ids::{FaultId, InjectionId};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::ids::{FaultId, InjectionId};
 use crate::world::World;
 
 /// Ends all active injections of the named fault, as in `End("Crash shop")`.

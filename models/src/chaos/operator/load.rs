@@ -7,6 +7,8 @@
 //! Limitation: extra requests are correlated with the ones that trigger them. Over many seconds, the standard deviation
 //! at n times the load grows by n instead of the square root of n.
 
+use gameday_algorithms::ids::WorkloadId;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
@@ -14,8 +16,6 @@ use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::ids::WorkloadId;
-use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// Scales a workload's traffic up or down.

@@ -17,8 +17,6 @@ mod set;
 mod stop;
 mod throttle;
 
-use sim_core::strategies;
-
 pub use end::End;
 pub use load::Load;
 pub use remediate::{DeleteNodes, ForceDeletePods, OutOfService};
@@ -27,6 +25,7 @@ pub use reshard::Reshard;
 pub use restore::Restore;
 pub use scale::Scale;
 pub use set::{Change, Changes, Set};
+use sim_core::strategies;
 pub use stop::Stop;
 pub use throttle::Throttle;
 

@@ -2,6 +2,7 @@
 //!
 //! `consensus/replacement.rs` implements the steps.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
@@ -9,7 +10,6 @@ use sim_core::{SettingsError, SimDuration, forward_check};
 
 use super::Act;
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
-use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// Replaces Raft members of the control plane, or of the target's `component`, lost members first. One member is

@@ -3,13 +3,13 @@
 //! Data is served from its old shard until it is fully copied. The database's settings decide how much moves and how
 //! fast.
 
+use gameday_algorithms::ids::ComponentId;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::ids::ComponentId;
 use crate::world::World;
 
 /// Reshards the named database, as in `Reshard("accounts")`.

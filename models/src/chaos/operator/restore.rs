@@ -4,13 +4,13 @@
 //! backup and the duration. It uses the latest backup from before the data loss or, if no data was lost, from before
 //! the last release that changed the schema.
 
+use gameday_algorithms::ids::ComponentId;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::ids::ComponentId;
 use crate::world::World;
 
 /// Restores the named database from a backup, as in `Restore("accounts")`.

@@ -1,12 +1,12 @@
 //! Operator action that scales a service manually, as with `kubectl scale`.
 
+use gameday_algorithms::ids::ServiceId;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 
 use super::Act;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::ids::ServiceId;
 use crate::world::World;
 
 /// Manual scaling: sets a service's replica count.

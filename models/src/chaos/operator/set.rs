@@ -9,21 +9,21 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::balance::Balance;
+use gameday_algorithms::ids::{CallId, ReplicaId, ReplicaSetId, ServiceId, SiteId};
+use gameday_algorithms::outcome::{ErrorDetail, Outcome};
+use gameday_algorithms::policy::{Admit, CallContext, CallState, FastPathHint, Policy, Report, Settle, Wake};
+use gameday_algorithms::scale::Scale;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
 use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time, forward_check};
 
 use super::Act;
-use crate::balance::Balance;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings};
-use crate::ids::{CallId, ReplicaId, ReplicaSetId, ServiceId, SiteId};
-use crate::kubernetes::cluster::Source;
-use crate::kubernetes::scale::Scale;
-use crate::outcome::{ErrorDetail, Outcome};
-use crate::policy::{Admit, CallContext, CallState, FastPathHint, Policy, Report, Settle, Wake};
+use crate::cluster::Source;
 use crate::service::Shedding;
-use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// Configuration push: changes settings at run time, everywhere at once or in stages.
@@ -295,7 +295,7 @@ impl VersionedPolicy {
         detail: Option<ErrorDetail>,
     ) -> Settle {
         let number = self.passed.get(&call.id).copied().unwrap_or(0);
-        let settled = crate::policy::settle(self.get(number), now, call, outcome, detail);
+        let settled = gameday_algorithms::policy::settle(self.get(number), now, call, outcome, detail);
         // A cancelled call ends here, whatever the policy returns.
         if (outcome == Outcome::Cancelled || matches!(settled, Settle::Deliver(_)))
             && self.passed.remove(&call.id).is_some()

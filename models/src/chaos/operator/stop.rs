@@ -3,6 +3,7 @@
 //! On SIGTERM, etcd first transfers leadership, so a new leader takes over within milliseconds without failure
 //! detection. A member that cannot transfer leadership within an election timeout stops anyway.
 
+use gameday_algorithms::raft::Loss;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::SimDuration;
@@ -11,7 +12,6 @@ use sim_core::sim::Cx;
 use super::Act;
 use crate::chaos::{Disrupt, Hits, Injection, Settings};
 use crate::consensus::MemberFault;
-use crate::raft::Loss;
 use crate::world::World;
 
 /// Gracefully stops Raft members of the control plane, or of the target's `component`, leader first. One member stops

@@ -4,6 +4,9 @@
 //! The limit is a token bucket that holds one second of traffic and refills evenly. Excess requests fail with
 //! `throttled`, and are retried if the workload's policies say so. Requests in flight are unaffected.
 
+use gameday_algorithms::ids::WorkloadId;
+use gameday_algorithms::policy::limit::{LimitSettings, TokenBucket};
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::sim::Cx;
@@ -12,9 +15,6 @@ use sim_core::{Rate, SettingsError, forward_check};
 use super::Act;
 use crate::chaos::links::Disturbance;
 use crate::chaos::{Build, BuildContext, Disrupt, Hits, Injection, Named, Settings, Target};
-use crate::ids::WorkloadId;
-use crate::policy::limit::{LimitSettings, TokenBucket};
-use crate::support::refuse::refuse;
 use crate::world::World;
 
 /// Rate-limits a workload and rejects the excess requests.

@@ -3,12 +3,12 @@
 //! The run starts on a given day and hour. Intervals between injections are exponentially distributed and count only
 //! business hours, so the time left at closing carries over to the next working day.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, exponential};
-use crate::support::refuse::refuse;
 
 const HOUR: u64 = 3_600_000_000_000;
 const DAY: u64 = 24 * HOUR;
@@ -117,8 +117,9 @@ impl Recur for BusinessHours {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use sim_core::Seed;
+
+    use super::*;
 
     #[test]
     fn injections_fall_in_business_hours_at_the_configured_rate() {

@@ -14,17 +14,16 @@ mod times;
 
 pub use at::At;
 pub use business_hours::{BusinessHours, Day};
+use dyn_clone::DynClone;
 pub use every::Every;
+use gameday_algorithms::support::refuse::refuse;
 pub use monkey::Monkey;
 pub use on::On;
 pub use random::Random;
+use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, strategies};
 pub use times::Times;
 
-use dyn_clone::DynClone;
-use sim_core::{Draw, Rng, SettingsError, SimDuration, Time, strategies};
-
 use super::{Build, BuildContext, Occurrence, Trigger};
-use crate::support::refuse::refuse;
 
 /// A schedule, which decides when a fault is injected.
 ///
@@ -58,7 +57,7 @@ pub trait Settings: Build<dyn Recur> {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self, duration: SimDuration) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check(duration))
+        gameday_algorithms::support::refuse::from_check(self.check(duration))
     }
 
     /// Returns the mean interval between injections, for a recurring time-based schedule.

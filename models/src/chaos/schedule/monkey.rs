@@ -2,12 +2,12 @@
 //!
 //! At 1% per minute with 1,000 replicas, 10 ± 3 are affected per minute, and a replica's mean lifetime is 100 minutes.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, before, check_window, check_within_run};
-use crate::support::refuse::refuse;
 
 /// Per-instance Chaos Monkey: at each interval, selects every candidate independently.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

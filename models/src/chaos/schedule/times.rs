@@ -1,11 +1,11 @@
 //! A schedule with injections at an explicit list of times.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Rng, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Recur, Settings, check_within_run};
-use crate::support::refuse::refuse;
 
 /// Injections at each of these times, in ascending order, as in `Times(["1min", "90s"])`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -18,18 +18,22 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+pub use entries::{Entries, EntryId, EntryState, List};
+pub use evict::{
+    Arc, Clock, Evict, Eviction, Fifo, IncomingEntry, Lfu, Lru, S3Fifo, Settings as EvictionSettings, Sieve, Slru,
+    TwoQ, WTinyLfu,
+};
+use gameday_algorithms::ids::{ReplicaId, ServiceId, TaskId};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Bytes, Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, SimDuration, Time};
-use sim_core::{SettingsError, forward_check, metric};
-
-pub use entries::{Entries, EntryId, EntryState, List};
-pub use evict::{
-    Arc, Clock, Evict, Eviction, Fifo, IncomingEntry, Lfu, Lru, S3Fifo, Settings as EvictionSettings, Sieve, Slru,
-    TwoQ, WTinyLfu,
+use sim_core::{
+    Bytes, Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, SettingsError, SimDuration, Time,
+    forward_check, metric,
 };
 pub use store::{Coalesce, Found, Store, WokenWaiter};
 
@@ -37,9 +41,6 @@ use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, Location, ProcessEvent, Reading,
     Settings, Use,
 };
-use crate::ids::{ReplicaId, ServiceId, TaskId};
-use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
 
 /// A cache of responses, keyed by request key. On a miss, the nested steps fetch the response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -699,13 +700,11 @@ impl ComponentModel for Caches {
 }
 
 #[doc(hidden)]
-#[deprecated(note = "renamed to `IncomingEntry`")]
-pub use self::IncomingEntry as Comes;
-
-#[doc(hidden)]
 #[deprecated(note = "renamed to `EntryState`")]
 pub use self::EntryState as Says;
-
+#[doc(hidden)]
+#[deprecated(note = "renamed to `IncomingEntry`")]
+pub use self::IncomingEntry as Comes;
 #[doc(hidden)]
 #[deprecated(note = "renamed to `WokenWaiter`")]
 pub use self::WokenWaiter as Told;

@@ -9,7 +9,7 @@ use crate::component::Settings;
 
 fn cache(settings: &str) -> Cache {
     let text = format!("#![enable(implicit_some, unwrap_variant_newtypes)] {settings}");
-    let cache: Cache = crate::support::settings::read(&text).unwrap_or_else(|error| panic!("{settings}: {error}"));
+    let cache: Cache = crate::test_settings::read(&text).unwrap_or_else(|error| panic!("{settings}: {error}"));
     cache.check().unwrap_or_else(|error| panic!("{settings}: {error}"));
     cache
 }

@@ -16,12 +16,11 @@
 //!
 //! Not modelled: incremental backups, and backups in which only some records are corrupt.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
 use sim_core::{Draw, Ratio, RequestRng, SettingsError, SimDuration, Time};
-
-use crate::support::refuse::refuse;
 
 /// Backup schedule and restore settings of a database.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

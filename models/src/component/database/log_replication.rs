@@ -604,11 +604,10 @@ fn next_flush(now: Time) -> Time {
 }
 
 #[doc(hidden)]
+pub use self::LogReplicationSettings as Following;
+#[doc(hidden)]
 #[deprecated(note = "renamed to `ShardReplicas`")]
 pub use self::ShardReplicas as Copies;
-
-#[doc(hidden)]
-pub use self::LogReplicationSettings as Following;
 
 #[cfg(test)]
 mod tests {

@@ -1,9 +1,10 @@
 //! The membership of a shard: which service replica hosts each copy of the data, and its state.
 
+use gameday_algorithms::ids::ReplicaId;
+use gameday_algorithms::place::Place;
+
 use super::CopyId;
 use crate::component::Env;
-use crate::ids::ReplicaId;
-use crate::place::Place;
 
 /// One copy of a shard's data, and the service replica that has its disk.
 #[derive(Clone, Copy, Debug)]

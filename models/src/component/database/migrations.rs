@@ -7,6 +7,7 @@
 //!
 //! Not modelled: the contract phase, and the effect of a schema change on other services.
 
+use gameday_algorithms::ids::{ReplicaSetId, ServiceId};
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::strategy::CandidateChange;
@@ -15,7 +16,6 @@ use sim_core::{SimDuration, Time};
 use super::backup::Moment;
 use super::{Data, Due};
 use crate::component::{AccessContext, Env};
-use crate::ids::{ReplicaSetId, ServiceId};
 
 /// A database schema migration that runs before the pods of a new version start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -30,21 +30,23 @@ mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_algorithms::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::RegionId;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Bytes, Draw, RequestRng, SimDuration, Time};
-use sim_core::{SettingsError, forward_check, metric};
+use sim_core::{Bytes, Draw, RequestRng, SettingsError, SimDuration, Time, forward_check, metric};
 
 pub use self::backup::Backup;
-pub use self::migrations::Migration;
-pub use self::persistence::Persistence;
-
 use self::backup::Backups;
 use self::members::{Member, Members};
+pub use self::migrations::Migration;
 use self::migrations::SchemaVersions;
+pub use self::persistence::Persistence;
 use self::replication::{Leader, Replicate, Replication, Serving, Write};
 use self::restore::{Archive, OF_BACKUPS, Step};
 use self::rows::{Lock, Owner, Rows, TransactionId};
@@ -54,10 +56,6 @@ use super::{
     AccessContext, Admission, BuildContext, ComponentModel, DataOwner, Division, EligibleReplicas, Env, HarmSignal,
     Kind, ProcessEvent, Reading, RoutingQuery, Settings, SideEffect, Use,
 };
-use crate::ids::{EndpointId, ReplicaId, ReplicaSetId, ServiceId};
-use crate::outcome::Outcome;
-use crate::place::RegionId;
-use crate::support::refuse::refuse;
 
 /// The index of one replica (one copy of the data) within its shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -903,10 +901,8 @@ impl Data {
 }
 
 #[doc(hidden)]
+pub use self::leaderless as spread;
+#[doc(hidden)]
 pub use self::log_replication as copies;
-
 #[doc(hidden)]
 pub use self::migrations as forms;
-
-#[doc(hidden)]
-pub use self::leaderless as spread;

@@ -11,13 +11,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration, Time};
 
 use super::CopyId;
 use super::log_replication::Position;
-use crate::support::refuse::refuse;
 
 /// Persistence: the data that a replica still has after its process restarts, as in Redis 7.0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

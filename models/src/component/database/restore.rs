@@ -12,13 +12,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use gameday_algorithms::ids::ReplicaId;
 use sim_core::metric_value::Better;
 use sim_core::{SimDuration, Time};
 
 use super::backup::{Backups, Loss, Restoration};
 use super::{DESTROYED, Data, Due, Shard};
 use crate::component::{Env, Kind, Reading};
-use crate::ids::ReplicaId;
 
 /// The metrics that a database with backups reports, after all its others.
 pub(super) const OF_BACKUPS: [Reading; 6] = [

@@ -2,13 +2,13 @@
 //!
 //! Row locks are in `rows.rs`, which is independent of replicas and the network.
 
+use gameday_algorithms::ids::ReplicaId;
+use gameday_algorithms::outcome::Outcome;
 use sim_core::{SimDuration, Time};
 
 use super::rows::TransactionId;
 use super::{ABORTED, Data, Due, IN_DOUBT, Shard, admission_for};
 use crate::component::{AccessContext, Admission, EligibleReplicas, Env};
-use crate::ids::ReplicaId;
-use crate::outcome::Outcome;
 
 impl Data {
     /// Returns the transaction that a task belongs to, directly or through its chain of callers.

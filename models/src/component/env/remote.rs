@@ -8,16 +8,16 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::ids::{ComponentId, ConsensusGroupId, ReplicaId, TaskId};
+use gameday_algorithms::network::{self, Route};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::{Place, Reachability};
 use sim_core::order::Order;
 use sim_core::{EventHandle, SimDuration, Time};
 
 use super::Env;
 use crate::chaos::{Fate, Side, Transmission};
 use crate::component::{AccessContext, Admission, ComponentModel, Host};
-use crate::ids::{ComponentId, ConsensusGroupId, ReplicaId, TaskId};
-use crate::network::{self, Route};
-use crate::outcome::Outcome;
-use crate::place::{Place, Reachability};
 use crate::world::Subsystem;
 
 /// Separates the random draws of the network from those of the component.

@@ -10,6 +10,7 @@
 
 use std::collections::VecDeque;
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
@@ -20,7 +21,6 @@ use super::gpus::{OWN_GPUS, check_guest};
 use super::hardware::{Speed, check_table, look_up};
 use super::servers::{InferenceServer, ServerOutput, Servers};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
-use crate::support::refuse::refuse;
 
 /// A model that serves requests in batches, modelled on Triton's dynamic batcher.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -255,7 +255,7 @@ mod tests {
 
     /// Sends requests at the given times in milliseconds. Returns the start time and size of each batch.
     fn batches(settings: &str, arrivals: &[u64]) -> Vec<(u64, usize)> {
-        let settings: Batcher = crate::support::settings::read(settings).unwrap();
+        let settings: Batcher = crate::test_settings::read(settings).unwrap();
         assert_eq!(settings.check(), Ok(()));
         let mut server = Batches::new(&settings);
         let (mut now, mut begun) = (Time::ZERO, Vec::new());

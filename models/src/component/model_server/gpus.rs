@@ -11,6 +11,9 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::ids::{ReplicaId, TaskId};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
@@ -22,9 +25,6 @@ use crate::component::timer::Timer;
 use crate::component::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, Guest, Kind, ProcessEvent, Reading, Settings, Use,
 };
-use crate::ids::{ReplicaId, TaskId};
-use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
 
 /// The GPUs of each replica, shared by several models and scheduled as in Ollama. A model selects them by name, as in
 /// `on: "gpus"`.

@@ -15,12 +15,12 @@
 //!
 //! Not modelled: the remaining overhead between steps. To use measured times instead, set [`StepTime`].
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, SimDuration};
 
 use super::scheduler::Step;
-use crate::support::refuse::refuse;
 
 /// GPU type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -1,5 +1,6 @@
 //! The LLM component: a language model served on the GPUs of each replica. Behaviour and field names follow vLLM.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
@@ -12,7 +13,6 @@ use super::hardware::{Gpu, Hardware, ModelConfig, Speed, StepTime};
 use super::scheduler::{Limits, Policy, Request, Step};
 use super::servers::{InferenceServer, ServerOutput, Servers};
 use crate::component::{AccessContext, BuildContext, ComponentModel, Footprint, Kind, Reading, Settings, Use};
-use crate::support::refuse::refuse;
 
 /// A large language model (LLM) served on the GPUs of each replica, modelled on vLLM.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::ids::{ReplicaId, TaskId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::Time;
 
 use super::hardware::Speed;
 use crate::component::timer::Timer;
 use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
-use crate::ids::{ReplicaId, TaskId};
-use crate::outcome::Outcome;
 
 /// The speed of a paused process: slow enough that no work finishes, but not zero, so that the remaining work can be
 /// rescaled later.

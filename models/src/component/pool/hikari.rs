@@ -19,9 +19,8 @@
 use sim_core::order::Order;
 use sim_core::{SimDuration, Time};
 
-use super::Pool;
 use super::state::{Act, Connection, PoolState};
-use super::{Event, Rules};
+use super::{Event, Pool, Rules};
 
 /// The pause between opening two connections.
 const PAUSE: SimDuration = SimDuration::from_millis(30);

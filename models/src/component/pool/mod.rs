@@ -18,6 +18,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
@@ -29,7 +30,6 @@ pub use self::pgbouncer::{Bouncer, Mode};
 use self::runtime::{PoolConfig, Pools};
 pub use self::state::{Act, PoolState};
 use super::{BuildContext, ComponentModel, Kind, Reading, Settings, Use};
-use crate::support::refuse::refuse;
 
 /// An input to a pool's state machine. Clients are identified by a `u64`, and connections by a `u32` counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq)]

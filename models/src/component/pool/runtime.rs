@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::connection::ConnectionId;
+use gameday_algorithms::ids::{ReplicaId, ServiceId, SiteId, TaskId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::{Draw, EventHandle, RequestRng, SimDuration, Time};
 
 use super::state::Act;
 use super::{Event, Rules};
 use crate::component::{AccessContext, Admission, BuildContext, ComponentModel, Env, ProcessEvent};
-use crate::connection::ConnectionId;
-use crate::ids::{ReplicaId, ServiceId, SiteId, TaskId};
-use crate::outcome::Outcome;
 use crate::requests::attribution::Kind;
 use crate::requests::workload::RequestClient;
 

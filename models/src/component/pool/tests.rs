@@ -85,12 +85,12 @@ impl<R: Rules> Harness<R> {
 }
 
 fn hikari(settings: &str) -> Harness<HikariCp> {
-    let settings: Pool = crate::support::settings::read(&format!("(to: \"database\", {settings})")).unwrap();
+    let settings: Pool = crate::test_settings::read(&format!("(to: \"database\", {settings})")).unwrap();
     Harness::new(HikariCp::new(&settings, SimDuration::from_secs(30)), settings.max)
 }
 
 fn bouncer(settings: &str) -> Harness<Bouncer> {
-    let settings: PgBouncer = crate::support::settings::read(&format!("(to: \"database\", {settings})")).unwrap();
+    let settings: PgBouncer = crate::test_settings::read(&format!("(to: \"database\", {settings})")).unwrap();
     let reserve = settings.reserve.map_or(0, |reserve| reserve.size);
     let mut harness = Harness::new(Bouncer::new(&settings), settings.max + reserve);
     (1..=9).for_each(|client| _ = harness.send(0, Event::Comes(client)));

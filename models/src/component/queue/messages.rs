@@ -7,6 +7,8 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::ids::{ReplicaId, SiteId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::{SimDuration, Time};
 
 use super::publisher::{Outbox, published_at};
@@ -16,8 +18,6 @@ use super::{
 };
 use crate::component::timer::Timer;
 use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
-use crate::ids::{ReplicaId, SiteId};
-use crate::outcome::Outcome;
 
 /// RabbitMQ's default `heartbeat`: it closes a connection that has been silent for this long.
 const HEARTBEAT_TIMEOUT: SimDuration = SimDuration::from_secs(60);

@@ -16,6 +16,7 @@ pub(super) mod publisher;
 #[cfg(test)]
 mod tests;
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
@@ -27,7 +28,6 @@ pub use self::broker::{Act, Broker, DeadLetterReason};
 use self::messages::Messages;
 pub use self::publisher::Publisher;
 use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, Settings, Use};
-use crate::support::refuse::refuse;
 
 /// A message queue, modelled on RabbitMQ 4.1 and, with a `visibility_timeout`, on Amazon SQS (API 2012-11-05).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -7,6 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_algorithms::ids::ReplicaId;
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
@@ -15,9 +18,6 @@ use sim_core::{SettingsError, SimDuration, Time};
 
 use crate::component::timer::Timer;
 use crate::component::{AccessContext, Admission, Env, Kind, Reading};
-use crate::ids::ReplicaId;
-use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
 
 /// Behaviour of publishers while the broker is slow or unreachable. By default, a request waits until the broker
 /// confirms its message.

@@ -7,7 +7,7 @@ use sim_core::{Draw, Seed, SimDuration, Time};
 use super::{Act, Broker, Overflow, Queue, QueueType, Settings};
 
 fn queue(change: impl FnOnce(&mut Queue)) -> Queue {
-    let mut queue: Queue = crate::support::settings::read(r#"(to: "")"#).expect("all else has a default");
+    let mut queue: Queue = crate::test_settings::read(r#"(to: "")"#).expect("all else has a default");
     change(&mut queue);
     queue
 }
@@ -112,7 +112,7 @@ fn invalid_queue_settings_are_rejected() {
         ("max_priority", "max_priority: Some(0)"),
         ("max_priority", "max_priority: Some(3), queue_type: Quorum"),
     ] {
-        let queue: Queue = crate::support::settings::read(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
+        let queue: Queue = crate::test_settings::read(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
         let error = queue.check().expect_err(settings);
         assert!(error.starts_with(&format!("{field}: ")), "{settings}: {error}");
     }

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::raft::Index;
+use gameday_algorithms::raft::Index;
 
 /// The maximum number of writes per key to remember while no client has observed them. Dropping older ones can only
 /// hide a violation, and never reports a false one.

@@ -18,13 +18,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use gameday_algorithms::ids::{ReplicaId, TaskId};
+use gameday_algorithms::raft::{Input, MemberId};
 use sim_core::rng::{Draw, hash_words};
 use sim_core::{EventHandle, Time};
 
 use super::{CAMPAIGN, Client, EXPIRED, KINDS, LEASE, LEAVES, LOCK, OVERRUN, Stage, StoreState};
 use crate::component::{AccessContext, Env};
-use crate::ids::{ReplicaId, TaskId};
-use crate::raft::{Input, MemberId};
 
 /// A hash salt that separates election keys from request keys.
 const ELECTION: u64 = 0x656c_6563_7469_6f6e;

@@ -25,14 +25,18 @@ mod lock;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gameday_algorithms::ids::{ReplicaId, ServiceId, TaskId};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::raft::check::Rule;
+use gameday_algorithms::raft::{Index, Input, MemberId, Output, Payload, Role, Term};
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
 use sim_core::metric_value::Better;
 use sim_core::rng::{Draw, RequestRng};
 use sim_core::strategy::CandidateChange;
-use sim_core::{EventHandle, SimDuration, Time};
-use sim_core::{SettingsError, forward_check, metric};
+use sim_core::{EventHandle, SettingsError, SimDuration, Time, forward_check, metric};
 
 use self::history::{Histories, OperationResult};
 use self::lock::Locks;
@@ -40,11 +44,6 @@ use super::{
     AccessContext, Admission, BuildContext, ComponentModel, Env, HarmSignal, Kind, ProcessEvent, Reading, Settings, Use,
 };
 use crate::consensus::{ConsensusGroup, RaftGroup};
-use crate::ids::{ReplicaId, ServiceId, TaskId};
-use crate::outcome::Outcome;
-use crate::raft::check::Rule;
-use crate::raft::{Index, Input, MemberId, Output, Payload, Role, Term};
-use crate::support::refuse::refuse;
 
 /// A key-value store replicated with Raft, modelled on etcd 3.4.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

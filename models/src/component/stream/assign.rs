@@ -16,7 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
-
 use sim_core::order::Order;
 
 /// Partition assignment strategy of a consumer group.

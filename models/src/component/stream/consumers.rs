@@ -6,6 +6,8 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::ids::{ReplicaId, SiteId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::{EventHandle, SimDuration, Time};
 
 use super::batch::{Batch, Record};
@@ -18,8 +20,6 @@ use super::{
 };
 use crate::component::queue::publisher::{Outbox, published_at};
 use crate::component::{AccessContext, Admission, ComponentModel, Env, ProcessEvent};
-use crate::ids::{ReplicaId, SiteId};
-use crate::outcome::Outcome;
 
 /// The wake-up for the group's timeouts. Numbers below [`FETCHED`] are partitions whose retry delay has passed.
 const CLOCK: u64 = u64::MAX;

@@ -23,6 +23,7 @@ pub mod log;
 mod tests;
 mod topic;
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::harm::Harm;
@@ -35,7 +36,6 @@ use self::consumers::Consumers;
 use self::log::Commit;
 use super::queue::{Publisher, publisher};
 use super::{BuildContext, ComponentModel, HarmSignal, Kind, Location, Reading, Settings, Use};
-use crate::support::refuse::refuse;
 
 /// A partitioned log read by one consumer group, modelled on Kafka 4.0 with the classic group protocol. A consumer
 /// processes as many partitions at once as it has `workers`; a plain poll loop has `workers: 1`.

@@ -221,8 +221,7 @@ fn invalid_stream_settings_are_rejected() {
         ("session_timeout", r#"partitions: 1, session_timeout: "3s""#),
         ("retry_delay", r#"partitions: 1, retry_delay: "0s""#),
     ] {
-        let stream: Stream =
-            crate::support::settings::read(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
+        let stream: Stream = crate::test_settings::read(&format!(r#"(to: "", {settings})"#)).expect("it can be read");
         let error = stream.check().expect_err(settings);
         assert!(error.starts_with(&format!("{field}: ")), "{settings}: {error}");
     }

@@ -2,8 +2,9 @@
 
 use std::num::NonZeroU64;
 
+use gameday_algorithms::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
+
 use super::{DegradationCause, Kind, Part};
-use crate::ids::{ComponentId, ReplicaSetId, ServiceId, SiteId};
 
 /// The place, site and version each take an id of 16 bits and a flag above it.
 const FIELD_BITS: u32 = 17;

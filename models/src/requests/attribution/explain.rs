@@ -1,12 +1,12 @@
 //! Reads the trails of calls: finds the cause of a slow or failed call, and passes it to the caller.
 
+use gameday_algorithms::ids::{CallId, TaskId, WorkloadId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::sim::Cx;
 use sim_core::{SimDuration, Time};
 
 use super::trail::Delay;
 use super::{Cause, DegradationCause, Kind};
-use crate::ids::{CallId, TaskId, WorkloadId};
-use crate::outcome::Outcome;
 use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Fact, World};

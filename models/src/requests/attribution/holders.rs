@@ -6,12 +6,12 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::ids::{CallId, ServiceId, SiteId, TaskId, WorkloadId};
+use gameday_algorithms::place::RegionId;
 use sim_core::Time;
 use sim_core::sim::Cx;
 
 use super::{Cause, DegradationCause, Kind, Part};
-use crate::ids::{CallId, ServiceId, SiteId, TaskId, WorkloadId};
-use crate::place::RegionId;
 use crate::requests::call::{CallRecord, Origin};
 use crate::world::{Fact, World};
 

@@ -1,11 +1,11 @@
 //! Records delays and failures on the trails of calls, as they happen.
 
+use gameday_algorithms::ids::{CallId, ComponentId, ReplicaId, ServiceId, TaskId};
+use gameday_algorithms::network::Route;
+use gameday_algorithms::outcome::Outcome;
 use sim_core::{SimDuration, Time};
 
 use super::{Cause, DegradationCause, Kind, Part, Trail};
-use crate::ids::{CallId, ComponentId, ReplicaId, ServiceId, TaskId};
-use crate::network::Route;
-use crate::outcome::Outcome;
 use crate::requests::Requests;
 use crate::requests::call::CallRecord;
 use crate::world::World;

@@ -3,14 +3,14 @@
 //! The states are read when resource holders are sampled, and then at every sample until all replicas serve again. Only
 //! changes are kept. A state that starts and ends between two samples is missed.
 
+use gameday_algorithms::ids::{ReplicaId, ServiceId};
+use gameday_algorithms::place::Reachability;
+use gameday_algorithms::support::table::Id;
 use sim_core::{Bytes, Time};
 
-use crate::ids::{ReplicaId, ServiceId};
-use crate::kubernetes::cluster::{Container, PodState};
-use crate::place::Reachability;
+use crate::cluster::{Container, PodState};
 use crate::requests::Requests;
 use crate::service::{Replica, Service};
-use crate::support::table::Id;
 use crate::world::World;
 
 /// A replica is idle if the busiest one started this many times as many requests.

@@ -1,9 +1,9 @@
 //! The record of one call's delays and failures.
 
+use gameday_algorithms::ids::CallId;
 use sim_core::{SimDuration, Time};
 
 use super::Cause;
-use crate::ids::CallId;
 
 /// A delay and its cause, ordered by duration.
 pub(super) type Delay = (SimDuration, Cause);

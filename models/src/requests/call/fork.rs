@@ -3,13 +3,13 @@
 //! A fork is a separate call that starts below the layer that requested it. It passes through the inner layers with its
 //! own timers and retries, like any other call. Its outcome goes to the requesting layer of the original call.
 
+use gameday_algorithms::balance::BackendId;
+use gameday_algorithms::ids::{CallId, PolicyId, TaskId};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::policy::{Settle, To};
 use sim_core::sim::Cx;
 
 use super::{Blame, CallRecord, Origin, apply_effects, policy_context, stop_timer};
-use crate::balance::BackendId;
-use crate::ids::{CallId, PolicyId, TaskId};
-use crate::outcome::Outcome;
-use crate::policy::{Settle, To};
 use crate::requests::Requests;
 use crate::world::{Due, Fact, World};
 
@@ -92,7 +92,7 @@ impl World {
         let state = &mut self.requests.layers[id.index() * self.requests.depth + at];
         let policy = &mut self.requests.plan.sites[call.site].policies[at].policy;
         let context = &mut policy_context(id, call, state, &mut self.requests.effects);
-        match crate::policy::settle(&mut **policy, cx.now, context, outcome, detail) {
+        match gameday_algorithms::policy::settle(&mut **policy, cx.now, context, outcome, detail) {
             Settle::Wait => {}
             Settle::Deliver(delivered) => {
                 stop_timer(cx, state);

@@ -1,12 +1,12 @@
 //! The proxy's queue for calls whose replicas are at their connection limit, or that it holds until one is ready.
 
+use gameday_algorithms::balance::{BackendId, Settled};
+use gameday_algorithms::ids::{CallId, ReplicaId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::sim::Cx;
 use sim_core::{EventHandle, SimDuration, Time};
 
 use super::{Blame, CallRecord, Origin};
-use crate::balance::{BackendId, Settled};
-use crate::ids::{CallId, ReplicaId};
-use crate::outcome::Outcome;
 use crate::requests::attribution::Kind;
 use crate::world::{Due, Event, Fact, World};
 

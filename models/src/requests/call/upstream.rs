@@ -1,11 +1,11 @@
 //! Routes a call to one of its service's upstreams, first by shard and then by version.
 
+use gameday_algorithms::balance::BackendId;
+use gameday_algorithms::ids::CallId;
 use sim_core::sim::Cx;
 
 use super::{Blame, CallRecord, Origin};
-use crate::balance::BackendId;
 use crate::component::{EligibleReplicas, RoutingQuery};
-use crate::ids::CallId;
 use crate::requests::attribution::Repeat;
 use crate::requests::plan::Asks;
 use crate::world::{Due, Fact, World};

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use gameday_algorithms::balance::{Choice, Settled};
+use gameday_algorithms::connection::{
+    Address, BalancingLayer, Caller, ChannelKey, Client, ConnectError, GroupKey, HttpProtocol, NameResolution, Resolver,
+};
+use gameday_algorithms::ids::{CallId, ReplicaId, ServiceId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::{Draw, SimDuration, Time};
 
 use super::Runtime;
 use super::registry::{Action, ClientRoute, is_published};
 use super::runtime::{cause, side};
-use crate::balance::{Choice, Settled};
-use crate::connection::{
-    Address, BalancingLayer, Caller, ChannelKey, Client, ConnectError, GroupKey, HttpProtocol, NameResolution, Resolver,
-};
-use crate::ids::{CallId, ReplicaId, ServiceId};
-use crate::outcome::Outcome;
 use crate::world::Fact;
 
 /// The result of selecting an address for one request.

@@ -1,18 +1,18 @@
 //! The lifecycle of all connections: handshake, timers, draining and closing.
 
+use gameday_algorithms::connection::{
+    Address, BalancingLayer, Client, Closure, ConnectError, Connection, ConnectionId, Deadline, GroupKey, Handshake,
+    HttpProtocol, Owner, Timeouts,
+};
+use gameday_algorithms::ids::{CallId, ReplicaId};
+use gameday_algorithms::network;
+use gameday_algorithms::outcome::{ErrorDetail, Outcome};
+use gameday_algorithms::place::Reachability;
 use sim_core::{Draw, SimDuration, Time};
 
 use super::Runtime;
 use super::registry::Action;
 use super::runtime::cause;
-use crate::connection::{
-    Address, BalancingLayer, Client, Closure, ConnectError, Connection, ConnectionId, Deadline, GroupKey, Handshake,
-    HttpProtocol, Owner, Timeouts,
-};
-use crate::ids::{CallId, ReplicaId};
-use crate::network;
-use crate::outcome::{ErrorDetail, Outcome};
-use crate::place::Reachability;
 use crate::world::Subsystem;
 
 /// The jitter of the maximum age (gRFC A9).

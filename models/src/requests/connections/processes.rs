@@ -1,12 +1,12 @@
 //! The connections of pools and persistent clients, and what the end of a process does to all connections.
 
+use gameday_algorithms::connection::{Client, Closure, Connection, ConnectionId, Owner, Stream};
+use gameday_algorithms::ids::{CallId, ReplicaId, WorkloadId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::SimDuration;
 
 use super::Runtime;
 use super::registry::Action;
-use crate::connection::{Client, Closure, Connection, ConnectionId, Owner, Stream};
-use crate::ids::{CallId, ReplicaId, WorkloadId};
-use crate::outcome::Outcome;
 
 impl Runtime<'_, '_> {
     /// Establishes a connection whose owner has accounted for the handshake, if the replica listens and has room.

@@ -3,20 +3,20 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use sim_core::rng::hash_words;
-use sim_core::{Draw, RequestRng, Seed, Time};
-
-use crate::connection::{
+use gameday_algorithms::connection::{
     Address, Attempts, Caller, ChannelKey, Client, ClientConnections, Connection, ConnectionId, ConnectionStats,
     ConnectionTable, GroupKey, Groups, Leases, Owner, Resolver, ServerConnections, Stream,
 };
-use crate::ids::{CallId, ReplicaId, ServiceId, TaskId};
-use crate::outcome::Outcome;
-use crate::place::Reachability;
+use gameday_algorithms::ids::{CallId, ReplicaId, ServiceId, TaskId};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::Reachability;
+use gameday_algorithms::support::table::Id;
+use sim_core::rng::hash_words;
+use sim_core::{Draw, RequestRng, Seed, Time};
+
 use crate::requests::Requests;
 use crate::requests::call::Origin;
 use crate::service::Servers;
-use crate::support::table::Id;
 
 /// The branch of a request's random stream that selects its client.
 const CLIENT: u64 = 1 << 39;

@@ -1,16 +1,16 @@
 //! The view of the world in which connections run, and the network between their two ends.
 
+use gameday_algorithms::connection::{Address, Client, ConnectError, ConnectionId, ConnectionTable, GroupKey, Owner};
+use gameday_algorithms::ids::{CallId, ReplicaId};
+use gameday_algorithms::network::{Network, Route};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::{NodeId, Place, Reachability, ZoneId};
 use sim_core::sim::Cx;
 use sim_core::{Draw, RequestRng, SimDuration};
 
 use super::registry::Action;
 use crate::chaos::{Fate, Links, Side, Transmission};
-use crate::connection::{Address, Client, ConnectError, ConnectionId, ConnectionTable, GroupKey, Owner};
-use crate::ids::{CallId, ReplicaId};
-use crate::kubernetes::cluster::Cluster;
-use crate::network::{Network, Route};
-use crate::outcome::Outcome;
-use crate::place::{NodeId, Place, Reachability, ZoneId};
+use crate::cluster::Cluster;
 use crate::requests::Requests;
 use crate::requests::attribution::Kind;
 use crate::service::Servers;

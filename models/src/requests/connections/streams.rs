@@ -1,15 +1,15 @@
 //! The path of an attempt through a channel: getting a stream, sending the request, and releasing the stream.
 
+use gameday_algorithms::connection::{
+    ChannelKey, Client, Closure, ConnectError, ConnectionId, GroupKey, HttpProtocol, NameResolution, Slot, Stream,
+};
+use gameday_algorithms::ids::CallId;
+use gameday_algorithms::outcome::{ErrorDetail, Outcome};
 use sim_core::Time;
 
 use super::Runtime;
 use super::registry::{Action, ClientRoute, is_published};
 use super::runtime::cause;
-use crate::connection::{
-    ChannelKey, Client, Closure, ConnectError, ConnectionId, GroupKey, HttpProtocol, NameResolution, Slot, Stream,
-};
-use crate::ids::CallId;
-use crate::outcome::{ErrorDetail, Outcome};
 use crate::requests::attribution::Kind;
 use crate::service::Replica;
 use crate::world::{Event, Fact};

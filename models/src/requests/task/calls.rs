@@ -1,11 +1,11 @@
 //! Makes the downstream calls of a task, and continues the task when they have ended.
 
+use gameday_algorithms::ids::{CallId, ServiceId, SiteId, TaskId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::sim::Cx;
 
 use super::TaskRecord;
 use super::responses::{JoinResult, JoinState};
-use crate::ids::{CallId, ServiceId, SiteId, TaskId};
-use crate::outcome::Outcome;
 use crate::requests::Requests;
 use crate::requests::call::{CallRecord, Origin};
 use crate::requests::failover::Next;

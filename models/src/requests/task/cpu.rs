@@ -1,11 +1,11 @@
 //! Runs the CPU work of tasks, on a worker's own core or through the scheduler of their node.
 
+use gameday_algorithms::ids::{ReplicaId, TaskId};
 use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
+use crate::cluster::{Container, MAIN, PodEvent};
 use crate::cpu::{CgroupId, Job};
-use crate::ids::{ReplicaId, TaskId};
-use crate::kubernetes::cluster::{Container, MAIN, PodEvent};
 use crate::requests::attribution::{Kind, WaitOrFailure};
 use crate::world::{Event, World};
 

@@ -1,14 +1,14 @@
 //! Ends tasks, either with a response to the caller or because their replica has failed.
 
+use gameday_algorithms::ids::{ReplicaId, TaskId};
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::self_healing::Cause;
 use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use super::{IN_TRANSIT, TaskRecord};
 use crate::chaos::Message;
 use crate::component::ProcessEvent;
-use crate::ids::{ReplicaId, TaskId};
-use crate::kubernetes::self_healing::Cause;
-use crate::outcome::Outcome;
 use crate::requests::attribution::Kind;
 use crate::requests::call::Origin;
 use crate::world::{Event, Transit, World};

@@ -4,14 +4,14 @@
 //! The fast path looks them up once in each direction, and falls back to the general path as soon as a request needs
 //! it. Both paths produce the same events, facts and random draws, in the same order.
 
+use gameday_algorithms::balance::{Choice, Settled};
+use gameday_algorithms::ids::{CallId, ReplicaId, TaskId, WorkloadId};
+use gameday_algorithms::outcome::Outcome;
 use sim_core::SimDuration;
 use sim_core::sim::Cx;
 
 use super::TaskRecord;
-use crate::balance::{Choice, Settled};
 use crate::cpu::CgroupId;
-use crate::ids::{CallId, ReplicaId, TaskId, WorkloadId};
-use crate::outcome::Outcome;
 use crate::requests::call::{Blame, CallRecord, Origin, stop_timers};
 use crate::requests::plan::{Op, Position};
 use crate::service::{Replica, Service};
@@ -60,7 +60,7 @@ fn start(
 }
 
 impl World {
-    /// Begins a workload's call and sends it, if all its policies have a [hint](crate::policy::FastPathHint). Returns
+    /// Begins a workload's call and sends it, if all its policies have a [hint](gameday_algorithms::policy::FastPathHint). Returns
     /// false if it needs the general path.
     #[inline(always)]
     pub(crate) fn request_fast_path(

@@ -3,11 +3,11 @@
 //! A step can require all or some calls to succeed, take a majority vote, or try calls in order until one is
 //! acceptable.
 
+use gameday_algorithms::ids::SiteId;
+use gameday_algorithms::outcome::Outcome;
 use sim_core::{Draw, RequestRng};
 
 use super::TaskRecord;
-use crate::ids::SiteId;
-use crate::outcome::Outcome;
 use crate::requests::plan::Wanted;
 
 /// Separates the random stream that judges responses from the request's other streams.

@@ -1,10 +1,10 @@
 //! Runs the steps of a task's endpoint.
 
+use gameday_algorithms::ids::TaskId;
+use gameday_algorithms::outcome::Outcome;
 use sim_core::Draw;
 use sim_core::sim::Cx;
 
-use crate::ids::TaskId;
-use crate::outcome::Outcome;
 use crate::requests::attribution::Kind;
 use crate::requests::call::{CallRecord, Origin};
 use crate::requests::plan::{By, Op, Wanted};

@@ -1,15 +1,15 @@
 //! A task's use of components: entering, leaving, and cleanup if the task ends inside one.
 
+use gameday_algorithms::ids::{CallId, ComponentId, ReplicaId, TaskId};
+use gameday_algorithms::network::Route;
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::place::RegionId;
 use sim_core::Time;
 use sim_core::sim::Cx;
 
 use super::responses::JoinState;
 use super::{ENDPOINT, TaskRecord};
 use crate::component::{AccessContext, Admission};
-use crate::ids::{CallId, ComponentId, ReplicaId, TaskId};
-use crate::network::Route;
-use crate::outcome::Outcome;
-use crate::place::RegionId;
 use crate::requests::Requests;
 use crate::requests::attribution::{Kind, WaitOrFailure};
 use crate::requests::call::Origin;

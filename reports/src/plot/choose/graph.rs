@@ -6,6 +6,7 @@ mod collapse;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use collapse::{Collapsed, Content, Group, Node};
 use sim_core::metric;
 
 use super::Chooser;
@@ -13,7 +14,6 @@ use crate::format;
 use crate::metrics::ranking::{Subject, counted};
 use crate::plot::chart::{Caption, Chart, GraphChart, GraphEdge, GraphNode, NodeStyle};
 use crate::plot::graph::FAILING;
-use collapse::{Collapsed, Content, Group, Node};
 
 impl<'a> Chooser<'a> {
     /// The call graph with call rates and error rates; `None` if only workloads make calls.

@@ -4,11 +4,10 @@ use plotters::style::RGBColor;
 use sim_core::study::{Comparison, Verdict};
 
 use super::{Chooser, TICKS, blank, setting};
-use crate::format;
 use crate::plot::axis::Axis;
 use crate::plot::chart::{Chart, Dot, DotChart, DotGroup};
 use crate::plot::style::{AXIS, BLUE, GREEN, VERMILION};
-use crate::study;
+use crate::{format, study};
 
 /// The maximum number of rows in a chart.
 const ROWS_MAX: usize = 40;

@@ -9,10 +9,9 @@ use sim_core::order::Order;
 use sim_core::results::possible;
 
 use super::{Chooser, TICKS, blank, fitting, is_numeric, parameter_axis, setting, titled, with_unit};
-use crate::format;
 use crate::plot::chart::{Chart, Dot, DotChart, DotGroup, Mark, Measure, ScatterChart};
 use crate::plot::style::BLUE;
-use crate::study;
+use crate::{format, study};
 
 /// The maximum number of rows in a chart, with one row per level of each factor.
 const ROWS_MAX: usize = 40;

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use sim_core::results::Results;
 
 /// Runs a scenario's text.
 pub(crate) fn run(text: String) -> Results {
-    let loaded = scenarios::parse(&Source::new("test.ron", text), Path::new(""));
+    let loaded = gameday_analysis::parse(&Source::new("test.ron", text), Path::new(""));
     let loaded = loaded.unwrap_or_else(|errors| panic!("{}", errors.render(false)));
-    scenarios::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
+    gameday_analysis::run::run(&loaded.scenario, &loaded.inputs, &(), &Default::default()).results
 }
 
 pub(crate) fn value(results: &Results, kind: &str, subject: &str, name: &str) -> f64 {

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 use serde_json::Value;
 use sim_core::harm::Harm;
 use sim_core::results::{DegradedPeriod, Results, Verdict};
@@ -19,7 +19,7 @@ const RUNS: u32 = 60;
 /// The results of the harmed system with these overrides. `None` if they make it invalid.
 fn simulate(case: &Case, set: &[&str]) -> Option<Results> {
     let source = set.iter().try_fold(Source::new("system.ron", &case.harmed), |source, set| source.set(set)).ok()?;
-    Some(crate::support::simulate(&scenarios::parse(&source, Path::new("")).ok()?))
+    Some(crate::support::simulate(&gameday_analysis::parse(&source, Path::new("")).ok()?))
 }
 
 /// The checks that `after` breaks, the kinds of harm that it introduces, and the permanent harm that it increases.

@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use scenarios::study::{CellName, Claim, Fingerprint, Progress, Reason, Record, Request, Share, Store, Work};
+use gameday_experiments::study::{CellName, Claim, Fingerprint, Progress, Reason, Record, Request, Share, Store, Work};
 
 use super::{SPIKE, Subject, is_recommended, reasons};
 

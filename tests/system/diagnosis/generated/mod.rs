@@ -9,9 +9,9 @@ mod system;
 use std::path::Path;
 
 use changes::{DECOYS, Edit};
+use language::Loaded;
+use language::text::Source;
 use rayon::prelude::*;
-use scenarios::Loaded;
-use scenarios::text::Source;
 use sim_core::results::{DegradedPeriod, Results};
 use sim_core::{Draw, Seed};
 use system::{Link, System, pick};
@@ -64,7 +64,7 @@ impl Case {
     /// Parses one of the case's scenarios.
     pub(super) fn load(&self, text: &str) -> Loaded {
         let source = Source::new(format!("generated seed {}", self.seed), text.to_owned());
-        scenarios::parse(&source, Path::new(".")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
+        gameday_analysis::parse(&source, Path::new(".")).unwrap_or_else(|errors| panic!("{}", errors.render(false)))
     }
 
     fn is_right(&self, incident: &DegradedPeriod) -> bool {

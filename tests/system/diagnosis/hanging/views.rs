@@ -1,6 +1,6 @@
 //! Metrics, the health timeline and interactive sessions agree with the incidents.
 
-use scenarios::play::{Command, Session};
+use gameday_experiments::play::{Command, Session};
 use serde_json::Value;
 
 use super::{run, unhealthy};

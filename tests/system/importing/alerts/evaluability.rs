@@ -113,7 +113,7 @@ fn a_check_for_silence_passes_only_if_the_alert_is_evaluable() {
 fn check_warns_beforehand_and_the_number_of_warnings_is_bounded() {
     let warnings = |rules: &[&str]| -> Vec<String> {
         let loaded = load(&file(rules), &[]).unwrap();
-        scenarios::validate::unmeasured(&loaded.inputs).into_iter().map(|warning| warning.message).collect()
+        language::validate::unmeasured(&loaded.inputs).into_iter().map(|warning| warning.message).collect()
     };
     assert_eq!(warnings(&[ERRORS]), [""; 0]);
     assert_eq!(warnings(&[]), ["the rule files have no alerting rules"]);

@@ -148,6 +148,6 @@ fn a_folder_of_rules_is_read_and_no_other_object_is_stored() {
     for (name, bytes) in scratch.files("first") {
         assert!(!String::from_utf8_lossy(&bytes).contains("hunter2"), "{}", name.display());
     }
-    let stored = scenarios::load(scratch.0.join("first/scenario.ron").to_str().unwrap(), &[]).unwrap();
+    let stored = gameday_analysis::load(scratch.0.join("first/scenario.ron").to_str().unwrap(), &[]).unwrap();
     assert_eq!(stored.inputs.alerts(), ["Errors", "Down", "Wide"]);
 }

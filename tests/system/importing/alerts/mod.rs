@@ -10,8 +10,8 @@ mod silence;
 
 use std::path::Path;
 
-use scenarios::Loaded;
-use scenarios::text::Source;
+use language::Loaded;
+use language::text::Source;
 use sim_core::alert::AlertRule;
 use sim_core::results::Results;
 
@@ -34,7 +34,7 @@ fn load(text: &str, overrides: &[&str]) -> Result<Loaded, String> {
     let source = OUTAGE.replace("    faults:", &format!("    monitoring: (rules: [{text:?}]),\n    faults:"));
     let set = |source: Source, setting: &&str| source.set(setting).unwrap_or_else(|error| panic!("{}", error.message));
     let source = overrides.iter().fold(Source::new("outage.ron", &source), set);
-    scenarios::parse(&source, Path::new(".")).map_err(|error| error.to_string())
+    gameday_analysis::parse(&source, Path::new(".")).map_err(|error| error.to_string())
 }
 
 fn run(rules: &[&str], overrides: &[&str]) -> Results {

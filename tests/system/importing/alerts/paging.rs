@@ -87,7 +87,7 @@ fn routes_and_inhibitions_that_cannot_be_simulated_leave_a_check_open() {
         scratch.write("rules.yaml", &file(rules));
         let monitoring = r#"monitoring: (rules: ["rules.yaml"], alertmanager: "alertmanager.yaml")"#;
         let text = OUTAGE.replace("    faults:", &format!("{monitoring}, expect: [({limit})], faults:"));
-        let loaded = scenarios::parse(&scenarios::text::Source::new("outage.ron", &text), &scratch.0).unwrap();
+        let loaded = gameday_analysis::parse(&language::text::Source::new("outage.ron", &text), &scratch.0).unwrap();
         let check = crate::support::simulate(&loaded).checks.remove(0);
         format!("{:?} {}", check.verdict, check.reason).trim().to_owned()
     };

@@ -1,6 +1,6 @@
 //! A check passes only if the real rule would have been as silent, or would have fired too.
 
-use scenarios::schema::Slo;
+use language::schema::Slo;
 
 use super::{ERRORS, check, load, outcomes, run};
 

@@ -181,7 +181,7 @@ fn a_run_warns_if_a_zone_loss_spares_a_single_pod() {
     let warnings = |zone: u32| {
         let fault = format!("faults=[(what: LoseZone, target: (zone: {zone}), when: At(\"0s\"))]");
         let loaded = imported.load(&[r#"regions={ "main": (zones: 3) }"#, &fault]);
-        scenarios::validate::caveats(&loaded.scenario, &loaded.inputs)
+        language::validate::caveats(&loaded.scenario, &loaded.inputs)
     };
     assert!(warnings(0).is_empty());
     assert!(warnings(1)[0].message.contains("api has none in zone 1"));
@@ -199,9 +199,9 @@ fn the_warning_about_a_zone_loss_counts_the_pods_in_that_region() {
                 faults: [(what: LoseZone, target: (region: "west", zone: 1), when: At("1s"))],
             )"#
         );
-        let source = scenarios::text::Source::new("zones.ron", &text);
-        let loaded = scenarios::parse(&source, std::path::Path::new(".")).unwrap();
-        let warnings = scenarios::validate::caveats(&loaded.scenario, &loaded.inputs);
+        let source = language::text::Source::new("zones.ron", &text);
+        let loaded = gameday_analysis::parse(&source, std::path::Path::new(".")).unwrap();
+        let warnings = language::validate::caveats(&loaded.scenario, &loaded.inputs);
         warnings.iter().any(|warning| warning.message.contains("api has none in zone 1"))
     };
     let placements = ["replicas: 2", "replicas: 4", r#"replicas: 1, regions: ["east"]"#];

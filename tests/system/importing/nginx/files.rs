@@ -145,7 +145,7 @@ fn an_outer_proxy_sees_the_statuses_of_an_inner_one() {
     for (edge, expected) in [(edge, 0.0), (site("inner").as_str(), 100.0)] {
         let imported =
             import_with(&[("compose.yaml", compose)], &[("edge.conf", edge), ("inner.conf", &site("alpha"))]);
-        assert!(scenarios::validate::unused_statuses(&imported.load(&[]).scenario).is_empty());
+        assert!(language::validate::unused_statuses(&imported.load(&[]).scenario).is_empty());
         assert_eq!(errors(&imported, &["services.alpha.down=true", r#"workloads.customers.to="edge""#]), expected);
     }
 }

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use scenarios::Loaded;
-use scenarios::text::Source;
+use language::Loaded;
+use language::text::Source;
 
 use super::{assert_near, error_rate, metric};
 use crate::support::simulate;
@@ -17,7 +17,7 @@ fn load(step: &str) -> Result<Loaded, String> {
             "b": (endpoints: {{ "get": [Work("1ms")] }}),
         }}, workloads: {{ "customers": (mix: {{ "proxy/one": 1, "proxy/two": 1 }}, rate: "10/s") }})"#
     );
-    scenarios::parse(&Source::new("proxy.ron", &text), Path::new(".")).map_err(|error| error.to_string())
+    gameday_analysis::parse(&Source::new("proxy.ron", &text), Path::new(".")).map_err(|error| error.to_string())
 }
 
 #[test]

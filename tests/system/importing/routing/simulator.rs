@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use gameday_engine::measure::Measure;
+use language::Loaded;
+use language::layout::Layout;
+use language::text::Source;
 use models::world::World;
-use scenarios::Loaded;
-use scenarios::layout::Layout;
-use scenarios::measure::Measure;
-use scenarios::text::Source;
 use sim_core::{Seed, Sim, Time};
 
 use super::{assert_about, count, failed};
@@ -30,7 +30,7 @@ const MIRROR: &str = r#"Scenario(
 
 fn load(text: &str, overrides: &[&str]) -> Loaded {
     let source = overrides.iter().fold(Source::new("test", text), |source, setting| source.set(setting).unwrap());
-    scenarios::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}"))
+    gameday_analysis::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn a_mirrored_call_neither_delays_nor_fails_its_request() {
 fn a_clone_with_mirrored_calls_in_flight_ends_as_the_original() {
     let loaded = load(MIRROR, &[]);
     assert!(failed(&simulate(&loaded)) < 5.0);
-    let world = scenarios::assemble::assemble(&loaded.scenario, &loaded.inputs, Seed::new(1));
+    let world = gameday_engine::assemble::assemble(&loaded.scenario, &loaded.inputs, Seed::new(1));
     let mut sim = Sim::new(world, Measure::new(&Layout::of(&loaded.scenario)));
     sim.prime(World::start);
     sim.run_until(Time::from_nanos(4_900_000_000));

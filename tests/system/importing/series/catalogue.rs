@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use language::schema::all_metrics;
+use language::series::Exports;
 use monitoring::matcher::{Comparison, Matcher};
 use monitoring::promql::{NoSeries, Selector};
-use scenarios::schema::all_metrics;
-use scenarios::series::Exports;
 
 use super::{CLUSTER, OUTAGE, load, parse, rules, scraped};
 

@@ -105,13 +105,14 @@ fn a_quorum_queue_delivers_two_high_priority_messages_for_each_normal_one() {
 fn check_warns_if_a_single_threaded_poll_loop_would_fall_behind() {
     let warns = |more: &[&str]| {
         let overrides = ["components.orders.partitions=24"].iter().chain(more).map(|text| (*text).to_owned());
-        let warnings = scenarios::warnings(&path("broker-partition.ron"), &overrides.collect::<Vec<_>>()).unwrap();
+        let warnings =
+            gameday_analysis::warnings(&path("broker-partition.ron"), &overrides.collect::<Vec<_>>()).unwrap();
         warnings.render(false).contains("poll loop")
     };
     let slow = r#"services.worker.endpoints.do=[Sleep("250ms")]"#;
     assert!(warns(&[slow]));
     let loaded = load("broker-partition", &["components.orders.partitions=24", slow]);
-    assert_eq!(scenarios::validate::caveats(&loaded.scenario, &loaded.inputs)[0].path, "services.worker");
+    assert_eq!(language::validate::caveats(&loaded.scenario, &loaded.inputs)[0].path, "services.worker");
     assert!(!warns(&[]));
     assert!(!warns(&[slow, "services.worker.workers=1"]));
     assert!(!warns(&[slow, "services.worker.replicas=8"]));

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
-use scenarios::validate::{caveats, connection_hazards};
+use language::text::Source;
+use language::validate::{caveats, connection_hazards};
 
 use super::load;
 
@@ -35,7 +35,7 @@ fn settings_without_an_effect_are_rejected() {
     ];
     for (api, upstreams, workload, expected) in cases {
         let source = Source::new("test", format!("Scenario(name: \"test\", {})", fields(api, upstreams, workload)));
-        let errors = scenarios::parse(&source, Path::new(".")).expect_err(expected).render(false);
+        let errors = gameday_analysis::parse(&source, Path::new(".")).expect_err(expected).render(false);
         assert!(errors.contains(expected), "{errors}");
     }
 }
@@ -107,7 +107,7 @@ fn settings_for_calls_that_always_use_a_pool_are_rejected() {
             }},
             workloads: {{ "users": (to: "web/get", rate: "1/s") }})"#
         );
-        scenarios::parse(&Source::new("test", text), Path::new(".")).err().map(|errors| errors.render(false))
+        gameday_analysis::parse(&Source::new("test", text), Path::new(".")).err().map(|errors| errors.render(false))
     };
     assert!(parse("").is_some_and(|errors| errors.contains("web calls api only through a pool")));
     assert_eq!(parse(r#"Call(to: "api/get")"#), None);

@@ -1,7 +1,7 @@
 //! Manifests whose pods have several containers.
 
+use language::schema::Service;
 use models::pod::container::ContainerKind;
-use scenarios::schema::Service;
 use sim_core::results::Verdict;
 
 use super::{assert_cause, assert_near, load, metric, run};
@@ -19,7 +19,7 @@ fn manifest(name: &str) -> String {
 /// The imported scenario, with the CPU time per request and the request rate replaced.
 fn loaded(manifest: &str, work: &str, rate: &str) -> String {
     let text = try_import(manifest).unwrap().replace(r#"Work("2ms")"#, &format!(r#"Work("{work}")"#));
-    let source = scenarios::text::Source::new("imported", text);
+    let source = language::text::Source::new("imported", text);
     source.set(&format!("workloads.customers.rate={rate}")).unwrap_or_else(|_| panic!("{rate}")).text().to_owned()
 }
 

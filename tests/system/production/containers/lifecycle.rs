@@ -164,6 +164,7 @@ fn alerts_see_the_restarts_of_each_container() {
     };
     scratch.write("rules.yaml", &format!("groups: [{{ name: a, rules: [{}, {}] }}]", rule("logs"), rule("api")));
     let path = format!("{}/container-alerts/s.ron", env!("CARGO_TARGET_TMPDIR"));
-    let results = crate::support::simulate(&scenarios::load(&path, &[]).unwrap_or_else(|error| panic!("{error}")));
+    let results =
+        crate::support::simulate(&gameday_analysis::load(&path, &[]).unwrap_or_else(|error| panic!("{error}")));
     assert_eq!((metric(&results, "alert", "logs", "rang"), metric(&results, "alert", "api", "rang")), (1.0, 0.0));
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use scenarios::text::Source;
+use language::text::Source;
 
 use super::{faults, scenario};
 use crate::support::scratch::Scratch;
@@ -10,7 +10,9 @@ use crate::support::scratch::Scratch;
 #[track_caller]
 fn assert_rejected(service: &str, rest: &str, words: &str) {
     let text = scenario(service, rest);
-    let Err(error) = scenarios::parse(&Source::new("containers", &text), Path::new(".")) else { panic!("{text}") };
+    let Err(error) = gameday_analysis::parse(&Source::new("containers", &text), Path::new(".")) else {
+        panic!("{text}")
+    };
     assert!(error.to_string().contains(words), "{words:?} is not in {error}");
 }
 

@@ -1,6 +1,6 @@
 //! Every fault against every kind of target: it changes the results, or `check` says that it cannot.
 
-use scenarios::Loaded;
+use language::Loaded;
 use sim_core::results::Results;
 
 use crate::support::incidents::path;
@@ -77,12 +77,12 @@ fn differs(healthy: &Results, faulty: &Results) -> bool {
 /// Classifies a fault, or says why its treatment is wrong.
 fn cell(healthy: &Results, fault: &str) -> Result<Cell, String> {
     let (file, overrides) = (path("fault-matrix.ron"), [format!("faults=[({fault}, when: At(\"1s\"))]")]);
-    let loaded: Loaded = match scenarios::load(&file, &overrides) {
+    let loaded: Loaded = match gameday_analysis::load(&file, &overrides) {
         Ok(loaded) => loaded,
         Err(errors) if errors.render(false).contains("E007") => return Ok(Cell::Rejected),
         Err(errors) => return Err(format!("{fault} is malformed: {}", errors.render(false))),
     };
-    let warnings = scenarios::validate::ineffective_faults(&loaded.scenario);
+    let warnings = language::validate::ineffective_faults(&loaded.scenario);
     let is_warned = warnings.iter().any(|warning| warning.message.contains("has no effect"));
     let is_bypassed = warnings.iter().any(|warning| warning.message.contains("does not affect calls"));
     match (is_warned, differs(healthy, &simulate(&loaded))) {

@@ -30,7 +30,7 @@ fn haproxy_fails_requests_at_once_without_a_server() {
 fn holding_by_default_is_a_caveat_unless_the_platform_is_known() {
     let caveats = |overrides: &[&str]| {
         let loaded = load("from-zero", overrides);
-        let found = scenarios::validate::caveats(&loaded.scenario, &loaded.inputs);
+        let found = language::validate::caveats(&loaded.scenario, &loaded.inputs);
         found.into_iter().map(|problem| problem.path).collect::<Vec<_>>()
     };
     assert_eq!(caveats(&[]), ["services.fn.proxy"]);

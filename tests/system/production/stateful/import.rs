@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use language::Loaded;
+use language::text::Source;
 use models::stateful::{PodManagement, StatefulUpdate, VolumeScope};
-use scenarios::Loaded;
-use scenarios::text::Source;
 
 use super::causes;
 use crate::support::incidents::path;
@@ -20,7 +20,7 @@ fn import(manifest: &str, overrides: &[&str]) -> (String, Loaded) {
     let text = import::read(&[file]).unwrap_or_else(|error| panic!("{error}")).scenario("store", &["store.yaml"]);
     let set = |source: Source, change: &&str| source.set(change).unwrap_or_else(|error| panic!("{}", error.message));
     let source = overrides.iter().fold(Source::new("store.ron", text.clone()), set);
-    (text, scenarios::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}")))
+    (text, gameday_analysis::parse(&source, Path::new(".")).unwrap_or_else(|error| panic!("{error}")))
 }
 
 #[test]

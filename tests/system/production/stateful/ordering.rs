@@ -88,7 +88,7 @@ fn only_an_ordered_update_waits_for_min_ready() {
     for (setting, wait, warnings) in [("seed=1", 60, 0), (PARALLEL, 0, 1)] {
         let overrides = ["duration=3min", RELEASE, min_ready, setting];
         assert_at(Timeline::new(&overrides).first(0, 1, is_updated), 60 + 28 + wait);
-        assert_eq!(scenarios::validate::ignored_min_ready(&load(SCENARIO, &overrides).scenario).len(), warnings);
+        assert_eq!(language::validate::ignored_min_ready(&load(SCENARIO, &overrides).scenario).len(), warnings);
     }
 }
 

@@ -2,18 +2,18 @@
 
 use std::path::Path;
 
+use gameday_engine::assemble::assemble;
+use language::Loaded;
+use language::text::Source;
 use models::service::ServiceId;
 use models::world::World;
-use scenarios::Loaded;
-use scenarios::assemble::assemble;
-use scenarios::text::Source;
 use sim_core::{Seed, Sim, SimDuration, Time};
 
 use super::metric;
 use crate::support;
 
 fn parse(text: &str) -> Loaded {
-    let loaded = scenarios::parse(&Source::new("recorded.ron", text), Path::new(&support::incidents::path("")));
+    let loaded = gameday_analysis::parse(&Source::new("recorded.ron", text), Path::new(&support::incidents::path("")));
     loaded.unwrap_or_else(|problems| panic!("{}", problems.render(false)))
 }
 

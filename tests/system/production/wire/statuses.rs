@@ -24,7 +24,7 @@ struct System<'a> {
 }
 
 impl System<'_> {
-    fn load(self) -> Result<scenarios::Loaded, String> {
+    fn load(self) -> Result<language::Loaded, String> {
         let System { users, gateway, call, api, rest } = self;
         let text = format!(
             r#"Scenario(name: "Statuses", duration: "4s",
@@ -35,7 +35,8 @@ impl System<'_> {
                 }},
                 workloads: {{ "users": (to: "gateway/get", rate: "100/s", policies: [{users}]) }}, {rest})"#
         );
-        scenarios::load_from(&mut text.as_bytes(), "statuses.ron", &[]).map_err(|problems| problems.render(false))
+        gameday_analysis::load_from(&mut text.as_bytes(), "statuses.ron", &[])
+            .map_err(|problems| problems.render(false))
     }
 
     fn run(self) -> Results {
@@ -181,7 +182,7 @@ fn invalid_statuses_are_reported() {
 fn statuses_that_nothing_selects_on_get_a_warning() {
     let warnings = |users: &str| {
         let system = System { users, gateway: "statuses: (dependency: Nginx)", api: HEALTHY, ..System::default() };
-        scenarios::validate::unused_statuses(&system.load().unwrap().scenario).len()
+        language::validate::unused_statuses(&system.load().unwrap().scenario).len()
     };
     assert_eq!((warnings("Retry()"), warnings(&retry("GatewayError"))), (1, 0));
     assert_eq!(warnings(&retry("ConnectFailure, Timeout")), 1);

@@ -7,8 +7,9 @@ use crate::Reading;
 use crate::kubernetes::Object;
 use crate::kubernetes::mesh::{positive_count, positive_seconds};
 use crate::origin::Sourced;
-use crate::system::{Algorithm, Balancing, ConnectionPool, OutlierDetection, RetryOn, RetryPolicy, RouteRule};
-use crate::system::{TrafficPolicy, Warmup};
+use crate::system::{
+    Algorithm, Balancing, ConnectionPool, OutlierDetection, RetryOn, RetryPolicy, RouteRule, TrafficPolicy, Warmup,
+};
 use crate::yaml::{Node, ParseError};
 
 const PRODUCT: &str = "Envoy Gateway";

@@ -5,8 +5,10 @@ use crate::Reading;
 use crate::kubernetes::mesh::{percentage, positive_count, positive_seconds};
 use crate::kubernetes::{Object, labels};
 use crate::origin::Sourced;
-use crate::system::{Algorithm, Balancing, ConnectionPool, DestinationRule, OutlierDetection, PortPolicies, Subset};
-use crate::system::{TrafficPolicy, Warmup};
+use crate::system::{
+    Algorithm, Balancing, ConnectionPool, DestinationRule, OutlierDetection, PortPolicies, Subset, TrafficPolicy,
+    Warmup,
+};
 use crate::yaml::{Node, ParseError};
 
 /// The largest hash ring that Envoy and a scenario accept.

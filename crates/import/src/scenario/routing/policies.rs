@@ -5,8 +5,9 @@ use crate::ron::{Entry, cite, element, field, fields, left_out, list, plain, set
 use crate::scenario::baseline::LoadLimits;
 use crate::scenario::span;
 use crate::scenario::values::IDEMPOTENT_ONLY;
-use crate::system::{Cluster, ConnectionPool, Protocol, RateLimit, RetryOn, RetryPolicy, RouteRule};
-use crate::system::{Leg, ResolvedRoute, Workload};
+use crate::system::{
+    Cluster, ConnectionPool, Leg, Protocol, RateLimit, ResolvedRoute, RetryOn, RetryPolicy, RouteRule, Workload,
+};
 
 /// Istio's value for a limit that is not set.
 const UNLIMITED: u32 = u32::MAX;

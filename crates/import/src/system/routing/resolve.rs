@@ -3,8 +3,9 @@
 //! Follows Istio 1.32's pilot (`networking/core/route/route.go`) for the order of rules and for their callers.
 
 use super::match_index::MatchIndex;
-use super::{Backend, Membership, Protocol, RequestMatch, RetryPolicy, RouteRule, RouteTable, Router};
-use super::{Service, TrafficPolicy};
+use super::{
+    Backend, Membership, Protocol, RequestMatch, RetryPolicy, RouteRule, RouteTable, Router, Service, TrafficPolicy,
+};
 use crate::kubernetes::namespaces_match;
 use crate::origin::{Origin, Sourced};
 use crate::system::{System, Workload};

@@ -1,9 +1,10 @@
 //! Tests of the shorthand forms of cluster settings, in files, `--set` and `explain`.
 
+use models::scale::Autoscaler;
+
 use super::*;
 use crate::schema::Scenario;
 use crate::text::write_explained;
-use models::scale::Autoscaler;
 
 fn read(text: &str, overrides: &[&str]) -> Scenario {
     let source = overrides.iter().fold(Source::new("shop.ron", text), |source, set| source.set(set).unwrap());

@@ -5,11 +5,10 @@
 
 mod calls;
 
-use super::aggregate;
 use super::binary::Operator;
 use super::expression::{Expression, Grouping, Kind, Matching, Side};
 use super::lex::{self, Token};
-use super::{ParseError, Query, Selector};
+use super::{ParseError, Query, Selector, aggregate};
 use crate::matcher::{Comparison, Matcher, re2};
 
 /// The maximum number of subexpressions. It prevents stack overflow, and is far above any hand-written query.

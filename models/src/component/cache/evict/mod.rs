@@ -17,23 +17,22 @@ mod slru;
 mod two_q;
 mod w_tiny_lfu;
 
-use dyn_clone::DynClone;
-use sim_core::{Ratio, SettingsError};
-
 pub use arc::Arc;
 pub use clock::Clock;
+use dyn_clone::DynClone;
 pub use fifo::Fifo;
 pub use lfu::Lfu;
 pub use lru::Lru;
 pub use s3_fifo::S3Fifo;
 pub use sieve::Sieve;
+use sim_core::{Ratio, SettingsError};
 pub use slru::Slru;
 pub use two_q::TwoQ;
 pub use w_tiny_lfu::WTinyLfu;
 
 use super::entries::{Entries, EntryId, List};
 
-crate::plugin::open_strategies! {
+gameday_algorithms::plugin::open_strategies! {
     /// Eviction policy: selects the entry to remove when a cache is full.
     pub enum Eviction: Settings {
         /// Least recently used (LRU): evicts the entry that has gone unused for longest.
@@ -68,7 +67,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        gameday_algorithms::support::refuse::from_check(self.check())
     }
 
     /// Builds the policy from validated settings.

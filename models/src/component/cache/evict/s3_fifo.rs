@@ -6,12 +6,12 @@
 //!
 //! Source: Yang, Zhang, Qiu, Yue, Rashmi, "FIFO queues are all you need for cache eviction", SOSP 2023.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
-use crate::support::refuse::refuse;
 
 /// S3-FIFO: new entries pass through a small FIFO queue, which quickly evicts one-off keys.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -7,12 +7,12 @@
 //! Source: Karedla, Love, Wherry, "Caching strategies to improve disk system performance", 1994. More than two segments
 //! are used in Facebook's photo caches (Huang et al., SOSP 2013).
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{SettingsError, forward_check};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings};
-use crate::support::refuse::refuse;
 
 /// Segmented LRU: each hit promotes an entry by one segment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -6,12 +6,12 @@
 //!
 //! Source: Johnson, Shasha, "2Q: A Low Overhead High Performance Buffer Management Replacement Algorithm", VLDB 1994.
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
-use crate::support::refuse::refuse;
 
 /// 2Q: new entries pass through a FIFO queue, and enter the main LRU list if requested after leaving it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -12,13 +12,13 @@
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Ratio, SettingsError, forward_check};
 
 use super::slru::Segments;
 use super::{Entries, EntryId, Evict, IncomingEntry, List, Settings, part};
-use crate::support::refuse::refuse;
 
 /// W-TinyLFU: admits a new entry only if it is requested more often than the entry it would evict.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

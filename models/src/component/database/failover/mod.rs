@@ -13,15 +13,14 @@ mod manual;
 mod raft;
 mod redis_cluster;
 
-use dyn_clone::DynClone;
-use sim_core::{RequestRng, SettingsError, Time, strategies};
-
 pub use after::After;
+use dyn_clone::DynClone;
 pub(super) use lease::LeaderRace;
 pub use lease::Lease;
 pub use manual::Manual;
 pub use raft::Raft;
 pub use redis_cluster::RedisCluster;
+use sim_core::{RequestRng, SettingsError, Time, strategies};
 
 use super::CopyId;
 
@@ -50,7 +49,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        gameday_algorithms::support::refuse::from_check(self.check())
     }
 
     /// Returns the name of the `Store` component that holds the leader lock, if a store elects the leader.

@@ -1,24 +1,24 @@
 //! Failover by Raft election: the followers elect a new leader when their election timeout expires.
 //!
-//! The election time is sampled by running a [`Group`](crate::raft::group) of the same size, crashing its leader and
+//! The election time is sampled by running a [`Group`](gameday_algorithms::raft::group) of the same size, crashing its leader and
 //! measuring the time until it has a new one. The winner has every write that reached a majority, so no acknowledged
 //! write is lost with `synchronous: Majority`. No leader is elected unless a majority of the replicas is reachable.
 
 use std::ops::RangeInclusive;
 
+use gameday_algorithms::raft::Loss;
+use gameday_algorithms::raft::group::{Group, GroupSettings};
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Draw, RequestRng, Seed, SettingsError, SimDuration, Time, forward_check};
 
 use super::{Promote, Settings, Verdict, View};
-use crate::raft::Loss;
-use crate::raft::group::{Group, GroupSettings};
-use crate::support::refuse::refuse;
 
 /// Failover by Raft election, with these heartbeat and election settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Raft(pub crate::raft::Settings);
+pub struct Raft(pub gameday_algorithms::raft::Settings);
 
 /// How long the sample group runs before its leader is crashed.
 const AGE: SimDuration = SimDuration::from_secs(600);
@@ -52,7 +52,7 @@ impl Settings for Raft {
 
 #[derive(Clone)]
 struct Election {
-    raft: crate::raft::Settings,
+    raft: gameday_algorithms::raft::Settings,
     /// The time at which the running election ends, if there is one.
     ends: Option<Time>,
 }

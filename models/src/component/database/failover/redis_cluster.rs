@@ -210,7 +210,7 @@ mod tests {
     }
 
     fn redis() -> RedisCluster {
-        crate::support::settings::read("(node_timeout: \"5s\")").expect("the rest has defaults")
+        crate::test_settings::read("(node_timeout: \"5s\")").expect("the rest has defaults")
     }
 
     #[test]

@@ -7,13 +7,14 @@
 //! Not modelled: split brain, where an unfenced former leader keeps accepting writes from the clients that can reach
 //! it. Such writes fail here, as if the leader had stepped down.
 
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::order::Order;
 use sim_core::strategy::CandidateChange;
-use sim_core::{Bytes, RequestRng, SimDuration, Time};
-use sim_core::{SettingsError, forward_check, metric};
+use sim_core::{Bytes, RequestRng, SettingsError, SimDuration, Time, forward_check, metric};
 
 use super::super::CopyId;
 use super::super::failover::{After, Candidate, Failover, LeaderRace, Promote, Verdict, View};
@@ -24,8 +25,6 @@ use super::{Ended, Read, Replicate, Serving, Settings, Write};
 use crate::component::database::restore::{OF_BACKUPS, with_backup_metrics};
 use crate::component::database::{COMMON, OF_ROWS};
 use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading, SideEffect};
-use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
 
 /// Single-leader (primary and standby) replication: one replica accepts all writes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -5,16 +5,15 @@ mod leader;
 mod quorum;
 
 use dyn_clone::DynClone;
-use sim_core::strategy::CandidateChange;
-use sim_core::{Bytes, RequestRng, SettingsError, SimDuration, Time, strategies};
-
+use gameday_algorithms::outcome::Outcome;
 pub use leader::{Leader, Reads};
 pub use quorum::Quorum;
+use sim_core::strategy::CandidateChange;
+use sim_core::{Bytes, RequestRng, SettingsError, SimDuration, Time, strategies};
 
 use super::CopyId;
 use super::members::Members;
 use crate::component::{AccessContext, EligibleReplicas, Env, Reading};
-use crate::outcome::Outcome;
 
 strategies! {
     /// Replication strategy: how the replicas of a shard are kept in sync.
@@ -33,7 +32,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        gameday_algorithms::support::refuse::from_check(self.check())
     }
 
     /// Returns candidate changes to these settings, with paths relative to them.

@@ -4,12 +4,13 @@
 //! [`LeaderlessState`] tracks which replicas have each write. This module connects it to the simulated replicas and
 //! network.
 
+use gameday_algorithms::outcome::Outcome;
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Better;
 use sim_core::strategy::CandidateChange;
-use sim_core::{RequestRng, SimDuration, Time};
-use sim_core::{SettingsError, forward_check, metric};
+use sim_core::{RequestRng, SettingsError, SimDuration, Time, forward_check, metric};
 
 use super::super::CopyId;
 use super::super::leaderless::{LeaderlessState, LinkDelays};
@@ -19,8 +20,6 @@ use super::{Read, Replicate, Settings, Write};
 use crate::component::database::COMMON;
 use crate::component::database::restore::{OF_BACKUPS, with_backup_metrics};
 use crate::component::{AccessContext, EligibleReplicas, Env, Kind, Reading};
-use crate::outcome::Outcome;
-use crate::support::refuse::refuse;
 
 /// Leaderless (Dynamo-style) quorum replication: any replica accepts reads and writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -18,19 +18,17 @@ mod table;
 mod tests;
 mod whole;
 
-use dyn_clone::DynClone;
-use sim_core::rng::hash_words;
-use sim_core::{Bytes, RequestRng, SettingsError, Time, strategies};
-
 pub use by_region::ByRegion;
+use dyn_clone::DynClone;
+use gameday_algorithms::support::refuse::refuse;
 pub use modulo::Modulo;
 pub use ranges::Ranges;
+use sim_core::rng::hash_words;
+use sim_core::{Bytes, RequestRng, SettingsError, Time, strategies};
 pub use slots::Slots;
+use table::Table;
 pub use table::{Held, Move, Range};
 pub use whole::Whole;
-
-use crate::support::refuse::refuse;
-use table::Table;
 
 strategies! {
     /// Sharding strategy: how the keys of a database are divided among shards.
@@ -63,7 +61,7 @@ pub trait Settings {
 
     /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
     fn validate(&self) -> Result<(), SettingsError> {
-        crate::support::refuse::from_check(self.check())
+        gameday_algorithms::support::refuse::from_check(self.check())
     }
 
     /// Whether the strategy rebalances data between shards automatically. If so, [`Shards::due`] is polled

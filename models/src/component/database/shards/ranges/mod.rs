@@ -13,6 +13,7 @@ mod load;
 
 use std::collections::BTreeMap;
 
+use gameday_algorithms::support::refuse::refuse;
 use schema_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::{Bytes, Rate, RequestRng, SettingsError, Time, forward_check};
@@ -21,7 +22,6 @@ use self::balance::{Load, migration};
 use self::load::Decider;
 use super::table::{Held, Layout, Range, Table};
 use super::{Data, Divide, Due, Settings, Shards, check_shards, hash};
-use crate::support::refuse::refuse;
 
 /// Range sharding: divides keys into contiguous ranges that split and move between shards.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

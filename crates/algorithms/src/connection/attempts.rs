@@ -1,0 +1,63 @@
+//! What a channel remembers about the earlier attempts of a call.
+
+use super::Address;
+use super::table::get_or_grow;
+use crate::ids::CallId;
+
+#[derive(Clone, Debug, Default)]
+struct History {
+    call: Option<CallId>,
+    /// The address of the latest attempt, if the client selected it.
+    latest: Option<Address>,
+    avoided: Vec<Address>,
+    /// The number of the attempt that is a transparent retry.
+    resent: Option<u32>,
+}
+
+/// The histories of calls, by the call's slot. A later call in the same slot replaces the history.
+#[derive(Clone, Default)]
+#[doc(hidden)]
+pub struct Attempts(Vec<History>);
+
+impl Attempts {
+    fn history(&mut self, call: CallId) -> &mut History {
+        let history = get_or_grow(&mut self.0, call.index());
+        if history.call.replace(call) != Some(call) {
+            (history.latest, history.resent) = (None, None);
+            history.avoided.clear();
+        }
+        history
+    }
+
+    pub fn record(&mut self, call: CallId, to: Address) {
+        self.history(call).latest = Some(to);
+    }
+
+    /// Makes later attempts of a call avoid the address of its latest one.
+    pub fn avoid_latest(&mut self, call: CallId) {
+        let history = self.history(call);
+        history.avoided.extend(history.latest.take());
+    }
+
+    /// Makes a hedge avoid what its call avoids, and with `elsewhere` also the address that its call uses.
+    pub fn fork(&mut self, call: CallId, fork: CallId, elsewhere: bool) {
+        let History { latest, mut avoided, .. } = self.history(call).clone();
+        avoided.extend(latest.filter(|_| elsewhere));
+        self.history(fork).avoided = avoided;
+    }
+
+    pub fn avoided(&self, call: CallId) -> &[Address] {
+        match self.0.get(call.index()) {
+            Some(history) if history.call == Some(call) => &history.avoided,
+            _ => &[],
+        }
+    }
+
+    /// Returns whether gRPC resends an attempt that the server has refused. It does so only once (gRFC A6).
+    pub fn resend(&mut self, call: CallId, attempt: u32) -> bool {
+        let history = self.history(call);
+        let is_first = history.resent != Some(attempt);
+        history.resent = is_first.then_some(attempt + 1);
+        is_first
+    }
+}

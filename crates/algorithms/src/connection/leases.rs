@@ -1,0 +1,77 @@
+//! Which task has borrowed which connection of a pool. A task can hold several, from nested uses.
+
+use super::ConnectionId;
+use super::table::get_or_grow;
+use crate::ids::TaskId;
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Lease {
+    holder: Option<TaskId>,
+    /// The connection that the holder borrowed before this one and still has.
+    before: Option<ConnectionId>,
+    /// Whether an abandoned response may still arrive, which makes the connection unusable for others.
+    is_tainted: bool,
+}
+
+/// The leases of all pooled connections.
+#[derive(Clone, Default)]
+#[doc(hidden)]
+pub struct Leases {
+    /// The lease of each connection, indexed by the connection's slot.
+    leases: Vec<Lease>,
+    /// The connection that each task borrowed last, by the task's slot.
+    latest: Vec<Option<ConnectionId>>,
+}
+
+impl Leases {
+    /// Whether no connection was ever lent.
+    #[inline]
+    pub fn is_unused(&self) -> bool {
+        self.latest.is_empty()
+    }
+
+    pub fn lend(&mut self, id: ConnectionId, task: TaskId) {
+        let before = self.held_by(task).next();
+        let lease = get_or_grow(&mut self.leases, id.index());
+        (lease.holder, lease.before) = (Some(task), before);
+        *get_or_grow(&mut self.latest, task.index()) = Some(id);
+    }
+
+    /// The connections that a task holds, the latest first.
+    pub fn held_by(&self, task: TaskId) -> impl Iterator<Item = ConnectionId> {
+        let latest = self.latest.get(task.index()).copied().flatten();
+        let latest = latest.filter(|id| self.leases[id.index()].holder == Some(task));
+        std::iter::successors(latest, |id| self.leases[id.index()].before)
+    }
+
+    /// Records that the holder has abandoned a response.
+    pub fn taint(&mut self, id: ConnectionId) {
+        self.leases[id.index()].is_tainted = true;
+    }
+
+    /// Taints the connections of the tasks that have died.
+    pub fn taint_held_by(&mut self, has_died: impl Fn(TaskId) -> bool) {
+        self.leases.iter_mut().for_each(|lease| lease.is_tainted |= lease.holder.is_some_and(&has_died));
+    }
+
+    /// Ends a lease, if there is one. Returns false if the connection is tainted.
+    pub fn take_back(&mut self, id: ConnectionId) -> bool {
+        let Some(&Lease { holder, before, is_tainted }) = self.leases.get(id.index()) else { return true };
+        if let Some(task) = holder {
+            let next = self.held_by(task).find(|next| self.leases[next.index()].before == Some(id));
+            match next {
+                Some(next) => self.leases[next.index()].before = before,
+                None => self.latest[task.index()] = before,
+            }
+            self.leases[id.index()].holder = None;
+        }
+        !is_tainted
+    }
+
+    /// Forgets a connection, so that its slot can be reused.
+    pub fn remove(&mut self, id: ConnectionId) {
+        if !self.take_back(id) {
+            self.leases[id.index()].is_tainted = false;
+        }
+    }
+}

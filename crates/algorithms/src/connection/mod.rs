@@ -1,0 +1,40 @@
+//! Connections: HTTP/1.1 keep-alive, HTTP/2 and gRPC channels, the connections of pools, and persistent clients.
+//!
+//! One table holds the connections of channels, pools and persistent clients. A *channel* is the set of connections
+//! from one client process to one service. They form *groups*: one for the whole service with L4 balancing, and one per
+//! replica with L7 balancing. A call occupies one *stream* of a connection, and HTTP/1.1 has a single stream.
+//!
+//! The rules follow gRFCs A6 (transparent retry), A9 (maximum age, idle time) and A62 (failing fast), grpc-go's backoff
+//! and DNS resolver, Envoy's connection pools, and nginx's upstream keepalive module and `ngx_drain_connections`. This
+//! module has the settings and the pure state; `requests/connections` runs them.
+//!
+//! Not modelled: the CPU cost of TLS, flow control, head-of-line blocking, the accept queue and port exhaustion.
+
+mod attempts;
+mod groups;
+mod leases;
+mod resolver;
+mod settings;
+mod state;
+mod stats;
+mod table;
+
+#[doc(hidden)]
+pub use attempts::Attempts;
+#[doc(hidden)]
+pub use groups::{ConnectError, Groups, Slot};
+#[doc(hidden)]
+pub use leases::Leases;
+#[doc(hidden)]
+pub use resolver::Resolver;
+pub use settings::{
+    BalancingLayer, Caller, ClientConnections, HttpProtocol, KeepalivePing, NameResolution, ReuseOrder,
+    ServerConnections,
+};
+#[doc(hidden)]
+pub use state::{
+    Address, ChannelKey, Client, Closure, Connection, ConnectionId, Deadline, GroupKey, Handshake, Owner, Timeouts,
+};
+pub use stats::ConnectionStats;
+#[doc(hidden)]
+pub use table::{ConnectionTable, Stream};

@@ -1,0 +1,83 @@
+//! A client's cache of the addresses of a service.
+
+use std::sync::Arc;
+
+use sim_core::{SimDuration, Time};
+
+use super::{Address, ClientConnections, HttpProtocol, NameResolution};
+
+/// grpc-go's `MinResolutionRate`.
+const GRPC_RESOLUTION_INTERVAL: SimDuration = SimDuration::from_secs(30);
+
+/// The addresses from a client's latest lookup, and its position among them.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct Resolver {
+    addresses: Arc<[Address]>,
+    cursor: usize,
+    /// The number of consecutive addresses that have failed.
+    failed: usize,
+    resolved: Time,
+    expires: Time,
+}
+
+impl Resolver {
+    /// The result of a lookup at `now`. The client starts at the position `first`, because DNS servers shuffle records.
+    pub fn new(now: Time, addresses: Arc<[Address]>, first: usize, resolve: NameResolution) -> Resolver {
+        let expires = match resolve {
+            _ if addresses.is_empty() => now,
+            NameResolution::Every(ttl) => now + ttl,
+            _ => Time::MAX,
+        };
+        Resolver { cursor: first % addresses.len().max(1), addresses, failed: 0, resolved: now, expires }
+    }
+
+    /// Replaces the addresses with those of a later lookup. The count of failures is kept, or a client whose lookups
+    /// are faster than its attempts would never finish trying them.
+    pub fn update(&mut self, later: Resolver) {
+        *self = Resolver { failed: self.failed, ..later };
+    }
+
+    /// Whether the next call needs a lookup.
+    pub fn has_expired(&self, now: Time) -> bool {
+        self.expires <= now
+    }
+
+    pub fn addresses(&self) -> &[Address] {
+        &self.addresses
+    }
+
+    /// The address for a new connection with L4 balancing.
+    pub fn current(&self) -> Option<Address> {
+        self.addresses.get(self.cursor).copied()
+    }
+
+    /// The next address in round-robin order.
+    pub fn advance(&mut self) -> Option<Address> {
+        let address = self.current()?;
+        self.cursor = (self.cursor + 1) % self.addresses.len();
+        Some(address)
+    }
+
+    pub fn connected(&mut self) {
+        self.failed = 0;
+    }
+
+    /// Moves past an address that has failed, with L4 balancing. Returns false once all have failed in turn.
+    pub fn skip(&mut self, address: Address) -> bool {
+        if self.current() == Some(address) {
+            self.advance();
+        }
+        self.failed = if self.failed + 1 < self.addresses.len() { self.failed + 1 } else { 0 };
+        self.failed > 0
+    }
+
+    /// Records that a connection has closed or failed.
+    pub fn disconnected(&mut self, settings: &ClientConnections) {
+        if settings.resolve == NameResolution::OnReconnect {
+            let is_grpc = settings.protocol == HttpProtocol::Grpc;
+            let interval = if is_grpc { GRPC_RESOLUTION_INTERVAL } else { SimDuration::ZERO };
+            self.expires = self.expires.min(self.resolved + interval);
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! The Kubernetes cluster autoscaler: adds nodes for pending pods and removes unneeded nodes.
+//!
+//! [`ClusterAutoscaler::step`] takes the current state and returns the actions to perform. It decides where a pod would
+//! fit by running the scheduler's filters on copies of the [`Cluster`](crate::kubernetes::schedule::Cluster).
+//!
+//! Follows cluster autoscaler 1.31, except for `eligibility`. Not modelled: accelerators, balancing similar node
+//! groups, and pods whose local storage blocks scale-down.
+
+mod autoscaler;
+mod eligibility;
+mod estimate;
+mod expander;
+mod pending;
+mod removal;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod unneeded;
+mod utilization;
+mod view;
+
+pub use autoscaler::{ClusterAutoscaler, UNREMOVABLE_RECHECK_TIME};
+pub use eligibility::{Ineligible, eligible};
+pub use estimate::{Estimate, PodGroup, estimate};
+pub use expander::{Expand, Expander, LeastNodes, LeastWaste, MostPods, Offer, Price, Random};
+pub use settings::ClusterAutoscalerSettings;
+pub use unneeded::{PoolSize, Removable, Unneeded};
+#[doc(hidden)]
+pub use utilization::LONG_TERMINATING_EXTRA;
+pub use utilization::{Utilization, utilization};
+#[doc(hidden)]
+pub use view::Zones;
+pub use view::{Action, NodeView, Pool, PoolId, Starting, View};

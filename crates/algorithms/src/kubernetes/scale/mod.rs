@@ -1,0 +1,207 @@
+//! Autoscalers: decide how many replicas a deployment should have.
+//!
+//! Once per period, an autoscaler receives a [`Reading`] and returns a [`Decision`]. It has no access to the engine or
+//! the cluster. The caller turns the decision into a command, and later readings show the effect. Like the real
+//! controllers, an autoscaler assumes that its decisions are applied.
+
+mod bounds;
+mod decision;
+pub mod hpa;
+mod kpa;
+mod predictive;
+mod queue_length;
+mod reading;
+mod scheduled;
+mod threshold;
+mod unscaled;
+
+pub use bounds::Bounds;
+pub use decision::{Decision, Forecast, Reason};
+use dyn_clone::DynClone;
+pub use hpa::Hpa;
+pub use kpa::Kpa;
+pub use predictive::{History, Predictive};
+pub use queue_length::QueueLength;
+pub use reading::{ContainerReading, PodReading, PodSample, Reading, Signal};
+pub use scheduled::{Scheduled, Window};
+use sim_core::strategy::CandidateChange;
+use sim_core::{RequestRng, SettingsError, SimDuration, Time};
+pub use threshold::{MemoryThresholds, Step, Threshold};
+pub use unscaled::Unscaled;
+
+use crate::script::ScriptedAutoscaler;
+use crate::traffic::Traces;
+
+/// An autoscaling algorithm: decides how many replicas a deployment should have.
+///
+/// An implementation must be deterministic, and must implement `Clone` so that the simulation can be copied. Attach it
+/// to a replica set with `World::set_autoscaler`. To make it available in scenario files, implement [`Settings`] and
+/// register it as a [plug-in](crate::plugin).
+pub trait Scale: DynClone {
+    /// Returns the desired replica count at simulated time `now`. Called once per [`period`](Self::period).
+    ///
+    /// The caller does not clamp the result, so the implementation must apply its own minimum and maximum. A count that
+    /// differs from [`Reading::desired`] becomes a command to the control plane, and may take effect after a delay.
+    fn decide(&mut self, now: Time, reading: &Reading<'_>) -> Decision;
+
+    /// Like [`decide`](Self::decide), for pods whose containers are known. The default ignores the containers.
+    fn decide_per_container(&mut self, now: Time, reading: &Reading<'_>, _: &[ContainerReading<'_>]) -> Decision {
+        self.decide(now, reading)
+    }
+
+    /// The time until the next call of [`decide`](Self::decide), and before the first. Must be greater than zero.
+    fn period(&self) -> SimDuration;
+
+    /// Whether the autoscaler uses [`Reading::pods`]. If false, the pods are not scraped and that slice is empty, which
+    /// is faster. The default is true.
+    fn looks_at_pods(&self) -> bool {
+        true
+    }
+
+    /// Whether a [`Signal::Waiting`] of a service is its mean since the last call of [`decide`](Self::decide), rather
+    /// than its current value. The default is false.
+    fn averages_backlog(&self) -> bool {
+        false
+    }
+
+    /// Receives a generator for the autoscaler's own random numbers, before the first decision. The default ignores it.
+    fn seed(&mut self, _rng: RequestRng) {}
+
+    /// The replica bounds and status conditions that monitoring reports, if this is a HorizontalPodAutoscaler.
+    fn hpa_status(&self) -> Option<(Bounds, hpa::controller::Conditions)> {
+        None
+    }
+}
+
+dyn_clone::clone_trait_object!(Scale);
+
+/// The external data available to [`Settings::build`].
+#[derive(Clone, Debug, Default)]
+pub struct ScaleContext {
+    /// The recordings that the settings refer to, already loaded.
+    pub traces: Traces,
+}
+
+/// The settings of an autoscaler: validates them, declares the required inputs, and builds the [`Scale`].
+pub trait Settings {
+    /// Validates the settings and returns the first error as `"field: message"`. The default accepts all settings.
+    fn check(&self) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check())
+    }
+
+    /// The replica range and the evaluation period. The default, `None`, means that the replica count never changes.
+    fn limits(&self) -> Option<Limits> {
+        None
+    }
+
+    /// Whether the autoscaler can scale up from zero replicas. The default is true if it has [`limits`](Self::limits).
+    fn wakes(&self) -> bool {
+        self.limits().is_some()
+    }
+
+    /// The inputs that the autoscaler requires, each with the path of the field that requires it (empty for the
+    /// settings as a whole). Scenario validation reports a missing input at that path. The default is none.
+    fn needs(&self) -> Vec<(String, Need<'_>)> {
+        Vec::new()
+    }
+
+    /// The signals to measure, in the order of [`Reading::signals`]. The default takes them from
+    /// [`needs`](Self::needs).
+    fn signals(&self) -> Vec<Signal> {
+        let needs = self.needs().into_iter();
+        needs.filter_map(|(_, need)| if let Need::Signal(signal) = need { Some(signal) } else { None }).collect()
+    }
+
+    /// The candidate changes that `gameday advise` evaluates, with paths relative to these settings. The default
+    /// proposes raising the field `min` to the maximum replica count.
+    fn levers(&self) -> Vec<CandidateChange> {
+        Vec::from_iter(self.limits().and_then(Limits::raise_min_to_max))
+    }
+
+    /// Creates the autoscaler. The settings have been validated, and the recordings that they need have been loaded.
+    fn build(&self, context: &ScaleContext) -> Box<dyn Scale>;
+}
+
+/// The replica range and evaluation period of an autoscaler.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// The minimum replica count.
+    pub min: u32,
+    /// The maximum replica count.
+    pub max: u32,
+    /// The name of the field that sets the evaluation period, and its value.
+    pub period: (&'static str, SimDuration),
+}
+
+impl Limits {
+    /// The candidate change that raises the minimum to the maximum, unless they are equal.
+    fn raise_min_to_max(self) -> Option<CandidateChange> {
+        let description = format!("raise the autoscaler's minimum to {} replicas", self.max);
+        (self.min < self.max).then(|| CandidateChange::new("min", self.max, description))
+    }
+
+    /// The candidate change that schedules the maximum replica count for a known traffic peak, from `from` to `until`.
+    pub fn schedule_for_peak(self, from: SimDuration, until: SimDuration) -> CandidateChange {
+        let Limits { min, max, .. } = self;
+        let window = format!("(from: \"{from}\", until: \"{until}\", replicas: {max})");
+        let scheduled = format!("Scheduled(min: {min}, max: {max}, windows: [{window}])");
+        CandidateChange::new("", scheduled, format!("schedule {max} replicas from {from} to {until}"))
+    }
+
+    #[doc(hidden)]
+    pub fn in_time(self, from: SimDuration, until: SimDuration) -> CandidateChange {
+        self.schedule_for_peak(from, until)
+    }
+}
+
+/// An input that an autoscaler requires from the scenario.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Need<'a> {
+    /// The CPU request of the service's pods.
+    RequestedCpu,
+    /// The memory usage of the service's pods.
+    Memory,
+    /// A signal measured outside the pods.
+    Signal(Signal),
+    /// A recording of the load before the run.
+    History(&'a History),
+}
+
+crate::plugin::open_strategies! {
+    /// The autoscaler that sets a service's replica count.
+    pub enum Autoscaler: Settings {
+        /// No autoscaling: keeps the configured replica count.
+        None(Unscaled),
+        /// Kubernetes HorizontalPodAutoscaler: scales in proportion to the ratio of usage to its target.
+        Hpa(Hpa),
+        /// Step scaling: adds replicas above a CPU or memory threshold, removes them below another, with cooldowns.
+        Threshold(Threshold),
+        /// Scheduled scaling: sets the replica count by time of day or time in the run.
+        Scheduled(Scheduled),
+        /// Predictive scaling: scales ahead of the load, using a forecast of its trend and seasonality.
+        Predictive(Predictive),
+        /// KEDA queue scaling: scales on the number of waiting requests, and to zero when there are none.
+        QueueLength(QueueLength),
+        /// Knative Pod Autoscaler (KPA): scales on mean concurrent requests, and to zero when there are none.
+        Kpa(Kpa),
+        /// Your own rule: a script that returns the number of replicas.
+        Script(ScriptedAutoscaler),
+    }
+}
+
+impl Default for Autoscaler {
+    fn default() -> Autoscaler {
+        Autoscaler::None(Unscaled {})
+    }
+}
+
+#[cfg(test)]
+mod tests;
+
+#[doc(hidden)]
+pub use self::ScaleContext as ScaleSurroundings;

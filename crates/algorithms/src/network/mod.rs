@@ -1,0 +1,202 @@
+//! The network model: the latency of a message between two locations.
+//!
+//! There are four distance classes: same node, same zone, same region and different regions. A pair of locations maps
+//! to a [`Route`]. A message takes the route's latency, plus jitter, plus retransmission timeouts if it is lost. A
+//! route without randomness has a constant latency. A route with zero latency needs no event.
+//!
+//! Not modelled: bandwidth and congestion (messages do not delay each other), and message order within a connection.
+
+mod city;
+mod settings;
+mod transport;
+
+pub use city::City;
+pub use settings::{Link, NetworkSettings, Region};
+use sim_core::dist::{Distribution, Recordings, Sampler};
+use sim_core::rng::hash_name;
+use sim_core::units::Ratio;
+use sim_core::ziggurat::exponential;
+use sim_core::{RequestRng, SimDuration};
+#[doc(hidden)]
+pub use transport::{retransmission_delay, transmission_after};
+
+use crate::place::{Place, RegionId};
+
+/// A distance class: the same node, zone or region, or an ordered pair of regions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Route(u32);
+
+const SAME_NODE: u32 = 0;
+const SAME_ZONE: u32 = 1;
+const SAME_REGION: u32 = 2;
+/// The first index of the routes between regions, which are ordered by sender and then receiver.
+const BETWEEN_REGIONS: u32 = 3;
+
+/// The network, with a latency sampler for each route.
+#[derive(Clone, Debug)]
+pub struct Network {
+    /// The latency of each route, indexed by [`Route`].
+    paths: Vec<Path>,
+    regions: u32,
+    /// The hash of each region's name, which seeds its random streams.
+    identities: Vec<u64>,
+    jitter: f64,
+    loss: f64,
+}
+
+/// The latency of one route.
+#[derive(Clone, Debug)]
+struct Path {
+    latency: Sampler,
+    mean: SimDuration,
+    /// The latency, if nothing about it is random.
+    fixed: Option<SimDuration>,
+}
+
+impl Path {
+    fn new(latency: &Distribution, settings: &NetworkSettings, recordings: &Recordings) -> Path {
+        // The mean only serves as a round-trip estimate, so an infinite mean is capped.
+        let mean = latency.mean(recordings).map_or(SimDuration::MAX, SimDuration::from_secs_f64);
+        let fixed = match latency {
+            Distribution::Constant(span) if settings.loss == Ratio::ZERO => {
+                (settings.jitter == Ratio::ZERO || *span == SimDuration::ZERO).then_some(*span)
+            }
+            _ => None,
+        };
+        Path { latency: latency.sampler(recordings), mean, fixed }
+    }
+}
+
+impl Network {
+    /// The network of a scenario without regions: nothing takes any time or gets lost.
+    pub fn instant() -> Network {
+        let zero = Distribution::Constant(SimDuration::ZERO);
+        let settings = NetworkSettings {
+            same_node: zero.clone(),
+            same_zone: zero.clone(),
+            same_region: zero,
+            ..NetworkSettings::default()
+        };
+        Network::new(&settings, &[], &Recordings::default())
+    }
+
+    /// Creates the network between the named `regions`, given in scenario order. An empty list means a single region.
+    ///
+    /// Panics if the settings do not pass [`NetworkSettings::validate`] or a recording is missing.
+    pub fn new(settings: &NetworkSettings, regions: &[(String, Region)], recordings: &Recordings) -> Network {
+        let near = [&settings.same_node, &settings.same_zone, &settings.same_region];
+        let mut paths: Vec<Path> = near.iter().map(|latency| Path::new(latency, settings, recordings)).collect();
+        for from in regions {
+            for to in regions {
+                paths.push(Path::new(&between(settings, from, to), settings, recordings));
+            }
+        }
+        let (jitter, loss) = (settings.jitter.fraction(), settings.loss.fraction());
+        let identities = regions.iter().map(|(name, _)| hash_name(name)).collect();
+        Network { paths, regions: regions.len() as u32, identities, jitter, loss }
+    }
+
+    /// The route from one place to another.
+    #[inline]
+    pub fn route(&self, from: Place, to: Place) -> Route {
+        if from.region != to.region {
+            Route(BETWEEN_REGIONS + u32::from(from.region.0) * self.regions + u32::from(to.region.0))
+        } else if from.zone != to.zone {
+            Route(SAME_REGION)
+        } else if from.node != to.node {
+            Route(SAME_ZONE)
+        } else {
+            Route(SAME_NODE)
+        }
+    }
+
+    /// The key of a region's random streams, which does not depend on the region's index.
+    #[doc(hidden)]
+    pub fn identity(&self, region: RegionId) -> u64 {
+        self.identities.get(usize::from(region.0)).copied().unwrap_or_default()
+    }
+
+    /// Every route, in the order of [`Route::index`].
+    pub fn routes(&self) -> impl Iterator<Item = Route> + use<> {
+        (0..self.paths.len() as u32).map(Route)
+    }
+
+    /// The latency of every message on this route, if it is the same for all; zero needs no event.
+    #[inline]
+    pub fn fixed(&self, route: Route) -> Option<SimDuration> {
+        self.path(route).fixed
+    }
+
+    /// Samples the delay of one message. Returns `None` if all its retransmissions are lost, which the sender detects
+    /// after [`Network::transport_timeout`].
+    pub fn delay(&self, route: Route, rng: &mut RequestRng) -> Option<SimDuration> {
+        let path = self.path(route);
+        if path.fixed.is_some() {
+            return path.fixed;
+        }
+        let mut latency = path.latency.draw(rng);
+        if self.jitter > 0.0 {
+            latency += latency.scale(self.jitter * exponential(rng));
+        }
+        Some(latency + transport::retransmission_delay(self.loss, path.mean * 2, rng)?)
+    }
+
+    /// The mean round-trip time.
+    #[doc(hidden)]
+    pub fn round_trip(&self, route: Route) -> SimDuration {
+        self.path(route).mean * 2
+    }
+
+    /// How long after sending a message the transport gives it up.
+    pub fn transport_timeout(&self, route: Route) -> SimDuration {
+        transport::total_timeout(self.path(route).mean * 2)
+    }
+
+    #[doc(hidden)]
+    pub fn patience(&self, route: Route) -> SimDuration {
+        self.transport_timeout(route)
+    }
+
+    /// The mean latency between regions, one way, from (row) and to (column), without jitter and loss;
+    /// the diagonal is between zones of a region.
+    pub fn distances(&self) -> Vec<Vec<SimDuration>> {
+        let count = self.regions.max(1) as usize;
+        let between = &self.paths[BETWEEN_REGIONS as usize..];
+        let row = |from: usize| (0..count).map(move |to| (from, to));
+        let distance = |(from, to): (usize, usize)| {
+            let near = &self.paths[SAME_REGION as usize];
+            if from == to { near.mean } else { between[from * count + to].mean }
+        };
+        (0..count).map(|from| row(from).map(distance).collect()).collect()
+    }
+
+    fn path(&self, route: Route) -> &Path {
+        &self.paths[route.0 as usize]
+    }
+}
+
+impl Route {
+    /// The route's number, below [`Network::routes`], for tables by route.
+    pub const fn index(self) -> usize {
+        self.0 as usize
+    }
+}
+
+/// The latency between two regions, from an explicit link or else from their cities.
+fn between(settings: &NetworkSettings, from: &(String, Region), to: &(String, Region)) -> Distribution {
+    if let Some(latency) = settings.between(&from.0, &to.0) {
+        return latency.clone();
+    }
+    let city = |region: &Region| City::named(region.city.as_deref()?);
+    let cities = city(&from.1).zip(city(&to.1));
+    match cities.map(|(here, there)| here.one_way(there)) {
+        Some(Some(latency)) => Distribution::Constant(latency),
+        // Two regions of one city are as far apart as two zones.
+        Some(None) => settings.same_region.clone(),
+        None if from.0 == to.0 => settings.same_region.clone(),
+        None => panic!("no latency is known between {:?} and {:?}", from.0, to.0),
+    }
+}
+
+#[cfg(test)]
+mod tests;

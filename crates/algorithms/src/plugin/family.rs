@@ -1,0 +1,128 @@
+//! Declares a family of strategies to which other crates can add.
+
+use std::fmt;
+
+use serde::de::{self, DeserializeSeed, Deserializer, Visitor};
+
+use super::Custom;
+
+/// The enum of a family that accepts custom strategies.
+pub trait Family: Sized + 'static {
+    /// The name of the enum.
+    const NAME: &'static str;
+    /// The names of its built-in strategies.
+    const BUILT_IN: &'static [&'static str];
+    /// The trait that the settings of its strategies implement.
+    type Settings: ?Sized + 'static;
+
+    /// Its variant for a custom strategy.
+    fn custom(custom: Custom<Self::Settings>) -> Self;
+}
+
+/// Reads the name of a variant, which must be one of these.
+#[doc(hidden)]
+pub struct Name(pub &'static [&'static str]);
+
+impl<'de> DeserializeSeed<'de> for Name {
+    type Value = &'static str;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<&'static str, D::Error> {
+        deserializer.deserialize_identifier(self)
+    }
+}
+
+impl Visitor<'_> for Name {
+    type Value = &'static str;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("variant identifier")
+    }
+
+    fn visit_str<E: de::Error>(self, name: &str) -> Result<&'static str, E> {
+        self.0.iter().copied().find(|known| *known == name).ok_or_else(|| E::unknown_variant(name, self.0))
+    }
+}
+
+/// As [`sim_core::strategies`], with the additional variant `Custom`. A file has the registered name in its place.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! open_strategies {
+    (
+        $(#[doc = $family:literal])+
+        pub enum $name:ident: $trait:path {
+            $(#[doc = $about:literal] $variant:ident($settings:ty) $(=> $instead:literal)?,)+
+        }
+    ) => {
+        $(#[doc = $family])+
+        #[derive(Clone, Debug, PartialEq, schema_derive::JsonSchema)]
+        #[serde(deny_unknown_fields)]
+        pub enum $name {
+            $(#[doc = $about] $variant($settings),)+
+            /// A strategy that another crate has registered.
+            #[serde(skip)]
+            Custom($crate::plugin::Custom<dyn $trait>),
+        }
+
+        sim_core::strategies!(@items $name: $trait { $($about $variant $($instead)?,)+ } Custom);
+
+        impl $crate::plugin::Family for $name {
+            const NAME: &'static str = stringify!($name);
+            const BUILT_IN: &'static [&'static str] = &[$(stringify!($variant)),+];
+            type Settings = dyn $trait;
+
+            fn custom(custom: $crate::plugin::Custom<dyn $trait>) -> $name {
+                $name::Custom(custom)
+            }
+        }
+
+        const _: () = {
+            use serde::de::{EnumAccess, VariantAccess, Visitor};
+
+            use $crate::plugin::{self, Family, Name};
+
+            fn names() -> &'static [&'static str] {
+                plugin::names($name::NAME, $name::BUILT_IN)
+            }
+
+            impl serde::Serialize for $name {
+                fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                    let (family, name) = ($name::NAME, self.name());
+                    let position = |names: &[&str]| names.iter().position(|known| *known == name);
+                    let index = position($name::BUILT_IN).or_else(|| position(names())).unwrap_or_default() as u32;
+                    match self {
+                        $($name::$variant(own) => serializer.serialize_newtype_variant(family, index, name, own),)+
+                        $name::Custom(own) => serializer.serialize_newtype_variant(family, index, name, own),
+                    }
+                }
+            }
+
+            struct Variants(&'static [&'static str]);
+
+            impl<'de> Visitor<'de> for Variants {
+                type Value = $name;
+
+                fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                    f.write_str(concat!("enum ", stringify!($name)))
+                }
+
+                fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<$name, A::Error> {
+                    let (name, content) = data.variant_seed(Name(self.0))?;
+                    match name {
+                        $(stringify!($variant) => content.newtype_variant().map($name::$variant),)+
+                        _ => content.newtype_variant_seed(plugin::reader::<$name>(name)),
+                    }
+                }
+            }
+
+            impl<'de> serde::Deserialize<'de> for $name {
+                fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<$name, D::Error> {
+                    let names = names();
+                    deserializer.deserialize_enum($name::NAME, names, Variants(names))
+                }
+            }
+        };
+    };
+}
+
+#[doc(hidden)]
+pub use open_strategies;

@@ -1,0 +1,687 @@
+//! A Raft group in simulated time: members with disks, clocks and a network between them.
+//!
+//! The group performs the members' I/O, and returns the outputs that only its owner can handle: applying entries,
+//! serving reads and handling rejected commands. The owner runs it from one such output to the next:
+//!
+//! ```
+//! use gameday_algorithms::raft::group::{Group, GroupSettings};
+//! use gameday_algorithms::raft::{Input, Output};
+//! use sim_core::{Seed, SimDuration, Time};
+//!
+//! let mut group = Group::new(&GroupSettings::default(), Seed::new(1), ());
+//! group.run_until(Time::ZERO + SimDuration::from_secs(5));
+//! let leader = group.leader().expect("five seconds are enough to elect one");
+//! group.step(leader, Input::Propose(&[7]));
+//! while let Some((member, output)) = group.next(Time::ZERO + SimDuration::from_secs(6)) {
+//!     if let Output::Apply(index) = output {
+//!         // The owner applies the entries up to `index` here.
+//!         group.step(member, Input::Applied(index));
+//!     }
+//! }
+//! assert_eq!(group.member(leader).applied(), group.member(leader).log().last_index());
+//! ```
+//!
+//! An idle group costs nothing. Heartbeats have no effect while the running members are up to date and form a quorum,
+//! no member is partitioned and no messages are lost. They are skipped until the next event, when members are updated
+//! as if they had received the last one. An idle year therefore takes no longer to simulate than an idle minute.
+//!
+//! The group has its own event queue, so it can run standalone or inside a larger simulation that advances it on demand
+//! ([`Group::next_at`] returns the time of its next event).
+//!
+//! Not modelled: network bandwidth.
+
+use sim_core::queue::Queue;
+use sim_core::{Distribution, Draw, EventHandle, Recordings, RequestRng, Sampler, Seed, SimDuration, Time};
+
+use super::blocking::MainLoop;
+use super::configuration::{Configuration, MemberId, Members};
+use super::journal::{Loss, WriteId};
+use super::member::{Input, Member, Output, Role};
+use super::message::Message;
+use super::settings::Settings;
+use crate::support::slots::{SlotId, Slots};
+
+/// The settings of a simulated Raft group, including its network and disks.
+#[derive(Clone, Debug, PartialEq)]
+pub struct GroupSettings {
+    /// The number of members to create, including those that join the group later.
+    pub members: usize,
+    /// The number of initial voters. The other members wait to be added to the group.
+    pub voters: usize,
+    /// The Raft settings of every member.
+    pub raft: Settings,
+    /// The one-way latency of a message.
+    pub delay: Distribution,
+    /// The fraction of messages that are lost.
+    pub loss: f64,
+    /// The fraction of messages that arrive twice.
+    pub duplicates: f64,
+    /// Whether messages from one member to another arrive in order, as through one connection.
+    pub ordered: bool,
+    /// How long it takes to hand a write to the operating system.
+    pub write: Distribution,
+    /// The time to sync a write to disk.
+    pub sync: Distribution,
+    /// Whether an idle group's heartbeats are skipped. This assumes that no heartbeat takes as long as an election
+    /// timeout.
+    pub rests: bool,
+    /// The sync time of a candidate's vote for itself, if it was measured separately from `sync`.
+    pub sync_candidate: Option<Distribution>,
+}
+
+/// Five members of one data centre, with flash disks.
+impl Default for GroupSettings {
+    fn default() -> GroupSettings {
+        GroupSettings {
+            members: 5,
+            voters: 5,
+            raft: Settings::default(),
+            delay: Distribution::Uniform { low: SimDuration::from_micros(100), high: SimDuration::from_micros(300) },
+            loss: 0.0,
+            duplicates: 0.0,
+            ordered: true,
+            write: Distribution::Constant(SimDuration::ZERO),
+            sync: Distribution::Constant(SimDuration::from_micros(500)),
+            sync_candidate: None,
+            rests: true,
+        }
+    }
+}
+
+/// A read-only observer of every step of every member.
+pub trait Watch {
+    /// Called before a member handles an input.
+    fn before(&mut self, _now: Time, _member: &Member, _input: &Input<'_>) {}
+
+    /// Called after a member has handled an input, with the outputs that it produced.
+    fn after(&mut self, _now: Time, _hosts: &[Host], _id: MemberId, _outputs: &[Output]) {}
+
+    /// Called after a member has crashed, when it holds only the state that survived on disk.
+    fn crashed(&mut self, _now: Time, _member: &Member, _loss: Loss) {}
+}
+
+/// The observer that does nothing.
+impl Watch for () {}
+
+/// An optional observer.
+impl<W: Watch> Watch for Option<Box<W>> {
+    #[inline]
+    fn before(&mut self, now: Time, member: &Member, input: &Input<'_>) {
+        if let Some(watch) = self {
+            watch.before(now, member, input);
+        }
+    }
+
+    #[inline]
+    fn after(&mut self, now: Time, hosts: &[Host], id: MemberId, outputs: &[Output]) {
+        if let Some(watch) = self {
+            watch.after(now, hosts, id, outputs);
+        }
+    }
+
+    fn crashed(&mut self, now: Time, member: &Member, loss: Loss) {
+        if let Some(watch) = self {
+            watch.crashed(now, member, loss);
+        }
+    }
+}
+
+/// A pair of observers, which are called in order.
+impl<A: Watch, B: Watch> Watch for (A, B) {
+    fn before(&mut self, now: Time, member: &Member, input: &Input<'_>) {
+        self.0.before(now, member, input);
+        self.1.before(now, member, input);
+    }
+
+    fn after(&mut self, now: Time, hosts: &[Host], id: MemberId, outputs: &[Output]) {
+        self.0.after(now, hosts, id, outputs);
+        self.1.after(now, hosts, id, outputs);
+    }
+
+    fn crashed(&mut self, now: Time, member: &Member, loss: Loss) {
+        self.0.crashed(now, member, loss);
+        self.1.crashed(now, member, loss);
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Event {
+    Wake(MemberId),
+    Deliver(SlotId<Option<Envelope>>),
+    Written { id: MemberId, write: WriteId },
+    Synced { id: MemberId, write: WriteId },
+}
+
+/// A kind of disk operation.
+#[derive(Clone, Copy, Debug)]
+enum Disk {
+    Write,
+    Sync,
+    SyncCandidate,
+}
+
+#[derive(Clone, Debug)]
+struct Envelope {
+    from: MemberId,
+    to: MemberId,
+    message: Message,
+}
+
+/// A member's clock, which can be skewed and can drift. It read `showed` at simulated time `since`.
+#[derive(Clone, Copy, Debug)]
+struct Clock {
+    since: Time,
+    showed: Time,
+    /// Clock seconds per simulated second.
+    rate: f64,
+}
+
+impl Clock {
+    const ACCURATE: Clock = Clock { since: Time::ZERO, showed: Time::ZERO, rate: 1.0 };
+
+    #[inline]
+    fn shows(&self, now: Time) -> Time {
+        // A paused clock has `since` in the future.
+        let now = now.max(self.since);
+        match self.rate == 1.0 {
+            true => self.showed + now.since(self.since),
+            false => self.showed + now.since(self.since).scale(self.rate),
+        }
+    }
+
+    /// Stops the clock from `now` for `span`. This replaces any earlier pause.
+    fn pause(&mut self, now: Time, span: SimDuration) {
+        (self.showed, self.since) = (self.shows(now), now + span);
+    }
+
+    /// The simulated time at which the clock reads `time`, rounded up.
+    #[inline]
+    fn when(&self, time: Time) -> Time {
+        match self.rate == 1.0 {
+            true => self.since + time.since(self.showed),
+            false => self.since + time.since(self.showed).scale(1.0 / self.rate) + SimDuration::from_nanos(1),
+        }
+    }
+}
+
+/// A member and the machine that it runs on.
+#[derive(Clone, Debug)]
+pub struct Host {
+    member: Member,
+    is_up: bool,
+    clock: Clock,
+    wake: Option<EventHandle>,
+    /// The factor applied to the duration of disk operations.
+    disk_slowness: f64,
+    main_loop: MainLoop,
+}
+
+impl Host {
+    /// Returns the member. While it is down, this is the state that survived the crash.
+    #[inline]
+    pub fn member(&self) -> &Member {
+        &self.member
+    }
+
+    /// Whether the member is running.
+    #[inline]
+    pub fn is_up(&self) -> bool {
+        self.is_up
+    }
+}
+
+/// The members of a Raft group and the network between them. A clone behaves exactly like the original.
+#[derive(Clone, Debug)]
+pub struct Group<W = ()> {
+    hosts: Vec<Host>,
+    now: Time,
+    queue: Queue<Event>,
+    in_flight: Slots<Option<Envelope>>,
+    /// The outputs that the owner has yet to handle, in order.
+    for_owner: std::collections::VecDeque<(MemberId, Output)>,
+    outputs: Vec<Output>,
+    network: Network,
+    /// The duration of each [`Disk`] operation.
+    disks: [Sampler; 3],
+    disk_rng: RequestRng,
+    /// Whether a member's main loop waits for its syncs.
+    blocks_on_sync: bool,
+    skips_idle_heartbeats: bool,
+    heartbeat: SimDuration,
+    /// The time of the first skipped heartbeat, while the group is idle.
+    idle_since: Option<Time>,
+    watch: W,
+}
+
+#[derive(Clone, Debug)]
+struct Network {
+    delay: Sampler,
+    loss: f64,
+    duplicates: f64,
+    rng: RequestRng,
+    /// For each member, the members that it cannot reach.
+    cut: Vec<Members>,
+    /// The extra latency between each pair of members, with one row per sender.
+    distances: Vec<SimDuration>,
+    /// When the last message of each pair arrives, where messages stay in order.
+    arrivals: Vec<Time>,
+}
+
+impl Network {
+    /// When a message arrives, if it does.
+    fn arrival(&mut self, now: Time, from: MemberId, to: MemberId) -> Option<Time> {
+        if self.cut[from.index()].contains(to) || self.rng.chance(self.loss) {
+            return None;
+        }
+        let pair = from.index() * self.cut.len() + to.index();
+        let arrival = now + self.delay.draw(&mut self.rng) + self.distances[pair];
+        Some(match self.arrivals.get_mut(pair) {
+            Some(last) => {
+                *last = arrival.max(*last);
+                *last
+            }
+            None => arrival,
+        })
+    }
+}
+
+impl<W: Watch> Group<W> {
+    /// A group whose members all start now, at [`Time::ZERO`].
+    pub fn new(settings: &GroupSettings, seed: Seed, watch: W) -> Group<W> {
+        let mut rng = seed.stream("raft");
+        let count = settings.members;
+        let host = |index: usize, number: u64| {
+            let is_voter = index < settings.voters;
+            let voters = if is_voter { Members::first(settings.voters) } else { Members::NONE };
+            let id = MemberId(index as u8);
+            let member = Member::new(id, settings.raft, Configuration::of(voters), RequestRng::new(number));
+            Host {
+                member,
+                is_up: false,
+                clock: Clock::ACCURATE,
+                wake: None,
+                disk_slowness: 1.0,
+                main_loop: MainLoop::default(),
+            }
+        };
+        let hosts: Vec<Host> = (0..count).map(|index| host(index, rng.next_u64())).collect();
+        let sampler = |distribution: &Distribution| distribution.sampler(&Recordings::default());
+        let mut group = Group {
+            hosts,
+            now: Time::ZERO,
+            queue: Queue::default(),
+            in_flight: Slots::default(),
+            for_owner: std::collections::VecDeque::new(),
+            outputs: Vec::new(),
+            network: Network {
+                delay: sampler(&settings.delay),
+                loss: settings.loss,
+                duplicates: settings.duplicates,
+                rng: RequestRng::new(rng.next_u64()),
+                cut: vec![Members::NONE; count],
+                distances: vec![SimDuration::ZERO; count * count],
+                arrivals: if settings.ordered { vec![Time::ZERO; count * count] } else { Vec::new() },
+            },
+            disks: [&settings.write, &settings.sync, settings.sync_candidate.as_ref().unwrap_or(&settings.sync)]
+                .map(sampler),
+            disk_rng: RequestRng::new(rng.next_u64()),
+            blocks_on_sync: false,
+            skips_idle_heartbeats: settings.rests,
+            heartbeat: settings.raft.heartbeat,
+            idle_since: None,
+            watch,
+        };
+        (0..count).for_each(|index| group.start(MemberId(index as u8)));
+        group
+    }
+
+    /// Returns the current simulated time.
+    pub fn now(&self) -> Time {
+        self.now
+    }
+
+    /// All members and their machines, by id.
+    pub fn hosts(&self) -> &[Host] {
+        &self.hosts
+    }
+
+    /// Returns the member with this ID.
+    pub fn member(&self, id: MemberId) -> &Member {
+        &self.hosts[id.index()].member
+    }
+
+    /// Returns the leader. If several running members claim to lead, it is the one with the highest term.
+    pub fn leader(&self) -> Option<MemberId> {
+        let leads = |host: &&Host| host.is_up && host.member.role() == Role::Leader;
+        self.hosts.iter().filter(leads).max_by_key(|host| host.member.term()).map(|host| host.member.id())
+    }
+
+    /// Returns the observer.
+    pub fn watch(&self) -> &W {
+        &self.watch
+    }
+
+    /// Returns the observer mutably, so that the owner can report events that the group cannot see.
+    pub fn watch_mut(&mut self) -> &mut W {
+        &mut self.watch
+    }
+
+    /// Consumes the group and returns its observer.
+    pub fn into_watch(self) -> W {
+        self.watch
+    }
+
+    /// Makes each member's main loop wait for its syncs from now on, as in etcd (see `blocking.rs`).
+    #[doc(hidden)]
+    pub fn block_on_sync(&mut self) {
+        self.blocks_on_sync = true;
+    }
+
+    /// Whether a member's main loop is waiting for a sync that takes longer than the heartbeat interval.
+    #[doc(hidden)]
+    pub fn is_stalled(&self, id: MemberId) -> bool {
+        self.hosts[id.index()].main_loop.wait().is_some_and(|wait| wait > self.heartbeat)
+    }
+
+    // ---- Running
+
+    /// Runs until an output needs the owner, and returns it. Returns `None` on reaching `end`.
+    #[inline]
+    pub fn next(&mut self, end: Time) -> Option<(MemberId, Output)> {
+        loop {
+            if let Some(output) = self.for_owner.pop_front() {
+                return Some(output);
+            }
+            if !self.handle_next(end) {
+                return None;
+            }
+        }
+    }
+
+    /// Handles the next event if it is due by `end`. Otherwise advances the time to `end` and returns false.
+    #[inline]
+    fn handle_next(&mut self, end: Time) -> bool {
+        let next = self.queue.pop_until(end);
+        match next {
+            Some((time, event)) => {
+                self.now = time;
+                self.handle(event);
+            }
+            None => self.now = self.now.max(end),
+        }
+        next.is_some()
+    }
+
+    /// Runs until `end`, applying committed entries immediately and ignoring the other outputs.
+    pub fn run_until(&mut self, end: Time) {
+        while let Some((id, output)) = self.next(end) {
+            if let Output::Apply(index) = output {
+                self.step(id, Input::Applied(index));
+            }
+        }
+    }
+
+    /// Handles events while `go_on` returns true, discarding the outputs for the owner.
+    pub fn run_while(&mut self, mut go_on: impl FnMut(&Self) -> bool) {
+        while go_on(self) && self.handle_next(Time::MAX) {
+            self.for_owner.clear();
+        }
+    }
+
+    /// Returns the earliest time of the next event or output.
+    pub fn next_at(&mut self) -> Time {
+        match self.for_owner.is_empty() {
+            true => self.queue.next_at(),
+            false => self.now,
+        }
+    }
+
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Wake(id) => {
+                self.hosts[id.index()].wake = None;
+                match self.skips_idle_heartbeats && self.is_idle(id) {
+                    true => self.enter_idle(),
+                    false => self.step(id, Input::Wake),
+                }
+            }
+            Event::Deliver(slot) => {
+                let envelope = self.in_flight[slot].take();
+                self.in_flight.remove(slot);
+                let Envelope { from, to, message } = envelope.expect("a message is delivered once");
+                if !self.network.cut[from.index()].contains(to) {
+                    self.step(to, Input::Message(from, message));
+                }
+            }
+            Event::Written { id, write } => self.step(id, Input::Written(write)),
+            Event::Synced { id, write } => {
+                if self.blocks_on_sync {
+                    self.unblock(id, write);
+                }
+                self.step(id, Input::Synced(write));
+            }
+        }
+    }
+
+    /// Makes a member's main loop wait for a sync that starts now.
+    fn block(&mut self, id: MemberId, write: WriteId, takes: SimDuration) {
+        let host = &mut self.hosts[id.index()];
+        if host.main_loop.block(write, takes) && takes > self.heartbeat {
+            host.clock.pause(self.now, takes - self.heartbeat);
+        }
+    }
+
+    /// Carries out the outputs that were waiting for a sync.
+    fn unblock(&mut self, id: MemberId, write: WriteId) {
+        for output in self.hosts[id.index()].main_loop.release(write) {
+            match output {
+                Output::Send(to, message) => self.send(id, to, message),
+                for_owner => self.for_owner.push_back((id, for_owner)),
+            }
+        }
+    }
+
+    /// Whether nothing would happen now but a round of heartbeats of `leader`.
+    fn is_idle(&self, leader: MemberId) -> bool {
+        let member = self.member(leader);
+        // The only pending events must be the members' timers.
+        let timers = self.hosts.iter().filter(|host| host.wake.is_some()).count();
+        if member.role() != Role::Leader || self.queue.len() > timers || self.network.loss > 0.0 {
+            return false;
+        }
+        let Configuration { voters, .. } = *member.configuration();
+        let members = member.configuration().members();
+        let up: Members = self.hosts.iter().filter(|host| host.is_up).map(|host| host.member.id()).collect();
+        let is_quiet = |host: &Host| match members.and(up).contains(host.member.id()) {
+            true => host.member.is_settled(leader, member.term(), up),
+            false => host.wake.is_none(),
+        };
+        if 2 * voters.and(up).len() <= voters.len() {
+            return false;
+        }
+        let is_reached = |id: MemberId| self.network.cut[id.index()].and(members).is_empty();
+        self.hosts.iter().all(is_quiet) && members.iter().all(is_reached)
+    }
+
+    fn enter_idle(&mut self) {
+        self.idle_since = Some(self.now);
+        for host in &mut self.hosts {
+            if let Some(wake) = host.wake.take() {
+                self.queue.cancel(wake);
+            }
+        }
+    }
+
+    /// Leaves idle mode, and updates the members as if the last skipped heartbeat had been sent.
+    fn leave_idle(&mut self) {
+        let Some(since) = self.idle_since.take() else { return };
+        let every = self.heartbeat.as_nanos();
+        let last = since + SimDuration::from_nanos(self.now.since(since).as_nanos() / every * every);
+        for id in Members::first(self.hosts.len()).iter() {
+            let heartbeat = self.hosts[id.index()].clock.shows(last);
+            self.step(id, Input::Rested(heartbeat));
+        }
+    }
+
+    /// Passes an input to a member at the current time. A member that is down ignores it.
+    pub fn step(&mut self, id: MemberId, input: Input<'_>) {
+        self.leave_idle();
+        let mut next = Some(input);
+        while let Some(input) = next.take() {
+            let host = &mut self.hosts[id.index()];
+            if !host.is_up {
+                return;
+            }
+            let mut outputs = std::mem::take(&mut self.outputs);
+            self.watch.before(self.now, &host.member, &input);
+            host.member.step(host.clock.shows(self.now), input, &mut outputs);
+            self.watch.after(self.now, &self.hosts, id, &outputs);
+            if self.blocks_on_sync && self.hosts[id.index()].main_loop.wait().is_some() {
+                self.hosts[id.index()].main_loop.hold(&mut outputs);
+            }
+            for output in outputs.drain(..) {
+                match output {
+                    Output::Send(to, message) => self.send(id, to, message),
+                    Output::Write { write, .. } => match self.disk(id, Disk::Write) {
+                        SimDuration::ZERO => next = Some(Input::Written(write)),
+                        delay => _ = self.queue.push(self.now + delay, Event::Written { id, write }),
+                    },
+                    Output::Sync(write) => {
+                        let is_candidate = self.hosts[id.index()].member.role() == Role::Candidate;
+                        let delay = self.disk(id, if is_candidate { Disk::SyncCandidate } else { Disk::Sync });
+                        self.queue.push(self.now + delay, Event::Synced { id, write });
+                        if self.blocks_on_sync {
+                            self.block(id, write, delay);
+                        }
+                    }
+                    Output::Wake(at) => self.wake_at(id, at),
+                    for_owner => self.for_owner.push_back((id, for_owner)),
+                }
+            }
+            self.outputs = outputs;
+        }
+    }
+
+    /// Samples the duration of a disk operation on a member.
+    fn disk(&mut self, id: MemberId, what: Disk) -> SimDuration {
+        let span = self.disks[what as usize].draw(&mut self.disk_rng);
+        match self.hosts[id.index()].disk_slowness {
+            1.0 => span,
+            slowness => span.scale(slowness),
+        }
+    }
+
+    fn wake_at(&mut self, id: MemberId, at: Time) {
+        let host = &mut self.hosts[id.index()];
+        if let Some(before) = host.wake.take() {
+            self.queue.cancel(before);
+        }
+        host.wake = Some(self.queue.push(host.clock.when(at).max(self.now), Event::Wake(id)));
+    }
+
+    fn send(&mut self, from: MemberId, to: MemberId, message: Message) {
+        if self.network.rng.chance(self.network.duplicates) {
+            self.post(from, to, message.clone());
+        }
+        self.post(from, to, message);
+    }
+
+    #[inline]
+    fn post(&mut self, from: MemberId, to: MemberId, message: Message) {
+        if let Some(arrival) = self.network.arrival(self.now, from, to) {
+            let slot = self.in_flight.insert_with(|| Some(Envelope { from, to, message }));
+            self.queue.push(arrival, Event::Deliver(slot));
+        }
+    }
+
+    // ---- Fault injection
+
+    /// Starts a member that is down.
+    pub fn start(&mut self, id: MemberId) {
+        self.leave_idle();
+        let host = &mut self.hosts[id.index()];
+        if !host.is_up {
+            host.is_up = true;
+            self.step(id, Input::Start);
+        }
+    }
+
+    /// Crashes a member, and discards its outputs that the owner has not handled.
+    pub fn crash(&mut self, id: MemberId, loss: Loss) {
+        self.leave_idle();
+        let host = &mut self.hosts[id.index()];
+        // A machine without power may still lose its disk.
+        if !host.is_up && loss != Loss::Disk {
+            return;
+        }
+        host.is_up = false;
+        if let Some(wake) = host.wake.take() {
+            self.queue.cancel(wake);
+        }
+        if std::mem::take(&mut host.main_loop).wait().is_some() {
+            host.clock.pause(self.now, SimDuration::ZERO);
+        }
+        host.member.crash(loss);
+        self.for_owner.retain(|(member, _)| *member != id);
+        self.watch.crashed(self.now, &self.hosts[id.index()].member, loss);
+    }
+
+    /// Sets the members that `from` cannot reach. Messages in flight to them are lost.
+    pub fn cut(&mut self, from: MemberId, to: Members) {
+        self.leave_idle();
+        self.network.cut[from.index()] = to;
+    }
+
+    /// Partitions the network into `parts`. A member that is in no part is isolated.
+    pub fn partition(&mut self, parts: &[Members]) {
+        let all = Members::first(self.hosts.len());
+        for id in all.iter() {
+            let own = parts.iter().find(|part| part.contains(id)).copied().unwrap_or(Members::NONE);
+            self.cut(id, all.without_all(own.with(id)));
+        }
+    }
+
+    /// Removes all network partitions.
+    pub fn heal(&mut self) {
+        self.network.cut.fill(Members::NONE);
+    }
+
+    /// Sets the message latency, and the fractions of messages that are lost or duplicated.
+    pub fn set_links(&mut self, delay: &Distribution, loss: f64, duplicates: f64) {
+        self.leave_idle();
+        self.network.delay = delay.sampler(&Recordings::default());
+        (self.network.loss, self.network.duplicates) = (loss, duplicates);
+    }
+
+    /// Sets the extra latency between two members, in both directions.
+    pub fn set_distance(&mut self, first: MemberId, second: MemberId, distance: SimDuration) {
+        let count = self.hosts.len();
+        self.network.distances[first.index() * count + second.index()] = distance;
+        self.network.distances[second.index() * count + first.index()] = distance;
+    }
+
+    /// Multiplies the duration of a member's disk operations by `slowness`.
+    pub fn slow_disk(&mut self, id: MemberId, slowness: f64) {
+        self.hosts[id.index()].disk_slowness = slowness;
+    }
+
+    /// Sets a member's clock to `shows`, after which it advances `rate` seconds per simulated second.
+    ///
+    /// # Panics
+    /// If `rate` is not positive.
+    pub fn set_clock(&mut self, id: MemberId, shows: Time, rate: f64) {
+        assert!(rate > 0.0, "a clock that stands still never wakes anybody");
+        self.leave_idle();
+        let host = &mut self.hosts[id.index()];
+        host.clock = Clock { since: self.now, showed: shows, rate };
+        if let Some(wake) = host.wake.take() {
+            self.queue.cancel(wake);
+        }
+        self.step(id, Input::Wake);
+    }
+
+    /// Returns the time on a member's clock.
+    pub fn clock(&self, id: MemberId) -> Time {
+        self.hosts[id.index()].clock.shows(self.now)
+    }
+}

@@ -1,0 +1,154 @@
+//! End-to-end tests of Raft: random trials, and the seeded bugs that they must detect.
+
+mod explore;
+mod plan;
+mod script;
+mod trial;
+
+use explore::Found;
+use plan::{Plan, Plans};
+use sim_core::search::Explorer;
+use sim_core::stats::Welford;
+use sim_core::{Seed, SimDuration, Time};
+
+use super::check::Checks;
+use super::group::{Group, GroupSettings};
+use super::transcript::Transcript;
+use super::{Loss, Mutant};
+
+/// A random plan with up to 7 members and 60 faults.
+fn random_plan(seed: u64) -> Plan {
+    Explorer::new(Seed::new(seed)).propose(&Plans { members: 7, faults: 60 })
+}
+
+#[test]
+fn scripts_produce_the_expected_transcripts() {
+    let scripts = [
+        ("election", include_str!("scripts/election.txt")),
+        ("pre-vote", include_str!("scripts/pre-vote.txt")),
+        ("check-quorum", include_str!("scripts/check-quorum.txt")),
+        ("replication", include_str!("scripts/replication.txt")),
+        ("commit", include_str!("scripts/commit.txt")),
+        ("read-only", include_str!("scripts/read-only.txt")),
+        ("learner", include_str!("scripts/learner.txt")),
+        ("snapshot", include_str!("scripts/snapshot.txt")),
+        ("membership", include_str!("scripts/membership.txt")),
+        ("transfer", include_str!("scripts/transfer.txt")),
+        ("flow-control", include_str!("scripts/flow-control.txt")),
+    ];
+    for (family, script) in scripts {
+        insta::with_settings!({ prepend_module_to_snapshot => false, omit_expression => true }, {
+            insta::assert_snapshot!(family, script::play(script));
+        });
+    }
+}
+
+#[test]
+fn random_trials_violate_no_raft_guarantee() {
+    let trials = number("TRIALS", 300);
+    let mut answered = 0;
+    for seed in 0..trials {
+        match trial::run(&random_plan(seed), None, ()).1 {
+            Ok(count) => answered += count as u64,
+            Err(violation) => panic!("seed {seed}: {violation}"),
+        }
+    }
+    assert!(answered > 50 * trials, "only {answered} operations were answered");
+}
+
+#[test]
+fn the_same_seed_gives_the_same_transcript() {
+    let watched = |seed| trial::run(&random_plan(seed), None, Transcript::default()).0.take();
+    assert!(watched(7) == watched(7) && watched(7) != watched(8));
+}
+
+/// Prints the transcript of the trial `SEED`, with the bug `MUTANT` if that variable is set.
+#[test]
+#[ignore = "for people to read"]
+#[expect(clippy::print_stdout, reason = "its result is a transcript")]
+fn show_a_trial() {
+    let mutant = std::env::var("MUTANT").ok().and_then(|_| selected().next());
+    let (mut transcript, result) = trial::run(&random_plan(number("SEED", 0)), mutant, Transcript::default());
+    println!("{}{result:?}", transcript.take());
+}
+
+/// The bug named by the `MUTANT` environment variable, or all bugs.
+fn selected() -> impl Iterator<Item = Mutant> {
+    let selected = std::env::var("MUTANT").ok();
+    Mutant::ALL.into_iter().filter(move |mutant| selected.as_deref().is_none_or(|selected| selected == mutant.label()))
+}
+
+/// A number from the environment.
+fn number(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |value| value.parse().expect("a whole number"))
+}
+
+/// Every test run searches for one seeded bug, to prove that the checks can fail.
+#[test]
+fn a_seeded_bug_is_found_and_shrunk() {
+    let found = explore::find(Mutant::LocalRead, 0, true, 200).expect("one trial in a few shows it");
+    let plan = explore::shrunk(&found, Mutant::LocalRead);
+    assert_eq!(found.rule, "linearizability");
+    assert!(plan.injections.len() <= 5, "{plan:?}");
+    assert!(trial::run(&plan, Some(Mutant::LocalRead), ()).1.is_err() && trial::run(&plan, None, ()).1.is_ok());
+}
+
+/// Prints the table in docs/raft.md: `HUNTS` searches per bug, starting at `SEED`, of at most `TRIALS` trials each.
+#[test]
+#[ignore = "takes minutes"]
+#[expect(clippy::print_stdout, reason = "its result is a table")]
+fn every_mutant_is_found() {
+    let (first, searches, max_trials) = (number("SEED", 0), number("HUNTS", 5), number("TRIALS", 5_000));
+    let median = |found: &[Found]| {
+        found.get(searches as usize / 2).map_or(format!("over {max_trials}"), |result| result.trials.to_string())
+    };
+    let default_hook = std::panic::take_hook();
+    std::panic::set_hook(Box::new(|_| {}));
+    let mut missed = Vec::new();
+    for mutant in selected() {
+        let [random, guided] = [false, true].map(|is_guided| {
+            let mut found: Vec<Found> = (first..first + searches)
+                .filter_map(|seed| explore::find(mutant, seed, is_guided, max_trials))
+                .collect();
+            found.sort_by_key(|result| result.trials);
+            found
+        });
+        let mut shrunk =
+            guided.iter().chain(&random).map(|result| (explore::shrunk(result, mutant), result.rule)).zip(1..);
+        // The plan must pass without the bug, which shows that the bug causes the violation.
+        let small = shrunk.find(|((plan, _), _)| plan.injections.len() <= 10 && trial::run(plan, None, ()).1.is_ok());
+        missed.extend(small.is_none().then_some(mutant.label()));
+        let small = small
+            .map(|((plan, rule), tried)| format!("{} | {} | {tried} | {rule}", plan.injections.len(), plan.members));
+        println!("| {} | {} | {} | {} |", mutant.label(), median(&random), median(&guided), small.unwrap_or_default());
+    }
+    std::panic::set_hook(default_hook);
+    assert!(missed.is_empty(), "not found in {max_trials} trials, or not shrunk to ten faults: {missed:?}");
+}
+
+/// The time without a leader, in milliseconds, when the leader crashes after ten idle seconds.
+fn failover_ms(rests: bool, seed: u64) -> f64 {
+    let mut group =
+        Group::new(&GroupSettings { rests, ..GroupSettings::default() }, Seed::new(seed), Checks::default());
+    group.run_until(Time::ZERO + SimDuration::from_secs(10) + SimDuration::from_micros(137 * seed));
+    let leader = group.leader().expect("ten seconds are enough to elect one");
+    group.crash(leader, Loss::Power);
+    let crash = group.now();
+    group.run_while(|group| group.leader().is_none());
+    assert_eq!(group.watch().violation(), None);
+    group.now().since(crash).as_millis_f64()
+}
+
+#[test]
+fn skipping_idle_heartbeats_does_not_change_failover_time() {
+    let mean_and_error = |rests| {
+        let mut failovers = Welford::default();
+        (0..1_000).for_each(|seed| failovers.record(failover_ms(rests, seed)));
+        (failovers.mean(), failovers.standard_error().expect("a thousand have one"))
+    };
+    let ((with, error_with), (without, error_without)) = (mean_and_error(true), mean_and_error(false));
+    assert!(
+        (with - without).abs() < 3.5 * error_with.hypot(error_without),
+        "{with} ms with rests, {without} ms without"
+    );
+}

@@ -1,0 +1,216 @@
+//! Traffic models, which decide when requests arrive.
+//!
+//! A [`Profile`] gives the expected rate over time, and an arrival process ([`Arrive`]) gives the individual times.
+//! Open-loop arrivals are independent of the system's responses, like the visitors of a website. Closed loops
+//! ([`Users`]) slow down with the system, which hides overload. An arrival process draws only from its workload's
+//! random stream, in arrival order, so compared strategies see identical arrivals.
+//!
+//! A request's target and origin are set by its [workload](crate::requests::workload). Only recordings can also supply
+//! each request's service time ([`Works`]).
+
+mod bursty;
+mod clients;
+pub(crate) mod counts;
+mod curve;
+mod deterministic;
+mod herd;
+mod poisson;
+mod profile;
+mod times;
+mod traces;
+
+pub use bursty::{Bursty, Phase};
+pub use clients::Clients;
+pub use counts::Counts;
+pub use deterministic::Deterministic;
+use dyn_clone::DynClone;
+pub use herd::Herd;
+pub use poisson::Poisson;
+pub use profile::{Profile, Shape};
+use schema_derive::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sim_core::dist::Distribution;
+use sim_core::{Rng, SettingsError, Time, forward_check, strategies};
+pub use times::Times;
+pub use traces::{CountTrace, TimeTrace, Traces, Works};
+
+use crate::support::refuse::refuse;
+
+/// An arrival process, which generates the arrival times of an open workload.
+///
+/// Wrap it in an [`ArrivalStream`](crate::requests::workload::ArrivalStream) to use it in a workload. Times are
+/// generated in batches ahead of the simulation, so they cannot depend on its state.
+pub trait Arrive: DynClone {
+    /// Returns the absolute time of the next arrival, or `None` if there are no more. Times must not decrease. Take all
+    /// randomness from `rng`.
+    fn next(&mut self, rng: &mut Rng) -> Option<Time>;
+
+    /// Appends up to `count` arrivals to `to`. The default calls [`next`](Self::next) repeatedly.
+    fn extend(&mut self, rng: &mut Rng, to: &mut Vec<Time>, count: usize) {
+        for _ in 0..count {
+            let Some(arrival) = self.next(rng) else { return };
+            to.push(arrival);
+        }
+    }
+}
+
+dyn_clone::clone_trait_object!(Arrive);
+
+/// The parts of the scenario that an arrival process is validated against and built from.
+#[derive(Clone, Debug, Default)]
+pub struct BuildContext {
+    /// The workload's rate profile, if it has one.
+    pub profile: Option<Profile>,
+    /// The recordings loaded from the files that workloads refer to.
+    pub traces: Traces,
+    /// The end of the run, if known. Later arrivals need not be generated.
+    pub end: Option<Time>,
+}
+
+/// The settings of an arrival process: they validate themselves and build an [`Arrive`].
+pub trait Settings {
+    /// Validates the settings and returns any error as `field: message`. The default accepts all settings.
+    fn check(&self, _context: &BuildContext) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Validates the settings. The default calls [`check`](Self::check) and returns its text without a field path.
+    fn validate(&self, context: &BuildContext) -> Result<(), SettingsError> {
+        crate::support::refuse::from_check(self.check(context))
+    }
+
+    /// Returns whether the process defines its own times. If so, the workload must have no rate; otherwise it needs
+    /// one.
+    fn have_own_times(&self) -> bool {
+        false
+    }
+
+    /// Returns whether [`works`](Self::works) supplies a recorded service time for each request.
+    fn bring_work(&self) -> bool {
+        false
+    }
+
+    /// Returns whether [`works`](Self::works) supplies recorded token counts for each request.
+    fn bring_tokens(&self) -> bool {
+        false
+    }
+
+    /// Returns the recorded service times and token counts, in arrival order. The default is empty.
+    fn works(&self, _context: &BuildContext) -> Works {
+        Works::default()
+    }
+
+    /// Builds the arrival process. The settings must have been validated, and their recordings loaded.
+    fn build(&self, context: &BuildContext) -> Box<dyn Arrive>;
+}
+
+strategies! {
+    /// The arrival process of an open workload.
+    pub enum Arrivals: Settings {
+        /// Poisson arrivals at the workload's rate, as from independent users.
+        Poisson(Poisson),
+        /// Evenly spaced arrivals at the workload's rate, as from a load generator.
+        Deterministic(Deterministic),
+        /// Bursty arrivals: a Markov-modulated Poisson process with the workload's rate as its mean.
+        Bursty(Bursty),
+        /// Thundering herd: a burst of requests, as from cron jobs, a push notification or a cache expiry.
+        Herd(Herd),
+        /// Arrivals generated from recorded counts per interval, with a smooth rate between intervals.
+        Counts(Counts),
+        /// Replay of recorded arrival times, optionally with each request's recorded service time.
+        Times(Times),
+    }
+}
+
+/// The default is Poisson arrivals, which model independent users.
+impl Default for Arrivals {
+    fn default() -> Arrivals {
+        Arrivals::Poisson(Poisson::default())
+    }
+}
+
+impl Arrivals {
+    /// Validates the settings together with the workload's rate, whose errors are reported under the field `rate`.
+    pub fn validate(&self, context: &BuildContext) -> Result<(), SettingsError> {
+        match (self.have_own_times(), &context.profile) {
+            (true, None) => {}
+            (true, Some(_)) => {
+                return Err(SettingsError::at(
+                    "rate",
+                    format_args!("{} arrivals define their own times; remove this field", self.name()),
+                ));
+            }
+            (false, None) => {
+                return Err(SettingsError::at("rate", format_args!("required for {} arrivals", self.name())));
+            }
+            (false, Some(profile)) => profile.validate().map_err(|error| error.under("rate"))?,
+        }
+        (**self).validate(context)
+    }
+
+    forward_check!(pub fn check(&self, context: &BuildContext));
+}
+
+/// A closed workload: each virtual user sends a request, waits for the response, thinks, and repeats. Users also think
+/// before their first request, which staggers their start.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Users {
+    /// Number of virtual users. Upstream: k6 `vus`.
+    pub count: u32,
+    /// Think time between a response and the user's next request. It is at least 1ms after a response that took no
+    /// time.
+    pub think: Distribution,
+}
+
+impl Users {
+    /// Returns an error if the settings are invalid.
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(self.count == 0, "count", "must be at least 1");
+        self.think.validate().map_err(|error| error.under("think"))
+    }
+
+    forward_check!(pub fn check(&self));
+}
+
+/// User sessions: each arriving user sends a request, waits for the response, thinks, and repeats until they leave.
+///
+/// Existing users send less while the system is slow, but new users keep arriving. This is the partly open model of
+/// Schroeder, Wierman and Harchol-Balter, "Open Versus Closed" (2006).
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Visit {
+    /// Mean number of requests per session. A user leaves with the same probability after each response.
+    pub requests: f64,
+    /// Think time between a response and the user's next request. It is at least 1ms after a response that took no
+    /// time.
+    pub think: Distribution,
+}
+
+impl Visit {
+    /// Returns an error if the settings are invalid.
+    pub fn validate(&self) -> Result<(), SettingsError> {
+        refuse!(
+            !(1.0..=1e6).contains(&self.requests),
+            "requests",
+            "must be from 1 to 1000000, found {}",
+            self.requests
+        );
+        self.think.validate().map_err(|error| error.under("think"))
+    }
+
+    forward_check!(pub fn check(&self));
+}
+
+/// The clock of a process that follows the workload's rate; panics if there is none, see [`Arrivals::validate`].
+fn clock(context: &BuildContext) -> curve::Clock {
+    let profile = context.profile.as_ref().expect("arrivals at a rate were built without one");
+    curve::Clock::new(profile.curve(), context.end.unwrap_or(Time::MAX))
+}
+
+#[cfg(test)]
+mod tests;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `BuildContext`")]
+pub use self::BuildContext as Surroundings;

@@ -1,0 +1,143 @@
+//! Metrics that can be named in checks and studies but are not stored: they are derived from stored metrics at lookup.
+//!
+//! | Name | Subjects | Unit | Definition |
+//! |---|---|---|---|
+//! | `error_rate` | run, workload, region, service | % | 100 minus `ok_share`, so requests that hang count as errors |
+//! | `throughput` | run, workload, region, service | 1/s | Successful requests per second. `rate` is the offered load. |
+//! | `replicas` | run, service | replicas | The mean replica count. For the run, the total of all services. |
+//! | `replica_hours` | run | h | The total of all services |
+//!
+//! Results of earlier releases therefore support them too. A scenario without a cluster stores no replica metrics,
+//! because its replica counts cannot change; they are read from the scenario instead.
+
+use std::collections::BTreeMap;
+
+use language::Loaded;
+use language::layout::Layout;
+use language::schema::{During, Scenario, Service};
+pub use sim_core::metric::{AVAILABILITY, ERROR_RATE};
+use sim_core::metric_value::{Metric, MetricValue};
+use sim_core::results::Results;
+use sim_core::{Time, metric};
+
+/// Successful requests per second.
+pub const THROUGHPUT: &str = "throughput";
+/// The mean replica count of a service, or the total of the run.
+pub const REPLICAS: &str = "replicas";
+
+/// The kind, subject and name of a stored metric, and its value.
+#[doc(hidden)]
+pub type Row = ([String; 3], f64);
+
+/// Whether `metric` is derived from other metrics and never stored.
+pub fn is_derived(metric: &Metric) -> bool {
+    matches!(
+        (metric.kind.as_str(), metric.name.as_str()),
+        ("run" | "workload" | "region" | "service", ERROR_RATE | THROUGHPUT)
+            | ("run" | "service", REPLICAS)
+            | ("run", metric::REPLICA_HOURS)
+    )
+}
+
+/// Whether `metric` needs the [`fixed_replicas`] of a scenario without a cluster.
+#[doc(hidden)]
+pub fn counts_replicas(metric: &Metric) -> bool {
+    matches!((metric.kind.as_str(), metric.name.as_str()), ("run" | "service", REPLICAS | metric::REPLICA_HOURS))
+}
+
+/// The replica metrics that a run of `scenario` does not store. Empty if the scenario has a cluster.
+pub(crate) fn fixed_replicas(scenario: &Scenario) -> Vec<Row> {
+    if scenario.has_cluster() {
+        return Vec::new();
+    }
+    let warm_up = gameday_engine::event_loop::measured_from(scenario).since(Time::ZERO);
+    let hours = scenario.duration.saturating_sub(warm_up).as_secs_f64() / 3_600.0;
+    let rows = |(service, settings): (&String, &Service)| {
+        let count = f64::from(settings.replica_count());
+        [(metric::REPLICAS_MEAN, count), (metric::REPLICA_HOURS, count * hours)]
+            .map(|(name, value)| (["service", service.as_str(), name].map(str::to_owned), value))
+    };
+    scenario.services.iter().flat_map(rows).collect()
+}
+
+/// The stored metric `name` of the subject of `metric`, or NaN.
+fn stored(metric: &Metric, name: &str, rows: &[Row]) -> f64 {
+    let found = rows.iter().find(|(key, _)| key[0] == metric.kind && key[1] == metric.subject && key[2] == name);
+    found.map_or(f64::NAN, |(_, value)| *value)
+}
+
+/// The value of `metric`, stored in `rows` or derived from them. NaN if it is undefined.
+pub(crate) fn value(metric: &Metric, rows: &[Row]) -> f64 {
+    let own = |name: &str| stored(metric, name, rows);
+    let total = |name: &str| {
+        let services = rows.iter().filter(|(key, _)| key[0] == "service" && key[2] == name);
+        services.map(|(_, value)| *value).reduce(|sum, value| sum + value).unwrap_or(f64::NAN)
+    };
+    match metric.name.as_str() {
+        name if !is_derived(metric) => own(name),
+        ERROR_RATE => 100.0 - own(metric::OK_SHARE),
+        THROUGHPUT if own(metric::OK) == 0.0 => 0.0,
+        // The measured time is not stored, but it is `requests / rate`.
+        THROUGHPUT => own(metric::OK) / own(metric::REQUESTS) * own(metric::RATE),
+        REPLICAS if metric.kind == "service" => own(metric::REPLICAS_MEAN),
+        REPLICAS => total(metric::REPLICAS_MEAN),
+        _ => total(metric::REPLICA_HOURS),
+    }
+}
+
+/// The mean of `metric` and the half-width of its confidence interval, for a run of `scenario` whose replications were
+/// not kept. `recorded` has the same pair for each stored metric, by kind, subject and name.
+///
+/// The interval of `error_rate` is that of `ok_share`, its complement. The interval of a total is
+/// the sum of its parts' intervals, which is an upper bound. Returns `None` if the metric is undefined.
+pub fn estimate(
+    metric: &Metric,
+    scenario: &Scenario,
+    recorded: &BTreeMap<[String; 3], (f64, Option<f64>)>,
+) -> Option<(f64, Option<f64>)> {
+    let (mut means, mut half_widths): (Vec<Row>, Vec<Row>) = (Vec::new(), Vec::new());
+    let fixed = fixed_replicas(scenario).into_iter().filter(|(key, _)| !recorded.contains_key(key));
+    let fixed = fixed.map(|(key, value)| (key, (value, Some(0.0))));
+    for (key, (mean, half_width)) in recorded.clone().into_iter().chain(fixed) {
+        means.push((key.clone(), mean));
+        half_widths.push((key, half_width.unwrap_or(f64::NAN)));
+    }
+    let mean = value(metric, &means);
+    let half_width = match metric.name.as_str() {
+        ERROR_RATE if is_derived(metric) => stored(metric, metric::OK_SHARE, &half_widths),
+        THROUGHPUT if is_derived(metric) => {
+            let ok = stored(metric, metric::OK, &means);
+            if ok == 0.0 { 0.0 } else { stored(metric, metric::OK, &half_widths) * mean / ok }
+        }
+        _ => value(metric, &half_widths),
+    };
+    (!mean.is_nan()).then_some((mean, Some(half_width).filter(|width| !width.is_nan())))
+}
+
+/// The stored or derived metric that `name` stands for in a check, in the `results` of `loaded`.
+///
+/// # Errors
+///
+/// If the name matches no metric, or several.
+pub fn named(loaded: &Loaded, results: &Results, name: &str) -> Result<MetricValue, String> {
+    let catalogue = crate::metrics::catalogue(&Layout::of(&loaded.scenario), &loaded.inputs, During::Whole);
+    let metric = catalogue.find(name)?.clone();
+    if let Some(stored) = results.figure(&metric.kind, &metric.subject, &metric.name) {
+        return Ok(stored.clone());
+    }
+    let recorded = results.figures.iter().map(|stored| {
+        let key = [&stored.metric.kind, &stored.metric.subject, &stored.metric.name].map(String::clone);
+        (
+            key,
+            (
+                stored.value,
+                stored.low.zip(stored.high).map(|(low, high)| (high - stored.value).max(stored.value - low)),
+            ),
+        )
+    });
+    // Results leave out a count that is zero.
+    let missing = if metric.counted && !metric.kind.starts_with("alert") { 0.0 } else { f64::NAN };
+    let (value, half_width) = estimate(&metric, &loaded.scenario, &recorded.collect()).unwrap_or((missing, None));
+    let (low, high) = half_width.map(|half_width| sim_core::results::possible(&metric.unit, value, half_width)).unzip();
+    Ok(MetricValue { metric, value, low, high, sections: Vec::new() })
+}

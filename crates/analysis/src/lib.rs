@@ -1,0 +1,23 @@
+//! Runs the replications of one scenario, and derives its metrics, checks, incidents and root causes.
+//!
+//! [`load`] reads a scenario, and [`run::run`] turns it into results. [`metrics`] interprets what the engine recorded.
+//!
+//! This crate is internal to gameday. Programs use it through `gameday` or `scenarios`.
+
+pub mod built_in;
+pub mod cell;
+pub mod derived_metrics;
+mod loading;
+pub mod metrics;
+mod progress;
+pub mod run;
+mod scraped;
+mod template;
+
+pub use loading::{explain, folder_of, known_metrics, load, load_from, parse, warnings, warnings_of};
+pub use progress::Progress;
+pub use scraped::scraped_series;
+pub use template::Template;
+
+/// A hash of the sources of this crate that affect simulation results.
+pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

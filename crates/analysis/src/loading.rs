@@ -1,0 +1,92 @@
+//! Reads and validates scenarios, including the metric names in their checks.
+
+use std::io::Read;
+use std::path::Path;
+
+use language::text::{Diagnostics, Source};
+use language::{Loaded, layout, schema, validate};
+
+use crate::{Template, metrics};
+
+/// Reads and checks a scenario file, or the [built-in](crate::built_in) scenario of that name.
+///
+/// `overrides` are "path=value", applied to the file's text in order.
+///
+/// # Errors
+///
+/// Every validation error with its location, or the first syntax error.
+pub fn load(path: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
+    Template::read(path, overrides)?.load(&[])
+}
+
+/// The warnings for a valid scenario file: overloaded services, circular startup dependencies, alert rules on metrics
+/// that are not exported, and placeholder inputs.
+///
+/// # Errors
+///
+/// As [`load`].
+pub fn warnings(path: &str, overrides: &[String]) -> Result<Diagnostics, Diagnostics> {
+    let template = Template::read(path, overrides)?;
+    Ok(warnings_of(&template.load(&[])?, template.source()))
+}
+
+/// The [`warnings`] for a scenario that was loaded from `source`.
+pub fn warnings_of(Loaded { scenario, inputs, .. }: &Loaded, source: &Source) -> Diagnostics {
+    let mut found =
+        [validate::overloads(scenario, inputs), validate::deadlocks(scenario), validate::unmeasured(inputs)].concat();
+    found.extend(validate::strict_budgets(scenario));
+    found.extend(validate::connection_hazards(scenario));
+    found.extend(validate::unused_statuses(scenario));
+    found.extend(validate::blocked_ejections(scenario));
+    found.extend(validate::held_releases(scenario));
+    found.extend(validate::ignored_min_ready(scenario));
+    found.extend(validate::undeclared_egress(scenario));
+    found.extend(validate::ineffective_faults(scenario));
+    found.extend(validate::assumed_holds(scenario));
+    found.extend(validate::ignored_weights(scenario));
+    found.extend(validate::unreliable_sizes(scenario));
+    found.extend(validate::unapplied_releases(scenario));
+    found.extend(validate::not_modelled(scenario));
+    found.extend(validate::failed_calibration(scenario));
+    found.extend(source.guessed());
+    Diagnostics::locate(&found, source)
+}
+
+/// Reads and validates a scenario from `reader`. Diagnostics call it `name`. Data files are relative to the current
+/// folder.
+///
+/// # Errors
+///
+/// As [`load`].
+pub fn load_from(reader: &mut dyn Read, name: &str, overrides: &[String]) -> Result<Loaded, Diagnostics> {
+    Template::new(Source::read_from(reader, name)?.set_all(overrides)?, Path::new(""))?.load(&[])
+}
+
+/// Parses and validates the text of a scenario. Data files are relative to `folder`.
+///
+/// # Errors
+///
+/// As [`load`].
+pub fn parse(source: &Source, folder: &Path) -> Result<Loaded, Diagnostics> {
+    Template::new(source.clone(), folder)?.load(&[])
+}
+
+/// The text of the scenario with all defaults filled in and marked by comments.
+///
+/// # Errors
+///
+/// As [`load`].
+pub fn explain(path: &str, overrides: &[String]) -> Result<String, Diagnostics> {
+    let template = Template::read(path, overrides)?;
+    Ok(template.load(&[])?.scenario.explained(template.source()))
+}
+
+/// Every metric that a run of `scenario` can report, including those that are omitted when zero or not observed.
+pub fn known_metrics(scenario: &schema::Scenario) -> Vec<sim_core::metric_value::Metric> {
+    metrics::known(&layout::Layout::of(scenario), schema::During::Whole)
+}
+
+/// The folder in which the scenario file at `path` finds its data files.
+pub fn folder_of(path: &str) -> &Path {
+    Path::new(path).parent().unwrap_or(Path::new(""))
+}

@@ -1,0 +1,175 @@
+//! Alerting metrics: which alerts fired, the delay from incident to page, the receivers, and false alarms.
+//!
+//! An alert belongs to an incident if it fires during the incident or within ten minutes after it, unless it
+//! [would have fired anyway](gameday_engine::alerting). In the second case it is late, but not a false alarm.
+
+mod detections;
+mod limits;
+mod outcomes;
+mod paging;
+mod uncertainty;
+
+use std::collections::BTreeMap;
+
+use gameday_engine::alerting::Alerting;
+use gameday_engine::monitor::Budget;
+use language::schema::Monitoring;
+use monitoring::rules::{Alert, Evaluability};
+use sim_core::metric_value::MetricValue;
+use sim_core::order::Order;
+use sim_core::results::{Alarm, DegradedPeriod, Group, Notice, Series, Table};
+use sim_core::{Time, metric};
+
+use self::detections::Detections;
+pub(super) use self::limits::objection;
+use super::Replication;
+
+const ALERT: &str = "alert";
+const PAGER: &str = "pager";
+const DELAY: &str = "delay";
+const MESSAGES: &str = "messages";
+const FIRED: &str = "rang";
+const FIRING_TIME: &str = "rang_for";
+
+/// The metrics of the pager, of each SLO and of each alert. Those of an alert that cannot be evaluated are NaN.
+pub(super) fn metrics(
+    settings: &Monitoring,
+    replication: &Replication,
+    incidents: &[DegradedPeriod],
+) -> Vec<MetricValue> {
+    let alerts = replication.alerts.as_ref();
+    let delay = alerts.and_then(|alerts| longest_delay(&Detections::new(alerts, incidents))).unwrap_or(f64::NAN);
+    let notifications = alerts.into_iter().flat_map(|alerts| &alerts.seen.notifications);
+    let pages = notifications.filter(|sent| !sent.firing.is_empty()).count();
+    let mut list = vec![
+        MetricValue::new(PAGER, "", MESSAGES, "messages", pages as f64).counted(),
+        MetricValue::new(PAGER, "", DELAY, "s", delay).lower(),
+    ];
+    for (index, name) in settings.slos.keys().enumerate() {
+        let left = alerts.and_then(|alerts| Some(alerts.seen.budgets[index].left.last()?.1));
+        let spent = left.map_or(f64::NAN, |left| 100.0 * (1.0 - left));
+        list.push(MetricValue::new("objective", name, "budget_spent", "%", spent).lower());
+    }
+    let Some(alerts) = alerts else { return list };
+    let mut evaluated: BTreeMap<&str, Vec<&Alert>> = BTreeMap::new();
+    for status in &alerts.seen.statuses {
+        if matches!(status.evaluability, Evaluability::Full | Evaluability::Partial) {
+            let own = alerts.of_rule(status);
+            evaluated.entry(&status.name).or_default().extend(own.filter(|alert| alert.firing_since.is_some()));
+        }
+    }
+    for name in &alerts.seen.names {
+        let values = evaluated.get(name.as_str()).map_or([f64::NAN; 4], |fired| {
+            let count = |counts: &dyn Fn(&Alert) -> bool| fired.iter().filter(|alert| counts(alert)).count() as f64;
+            [
+                fired.len() as f64,
+                count(&|alert| !incidents.iter().any(|incident| alerts.detects(alert, incident))),
+                firing_time(alerts, fired),
+                count(&|alert| alerts.fires_without_fault(alert, incidents)),
+            ]
+        });
+        list.extend(alert_metrics(name, values));
+    }
+    list
+}
+
+fn alert_metrics(name: &str, [fired, false_alarms, seconds, without_fault]: [f64; 4]) -> [MetricValue; 4] {
+    let metric = |metric: &str, unit, value| MetricValue::new(ALERT, name, metric, unit, value);
+    [
+        metric(FIRED, "times", fired).counted(),
+        metric(metric::RANG_FOR_NOTHING, "times", false_alarms).counted().lower().rare(),
+        metric(FIRING_TIME, "s", seconds),
+        metric(metric::FIRED_WITHOUT_FAULT, "times", without_fault).counted().lower().rare(),
+    ]
+}
+
+/// The metrics of the alerts with these names, without values.
+pub(super) fn unmeasured(mut names: Vec<&str>) -> Vec<MetricValue> {
+    names.order_by(Ord::cmp);
+    names.dedup();
+    names.into_iter().flat_map(|name| alert_metrics(name, [f64::NAN; 4])).collect()
+}
+
+fn firing_time(alerts: &Alerting, fired: &[&Alert]) -> f64 {
+    fired.iter().map(|alert| alerts.span(alert)).fold(0.0, |sum, (from, to)| sum + to - from)
+}
+
+fn longest_delay(detections: &Detections<'_>) -> Option<f64> {
+    let timed = detections.incidents.iter().filter(|incident| detections.is_timed(incident));
+    let delays = timed.filter_map(|incident| match notice(detections, incident) {
+        Notice::By(Alarm { paged_after_s, .. }) => paged_after_s,
+        _ => None,
+    });
+    delays.reduce(f64::max)
+}
+
+/// Records for each incident which alert detected it.
+pub(super) fn notice_all(replication: &Replication, incidents: &mut [DegradedPeriod]) {
+    let Some(alerts) = &replication.alerts else { return };
+    let detections = Detections::new(alerts, incidents);
+    let notices: Vec<Notice> = incidents.iter().map(|incident| notice(&detections, incident)).collect();
+    incidents.iter_mut().zip(notices).for_each(|(incident, notice)| incident.notice = notice);
+}
+
+/// The remaining error budget of each SLO, over time.
+pub(super) fn budgets(replication: &Replication) -> Option<Series> {
+    let budgets = &replication.alerts.as_ref().filter(|alerts| !alerts.seen.budgets.is_empty())?.seen.budgets;
+    let group = |budget: &Budget| Group {
+        subject: budget.name.clone(),
+        t_s: budget.left.iter().map(|(at, _)| at.as_secs_f64()).collect(),
+        values: vec![budget.left.iter().map(|(_, left)| 100.0 * left).collect()],
+    };
+    Some(Series::new("error_budget", "objective", &[("left", "%")], budgets.iter().map(group).collect()))
+}
+
+fn notice(detections: &Detections<'_>, incident: &DegradedPeriod) -> Notice {
+    let from = incident.from_s.unwrap_or(0.0);
+    let (earlier, new) = detections.alerts_of(incident);
+    let Some(first) = new.iter().map(|firing| firing.alert).min_by_key(|alert| alert.firing_since) else {
+        return Notice::None(earlier.first().map(|firing| firing.alert.labels["alertname"].clone()));
+    };
+    let sent = detections.first_page(&new);
+    let after = |time: Time| (time.as_secs_f64() - from).max(0.0);
+    Notice::By(Alarm {
+        alert: first.labels["alertname"].clone(),
+        after_s: first.firing_since.map_or(0.0, after),
+        paged: sent.map(|sent| sent.receiver.clone()).unwrap_or_default(),
+        paged_after_s: sent.map(|sent| after(sent.at)),
+    })
+}
+
+/// The alerts and notifications in order, the outcome of each rule, and what did not work as written.
+pub(super) fn tables(alerts: &Alerting, incidents: &[DegradedPeriod]) -> Vec<Table> {
+    let seconds = |time: Option<Time>| time.map_or_else(String::new, |time| time.as_secs_f64().to_string());
+    let labels = |labels: &BTreeMap<String, String>| {
+        let others = labels.iter().filter(|(name, _)| *name != "alertname");
+        others.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
+    };
+    let row = |alert: &Alert| {
+        let times = [Some(alert.pending_since), alert.firing_since, alert.ended].map(seconds);
+        let name = alert.labels["alertname"].clone();
+        let summary = alert.annotations.get("summary").or_else(|| alert.annotations.get("description"));
+        let words = [name, labels(&alert.labels), alert.value.to_string(), summary.cloned().unwrap_or_default()];
+        times.into_iter().chain(words).chain([alerts.fires_without_fault(alert, incidents).to_string()]).collect()
+    };
+    let names = |list: &[monitoring::alertmanager::Labels]| {
+        list.iter().map(|labels| labels["alertname"].clone()).collect::<Vec<_>>().join(" ")
+    };
+    let pages = alerts.seen.notifications.iter().map(|sent| {
+        let at = sent.at.as_secs_f64().to_string();
+        vec![at, sent.receiver.clone(), sent.channel.clone(), names(&sent.firing), names(&sent.resolved)]
+    });
+    let flaws: Vec<_> =
+        alerts.seen.warnings.iter().map(|(subject, flaw)| vec![subject.clone(), flaw.clone()]).collect();
+    let mut tables = vec![
+        Table::new(
+            "alerts",
+            "pending_s,firing_s,ended_s,alert,labels,value,summary,without_fault",
+            alerts.seen.all.iter().map(row).collect(),
+        ),
+        Table::new("pages", "t_s,receiver,channel,firing,resolved", pages.collect()),
+        outcomes::table(alerts, incidents),
+    ];
+    tables.extend((!flaws.is_empty()).then(|| Table::new("monitoring", "of,flaw", flaws)));
+    tables
+}

@@ -1,0 +1,61 @@
+//! Explains why the real rule could fire when the simulated one is silent, or the other way round.
+
+use gameday_engine::alerting::Alerting;
+use monitoring::rules::{Alert, History, Status};
+use sim_core::Time;
+use sim_core::results::DegradedPeriod;
+
+/// Why a longer or later run of the same incidents could make the rule fire more often, if it could.
+pub(super) fn silence_caveat(alerts: &Alerting, status: &Status, incidents: &[DegradedPeriod]) -> Option<String> {
+    let (end, hold) = (alerts.end, status.hold);
+    let History { lookback, complete_from, compares_periods, .. } = status.history;
+    if Time::ZERO + hold >= end {
+        return Some(format!("the run is too short for `for: {hold}`"));
+    }
+    let pending = || alerts.of_rule(status).filter(|alert| alert.firing_since.is_none());
+    if let Some(since) = pending().filter(|alert| alert.ended.is_none()).map(|alert| alert.pending_since).min() {
+        return Some(format!("pending for {} of the required {hold} when the run ended", end.since(since)));
+    }
+    let (needs, earliest) = (format!("it needs {lookback} of history"), (complete_from + hold).since(Time::ZERO));
+    if complete_from + hold > end {
+        let why = if lookback.as_nanos() == 0 { "it is not evaluated in time" } else { &needs };
+        return Some(format!("{why}, so the run must last at least {earliest}"));
+    }
+    // A single complete window covers all earlier events, so only the rule's `for` period may have started late.
+    let is_affected = compares_periods || pending().any(|alert| alert.pending_since <= complete_from);
+    if lookback.as_nanos() > 0 && is_affected {
+        let complete = complete_from.since(Time::ZERO);
+        let starts = incidents.iter().map(|incident| incident.from_s.unwrap_or(0.0));
+        let first = starts.chain(alerts.seen.first_change.map(Time::as_secs_f64)).fold(f64::INFINITY, f64::min);
+        if first < complete.as_secs_f64() {
+            return Some(format!("{needs}, so faults, releases and incidents must not start before {complete}"));
+        }
+        if alerts.traffic_varies_from.is_some_and(|from| from < complete_from) {
+            return Some(format!("{needs} and the traffic varies, so `warm_up` must be at least {complete}"));
+        }
+    }
+    let has_just_started = |incident: &DegradedPeriod| {
+        let seen_s = incident.from_s.unwrap_or(0.0) + lookback.max(alerts.reaction).as_secs_f64();
+        incident.to_s.is_none() && seen_s > end.as_secs_f64()
+    };
+    incidents.iter().any(has_just_started).then(|| "the run ends before it can see all of the last incident".to_owned())
+}
+
+/// The time by which the real rule would have fired too, or why it might not have.
+///
+/// A window that reaches before the start of the run lacks the healthy samples, which exaggerates ratios and averages.
+pub(super) fn confirmed(alerts: &Alerting, status: &Status, alert: &Alert) -> Result<Time, String> {
+    if status.is_excessive {
+        return Err(status.reasons.join("; "));
+    }
+    let Some(reason) = incomplete(status, alert) else { return Ok(alert.firing_since.unwrap_or(alerts.end)) };
+    let at = status.history.complete_from + status.hold;
+    if at <= alerts.end && alert.ended.is_none_or(|ended| at < ended) { Ok(at) } else { Err(reason) }
+}
+
+/// Returns a caveat if the condition of `alert` first held on a window that reaches before the start of the run.
+pub(super) fn incomplete(status: &Status, alert: &Alert) -> Option<String> {
+    let History { lookback, complete_from, .. } = status.history;
+    (lookback.as_nanos() > 0 && alert.pending_since < complete_from)
+        .then(|| format!("it fired before the run had the {lookback} of history that it needs"))
+}

@@ -1,0 +1,214 @@
+//! Metrics and tables for faults: injections, time to detect and recover, steady-state checks, and the event journal.
+
+use gameday_engine::measure::Measure;
+use gameday_engine::measure::chaos::{AROUND, ActionRecord, ChaosMeter, InjectionRecord};
+use gameday_engine::measure::cluster::RecoveryEnd;
+use language::layout::Layout;
+use models::self_healing::Affected;
+use sim_core::metric_value::MetricValue;
+use sim_core::order::Order;
+use sim_core::results::{DegradedPeriod, Table};
+use sim_core::{SimDuration, Time, metric};
+
+use super::{Replication, mean, missed_faults};
+
+/// The maximum number of targets per injection that a table names.
+const NAMED: usize = 5;
+
+/// The metrics of each fault, action and steady-state check.
+pub(super) fn metrics(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    incidents: &[DegradedPeriod],
+) -> Vec<MetricValue> {
+    let chaos = &replication.measure.chaos;
+    let mut list = Vec::new();
+    for (index, (title, spec)) in layout.faults.iter().zip(layout.scenario.injections()).enumerate() {
+        list.extend(missed_faults::metrics(layout, replication, incidents, (index, &spec)));
+        if spec.people.is_some() {
+            continue;
+        }
+        let injections: Vec<&InjectionRecord> =
+            chaos.injections.iter().filter(|record| usize::from(record.fault.0) == index).collect();
+        let metric = |metric: &str, unit, value| MetricValue::new("fault", title, metric, unit, value);
+        let since = |time_of: fn(&InjectionRecord) -> Option<Time>| {
+            mean(injections.iter().filter_map(|record| time_of(record).map(|at| at.since(record.begun).as_secs_f64())))
+        };
+        list.push(metric("strikes", "strikes", injections.len() as f64));
+        list.push(metric("victims", "victims", injections.iter().map(|record| f64::from(record.victims)).sum()));
+        let detected = injections.iter().filter(|record| record.detected.is_some()).count();
+        list.push(metric("detected", "strikes", detected as f64));
+        list.push(metric(metric::DETECT_MEAN, "s", since(|record| record.detected)).lower());
+        list.push(metric(metric::RECOVER_MEAN, "s", since(|record| record.recovered)).lower());
+        let shares: Vec<_> = injections.iter().map(|record| good(chaos, record, replication.end)).collect();
+        for (at, name) in [metric::GOOD_BEFORE, metric::GOOD_DURING, "good.after"].into_iter().enumerate() {
+            list.push(metric(name, "%", mean(shares.iter().filter_map(|shares| shares[at]))).higher());
+        }
+    }
+    for (index, name) in layout.scenario.steady_state.keys().enumerate() {
+        let metric = |metric: &str, unit, value| MetricValue::new("check", name, metric, unit, value);
+        let (times, span) = chaos.broken(index, replication.end);
+        list.push(metric("breaks", "times", times as f64).lower());
+        list.push(metric("broken", "s", span.as_secs_f64()).lower());
+    }
+    list
+}
+
+/// The percentage of good requests in the minute before an injection, during it, and in the minute after it.
+fn good(chaos: &ChaosMeter, injection: &InjectionRecord, end: Time) -> [Option<f64>; 3] {
+    let begun = injection.begun;
+    let over = injection.ended.unwrap_or(end);
+    // An instantaneous fault is treated as lasting one minute.
+    let until = if over == begun { (begun + AROUND).min(end) } else { over };
+    let before = Time::from_nanos(begun.as_nanos().saturating_sub(AROUND.as_nanos()));
+    [chaos.good(before, begun), chaos.good(begun, until), chaos.good(until, (until + AROUND).min(end))]
+}
+
+fn seconds(time: Time) -> String {
+    time.as_secs_f64().to_string()
+}
+
+fn since(time: Option<Time>, begun: Time) -> String {
+    time.map_or_else(String::new, |time| time.since(begun).as_secs_f64().to_string())
+}
+
+/// The names of an injection's first few targets, and the number of the others.
+fn victims(layout: &Layout<'_>, hit: &[Affected], all: u32) -> String {
+    let mut named: Vec<String> = hit.iter().take(NAMED).map(|victim| affected(layout, *victim)).collect();
+    let more = all as usize - named.len().min(all as usize);
+    if !named.is_empty() && more > 0 {
+        named.push(format!("{more} more"));
+    }
+    named.join(" ")
+}
+
+/// The name of a pod or node in healing.csv and other tables.
+pub(super) fn affected(layout: &Layout<'_>, affected: Affected) -> String {
+    match affected {
+        Affected::Pod(replica_set, serial) => format!("{}-{serial}", layout.pods[usize::from(replica_set.0)].name),
+        Affected::Node(node) => format!("node-{}", node.0),
+    }
+}
+
+/// The table of injections: the period, targets, times to detect and recover, and impact on requests of each.
+pub(super) fn faults(layout: &Layout<'_>, replication: &Replication) -> Table {
+    let chaos = &replication.measure.chaos;
+    let share = |value: Option<f64>| value.map_or_else(String::new, |value| format!("{value:.3}"));
+    let row = |record: &InjectionRecord| {
+        let [before, during, after] = good(chaos, record, replication.end).map(share);
+        vec![
+            layout.faults[usize::from(record.fault.0)].clone(),
+            record.injection.0.to_string(),
+            seconds(record.begun),
+            record.ended.map_or_else(String::new, seconds),
+            record.victims.to_string(),
+            victims(layout, &record.hit, record.victims),
+            since(record.detected, record.begun),
+            since(record.recovered, record.begun),
+            before,
+            during,
+            after,
+        ]
+    };
+    let header =
+        "fault,strike,begun_s,ended_s,victims,hit,detect_s,recover_s,good_before_pct,good_during_pct,good_after_pct";
+    Table::new("faults", header, chaos.injections.iter().map(row).collect())
+}
+
+/// The table of operator actions, with the time at which each was reverted. A one-off action ends when it starts.
+pub(super) fn actions(layout: &Layout<'_>, replication: &Replication) -> Table {
+    let row = |action: &ActionRecord| {
+        let title = layout.faults[usize::from(action.action.0)].clone();
+        vec![title, seconds(action.done), action.ended.map_or_else(String::new, seconds)]
+    };
+    Table::new("actions", "action,done_s,ended_s", replication.measure.chaos.actions.iter().map(row).collect())
+}
+
+/// The chronological log of faults, operator actions and the system's reactions.
+pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
+    let (chaos, cluster) = (&measure.chaos, &measure.cluster);
+    let check =
+        |index: u16| layout.scenario.steady_state.get_index(usize::from(index)).map_or("", |(name, _)| name.as_str());
+    // The second field orders simultaneous entries, so that an injection precedes its consequences.
+    let mut entries: Vec<(Time, u8, [String; 3])> = Vec::new();
+    let mut note = |time: Time, order: u8, what: &str, subject: &str, more: String| {
+        entries.push((time, order, [what.to_owned(), subject.to_owned(), more]));
+    };
+    for record in &chaos.injections {
+        let title = &layout.faults[usize::from(record.fault.0)];
+        note(record.begun, 0, "strike", title, victims(layout, &record.hit, record.victims));
+        if let Some(ended) = record.ended.filter(|ended| *ended > record.begun) {
+            note(ended, 3, "mended", title, format!("strike {}", record.injection.0));
+        }
+    }
+    for action in &chaos.actions {
+        let title = &layout.faults[usize::from(action.action.0)];
+        note(action.done, 2, "action", title, String::new());
+        if let Some(ended) = action.ended.filter(|ended| *ended > action.done) {
+            note(ended, 3, "taken back", title, String::new());
+        }
+    }
+    for (time, (index, holds)) in &chaos.steady.0 {
+        note(*time, 1, if *holds { "steady" } else { "broken" }, check(index.0), String::new());
+    }
+    if let Some((time, index)) = chaos.halted {
+        note(time, 2, "halted", check(index.0), "all faults were stopped, and no more are injected".to_owned());
+    }
+    for (time, (policy, turn)) in &measure.breaker_transitions.0 {
+        let name = measure.policies.get(policy).map_or("", |policy| &policy.name);
+        note(*time, 2, "breaker", name.trim_start_matches("CircuitBreaker "), turn.label().to_owned());
+    }
+    for (group_id, leaders) in &cluster.leaders {
+        let (name, group) = layout.consensus_group(*group_id);
+        let seats = layout.member_locations(&group);
+        for (time, leader) in &leaders.log.0 {
+            let member = leader.map_or_else(|| name.clone(), |id| layout.member(*group_id, id));
+            let place = leader.and_then(|id| seats[id.index()]).map(|seat| layout.place(seat));
+            note(*time, 2, if leader.is_some() { "leads" } else { "no leader" }, &member, place.unwrap_or_default());
+        }
+    }
+    for (time, (group_id, member)) in &cluster.replaced.0 {
+        note(*time, 2, "replaced", &layout.member(*group_id, *member), String::new());
+    }
+    for (log, what) in [(&cluster.elected, "elected"), (&cluster.stepped_down, "stepped down")] {
+        for (time, leader) in &log.0 {
+            note(*time, 2, what, &affected(layout, *leader), String::new());
+        }
+    }
+    for (time, (pod, service)) in &cluster.missing_dependencies.0 {
+        let (needed, _) = layout.scenario.services.get_index(usize::from(service.0)).expect("a service of the file");
+        note(*time, 4, "cannot start", &affected(layout, *pod), format!("dependency {needed} is unavailable"));
+    }
+    for (time, renewed) in &cluster.dns_updates.0 {
+        note(*time, 2, if *renewed { "names renewed" } else { "names not renewed" }, "API", String::new());
+    }
+    for (time, (group_id, rule)) in &cluster.violations.0 {
+        note(*time, 2, "promise broken", layout.consensus_settings(*group_id).0, rule.label().to_owned());
+    }
+    for (time, release, entry) in &measure.releases.log {
+        let share = entry.share.map(|share| format!("at {share}%"));
+        let reason = entry.reason.map(|reason| format!("({})", reason.label()));
+        let how = [Some(entry.phase.label().to_owned()), share, reason].into_iter().flatten().collect::<Vec<_>>();
+        note(*time, 3, "release", &layout.releases[usize::from(release.0)], how.join(" "));
+    }
+    for (time, (recovery, end)) in &cluster.recoveries.0 {
+        let what = match end {
+            RecoveryEnd::Succeeded => "healed",
+            RecoveryEnd::Failed => "not healed",
+            RecoveryEnd::Unfinished => "not healed yet",
+        };
+        let incident = recovery.incident;
+        // Round the duration for readability. healing.csv has the exact value.
+        let grain = if recovery.took < SimDuration::from_secs(60) { 1_000_000 } else { 1_000_000_000 };
+        let took = SimDuration::from_nanos(recovery.took.as_nanos() / grain * grain);
+        let how = format!("{} ({}), {took}", incident.action.label(), incident.cause.label());
+        note(*time, 4, what, &affected(layout, incident.affected), how);
+    }
+    for (time, scaling) in &cluster.scalings.0 {
+        let subject = &layout.pods[usize::from(scaling.replica_set.0)].name;
+        note(*time, 5, "scaled", subject, format!("{} to {}", scaling.from, scaling.to));
+    }
+    entries.order_by_key(|(time, order, _)| (*time, *order));
+    let row = |(time, _, [what, subject, more]): (Time, u8, [String; 3])| vec![seconds(time), what, subject, more];
+    Table::new("journal", "t_s,what,of,how", entries.into_iter().map(row).collect())
+}

@@ -1,0 +1,50 @@
+//! Metrics that summarise the incidents of a replication, so that checks and studies can refer to harm.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use language::schema::Scenario;
+use sim_core::harm::Harm;
+use sim_core::metric;
+use sim_core::metric_value::MetricValue;
+use sim_core::results::DegradedPeriod;
+
+/// The kind of the metrics of [`by_subject`].
+pub const SUBJECT_KIND: &str = "incident";
+
+/// The number of incidents, the number that did not end, and the size of each kind of harm in total.
+pub(super) fn metrics<'a>(incidents: impl IntoIterator<Item = &'a DegradedPeriod>) -> Vec<MetricValue> {
+    let count = |name, unit, value: u64| MetricValue::new("run", "", name, unit, value as f64).counted().lower().rare();
+    let (mut sizes, mut all, mut unrecovered) = (BTreeMap::<Harm, u64>::new(), 0, 0);
+    for incident in incidents {
+        *sizes.entry(incident.harm()).or_default() += incident.size();
+        all += 1;
+        unrecovered += u64::from(incident.to_s.is_none());
+    }
+    let size = |harm: &Harm| count(harm.metric(), harm.unit(), sizes.get(harm).copied().unwrap_or(0));
+    let totals =
+        [count(metric::INCIDENTS, "incidents", all), count(metric::INCIDENTS_UNRECOVERED, "incidents", unrecovered)];
+    totals.into_iter().chain(Harm::ALL.iter().map(size)).collect()
+}
+
+/// The size of each kind of harm that a component or workload can suffer, so that harm to one cannot hide another's.
+pub(super) fn by_subject(scenario: &Scenario, incidents: &[DegradedPeriod]) -> Vec<MetricValue> {
+    let mut subjects = BTreeSet::new();
+    for (name, component) in &scenario.components {
+        let harms = component.harms().into_iter().map(|signal| signal.harm());
+        subjects.extend(harms.filter(|harm| *harm != Harm::DegradedResponses).map(|harm| (name, harm)));
+    }
+    for name in scenario.workloads.keys() {
+        subjects.insert((name, Harm::DegradedResponses));
+        // With several regions, an incident of requests may be reported for a region instead.
+        subjects.extend((scenario.regions.len() <= 1).then_some((name, Harm::Requests)));
+    }
+    let mut sizes: BTreeMap<(&String, Harm), u64> = BTreeMap::new();
+    incidents
+        .iter()
+        .for_each(|incident| *sizes.entry((&incident.subject, incident.harm())).or_default() += incident.size());
+    let size = |(name, harm): (&String, Harm)| {
+        let size = sizes.get(&(name, harm)).copied().unwrap_or(0);
+        MetricValue::new(SUBJECT_KIND, name, harm.metric(), harm.unit(), size as f64).counted().lower().rare()
+    };
+    subjects.into_iter().map(size).collect()
+}

@@ -1,0 +1,293 @@
+//! The health timeline: whether each part of the system was up, degraded or down in each step, with the evidence.
+//!
+//! - Each part is degraded during the [incidents](super::detect_incidents()) that concern it: the system and its
+//!   workloads by their requests, a component and its consumer by their messages or data, a service by a blocked drain
+//!   or rollout.
+//! - A service is also judged by the calls to it, as a workload is by its requests. From 50% bad requests, either is
+//!   down.
+//! - A service is down while no replica is ready. It is degraded while fewer than 75% are ready (the default
+//!   availability threshold of a Kubernetes Deployment), or while its p95 latency is over three times the baseline.
+//! - A node pool is down while no node is ready, and degraded while any node is not ready.
+//! - A component is down while its consensus group has no leader or no replica of its data is intact. It is degraded if
+//!   it loses data, a replica is not intact, its hit ratio halves, or a lower-is-better reading rises tenfold.
+//!
+//! The baseline is the median over the run, or over its first tenth if that was worse. A percentile or a ratio of one
+//! step is noisy, so it counts only where it misses the baseline in significantly more steps than elsewhere. A state
+//! improves only after six consecutive better steps. A part that is always slow is not detected, because it has no
+//! healthy baseline.
+
+mod incidents;
+
+use gameday_engine::measure::StepMetrics;
+use gameday_engine::measure::cluster::LeaderMeter;
+use gameday_engine::measure::component_metrics::ReadingMeter;
+use language::layout::Layout;
+use models::component::ComponentId;
+use models::consensus::ConsensusGroupId;
+use models::metric_spec::Kind;
+use sim_core::metric_value::Better;
+use sim_core::order::Order;
+use sim_core::results::Table;
+use sim_core::{SimDuration, Time};
+
+use self::incidents::Incidents;
+use super::incidents::requests::rates::{self, Count, Tolerance};
+use super::incidents::requests::{BAD, Stream};
+use super::{Replication, reading};
+
+/// A part is down from this fraction of bad requests, or of time without a leader.
+const DOWN: f64 = 0.5;
+/// A service is available from this fraction of ready replicas.
+const AVAILABLE: f64 = 0.75;
+/// This multiple of the baseline latency is slow.
+const SLOW: f64 = 3.0;
+/// The fewest events with which a single step is evidence.
+const EVENTS_MIN: u64 = 20;
+/// A noisy value counts where it misses its baseline in this fraction of the steps.
+const PERSISTENT: Tolerance = Tolerance { floor: 0.5, budget: 0.6 };
+/// It must do so in this many steps, because the queues behind consecutive steps are not independent.
+const STEPS_MIN: f64 = 4.0;
+/// A state improves after this many consecutive better steps.
+const SETTLED: usize = 6;
+/// A lower-is-better reading is too high above this multiple of its baseline plus this margin.
+const MUCH: (f64, f64) = (10.0, 10.0);
+
+/// The health of a part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    Up,
+    Degraded,
+    Down,
+}
+
+impl State {
+    const fn label(self) -> &'static str {
+        match self {
+            State::Up => "up",
+            State::Degraded => "degraded",
+            State::Down => "down",
+        }
+    }
+}
+
+/// An observation in a step: the state that it implies, its severity within that state, and its description.
+type Finding = (State, f64, String);
+
+/// One kind of observation in each step. It may be shorter than the run.
+type Track = Vec<Option<Finding>>;
+
+/// The periods in which each part had one state, with the evidence of their worst step.
+pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
+    let (scenario, measure) = (layout.scenario, &replication.measure);
+    let steps = &measure.run.steps;
+    let mut timeline = Timeline { steps, rows: Vec::new() };
+    let incidents = Incidents::new(layout, replication);
+    timeline.add("run", "", &[incidents.requests(), incidents.responses(None), slow(steps)]);
+    // A single workload would only repeat the rows of the run.
+    if scenario.workloads.len() > 1 {
+        for ((name, meter), log) in scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow) {
+            let requests = bad("requests", &Stream::new(meter, log.objective, 0.0));
+            timeline.add("workload", name, &[requests, incidents.responses(Some(name)), slow(&meter.steps)]);
+        }
+    }
+    for (index, (name, meter)) in scenario.services.keys().zip(&measure.services).enumerate() {
+        let pods = super::cluster::pods_over_time(layout, index, &measure.cluster);
+        let ready = steps.iter().map(|step| missing("replicas", counts_at(&pods, step.end)?, AVAILABLE)).collect();
+        // Callers may retry, so a steady error rate of a service need not meet their SLO.
+        let calls = bad("calls", &Stream::new(&meter.calls, meter.slow.objective, BAD));
+        timeline.add("service", name, &[calls, ready, incidents.of_service(name), slow(&meter.calls.steps)]);
+    }
+    for (name, counts) in scenario.nodes.keys().zip(&measure.cluster.pools) {
+        let ready = steps.iter().map(|step| missing("nodes", counts_at(counts, step.end)?, 1.0)).collect();
+        timeline.add("pool", name, &[ready]);
+    }
+    for (index, name) in scenario.components.keys().enumerate() {
+        let mut tracks = vec![incidents.of_component(name)];
+        tracks.extend(measure.components[index].iter().map(|meter| readings(meter, steps)));
+        if let Some(leaders) = measure.cluster.leaders.get(&ConsensusGroupId::Component(ComponentId(index as u16))) {
+            tracks.push(steps.iter().map(|step| leaderless(leaders, step, replication.end)).collect());
+        }
+        timeline.add("component", name, &tracks);
+    }
+    Table::new("health", "kind,subject,state,from_s,to_s,evidence", timeline.rows)
+}
+
+struct Timeline<'a> {
+    steps: &'a [StepMetrics],
+    rows: Vec<Vec<String>>,
+}
+
+impl Timeline<'_> {
+    /// Adds the rows of a part.
+    fn add(&mut self, kind: &str, subject: &str, tracks: &[Track]) {
+        let findings = |at: usize| tracks.iter().filter_map(|track| track.get(at)?.clone()).collect();
+        let found: Vec<Finding> = (0..self.steps.len()).map(|at| combine(findings(at))).collect();
+        let mut periods: Vec<(State, Time, Time, &Finding)> = Vec::new();
+        let mut state = State::Up;
+        for (at, (step, finding)) in self.steps.iter().zip(&found).enumerate() {
+            let soon = found[at..].iter().take(SETTLED).map(|(state, ..)| *state).max().unwrap_or(State::Up);
+            state = finding.0.max(soon.min(state));
+            match periods.last_mut().filter(|(last, ..)| *last == state) {
+                Some((_, _, to, worst)) => {
+                    *to = step.end;
+                    if (finding.0, finding.1) > (worst.0, worst.1) {
+                        *worst = finding;
+                    }
+                }
+                None => periods.push((state, step.start(), step.end, finding)),
+            }
+        }
+        let row = |(state, from, to, (.., evidence)): (State, Time, Time, &Finding)| {
+            let [from, to] = [from, to].map(|time| time.as_secs_f64().to_string());
+            vec![kind.to_owned(), subject.to_owned(), state.label().to_owned(), from, to, evidence.clone()]
+        };
+        self.rows.extend(periods.into_iter().map(row));
+    }
+}
+
+/// Combines the findings of a step, worst first.
+fn combine(mut found: Vec<Finding>) -> Finding {
+    found.order_by(|a, b| b.0.cmp(&a.0).then(b.1.total_cmp(&a.1)));
+    let (state, weight) = found.first().map_or((State::Up, 0.0), |(state, weight, _)| (*state, *weight));
+    (state, weight, found.into_iter().map(|(.., evidence)| evidence).collect::<Vec<_>>().join("; "))
+}
+
+/// The periods in which many requests of a stream failed or were slow.
+fn bad(what: &str, stream: &Stream<'_>) -> Track {
+    let mut track = vec![None; stream.counts.len()];
+    for period in stream.periods() {
+        mark_bad(what, &stream.counts[period.clone()], &mut track[period]);
+    }
+    track
+}
+
+/// Marks the steps of an incident with their pooled fraction of bad requests.
+fn mark_bad(what: &str, counts: &[Count], track: &mut [Option<Finding>]) {
+    for segment in rates::segments(counts) {
+        let share = segment.count.rate();
+        let state = if share >= DOWN { State::Down } else { State::Degraded };
+        let evidence = format!("{}% of {what} failed or were slow", short(100.0 * share));
+        track[segment.steps].fill(Some((state, share, evidence)));
+    }
+}
+
+/// The steps in which successful requests took much longer than usual.
+fn slow(steps: &[StepMetrics]) -> Track {
+    let p95 = |step: &StepMetrics| step.quantiles.map(|[_, p95, _]| p95 as f64);
+    let baseline = baseline_of(&steps.iter().filter_map(p95).collect::<Vec<_>>());
+    let finding = |step: &StepMetrics| {
+        let p95 = p95(step).filter(|p95| *p95 > SLOW * baseline)?;
+        let evidence = format!("p95 latency {} ms (baseline {} ms)", short(p95 / 1e6), short(baseline / 1e6));
+        // It has the least severity, because bad requests and missing replicas say more.
+        Some((State::Degraded, 0.0, evidence))
+    };
+    let is_certain = |at: usize| {
+        steps[at].ok >= EVENTS_MIN && steps[at].quantiles.is_some_and(|[median, ..]| median as f64 > SLOW * baseline)
+    };
+    significant(steps.iter().map(finding).collect(), &|at| steps[at].ok > 0, &is_certain)
+}
+
+/// Keeps the findings that are certain by themselves, and those of periods in which they are significantly frequent.
+fn significant(track: Track, is_observed: &dyn Fn(usize) -> bool, is_certain: &dyn Fn(usize) -> bool) -> Track {
+    let count = |at: usize| Count { bad: f64::from(track[at].is_some()), all: f64::from(is_observed(at)) };
+    let counts: Vec<Count> = (0..track.len()).map(count).collect();
+    let mut kept: Track = (0..track.len()).map(|at| track[at].clone().filter(|_| is_certain(at))).collect();
+    for segment in rates::elevated(&counts, PERSISTENT).into_iter().filter(|segment| segment.count.bad >= STEPS_MIN) {
+        // Steps without events do not interrupt the period.
+        let last = segment.steps.clone().rfind(|at| track[*at].is_some()).unwrap_or(segment.steps.start);
+        let mut latest = None;
+        for at in segment.steps.start..=last {
+            latest = track[at].clone().or(latest);
+            kept[at].clone_from(&latest);
+        }
+    }
+    kept
+}
+
+/// The steps in which a reading of a component is far from its baseline.
+fn readings(meter: &ReadingMeter, steps: &[StepMetrics]) -> Track {
+    let values = reading::over_time(meter, steps);
+    let known: Vec<f64> = values.iter().copied().filter(|value| value.is_finite()).collect();
+    let baseline = if meter.reading.better == Better::Lower { baseline_of(&known) } else { median(&known) };
+    let mut track: Track = values.iter().map(|value| unusual(meter, *value, baseline)).collect();
+    let is_observed = |at: usize| values[at].is_finite();
+    let sum = |at: usize| meter.steps[at].1;
+    match meter.reading.kind {
+        Kind::Loss(_) | Kind::Level(_) => track,
+        Kind::Count(_) => significant(track, &is_observed, &|at| sum(at).sum >= u128::from(EVENTS_MIN)),
+        Kind::Span => significant(track, &is_observed, &|at| sum(at).weight >= u128::from(EVENTS_MIN)),
+        Kind::Share => {
+            // A cache is empty when the run starts, which is not a loss of health.
+            let filled = values.iter().position(|value| *value >= baseline).unwrap_or(0);
+            if meter.reading.better == Better::Higher {
+                track[..filled].fill(None);
+            }
+            let is_certain = |at: usize| sum(at).weight as f64 * baseline / 100.0 >= (5 * EVENTS_MIN) as f64;
+            significant(track, &is_observed, &is_certain)
+        }
+    }
+}
+
+/// A finding if less than the fraction `enough` of the wanted replicas or nodes is ready.
+fn missing(what: &str, (wanted, ready): (u32, u32), enough: f64) -> Option<Finding> {
+    let share = f64::from(ready) / f64::from(wanted);
+    let state = if ready == 0 { State::Down } else { State::Degraded };
+    (wanted > 0 && share < enough).then(|| (state, 1.0 - share, format!("{ready} of {wanted} {what} ready")))
+}
+
+/// A finding if a reading of a component is far from its baseline.
+fn unusual(meter: &ReadingMeter, value: f64, baseline: f64) -> Option<Finding> {
+    let (name, kind, better) = (meter.reading.name, meter.reading.kind, meter.reading.better);
+    let unit = match kind {
+        Kind::Count(unit) | Kind::Loss(unit) => format!(" {unit}/s"),
+        Kind::Level(unit) => format!(" {unit}"),
+        Kind::Share => "%".to_owned(),
+        Kind::Span => " ms".to_owned(),
+    };
+    let is_odd = match (kind, better) {
+        (Kind::Loss(_), _) => value > 0.0,
+        (Kind::Level(_), Better::Higher) => value < baseline,
+        (Kind::Share, Better::Higher) => value < 0.5 * baseline,
+        (_, Better::Lower) => value > MUCH.0 * baseline + MUCH.1,
+        _ => false,
+    };
+    let is_gone = better == Better::Higher && matches!(kind, Kind::Level(_)) && value == 0.0;
+    let state = if is_gone { State::Down } else { State::Degraded };
+    let weight = if value > baseline { 1.0 - baseline / value } else { 1.0 - value / baseline };
+    let name = name.replace('_', " ");
+    is_odd.then(|| (state, weight, format!("{name} {}{unit} (baseline {}{unit})", short(value), short(baseline))))
+}
+
+/// A finding if a consensus group had no leader during part of a step.
+fn leaderless(leaders: &LeaderMeter, step: &StepMetrics, end: Time) -> Option<Finding> {
+    let from = step.start();
+    let ends = leaders.log.0.iter().skip(1).map(|(at, _)| *at).chain([end]);
+    let without = leaders.log.0.iter().zip(ends).filter(|((_, leader), _)| leader.is_none());
+    let in_step =
+        without.map(|((since, _), until)| until.min(step.end).since((*since).max(from).min(until.min(step.end))));
+    let missing = in_step.fold(SimDuration::ZERO, |sum, span| sum + span);
+    let share = missing.as_secs_f64() / step.length.as_secs_f64();
+    let state = if share >= DOWN { State::Down } else { State::Degraded };
+    (missing > SimDuration::ZERO).then(|| (state, share, format!("no leader for {} s", short(missing.as_secs_f64()))))
+}
+
+/// The last count at this time or before.
+fn counts_at(counts: &[(Time, u32, u32)], time: Time) -> Option<(u32, u32)> {
+    let next = counts.partition_point(|(at, ..)| *at <= time);
+    counts[..next].last().map(|&(_, wanted, ready)| (wanted, ready))
+}
+
+/// The baseline of a lower-is-better value: its median, or that of the first tenth if that is higher.
+fn baseline_of(values: &[f64]) -> f64 {
+    median(values).max(median(&values[..values.len().div_ceil(10)]))
+}
+
+/// The lower median of `values`, or infinity if there are none.
+fn median(values: &[f64]) -> f64 {
+    sim_core::stats::median_low(&mut values.to_vec()).unwrap_or(f64::INFINITY)
+}
+
+/// Formats a number with one decimal below 100.
+fn short(value: f64) -> String {
+    if value >= 100.0 || value == 0.0 { format!("{value:.0}") } else { format!("{value:.1}") }
+}

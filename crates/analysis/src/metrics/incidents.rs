@@ -1,0 +1,81 @@
+//! Detects the incidents of a replication, for every kind of [harm](sim_core::harm). docs/harm.md gives the rules.
+
+mod backlog;
+pub(super) mod blocked;
+pub(super) mod call_paths;
+mod cold_starts;
+mod counts;
+pub(super) mod queues;
+pub(super) mod requests;
+pub(super) mod signals;
+
+use language::layout::Layout;
+use sim_core::harm::Harm;
+use sim_core::order::Order;
+use sim_core::results::{DegradedPeriod, Notice};
+
+use super::{Replication, alerts};
+
+/// From this fraction of bad requests on, an incident of requests ranks above all other harm.
+const MAJOR: f64 = 0.05;
+/// At most this many incidents rank as major, so that a series of outages cannot push other harm out of the summary.
+const MAJOR_MAX: usize = 2;
+
+/// The incidents of a replication, worst first, before they are [explained](super::explain).
+pub fn detect_incidents<'a>(layout: &Layout<'_>, replication: &'a Replication) -> &'a [DegradedPeriod] {
+    replication.incidents.get_or_init(|| detect(layout, replication))
+}
+
+fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod> {
+    let mut incidents = requests::incidents(layout, replication);
+    let major =
+        incidents.iter().take(MAJOR_MAX).rposition(|incident| incident.share() >= MAJOR).map_or(0, |last| last + 1);
+    let minor = incidents.split_off(major);
+    let mut others = signals::incidents(layout, &replication.measure);
+    others.extend(blocked::drains(layout, replication).into_iter().map(|(incident, _)| incident));
+    others.extend(blocked::rollouts(layout, replication).into_iter().map(|(incident, _)| incident));
+    // The sorts are stable, so the incidents of requests keep their own order.
+    others.order_by(|a, b| b.size().cmp(&a.size()));
+    others.extend(minor);
+    others.order_by_key(rank);
+    incidents.extend(others);
+    alerts::notice_all(replication, &mut incidents);
+    incidents
+}
+
+/// Orders the kinds of harm: what cannot be undone, what has not ended, what users notice, and then the rest.
+fn rank(incident: &DegradedPeriod) -> u8 {
+    match incident.harm() {
+        Harm::LostWrites => 0,
+        Harm::RepeatedOperations => 1,
+        Harm::DeadLetters => 2,
+        Harm::Backlog if incident.to_s.is_none() => 3,
+        Harm::Requests => 5,
+        _ if incident.to_s.is_none() => 4,
+        Harm::DegradedResponses => 6,
+        Harm::Backlog => 7,
+        Harm::StaleReads => 8,
+        Harm::Redelivery => 9,
+        _ => 10,
+    }
+}
+
+/// An incident without a period, in which `size` of `total` units were harmed.
+fn incident(harm: Harm, subject: &str, size: u64, total: u64) -> DegradedPeriod {
+    DegradedPeriod {
+        kind: harm.id().to_owned(),
+        subject: subject.to_owned(),
+        from_s: None,
+        to_s: None,
+        failed: size,
+        late: 0,
+        ended: total.max(size),
+        limit_s: 0.0,
+        worst: (1.0, 0.0),
+        in_bursts: false,
+        trigger: None,
+        why: Default::default(),
+        in_force: Vec::new(),
+        notice: Notice::default(),
+    }
+}

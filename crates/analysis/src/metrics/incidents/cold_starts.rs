@@ -1,0 +1,79 @@
+//! Finds the periods in which messages wait by design, because their consumers scale from zero.
+//!
+//! KEDA notices work at its next poll, and then a pod has to start and work off what has arrived meanwhile. A start
+//! that takes longer than the settings explain is not by design, and neither is a backlog that stops shrinking.
+
+use gameday_engine::measure::Measure;
+use language::layout::Layout;
+use models::scale::Autoscaler;
+use models::service::ServiceId;
+use sim_core::Time;
+
+use super::backlog::Backlog;
+use super::blocked::startup;
+
+/// A pod may take this many times its mean start-up time, plus this many seconds to be scheduled and to subscribe.
+const START: (f64, f64) = (2.0, 5.0);
+
+#[derive(Clone, Copy)]
+enum Phase {
+    Running,
+    /// No replica is desired, or the first one is starting. Since this time, the autoscaler has had a reason to act.
+    Cold(Option<f64>),
+    /// The start has taken too long.
+    Overdue,
+    Draining,
+}
+
+/// The steps in which the consumer `id` of `queue` is scaled to zero, starts in time, or drains what has waited.
+pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue: &Backlog<'_>) -> Vec<usize> {
+    let service = &layout.scenario.services[usize::from(id.0)];
+    let Autoscaler::QueueLength(scaler) = &service.autoscaler else { return Vec::new() };
+    let allowed = scaler.polling.as_secs_f64() + START.0 * startup(service, None) + START.1;
+    let is_zero = at_zero(layout, measure, id, queue.times);
+    let (mut phase, mut found) = (Phase::Running, Vec::new());
+    let mut stalled_since: Option<f64> = None;
+    for (at, &(start, end)) in queue.times.iter().enumerate() {
+        let (level, has_progress) = (queue.waiting[at], queue.delays[at].0 > 0.0);
+        let is_active = level > scaler.activation;
+        stalled_since = (level > 0.0 && !has_progress).then(|| stalled_since.unwrap_or(end));
+        phase = match phase {
+            Phase::Running | Phase::Draining if is_zero[at] => Phase::Cold(is_active.then_some(end)),
+            Phase::Cold(Some(since)) if start - since > allowed => Phase::Overdue,
+            // Too few messages to activate the autoscaler must not wait for ever.
+            Phase::Cold(None) if stalled_since.is_some_and(|since| start - since > allowed) => Phase::Overdue,
+            Phase::Cold(_) if has_progress => Phase::Draining,
+            Phase::Cold(since) => Phase::Cold((is_active || !is_zero[at]).then(|| since.unwrap_or(end))),
+            Phase::Overdue if !has_progress => Phase::Overdue,
+            // The mean level of the step in which the consumer starts may be lower than that of the next.
+            Phase::Draining if has_progress && level < peak(&queue.waiting[..at]) => Phase::Draining,
+            Phase::Running | Phase::Overdue | Phase::Draining => Phase::Running,
+        };
+        found.extend(matches!(phase, Phase::Cold(_) | Phase::Draining).then_some(at));
+    }
+    found
+}
+
+/// The level that a draining backlog must stay below, given its earlier levels. It is zero once nothing waits.
+fn peak(earlier: &[f64]) -> f64 {
+    match *earlier {
+        [.., last] if last < 1.0 => 0.0,
+        // After a rise, the backlog goes on growing for the part of a step in which the consumer has not yet started.
+        [.., before, last] => before.max(last),
+        _ => 0.0,
+    }
+}
+
+/// Whether no replica of a service is desired at the start or the end of each step.
+fn at_zero(layout: &Layout<'_>, measure: &Measure, id: ServiceId, times: &[(f64, f64)]) -> Vec<bool> {
+    // The counts of the first version include those of all later ones.
+    let sets = layout.pods_of(id).take(layout.scenario.services[usize::from(id.0)].groups.len().max(1));
+    let sets: Vec<_> = sets.filter_map(|set| measure.cluster.replica_sets.get(usize::from(set.0))).collect();
+    let is_zero = |time: f64| {
+        let desired = |counts: &[(Time, u32, u32)]| {
+            counts[..counts.partition_point(|count| count.0.as_secs_f64() <= time)].last().map(|count| count.1)
+        };
+        !sets.is_empty() && sets.iter().all(|set| desired(&set.counts) == Some(0))
+    };
+    times.iter().map(|&(start, end)| is_zero(start) || is_zero(end)).collect()
+}

@@ -1,0 +1,106 @@
+//! The history of a queue or stream in one replication, from which its backlogs and the age of its messages follow.
+
+use gameday_engine::measure::component_metrics::ReadingMeter;
+use language::layout::Layout;
+use language::schema::{During, Expect};
+use models::component::HarmSignal;
+use sim_core::results::DegradedPeriod;
+
+use super::backlog::{self, Backlog};
+use super::cold_starts;
+use super::signals::{Readings, consumer, step_times};
+
+/// The name of the metric of [`History::oldest_age`].
+pub(in crate::metrics) const MESSAGE_AGE_MAX: &str = "message_age.max";
+
+/// The state of a queue in each step. Steps in which its consumers scale from zero as configured count as idle.
+pub(in crate::metrics) struct History<'a> {
+    name: &'a str,
+    times: Vec<(f64, f64)>,
+    unprocessed: Vec<f64>,
+    arrivals: Vec<f64>,
+    delays: Vec<(f64, f64)>,
+    warm_up: Vec<(f64, f64)>,
+    /// The busy workers of the consuming service.
+    busy: Vec<f64>,
+    /// The longest delay in seconds of any message that was not processed during a cold start.
+    longest_delay: f64,
+    has_cold_starts: bool,
+    has_processed: bool,
+    /// The age in seconds from which a message fails a check.
+    allowed_age: f64,
+}
+
+impl<'a> History<'a> {
+    /// Returns `None` unless `signal` is that of a backlog.
+    pub(in crate::metrics) fn from_signal(
+        layout: &Layout<'a>,
+        readings: Readings<'_>,
+        signal: HarmSignal,
+    ) -> Option<History<'a>> {
+        let HarmSignal::Backlog { level, arrivals, delay, .. } = signal else { return None };
+        let Readings { measure, id } = readings;
+        let (name, _) = layout.scenario.components.get_index(usize::from(id.0))?;
+        let (times, consumer, meters) = (step_times(measure), consumer(layout, id), readings.meters(delay));
+        let (mut unprocessed, mut delays) = (readings.series(level), readings.durations(delay));
+        let queue = Backlog { times: &times, waiting: &unprocessed, arrivals: &[], delays: &delays, warm_up: &[] };
+        let cold = consumer.map(|service| cold_starts::steps(layout, measure, service, &queue)).unwrap_or_default();
+        let has_processed = delays.iter().any(|(count, _)| *count > 0.0);
+        for &step in &cold {
+            (unprocessed[step], delays[step]) = (0.0, (0.0, 0.0));
+        }
+        let longest = meters.iter().map(|meter| longest_delay(meter, &cold)).max();
+        let earlier = meters.iter().flat_map(|meter| &meter.warm_up);
+        let gauges = consumer.map(|consumer| &measure.services[usize::from(consumer.0)].gauges);
+        let limits = layout.scenario.expect.iter().filter_map(|expect| allowed_age(expect, name));
+        Some(History {
+            name,
+            times,
+            unprocessed,
+            arrivals: readings.series(arrivals),
+            delays,
+            warm_up: earlier.map(|step| (step.weight as f64, step.sum as f64 / 1e9)).collect(),
+            busy: gauges.iter().flat_map(|[busy, ..]| &busy.steps).map(|step| step.1).collect(),
+            longest_delay: longest.unwrap_or(0) as f64 / 1e9,
+            has_cold_starts: !cold.is_empty(),
+            has_processed,
+            allowed_age: limits.fold(f64::INFINITY, f64::min),
+        })
+    }
+
+    pub(super) fn incidents(&self) -> Vec<DegradedPeriod> {
+        let unprocessed = self.backlog();
+        let waiting = backlog::waiting(&unprocessed, &self.busy);
+        Backlog { waiting: &waiting, ..unprocessed }.incidents(self.name, self.allowed_age)
+    }
+
+    /// The greatest age of an unprocessed message, in seconds. NaN if no message was processed or overdue.
+    pub(in crate::metrics) fn oldest_age(&self) -> f64 {
+        // A message that is processed during a cold start may have waited before it.
+        let estimate = if self.has_cold_starts { self.backlog().longest_wait() } else { 0.0 };
+        let age = self.longest_delay.max(estimate);
+        if age > 0.0 || self.has_processed { age } else { f64::NAN }
+    }
+
+    fn backlog(&self) -> Backlog<'_> {
+        let History { times, unprocessed, arrivals, delays, warm_up, .. } = self;
+        Backlog { times, waiting: unprocessed, arrivals, delays, warm_up }
+    }
+}
+
+/// The longest delay outside the `cold` steps, which are in ascending order, in nanoseconds.
+fn longest_delay(meter: &ReadingMeter, cold: &[usize]) -> u64 {
+    if cold.is_empty() {
+        return if meter.spans.is_empty() { 0 } else { meter.spans.max() };
+    }
+    let is_warm = |step: &usize| cold.binary_search(step).is_err();
+    let open = if is_warm(&meter.steps.len().saturating_sub(1)) { meter.longest_open } else { 0 };
+    (0..meter.steps.len()).filter(is_warm).map(|step| meter.steps[step].1.longest).fold(open, u64::max)
+}
+
+/// The upper limit of a check, in seconds, if it is on the age of the messages in `queue`.
+fn allowed_age(expect: &Expect, queue: &str) -> Option<f64> {
+    let subject = expect.metric.as_deref()?.strip_suffix(MESSAGE_AGE_MAX)?.strip_suffix('.')?;
+    let is_own = ["", "component.", "components."].iter().any(|kind| subject.strip_prefix(kind) == Some(queue));
+    expect.below.as_ref().filter(|_| is_own && expect.during == During::Whole)?.in_unit("s").ok()
+}

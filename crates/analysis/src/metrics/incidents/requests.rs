@@ -1,0 +1,292 @@
+//! Detects incidents of failed, slow and hanging requests, worst first.
+//!
+//! A request is bad if it fails or passes its latency threshold, and counts in the step in which that happens
+//! (`measure::slow`). An average over the run can hide an outage and a single step proves little, so the test is on
+//! segments of constant rate ([`rates`]). Bad steps that are close together form one incident. Incidents are ranked by
+//! the number and the percentage of bad requests. The constants were tuned on the scenario library.
+//!
+//! Each replication is analysed separately.
+
+pub(in crate::metrics) mod pools;
+pub(in crate::metrics) mod rates;
+
+use std::ops::Range;
+
+use gameday_engine::measure::objective::{Objective, SlowBudget};
+use gameday_engine::measure::slow::Outcomes;
+use gameday_engine::measure::{Meter, StepMetrics};
+use language::layout::Layout;
+use sim_core::order::Order;
+use sim_core::results::{DegradedPeriod, Notice};
+
+use self::pools::Pool;
+use self::rates::{Count, Tolerance};
+use crate::metrics::Replication;
+
+/// The fraction of bad requests that is harmful, unless an error budget is smaller.
+pub(in crate::metrics) const BAD: f64 = 0.01;
+/// Like [`BAD`], for slow requests if the scenario states no latency threshold.
+const SLOW: f64 = 0.05;
+/// An incident starts and ends with steps that are at least this fraction as bad as its worst.
+const OF_WORST: f64 = 0.1;
+/// The weight of a region's incident against a workload's, so that a region is named only if it is much worse off.
+const OF_REGION: f64 = 0.6;
+/// A pause does not end an incident if it is within this fraction of the run and this many seconds.
+pub(in crate::metrics) const PAUSE: (f64, f64) = (0.05, 60.0);
+/// The fewest bad requests of an incident, unless it is an outage.
+const FEW: f64 = 10.0;
+/// An outage has at least this fraction and this number of bad requests, and lasts this many seconds.
+const OUTAGE: (f64, f64, f64) = (0.5, 3.0, 30.0);
+/// An incident affects this fraction of all requests of the run ...
+const OF_ALL: f64 = 0.001;
+/// ... or this fraction of the requests during it, for this many seconds.
+const OF_PERIOD: (f64, f64) = (0.1, 5.0);
+/// A period without bad requests shows health only if the incident would have put this many in it.
+const EXPECTED_MIN: f64 = 5.0;
+
+/// The requests of one step; times are in seconds.
+pub(in crate::metrics) struct StepCounts {
+    pub(in crate::metrics) from: f64,
+    pub(in crate::metrics) to: f64,
+    pub(in crate::metrics) begun: f64,
+    pub(in crate::metrics) failed: f64,
+    late: f64,
+    /// The requests whose outcome was decided in the step.
+    pub(in crate::metrics) ended: f64,
+}
+
+impl StepCounts {
+    pub(in crate::metrics) fn bad(&self) -> f64 {
+        self.failed + self.late
+    }
+}
+
+/// The requests of each step of a stream.
+pub(in crate::metrics) fn step_counts(meter: &Meter) -> Vec<StepCounts> {
+    let step = |(step, outcomes): (&StepMetrics, &Outcomes)| StepCounts {
+        from: step.start().as_secs_f64(),
+        to: step.end.as_secs_f64(),
+        begun: step.begun as f64,
+        failed: outcomes.failed as f64,
+        late: outcomes.late as f64,
+        ended: outcomes.all() as f64,
+    };
+    meter.steps.iter().zip(&meter.outcomes).map(step).collect()
+}
+
+/// The incidents of failed or slow requests in a replication, worst first.
+pub(super) fn incidents(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod> {
+    let (scenario, measure) = (layout.scenario, &replication.measure);
+    let mut found: Vec<(f64, DegradedPeriod)> = Vec::new();
+    let mut add = |kind: &str, subject: &str, weight: f64, stream: Stream<'_>| {
+        for steps in stream.periods() {
+            let count = Count::sum(&stream.counts[steps.clone()]);
+            found.push((weight * count.bad * count.rate() * count.rate(), stream.incident(kind, subject, steps)));
+        }
+    };
+    for ((name, meter), log) in scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow) {
+        add("workload", name, 1.0, Stream::new(meter, log.objective, 0.0));
+    }
+    let of_all = measure.slow.iter().map(|log| log.objective).reduce(Objective::loosest);
+    if let Some(objective) = of_all.filter(|_| scenario.regions.len() > 1) {
+        for (name, meter) in scenario.regions.keys().zip(&measure.regions) {
+            add("region", name, OF_REGION, Stream::new(meter, objective, 0.0));
+        }
+    }
+    // The sort is stable, so a workload comes before a region of equal weight.
+    found.order_by(|a, b| b.0.total_cmp(&a.0));
+    let mut reported: Vec<DegradedPeriod> = Vec::new();
+    for (_, incident) in found {
+        // Each request belongs to a workload and to a region, and only the more informative incident is kept.
+        if !reported.iter().any(|known| known.kind != incident.kind && overlap(known, &incident)) {
+            reported.push(incident);
+        }
+    }
+    for pool in Pool::all(measure) {
+        let (meter, Some(objective)) = (pool.meter(measure), pool.objective(measure)) else { continue };
+        let stream = Stream::new(&meter, objective, 0.0);
+        for incident in stream.periods().into_iter().map(|steps| stream.incident(pools::KIND, pool.name, steps)) {
+            if !reported.iter().any(|known| overlap(known, &incident)) {
+                reported.push(incident);
+            }
+        }
+    }
+    reported
+}
+
+pub(super) fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
+    let begins_before_end =
+        |a: &DegradedPeriod, b: &DegradedPeriod| a.from_s.unwrap_or(0.0) < b.to_s.unwrap_or(f64::INFINITY);
+    begins_before_end(a, b) && begins_before_end(b, a)
+}
+
+/// A stream of requests, judged by its objective.
+pub(in crate::metrics) struct Stream<'a> {
+    meter: &'a Meter,
+    /// The bad requests of each step. A step in which all clients are blocked counts as if they had sent requests.
+    pub(in crate::metrics) counts: Vec<Count>,
+    /// The number of slow requests among the bad requests of each step.
+    late: Vec<u64>,
+    /// For each step in which the rate is elevated, the first step of its segment.
+    segments: Vec<Option<usize>>,
+    /// The smallest harmful fraction of bad requests.
+    floor: f64,
+}
+
+impl<'a> Stream<'a> {
+    /// A steady rate of bad requests up to `budget_min` is accepted even if the objective is stricter.
+    pub(in crate::metrics) fn new(meter: &'a Meter, objective: Objective, budget_min: f64) -> Stream<'a> {
+        let tolerance = |budget: f64| Tolerance { floor: budget.min(BAD), budget: budget.max(budget_min) };
+        let blocked = blocked(&meter.outcomes);
+        let counts = |bad: &dyn Fn(usize, &Outcomes) -> u64| -> Vec<Count> {
+            let count = |(at, (step, blocked)): (usize, (&Outcomes, &f64))| Count {
+                bad: bad(at, step) as f64 + blocked,
+                all: step.all() as f64 + blocked,
+            };
+            meter.outcomes.iter().zip(&blocked).enumerate().map(count).collect()
+        };
+        let of_failures = tolerance(objective.failure_budget.unwrap_or(BAD));
+        let failing = rates::elevated(&counts(&|_, step| step.failed + step.severe), of_failures);
+        let (of_slow, slow) = match objective.slow_budget {
+            SlowBudget::Unstated => (Tolerance { floor: SLOW, budget: SLOW }, counts(&|_, step| step.late)),
+            SlowBudget::Percentile(budget) => (tolerance(budget), counts(&|_, step| step.late)),
+            SlowBudget::Slo(budget) => (tolerance(budget), counts(&|_, step| step.late + step.failed)),
+        };
+        let slow = rates::elevated(&slow, of_slow);
+        let is_stated = objective.slow_budget != SlowBudget::Unstated;
+        let mut late: Vec<u64> =
+            meter.outcomes.iter().map(|step| if is_stated { step.late } else { step.severe }).collect();
+        for at in slow.iter().flat_map(|segment| segment.steps.clone()) {
+            late[at] = meter.outcomes[at].late;
+        }
+        let mut segments = vec![None; late.len()];
+        for segment in failing.iter().chain(&slow) {
+            for start in &mut segments[segment.steps.clone()] {
+                *start = Some(start.unwrap_or(usize::MAX).min(segment.steps.start));
+            }
+        }
+        let counts = counts(&|at, step| step.failed + late[at]);
+        Stream { meter, counts, late, segments, floor: of_failures.floor.min(of_slow.floor) }
+    }
+
+    /// The steps of each incident.
+    pub(in crate::metrics) fn periods(&self) -> Vec<Range<usize>> {
+        let is_bad = |at: &usize| {
+            self.segments[*at].is_some() && self.counts[*at].bad > 0.0 && self.counts[*at].rate() >= self.floor
+        };
+        let bad: Vec<usize> = (0..self.counts.len()).filter(is_bad).collect();
+        let is_joined = |a: &usize, b: &usize| {
+            self.seconds(a + 1..*b) <= self.pause() || self.segments[*a..*b].iter().all(Option::is_some)
+        };
+        let mut groups: Vec<(&[usize], f64)> = bad.chunk_by(is_joined).map(|group| (group, 0.0)).collect();
+        let mut periods = Vec::new();
+        while let Some((group, lasts_min)) = groups.pop() {
+            let Some(worst) = self.worst(&mut group.iter().copied()) else { continue };
+            let is_core = self.core(group, worst);
+            let (Some(first), Some(last)) = (group.iter().position(&is_core), group.iter().rposition(&is_core)) else {
+                continue;
+            };
+            let steps = group[first]..group[last] + 1;
+            if self.seconds(steps.clone()) >= lasts_min && self.is_large(steps.clone()) {
+                periods.push(steps);
+            }
+            // A milder phase before or after is a separate incident, unless it is only a short ramp up or down.
+            groups.extend([&group[..first], &group[last + 1..]].map(|rest| (rest, 2.0 * self.pause())));
+        }
+        periods
+    }
+
+    /// Selects the steps of `group` that are nearly as bad as `worst`. Where requests are few, a single step is a poor
+    /// estimate, so the comparison is with the pooled rate around `worst`.
+    fn core(&self, group: &[usize], worst: usize) -> impl Fn(&usize) -> bool + '_ {
+        let mut count = self.counts[worst];
+        if count.bad < FEW {
+            let same = group.iter().filter(|at| self.segments[**at] == self.segments[worst]);
+            let (from, to) = same.fold((worst, worst), |(from, to), at| (from.min(*at), to.max(*at)));
+            count = Count::sum(&self.counts[from..=to]);
+        }
+        move |at| self.counts[*at].rate() >= OF_WORST * count.rate()
+    }
+
+    /// The step with the highest rate, preferring those with enough bad requests to prove it.
+    fn worst(&self, steps: &mut dyn Iterator<Item = usize>) -> Option<usize> {
+        let weight = |at: &usize| (self.counts[*at].bad >= FEW, self.counts[*at].rate());
+        steps.max_by(|a, b| weight(a).partial_cmp(&weight(b)).expect("rates are numbers"))
+    }
+
+    fn is_large(&self, steps: Range<usize>) -> bool {
+        let (count, lasted) = (Count::sum(&self.counts[steps.clone()]), self.seconds(steps));
+        let all = self.meter.steps.iter().map(|step| step.begun).sum::<u64>() as f64;
+        let is_wide = count.bad >= OF_ALL.min(self.floor) * all;
+        let is_deep = count.rate() >= OF_PERIOD.0 && lasted >= OF_PERIOD.1;
+        let is_outage = count.rate() >= OUTAGE.0 && count.bad >= OUTAGE.1 && lasted >= OUTAGE.2;
+        is_outage || (count.bad >= FEW && (is_wide || is_deep))
+    }
+
+    fn seconds(&self, steps: Range<usize>) -> f64 {
+        let steps = &self.meter.steps[steps];
+        steps.first().zip(steps.last()).map_or(0.0, |(first, last)| last.end.since(first.start()).as_secs_f64())
+    }
+
+    fn two_steps(&self) -> f64 {
+        2.0 * self.seconds(0..1) + 1e-9
+    }
+
+    fn pause(&self) -> f64 {
+        (PAUSE.0 * self.seconds(0..self.counts.len())).min(PAUSE.1).max(self.two_steps())
+    }
+
+    fn incident(&self, kind: &str, subject: &str, steps: Range<usize>) -> DegradedPeriod {
+        let outcomes = &self.meter.outcomes[steps.clone()];
+        let failed: u64 = outcomes.iter().map(|step| step.failed).sum();
+        let late: u64 = self.late[steps.clone()].iter().sum();
+        let (count, limit_s) = (Count::sum(&self.counts[steps.clone()]), self.meter.threshold.as_secs_f64());
+        let worst = self.worst(&mut steps.clone()).unwrap_or(steps.start);
+        let is_bad = |at: &usize| self.counts[*at].bad > 0.0 && self.counts[*at].rate() >= self.floor;
+        let bad: Vec<usize> = steps.clone().filter(is_bad).collect();
+        // The time before or after is healthy if it is longer than the pauses within, and too clean to be chance.
+        let pauses = bad.windows(2).map(|pair| self.seconds(pair[0] + 1..pair[1]) + 1e-9);
+        let quiet = pauses.fold(self.two_steps(), f64::max);
+        let is_healthy = |outside: Range<usize>, unknown: f64| {
+            let (seconds, requests) = (self.seconds(outside.clone()), Count::sum(&self.counts[outside]));
+            let by_requests = (requests.all - requests.bad) * -libm::log1p(-count.rate().min(0.999));
+            let by_time = seconds * count.bad / self.seconds(steps.clone());
+            seconds > quiet + unknown && by_requests.max(by_time) >= EXPECTED_MIN
+        };
+        // No request can be late before the threshold has passed once.
+        let unknown = if late > failed { limit_s } else { 0.0 };
+        let start = |at: usize| self.meter.steps[at].start().as_secs_f64();
+        let end = self.meter.steps[steps.end - 1].end.as_secs_f64();
+        let with_requests = self.counts[steps.clone()].iter().filter(|count| count.all > 0.0).count();
+        DegradedPeriod {
+            kind: kind.to_owned(),
+            subject: subject.to_owned(),
+            from_s: is_healthy(0..steps.start, unknown).then(|| start(steps.start)),
+            to_s: is_healthy(steps.end..self.counts.len(), 0.0).then_some(end),
+            failed,
+            late,
+            ended: outcomes.iter().map(Outcomes::all).sum(),
+            limit_s,
+            worst: (self.counts[worst].rate(), start(worst)),
+            in_bursts: 2 * bad.len() < with_requests && count.bad >= 2.0 * bad.len() as f64,
+            trigger: None,
+            why: Default::default(),
+            in_force: Vec::new(),
+            notice: Notice::default(),
+        }
+    }
+}
+
+/// For each step, the requests that were not sent because all clients were blocked, up to one.
+///
+/// Clients that wait for each response send nothing while their requests hang, so an outage of any length leaves only
+/// a few bad requests behind.
+fn blocked(outcomes: &[Outcomes]) -> Vec<f64> {
+    let (mut is_blocked, mut requests) = (false, 0);
+    let blocked = |(at, step): (usize, &Outcomes)| {
+        requests += step.all();
+        is_blocked = step.overdue > 0 && if step.all() > 0 { step.late + step.failed > 0 } else { is_blocked };
+        if is_blocked && step.all() == 0 { (requests as f64 / (at + 1) as f64).min(1.0) } else { 0.0 }
+    };
+    outcomes.iter().enumerate().map(blocked).collect()
+}

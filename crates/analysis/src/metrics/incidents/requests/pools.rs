@@ -1,0 +1,76 @@
+//! Pools the requests of several workloads.
+//!
+//! An outage that is spread over many workloads may have too few bad requests in each to be an incident. Workloads with
+//! little traffic have a pool of their own, because a busy and healthy one would dilute their bad requests.
+
+use gameday_engine::measure::objective::Objective;
+use gameday_engine::measure::{Measure, Meter, StepMetrics};
+use sim_core::results::DegradedPeriod;
+
+use super::{FEW, OF_PERIOD};
+
+/// The `kind` of an incident of a pool.
+pub(in crate::metrics) const KIND: &str = "run";
+const ALL: &str = "all workloads";
+const LOW_TRAFFIC: &str = "low-traffic workloads";
+/// From this many requests per second, a workload alone has enough bad requests for the smallest incident.
+const RATE_MIN: f64 = FEW / (OF_PERIOD.0 * OF_PERIOD.1);
+
+pub(in crate::metrics) struct Pool {
+    pub(super) name: &'static str,
+    /// The indices of its workloads, in order.
+    pub(in crate::metrics) workloads: Vec<usize>,
+}
+
+impl Pool {
+    /// The pools that have several workloads, the smallest first.
+    pub(in crate::metrics) fn all(measure: &Measure) -> Vec<Pool> {
+        let mut pools = Vec::from([ALL, LOW_TRAFFIC].map(|name| Pool::named(name, measure)));
+        pools.dedup_by_key(|pool| pool.workloads.len());
+        pools.into_iter().rev().filter(|pool| pool.workloads.len() > 1).collect()
+    }
+
+    /// The pool that an incident is about, if it is about one.
+    pub(in crate::metrics) fn for_incident(incident: &DegradedPeriod, measure: &Measure) -> Option<Pool> {
+        let name = [ALL, LOW_TRAFFIC].into_iter().find(|name| incident.kind == KIND && incident.subject == *name)?;
+        Some(Pool::named(name, measure))
+    }
+
+    fn named(name: &'static str, measure: &Measure) -> Pool {
+        let is_member = |index: &usize| {
+            let steps = &measure.workloads[*index].steps;
+            let total = |select: fn(&StepMetrics) -> f64| steps.iter().map(select).sum::<f64>();
+            name == ALL || total(|step| step.begun as f64) < RATE_MIN * total(|step| step.length.as_secs_f64())
+        };
+        Pool { name, workloads: (0..measure.workloads.len()).filter(is_member).collect() }
+    }
+
+    /// The loosest objective of its workloads.
+    pub(super) fn objective(&self, measure: &Measure) -> Option<Objective> {
+        self.workloads.iter().map(|index| measure.slow[*index].objective).reduce(Objective::loosest)
+    }
+
+    /// The counts of its requests in each step. It has no latencies.
+    pub(in crate::metrics) fn meter(&self, measure: &Measure) -> Meter {
+        let empty = |step: &StepMetrics| StepMetrics { end: step.end, length: step.length, ..StepMetrics::default() };
+        let mut sum = Meter { steps: measure.run.steps.iter().map(empty).collect(), ..Meter::default() };
+        sum.outcomes.resize(sum.steps.len(), Default::default());
+        for meter in self.workloads.iter().map(|index| &measure.workloads[*index]) {
+            sum.threshold = sum.threshold.max(meter.threshold);
+            for (sum, step) in sum.steps.iter_mut().zip(&meter.steps) {
+                sum.begun += step.begun;
+                sum.ok += step.ok;
+                sum.failed += step.failed;
+                sum.degraded += step.degraded;
+            }
+            for (sum, step) in sum.outcomes.iter_mut().zip(&meter.outcomes) {
+                sum.good += step.good;
+                sum.failed += step.failed;
+                sum.late += step.late;
+                sum.severe += step.severe;
+                sum.overdue += step.overdue;
+            }
+        }
+        sum
+    }
+}

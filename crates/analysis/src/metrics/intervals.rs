@@ -1,0 +1,176 @@
+//! Estimates a metric from the replications of a run, with a 95% confidence interval where the data supports one.
+//!
+//! Latency has its own method, in [`latency`]. Any other metric is the mean of the replications, with Student's t, or
+//! with Wilson's interval for a yes-or-no outcome. A single replication uses batch means, corrected for the correlation
+//! of neighbouring batches. docs/statistics.md gives the measured coverage.
+
+pub(super) mod latency;
+
+use language::layout::Layout;
+use language::schema::During;
+use sim_core::metric_value::MetricValue;
+use sim_core::results::possible;
+use sim_core::stats::{Interval, student};
+
+use super::{LEVEL, PROBABILITY, Replication};
+
+/// The lag-1 autocorrelation above which batch means give no interval. Twenty independent batches exceed it in about
+/// one run of 200.
+const CORRELATED: f64 = 0.5;
+/// The largest autocorrelation that widens a range, by a factor of 3. Twenty batches cannot measure a larger one.
+const CORRELATION_MAX: f64 = 0.8;
+
+/// The estimate of a metric.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Estimate {
+    pub(super) value: f64,
+    /// The values that the data does not rule out. Checks compare this range with their limits.
+    pub(super) range: (f64, f64),
+    pub(super) support: Support,
+}
+
+/// What the range of an [`Estimate`] is. Only a confidence interval is reported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Support {
+    /// A confidence interval.
+    Interval,
+    /// The value alone, because nothing shows how it varies: a count in a single replication, for example.
+    Value,
+    /// A cautious range, because neighbouring batches are correlated.
+    CorrelatedBatches,
+    /// A cautious range, because slow requests come in too few independent bursts.
+    FewBusyPeriods,
+    /// A cautious range, because there are too few requests, or too few beyond the percentile.
+    FewRequests,
+}
+
+impl Estimate {
+    fn alone(value: f64) -> Estimate {
+        Estimate { value, range: (value, value), support: Support::Value }
+    }
+
+    /// The confidence interval, if the data supports one.
+    pub(super) fn interval(&self) -> Option<(f64, f64)> {
+        (self.support == Support::Interval).then_some(self.range)
+    }
+}
+
+/// Estimates `metric`, which is taken from the first replication in the window `during`. `values` has its value in each
+/// replication in which it is defined. `None` if there are none.
+pub(super) fn estimate(
+    layout: &Layout<'_>,
+    replications: &[Replication],
+    during: During,
+    metric: &MetricValue,
+    values: &[f64],
+) -> Option<Estimate> {
+    let plain = from_values(values, &metric.sections, replications.len(), &metric.metric.unit)?;
+    // An infinite value stands for a replication in which nothing succeeded. Pooling would hide it.
+    let pooled = plain.value.is_finite().then(|| latency::estimate(layout, replications, during, &metric.metric));
+    Some(pooled.flatten().unwrap_or(plain))
+}
+
+/// The mean of `values`, one per replication. `batches` are the batch means of a single replication.
+pub(super) fn from_values(values: &[f64], batches: &[f64], replications: usize, unit: &str) -> Option<Estimate> {
+    if values.is_empty() {
+        return None;
+    }
+    let value = values.iter().sum::<f64>() / values.len() as f64;
+    let interval = if replications > 1 { over_replications(values, unit) } else { Interval::of(batches, LEVEL) };
+    let Some(interval) = interval.filter(|interval| interval.half_width().is_finite()) else {
+        return Some(Estimate::alone(value));
+    };
+    if replications > 1 {
+        let range = if unit == PROBABILITY {
+            (interval.low, interval.high)
+        } else {
+            possible(unit, value, interval.half_width())
+        };
+        return Some(Estimate { value, range, support: Support::Interval });
+    }
+    // The value can include what no batch has, such as messages that were still waiting at the end.
+    let slack = 1e-6 * value.abs();
+    if batches.iter().all(|batch| *batch < value - slack) || batches.iter().all(|batch| *batch > value + slack) {
+        return Some(Estimate::alone(value));
+    }
+    let residuals = [batches.iter().map(|batch| batch - interval.value).collect()];
+    // Rounding errors of a constant metric are perfectly correlated.
+    let is_constant = interval.half_width() <= 1e-9 * value.abs();
+    let correlation = if is_constant { 0.0 } else { autocorrelation(&residuals) };
+    let (low, high) = possible(unit, value, interval.half_width() * variance_factor(correlation).sqrt());
+    if correlation <= CORRELATED {
+        return Some(Estimate { value, range: (low, high), support: Support::Interval });
+    }
+    // A limit that every batch meets is met, however the metric drifts.
+    let (least, most) =
+        batches.iter().fold((value, value), |(least, most), batch| (least.min(*batch), most.max(*batch)));
+    Some(Estimate { value, range: (low.max(least), high.min(most)), support: Support::CorrelatedBatches })
+}
+
+/// The mean of one value per replication, with its interval. `None` for a single replication.
+pub fn over_replications(values: &[f64], unit: &str) -> Option<Interval> {
+    match unit {
+        PROBABILITY if values.len() > 1 => {
+            let times = values.iter().filter(|value| **value > 0.0).count();
+            Interval::share(times as u64, values.len() as u64, LEVEL)
+        }
+        _ => Interval::of(values, LEVEL),
+    }
+}
+
+/// The lag-1 autocorrelation within each row of residuals.
+fn autocorrelation(rows: &[Vec<f64>]) -> f64 {
+    let squares: f64 = rows.iter().flatten().map(|residual| residual * residual).sum();
+    let products: f64 = rows.iter().flat_map(|row| row.windows(2)).map(|pair| pair[0] * pair[1]).sum();
+    if squares > 0.0 { products / squares } else { 0.0 }
+}
+
+/// How much a correlation of neighbours raises the variance of a sum, as in a first-order autoregressive process.
+fn variance_factor(correlation: f64) -> f64 {
+    let correlation = correlation.clamp(0.0, CORRELATION_MAX);
+    (1.0 + correlation) / (1.0 - correlation)
+}
+
+/// The sampling error of a sum over all batches of all replications.
+#[derive(Clone, Copy, Debug)]
+struct SamplingError {
+    variance: f64,
+    /// The half-width of the confidence interval, in standard errors.
+    t: f64,
+}
+
+impl SamplingError {
+    /// Estimates the error from residuals that sum to zero. There is one row per replication, all of equal length, with
+    /// at least two residuals in total.
+    ///
+    /// The differences between replications are unbiased, but a few of them say little. Batches are many, but may be
+    /// correlated. The larger of the two estimates counts.
+    fn from_residuals(mut rows: Vec<Vec<f64>>) -> SamplingError {
+        let (count, batches) = (rows.len() as f64, rows[0].len());
+        let squares = |rows: &[Vec<f64>]| {
+            rows.iter().flatten().map(|residual| residual * residual).sum::<f64>()
+                * variance_factor(autocorrelation(rows))
+        };
+        if rows.len() == 1 {
+            let freedom = batches as f64 - 1.0;
+            return SamplingError { variance: squares(&rows) * batches as f64 / freedom, t: student(freedom, LEVEL) };
+        }
+        let freedom = count - 1.0;
+        let sums = rows.iter().map(|row| row.iter().sum::<f64>());
+        let between = sums.map(|sum| sum * sum).sum::<f64>() * count / freedom;
+        // What all replications have in common at one time, such as a scheduled fault, is not sampling error.
+        for batch in 0..batches {
+            let mean = rows.iter().map(|row| row[batch]).sum::<f64>() / count;
+            rows.iter_mut().for_each(|row| row[batch] -= mean);
+        }
+        // A fault at a random time still inflates this. From five replications on, the true variance exceeds this
+        // multiple of the one between them in less than 1% of runs (chi-squared distribution).
+        let most = if rows.len() >= 5 { between * (1.0 + 50.0 / freedom) } else { f64::INFINITY };
+        let within = (squares(&rows) * count / freedom).min(most);
+        let variance = between.max(within);
+        // Student's t for one batch fewer than a replication has also covers the error of the correlation.
+        let (t_between, t_within) = (student(freedom, LEVEL), student(freedom.max(batches as f64 - 1.0), LEVEL));
+        let t = if variance > 0.0 { t_within.max(t_between * (between / variance).sqrt()) } else { t_within };
+        SamplingError { variance, t }
+    }
+}

@@ -1,0 +1,254 @@
+//! The mean and the percentiles of latency, pooled over all replications, with intervals for correlated requests.
+//!
+//! A percentile's interval is Woodruff's: an interval for the share of requests above it, mapped back through the
+//! pooled distribution. The variance of that share comes from batches and replications. Its ratio to the variance of
+//! independent requests is the design effect, which is roughly the number of requests in one busy period.
+//!
+//! A run that happens to lack a long busy period has both a low latency and a low variance, so it looks precise when it
+//! is wrong. Two rules guard against that: there is no interval with too few independent observations, and near that
+//! limit the upper end is extended. Their constants are empirical. They were chosen on M/M/c and M/G/c queues, and
+//! tests/system/diagnosis/intervals.rs measures the coverage.
+
+use gameday_engine::measure::Tally;
+use gameday_engine::measure::subject::Subject;
+use language::layout::Layout;
+use language::schema::During;
+use sim_core::metric;
+use sim_core::metric_value::Metric;
+use sim_core::stats::Histogram;
+
+use super::{Estimate, SamplingError, Support};
+use crate::metrics::checks::tallies;
+use crate::metrics::{PERCENTILES, PERCENTILES_OF_ALL, Replication};
+
+/// The fewest independent observations for an interval. Strongly correlated requests need twice as many.
+const OBSERVATIONS_MIN: f64 = 100.0;
+/// The fewest independent observations above a percentile.
+const TAIL_MIN: f64 = 4.0;
+/// How far the upper end of a mean is extended at the limit, in half-widths.
+const MEAN_EXTENSION: f64 = 7.0;
+/// Like [`MEAN_EXTENSION`], for a percentile. It is multiplied by the negative logarithm of the tail's probability.
+const TAIL_EXTENSION: f64 = 1.5;
+/// A range within this fraction of the value is an interval even with few observations: they all agree.
+const NARROW: f64 = 0.05;
+/// The upper end is at most this multiple of the slowest request.
+const BEYOND_MAX: f64 = 3.0;
+/// The shares of slowest requests whose clustering is measured, in addition to a percentile's own. The far tail has too
+/// few busy periods to show how long they are.
+const BODY: [f64; 3] = [0.5, 0.2, 0.05];
+/// The design effect above which requests count as clustered.
+const CLUSTERED: f64 = 5.0;
+/// The relative error of a histogram's percentile: half a bucket.
+const ROUNDING: f64 = 1.0 / 256.0;
+const NANOS_PER_MS: f64 = 1e6;
+
+/// The estimate of `metric`, if it is the mean or a percentile of durations whose histograms are kept.
+pub(super) fn estimate(
+    layout: &Layout<'_>,
+    replications: &[Replication],
+    during: During,
+    metric: &Metric,
+) -> Option<Estimate> {
+    let Metric { kind, subject, name, .. } = metric;
+    let of_requests = |with_failures| {
+        let subject = Subject::find(layout.scenario, kind, subject)?;
+        Sample::new(
+            replications.iter().map(|replication| batches(replication, subject, during, with_failures)).collect(),
+        )
+    };
+    let find = |known: &[(&str, f64)]| known.iter().find(|(known, _)| known == name).map(|(_, q)| *q);
+    if name == metric::LATENCY_MEAN {
+        of_requests(false).map(|sample| sample.mean())
+    } else if let Some(q) = find(&PERCENTILES) {
+        of_requests(false).map(|sample| sample.percentile(q))
+    } else if let Some(q) = find(&PERCENTILES_OF_ALL) {
+        of_requests(true).map(|sample| sample.percentile(q))
+    } else {
+        let base_name = name.strip_suffix(".p99")?;
+        let row =
+            |replication| Some(vec![Batch { latency: whole_run(layout, replication, metric, base_name)?, failed: 0 }]);
+        Sample::new(replications.iter().map(row).collect::<Option<_>>()?).map(|sample| sample.percentile(0.99))
+    }
+}
+
+/// Whether the run has too few busy periods to show that the fraction `good` of a workload's responses take at most
+/// `limit_ms`.
+pub(in crate::metrics) fn may_exceed(
+    replications: &[Replication],
+    workload: usize,
+    during: During,
+    good: f64,
+    limit_ms: f64,
+) -> bool {
+    let rows = replications.iter().map(|replication| batches(replication, Subject::Workload(workload), during, false));
+    let sample = Sample::new(rows.collect()).filter(|_| good > 0.0 && good < 1.0);
+    let estimate = sample.map(|sample| sample.percentile(good));
+    estimate.is_some_and(|estimate| estimate.support == Support::FewBusyPeriods && estimate.range.1 > limit_ms)
+}
+
+/// The histogram of a duration that is not kept by batch: the queueing time of a service, or a reading.
+fn whole_run<'a>(
+    layout: &Layout<'_>,
+    replication: &'a Replication,
+    metric: &Metric,
+    name: &str,
+) -> Option<&'a Histogram> {
+    let (scenario, measure, subject) = (layout.scenario, &replication.measure, metric.subject.as_str());
+    let readings = match metric.kind.as_str() {
+        "service" if name == "wait" => return Some(&measure.services[scenario.services.get_index_of(subject)?].waits),
+        "component" => &measure.components[scenario.components.get_index_of(subject)?],
+        "workload" => &measure.clients[scenario.workloads.get_index_of(subject)?],
+        _ => return None,
+    };
+    readings.iter().find(|meter| meter.reading.name == name).map(|meter| &meter.spans)
+}
+
+fn batches<'a>(replication: &'a Replication, subject: Subject, during: During, with_failures: bool) -> Vec<Batch<'a>> {
+    let batch = |tally: &'a Tally| Batch {
+        latency: &tally.latency,
+        failed: if with_failures { tally.failed() + tally.overdue } else { 0 },
+    };
+    tallies(&replication.measure, subject, during).iter().map(batch).collect()
+}
+
+/// The requests of one part of a replication.
+struct Batch<'a> {
+    latency: &'a Histogram,
+    /// Requests that rank above every latency.
+    failed: u64,
+}
+
+/// The requests of all replications.
+struct Sample<'a> {
+    /// The batches of each replication, in time order.
+    rows: Vec<Vec<Batch<'a>>>,
+    latency: Histogram,
+    /// All requests, including the failed ones.
+    count: f64,
+}
+
+/// How much independent evidence a sample has.
+struct Evidence {
+    /// From 0 for independent requests to 1 for long busy periods.
+    correlation: f64,
+    /// The observations that an interval needs, divided by those that the sample has.
+    shortage: f64,
+    design_effect: f64,
+}
+
+impl<'a> Sample<'a> {
+    /// Pools the batches. `None` if they have no requests.
+    fn new(rows: Vec<Vec<Batch<'a>>>) -> Option<Sample<'a>> {
+        let mut latency = Histogram::default();
+        rows.iter().flatten().for_each(|batch| latency.merge(batch.latency));
+        let count = latency.count() + rows.iter().flatten().map(|batch| batch.failed).sum::<u64>();
+        (count > 0).then_some(Sample { rows, latency, count: count as f64 })
+    }
+
+    /// The latency in milliseconds that the fraction `q` of all requests does not exceed.
+    fn quantile(&self, q: f64) -> f64 {
+        let successes = self.latency.count() as f64;
+        match if successes == self.count { q } else { q * self.count / successes } {
+            q if q <= 1.0 => self.latency.quantile(q) as f64 / NANOS_PER_MS,
+            _ => metric::FAILURE_MS.max(self.slowest()),
+        }
+    }
+
+    fn slowest(&self) -> f64 {
+        self.latency.max() as f64 / NANOS_PER_MS
+    }
+
+    /// The error of the sum of `amount` over all batches, given their numbers of requests. `None` for a single batch.
+    fn error(&self, amount: &dyn Fn(&Batch<'_>) -> f64) -> Option<SamplingError> {
+        let length = self.rows.iter().map(Vec::len).max().filter(|length| length * self.rows.len() > 1)?;
+        let mut rows: Vec<Vec<f64>> = self.rows.iter().map(|row| row.iter().map(amount).collect()).collect();
+        let per_request = rows.iter().flatten().sum::<f64>() / self.count;
+        for (residuals, batches) in rows.iter_mut().zip(&self.rows) {
+            for (residual, batch) in residuals.iter_mut().zip(batches) {
+                *residual -= per_request * (batch.latency.count() + batch.failed) as f64;
+            }
+            residuals.resize(length, 0.0);
+        }
+        Some(SamplingError::from_residuals(rows))
+    }
+
+    /// The design effect of the slowest fraction `tail` of requests, and the multiplier for its interval.
+    fn clustering(&self, tail: f64) -> Option<(f64, f64)> {
+        let threshold = (self.quantile(1.0 - tail) * NANOS_PER_MS).round() as u64;
+        let above = |batch: &Batch<'_>| {
+            batch.latency.fraction_above(threshold) * batch.latency.count() as f64 + batch.failed as f64
+        };
+        let error = self.error(&above)?;
+        Some(((error.variance / (self.count * tail * (1.0 - tail))).max(1.0), error.t))
+    }
+
+    /// The evidence for an estimate that depends on the slowest fraction `tail`, whose own design effect is `own`.
+    fn evidence(&self, tail: f64, own: f64) -> Evidence {
+        let body = BODY.iter().filter_map(|share| self.clustering(*share));
+        let design_effect = body.fold(own, |most, (effect, _)| most.max(effect));
+        let correlation = 1.0 - 1.0 / design_effect;
+        let needed = (OBSERVATIONS_MIN * (1.0 + correlation)).max(TAIL_MIN / tail);
+        Evidence { correlation, shortage: needed * design_effect / self.count, design_effect }
+    }
+
+    fn mean(&self) -> Estimate {
+        let value = self.latency.mean() / NANOS_PER_MS;
+        let Some(error) = self.error(&|batch| batch.latency.sum() as f64 / NANOS_PER_MS) else {
+            return Estimate::alone(value);
+        };
+        let evidence = self.evidence(1.0, 1.0);
+        let half_width = error.t * error.variance.sqrt() / self.count;
+        let extension = MEAN_EXTENSION * evidence.correlation * evidence.shortage.min(1.0);
+        let high = (value + half_width * (1.0 + extension)).min(BEYOND_MAX * self.slowest());
+        self.conclude(value, (value - half_width, high), 1.0, &evidence)
+    }
+
+    fn percentile(&self, q: f64) -> Estimate {
+        let (value, tail) = (self.quantile(q), 1.0 - q);
+        let Some((own, t)) = self.clustering(tail) else { return Estimate::alone(value) };
+        let evidence = self.evidence(tail, own);
+        // A score interval for the odds of exceeding the percentile, as the factor between its centre and either end.
+        let odds_factor = |design_effect: f64| {
+            let half = t / 2.0 / (self.count * q * tail / design_effect).sqrt();
+            let root = half + (1.0 + half * half).sqrt();
+            root * root
+        };
+        let low = self.quantile(q / (q + tail * odds_factor(own)));
+        let high_tail = tail / (tail + q * odds_factor(evidence.design_effect));
+        let observed = self.quantile(1.0 - high_tail);
+        // A sample ends at its slowest request, so a thin tail is continued with the exponential slope just below it.
+        let inner = (4.0 * tail).min(0.5 + tail / 2.0);
+        let step = (value - self.quantile(1.0 - inner)) * libm::log(tail / high_tail) / libm::log(inner / tail);
+        let shortage = evidence.shortage.min(1.0);
+        let extension = TAIL_EXTENSION * -libm::log(tail) * evidence.correlation * shortage * shortage.sqrt();
+        let extended = observed.max(value + shortage * step) + extension * step;
+        let high = (extended * (1.0 + ROUNDING)).min(self.ceiling(tail)).max(observed);
+        let low = if low > self.slowest() { low } else { low * (1.0 - ROUNDING) };
+        self.conclude(value, (low, high), tail, &evidence)
+    }
+
+    /// The most that the upper end of a percentile is extended to. Many requests at the maximum show a hard limit,
+    /// such as a constant service time.
+    fn ceiling(&self, tail: f64) -> f64 {
+        let near_max = (self.latency.max() as f64 * (1.0 - 2.0 * ROUNDING)) as u64;
+        let at_max = self.latency.fraction_above(near_max) * self.latency.count() as f64;
+        let is_limited = self.latency.min() == self.latency.max() || at_max >= (self.count * tail).max(10.0);
+        self.slowest() * if is_limited { 1.0 } else { BEYOND_MAX }
+    }
+
+    fn conclude(&self, value: f64, (low, high): (f64, f64), tail: f64, evidence: &Evidence) -> Estimate {
+        let fastest = self.latency.min() as f64 / NANOS_PER_MS;
+        let (below, above) = ((value - low.max(fastest)).max(0.0), (high - value).max(0.0));
+        let margin = below.max(above);
+        let is_narrow = margin <= NARROW * value && self.count >= OBSERVATIONS_MIN.max(TAIL_MIN / tail);
+        let support = match evidence.design_effect > CLUSTERED {
+            _ if evidence.shortage <= 1.0 || is_narrow => Support::Interval,
+            true => Support::FewBusyPeriods,
+            false => Support::FewRequests,
+        };
+        // A nearly symmetric interval takes its wider side, so that it can be shown with ±.
+        let is_even = support == Support::Interval && margin <= (2.0 * below.min(above)).min(value);
+        let range = if is_even { (value - margin, value + margin) } else { (value - below, value + above) };
+        Estimate { value, range, support }
+    }
+}

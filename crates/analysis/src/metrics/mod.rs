@@ -1,0 +1,403 @@
+//! Turns measured replications into results: metrics with confidence intervals, time series and distributions.
+//!
+//! [`intervals`] combines the replications of a metric, and decides whether it has a confidence interval.
+
+mod alerts;
+mod call_graph;
+mod chaos;
+mod checks;
+mod cluster;
+mod connections;
+mod containers;
+mod cpu;
+mod derived;
+mod expectations;
+mod gitops;
+pub mod harm;
+mod health;
+mod incidents;
+mod intervals;
+mod missed_faults;
+pub mod names;
+mod pipeline;
+mod pod_stalls;
+mod reading;
+mod release;
+mod resources;
+mod root_cause;
+mod spread;
+mod telemetry;
+pub mod timeline;
+pub mod triggers;
+
+pub use chaos::journal;
+pub use checks::{catalogue, checks, known};
+pub use expectations::expectations;
+use gameday_engine::alerting::Alerting;
+use gameday_engine::measure::{Measure, Meter, Readings, ServiceMeter, StepMetrics, Tally};
+use gameday_engine::telemetry::TelemetryStats;
+pub use incidents::detect_incidents;
+pub use intervals::over_replications;
+use language::layout::Layout;
+use language::schema::{During, Scenario, Service};
+use models::cluster::ReplicaSetId;
+use models::outcome::Outcome;
+use models::schedule::Unfit;
+pub use names::{Catalogue, NameError};
+pub use root_cause::explain;
+use sim_core::metric_value::{Attention, MetricValue};
+use sim_core::results::{Distribution, Group, Series, Table};
+use sim_core::stats::{Histogram, mean};
+use sim_core::{SimDuration, Time, metric};
+pub(crate) use spread::series as spread;
+
+/// The confidence level of all intervals.
+const LEVEL: f64 = 0.95;
+
+/// The unit of a yes-or-no outcome, which is 1 or 0 in each replication.
+pub const PROBABILITY: &str = "of 1";
+
+/// The latency that stands for a failed request.
+const FAILURE_LATENCY: SimDuration = SimDuration::from_millis(metric::FAILURE_MS as u64);
+
+/// The percentiles of the latency of successful requests.
+const PERCENTILES: [(&str, f64); 4] = [
+    (metric::LATENCY_P50, 0.5),
+    (metric::LATENCY_P95, 0.95),
+    (metric::LATENCY_P99, 0.99),
+    (metric::LATENCY_P999, 0.999),
+];
+
+/// The percentiles of the latency of all requests, in which failures rank as the slowest.
+const PERCENTILES_OF_ALL: [(&str, f64); 2] = [(metric::LATENCY_ALL_P50, 0.5), (metric::LATENCY_ALL_P99, 0.99)];
+
+/// Services with at most this many replicas get per-replica metrics.
+const REPLICAS_LISTED: usize = 32;
+
+/// The raw measurements of one replication.
+pub struct Replication {
+    pub measure: Measure,
+    /// The simulated time at which the replication ended.
+    pub end: Time,
+    /// For each replica of each service, the attempts that it started after the warm-up and its mean number of busy
+    /// cores. Empty if the run ended during the warm-up.
+    pub replicas: Vec<Vec<(u64, f64)>>,
+    /// The node-hours of each pool. The last entry is for nodes without a pool.
+    pub node_hours: Vec<f64>,
+    /// The node-hours of each pool that are charged at the on-demand price.
+    pub on_demand_hours: Vec<f64>,
+    /// The end of the warm-up, and the on-demand hours up to then.
+    pub warm: (Time, Vec<f64>),
+    /// The pods that are unschedulable at the end: their replica set, their number and the reason.
+    pub unplaced: Vec<(ReplicaSetId, u32, Unfit)>,
+    /// The alerts, if the scenario has monitoring.
+    pub alerts: Option<Alerting>,
+    /// The numbers of traces and log lines that were produced and retained.
+    pub telemetry: TelemetryStats,
+    /// The cached result of [`detect_incidents()`]. The other fields must not change once it is set.
+    pub incidents: std::sync::OnceLock<Vec<sim_core::results::DegradedPeriod>>,
+}
+
+/// The metrics of a run, each estimated from the replications in which it is defined.
+pub(crate) fn over_all(layout: &Layout<'_>, replications: &[Replication]) -> Vec<MetricValue> {
+    let each: Vec<Vec<MetricValue>> = replications.iter().map(|replication| metrics(layout, replication)).collect();
+    let Some(first) = each.first() else { return Vec::new() };
+    let over_all = |(index, metric): (usize, &MetricValue)| {
+        let values: Vec<f64> = each.iter().map(|list| list[index].value).filter(|value| !value.is_nan()).collect();
+        let is_rare = metric.metric.attention == Attention::Rare;
+        if values.is_empty() || (is_rare && values.iter().all(|value| *value == 0.0)) {
+            return None;
+        }
+        let estimate = intervals::estimate(layout, replications, During::Whole, metric, &values)?;
+        let (low, high) = estimate.interval().unzip();
+        Some(MetricValue { metric: metric.metric.clone(), value: estimate.value, low, high, sections: Vec::new() })
+    };
+    first.iter().enumerate().filter_map(over_all).collect()
+}
+
+/// Requests waiting and in service, over all services, in each step.
+pub(crate) fn requests_in_system(layout: &Layout<'_>, replication: &Replication) -> Vec<f64> {
+    let all = series(layout, replication);
+    let Some(queue) = all.iter().find(|series| series.name == "queue") else { return Vec::new() };
+    let steps = queue.groups.first().map_or(0, |group| group.t_s.len());
+    let at =
+        |step: usize| queue.groups.iter().flat_map(|group| &group.values).filter_map(|column| column.get(step)).sum();
+    (0..steps).map(at).collect()
+}
+
+/// The metrics of one replication, without confidence intervals. Every replication has the same metrics in the same
+/// order, with NaN for undefined ones.
+pub(crate) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
+    let (scenario, measure) = (layout.scenario, &replication.measure);
+    let (span, predicts) = (measure.measured(replication.end), scenario.predicts());
+    let (mut list, has_cluster) = (Vec::new(), scenario.has_cluster());
+    let stream = |kind, subject: &str, meter: &Meter| {
+        let total = meter.total();
+        let unfinished = (total.begun - total.ended()) as f64;
+        let mut list = stream(kind, subject, &meter.sections, span, predicts);
+        list.push(MetricValue::new(kind, subject, "unfinished", "requests", unfinished).counted().lower().rare());
+        list
+    };
+    list.extend(stream("run", "", &measure.run));
+    for (name, meter) in scenario.workloads.keys().zip(&measure.workloads) {
+        list.extend(stream("workload", name, meter));
+    }
+    for (name, meter) in scenario.regions.keys().zip(&measure.regions) {
+        list.extend(stream("region", name, meter));
+    }
+    for (index, (name, service)) in scenario.services.iter().enumerate() {
+        let meter = &measure.services[index];
+        list.extend(stream("service", name, &meter.calls));
+        list.push(MetricValue::new("service", name, "attempts", "requests", meter.attempts as f64).counted());
+        list.extend(load(name, &meter.gauges, service, &Readings::mean));
+        list.extend(cpu::metrics(scenario, measure, models::service::ServiceId(index as u16), (name, service)));
+        list.extend(connections::metrics(scenario, measure, models::service::ServiceId(index as u16), name));
+        list.extend(waits(name, meter));
+        if has_cluster {
+            list.extend(cluster::service(layout, replication, index));
+        }
+        list.extend(containers::metrics(
+            scenario,
+            replication,
+            models::service::ServiceId(index as u16),
+            (name, service),
+        ));
+        let replicas = replication.replicas.get(index).map_or(&[][..], Vec::as_slice);
+        if replicas.len() <= REPLICAS_LISTED && !has_cluster {
+            list.extend(replicas.iter().enumerate().flat_map(|(number, &(taken, working))| {
+                let subject = format!("{name}[{number}]");
+                let metric = |metric: &str, unit, value| MetricValue::new("server", &subject, metric, unit, value);
+                [metric("taken", "requests", taken as f64), metric("working", "cores", working)]
+            }));
+        }
+    }
+    list.extend(reading::metrics(layout, replication));
+    list.extend(release::metrics(layout, replication));
+    list.extend(pipeline::metrics(layout, replication));
+    list.extend(cluster::metrics(layout, replication));
+    let incidents = detect_incidents(layout, replication);
+    list.extend(chaos::metrics(layout, replication, incidents));
+    if let Some(monitoring) = &scenario.monitoring {
+        list.extend(alerts::metrics(monitoring, replication, incidents));
+    }
+    list.extend(telemetry::metrics(layout, replication));
+    list.extend(harm::metrics(incidents));
+    list.extend(harm::by_subject(scenario, incidents));
+    list
+}
+
+/// The metrics of a stream of requests, from its batches over `span`. `predicts` says whether responses can be wrong.
+fn stream(kind: &str, subject: &str, sections: &[Tally], span: SimDuration, predicts: bool) -> Vec<MetricValue> {
+    let total = Tally::total(sections);
+    let count = |name: &str, value: u64| MetricValue::new(kind, subject, name, "requests", value as f64).counted();
+    let mut list =
+        vec![count("requests", total.begun), count("ok", total.ok()).higher(), count("failed", total.failed()).lower()];
+    let failures = Outcome::ALL.into_iter().filter(|outcome| !outcome.is_served());
+    list.extend(
+        failures.map(|outcome| count(&format!("failed.{}", outcome.label()), total.count(outcome)).lower().rare()),
+    );
+    list.push(count("degraded", total.count(Outcome::Degraded)).lower().rare());
+    list.push(count("invalid", total.count(Outcome::Invalid)).rare());
+    list.push(MetricValue::new(kind, subject, "rate", "1/s", total.begun as f64 / span.as_secs_f64()));
+    let spread = |name: &str, unit, select: &dyn Fn(&Tally) -> Option<f64>| MetricValue {
+        sections: sections.iter().filter_map(select).collect(),
+        ..MetricValue::new(kind, subject, name, unit, select(&total).unwrap_or(f64::NAN))
+    };
+    // Latency needs no batch means: its intervals come from the histograms of the batches.
+    let latency = |name, ms: Option<f64>| MetricValue::new(kind, subject, name, "ms", ms.unwrap_or(f64::NAN)).lower();
+    // Studies report these metrics of the whole run by default.
+    let headline = |metric: MetricValue| if kind == "run" { metric.headline() } else { metric };
+    if kind != "service" {
+        list.push(headline(spread(metric::GOOD_SHARE, "%", &|tally| tally.good().map(|share| 100.0 * share)).higher()));
+        for (name, q) in PERCENTILES_OF_ALL {
+            list.push(headline(latency(
+                name,
+                total.latency_of_all(q, FAILURE_LATENCY).map(|all| all.as_nanos() as f64 / 1e6),
+            )));
+        }
+    }
+    list.push(headline(
+        spread(metric::OK_SHARE, "%", &|tally| tally.success_ratio(None).map(|share| 100.0 * share)).higher(),
+    ));
+    let degraded = |tally: &Tally| {
+        (tally.ended() > 0).then(|| 100.0 * tally.count(Outcome::Degraded) as f64 / tally.ended() as f64)
+    };
+    list.push(spread(metric::DEGRADED_SHARE, "%", &degraded).lower().rare());
+    if predicts {
+        let accuracy = |tally: &Tally| {
+            let responses = tally.ok() - tally.count(Outcome::Invalid);
+            (responses > 0).then(|| 100.0 - 100.0 * tally.count(Outcome::Wrong) as f64 / responses as f64)
+        };
+        list.push(headline(spread("accuracy", "%", &accuracy).higher()));
+    }
+    list.push(latency(metric::LATENCY_MEAN, (total.ok() > 0).then(|| total.latency.mean() / 1e6)));
+    list.extend(PERCENTILES.map(|(name, q)| latency(name, quantile_ms(&total.latency, q))));
+    list
+}
+
+fn quantile_ms(histogram: &Histogram, q: f64) -> Option<f64> {
+    (histogram.count() > 0).then(|| histogram.quantile(q) as f64 / 1e6)
+}
+
+/// The utilisation and queue length of a service, from its gauges. `mean` averages a gauge over the period of interest.
+fn load(name: &str, gauges: &[Readings; 4], service: &Service, mean: &dyn Fn(&Readings) -> f64) -> Vec<MetricValue> {
+    let [busy, working, waiting, running] = gauges;
+    let number = |metric: &str, readings: &Readings| MetricValue {
+        sections: chunk_means(&readings.steps),
+        ..MetricValue::new("service", name, metric, "requests", mean(readings))
+    };
+    let share = |metric: &str, readings: &Readings, per_replica: f64| MetricValue {
+        sections: chunk_means(&shares(readings, running, per_replica)),
+        ..MetricValue::new("service", name, metric, "%", 100.0 * mean(readings) / (per_replica * mean(running)))
+    };
+    let mut list = Vec::new();
+    list.extend(service.workers.map(f64::from).map(|workers| share("utilisation", busy, workers)));
+    list.extend(service.usable_cores().map(|cores| share("cpu", working, cores)));
+    list.push(number("in_service", busy));
+    list.push(number("waiting", waiting).lower());
+    list
+}
+
+/// The mean and p99 queueing time of attempts at a service.
+fn waits(name: &str, meter: &ServiceMeter) -> [MetricValue; 2] {
+    let mean = if meter.waits.is_empty() { f64::NAN } else { meter.waits.mean() / 1e6 };
+    let p99 = quantile_ms(&meter.waits, 0.99).unwrap_or(f64::NAN);
+    [(metric::WAIT_MEAN, mean), ("wait.p99", p99)]
+        .map(|(metric, value)| MetricValue::new("service", name, metric, "ms", value).lower())
+}
+
+/// The utilisation in each step, in percent. Each running replica has a capacity of `per_replica`.
+fn shares(used: &Readings, running: &Readings, per_replica: f64) -> Vec<(Time, f64)> {
+    let steps = used.steps.iter().zip(&running.steps);
+    steps.map(|(&(end, used), &(_, running))| (end, 100.0 * used / (per_replica * running))).collect()
+}
+
+/// Splits `steps` into at most twenty batches and returns their means.
+fn chunk_means(steps: &[(Time, f64)]) -> Vec<f64> {
+    let size = steps.len().div_ceil(20).max(1);
+    steps.chunks(size).map(|chunk| mean(chunk.iter().map(|(_, mean)| *mean))).collect()
+}
+
+/// The tables and event logs of one replication.
+pub(crate) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Table> {
+    let mut tables = cluster::tables(layout, replication);
+    tables.extend(cluster::members(layout, replication));
+    tables.extend(release::table(layout, replication));
+    tables.extend(pipeline::table(layout, replication));
+    tables.extend(call_graph::table(layout, replication));
+    tables.extend(call_graph::component_uses(layout.scenario));
+    if let Some(alerts) = &replication.alerts {
+        tables.extend(alerts::tables(alerts, detect_incidents(layout, replication)));
+    }
+    tables.push(health::table(layout, replication));
+    tables.push(root_cause::table(layout, &replication.measure));
+    tables
+}
+
+/// The series of one replication.
+pub(crate) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Series> {
+    let (scenario, measure) = (layout.scenario, &replication.measure);
+    let workloads: Vec<_> = scenario.workloads.keys().zip(&measure.workloads).collect();
+    let calls = measure.services.iter().map(|service| &service.calls);
+    let calls: Vec<_> = scenario.services.keys().zip(calls).collect();
+    let mut list = vec![
+        counts("traffic", "workload", "offered", &workloads),
+        latencies("latency", "workload", &workloads),
+        counts("calls", "service", "calls", &calls),
+        latencies("service_latency", "service", &calls),
+    ];
+    if workloads.len() > 1 {
+        list.push(counts("traffic", "run", "offered", &[(&String::new(), &measure.run)]));
+    }
+    if scenario.regions.len() > 1 {
+        let regions: Vec<_> = scenario.regions.keys().zip(&measure.regions).collect();
+        list.push(counts("regions", "region", "offered", &regions));
+        list.push(latencies("region_latency", "region", &regions));
+    }
+    list.extend(root_cause::series(layout, measure));
+    list.push(utilisation(scenario, measure));
+    list.extend(resources::series(scenario, measure));
+    list.extend(cluster::series(layout, replication));
+    list.extend(release::series(layout, replication));
+    list.extend(reading::series(layout, replication));
+    list.extend(alerts::budgets(replication));
+    let queue = |(name, service): (&String, &ServiceMeter)| {
+        let [busy, _, waiting, _] = &service.gauges;
+        gauge_group(name, &[&waiting.steps, &busy.steps])
+    };
+    let queues = scenario.services.keys().zip(&measure.services).map(queue).collect();
+    list.push(Series::new("queue", "service", &[("waiting", "requests"), ("in_service", "requests")], queues));
+    list
+}
+
+fn utilisation(scenario: &Scenario, measure: &Measure) -> Series {
+    let groups = scenario.services.iter().enumerate().map(|(index, (name, service))| {
+        let [busy, working, _, running] = &measure.services[index].gauges;
+        let share = |used, per_replica: Option<f64>| shares(used, running, per_replica.unwrap_or(f64::NAN));
+        gauge_group(name, &[&share(busy, service.workers.map(f64::from)), &share(working, service.usable_cores())])
+    });
+    Series::new("utilisation", "service", &[("busy", "%"), ("cpu", "%")], groups.collect())
+}
+
+fn gauge_group(subject: &str, gauges: &[&[(Time, f64)]]) -> Group {
+    let t_s = gauges[0].iter().map(|(end, _)| end.as_secs_f64()).collect();
+    let values = gauges.iter().map(|steps| steps.iter().map(|(_, mean)| *mean).collect());
+    Group { subject: subject.to_owned(), t_s, values: values.collect() }
+}
+
+type Streams<'a> = [(&'a String, &'a Meter)];
+
+/// Builds a series with one row per sampling step.
+fn stepped(
+    name: &str,
+    kind: &str,
+    columns: [(&str, &str); 3],
+    streams: &Streams<'_>,
+    row: impl Fn(SimDuration, &StepMetrics) -> [f64; 3],
+) -> Series {
+    let group = |(subject, meter): &(&String, &Meter)| {
+        let mut values = vec![Vec::new(); 3];
+        for step in &meter.steps {
+            let cells = row(step.length, step);
+            values.iter_mut().zip(cells).for_each(|(column, cell)| column.push(cell));
+        }
+        Group {
+            subject: (*subject).clone(),
+            t_s: meter.steps.iter().map(|step| step.end.as_secs_f64()).collect(),
+            values,
+        }
+    };
+    Series::new(name, kind, &columns, streams.iter().map(group).collect())
+}
+
+/// The series of started, successful and failed requests per second.
+fn counts(name: &str, kind: &str, begun: &str, streams: &Streams<'_>) -> Series {
+    let columns = [begun, "ok", "failed"].map(|name| (name, "1/s"));
+    stepped(name, kind, columns, streams, |length, step| {
+        [step.begun, step.ok, step.failed].map(|count| count as f64 / length.as_secs_f64())
+    })
+}
+
+/// Latency percentiles of each step.
+fn latencies(name: &str, kind: &str, streams: &Streams<'_>) -> Series {
+    let columns = ["p50", "p95", "p99"].map(|name| (name, "ms"));
+    stepped(name, kind, columns, streams, |_, step| {
+        step.quantiles.map_or([f64::NAN; 3], |quantiles| quantiles.map(|nanos| nanos as f64 / 1e6))
+    })
+}
+
+/// The latency distribution of each workload and service, pooled over all replications.
+pub(crate) fn distributions(scenario: &Scenario, replications: &[Replication]) -> Vec<Distribution> {
+    let pooled = |kind: &str, subject: &String, select: &dyn Fn(&Measure) -> Tally| {
+        let mut histogram = Histogram::default();
+        replications.iter().for_each(|replication| histogram.merge(&select(&replication.measure).latency));
+        Distribution { kind: kind.to_owned(), subject: subject.clone(), name: "latency".to_owned(), histogram }
+    };
+    let workloads = scenario.workloads.keys().enumerate();
+    let workloads =
+        workloads.map(|(index, name)| pooled("workload", name, &|measure| measure.workloads[index].total()));
+    let services = scenario.services.keys().enumerate();
+    let services =
+        services.map(|(index, name)| pooled("service", name, &|measure| measure.services[index].calls.total()));
+    workloads.chain(services).collect()
+}

@@ -1,0 +1,255 @@
+//! Root-cause analysis: follows each incident from the symptom that requests saw to its root cause.
+//!
+//! Every failed or slow request is attributed to a first cause. `waits` follows it through queues, pools and circuit
+//! breakers, and `chain` then asks what brought about the last link:
+//!
+//! | Module | Question |
+//! |---|---|
+//! | `overload` | Did load, service time or the number of replicas change? |
+//! | `load_sources`, `caches` | Where does the extra load come from? |
+//! | `imbalance` | Why do some replicas get all the load? |
+//! | `connections` | Is a connection limit, a stale address or the keep-alive race behind it? |
+//! | `availability` | Why do replicas not serve? |
+//! | `cold_start` | Has the service scaled to zero? |
+//! | `components` | Why does a pool, lock or model make requests wait? |
+//! | `slowness` | What takes longer than before? |
+//! | `limits` | Which limit was reached? |
+//!
+//! The root that explains the most requests is reported: as certain from two thirds of them, as likely from one third,
+//! and not at all below that. The chain is inferred from measurements and settings, never from the injected faults.
+
+mod availability;
+mod background;
+mod baseline;
+mod caches;
+mod call_graph;
+mod calls;
+mod chain;
+mod cold_start;
+mod components;
+mod connections;
+mod containers;
+mod cpu;
+mod evidence;
+mod imbalance;
+mod limits;
+mod load;
+mod load_sources;
+mod overload;
+mod slowness;
+mod stateful;
+mod summary;
+mod waits;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use gameday_engine::measure::Measure;
+use gameday_engine::measure::causes::{BadRequests, StepCauses};
+use gameday_engine::topology::Topology;
+use language::layout::{Caller, Layout};
+use models::chaos::Named;
+use models::cluster::ReplicaSetId;
+use models::requests::attribution::{DegradationCause, Held, Holder, Kind, Part};
+use models::requests::plan::SiteId;
+use models::service::ServiceId;
+use sim_core::harm::Harm;
+use sim_core::order::Order;
+use sim_core::results::DegradedPeriod;
+use sim_core::root_cause::Why;
+
+use self::call_graph::SitePlace;
+pub(super) use self::call_graph::lease_store;
+pub(super) use self::summary::{series, table};
+use super::{Replication, triggers};
+use crate::metrics::incidents::requests::pools::Pool;
+
+/// The fractions of the observations from which a cause counts as certain, as likely, and as a secondary cause.
+const CERTAIN: f64 = 2.0 / 3.0;
+const LIKELY: f64 = 1.0 / 3.0;
+const MENTIONED: f64 = 0.1;
+/// The minimum number of observations for a cause to be certain.
+const SEEN_MIN: f64 = 5.0;
+/// The number of incidents that are explained, from the worst down. The worst of each kind is explained too.
+const EXPLAINED: usize = 20;
+
+/// Adds the causal chain and the preceding event to the incidents of a replication.
+pub fn explain(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    mut incidents: Vec<DegradedPeriod>,
+) -> Vec<DegradedPeriod> {
+    if incidents.is_empty() {
+        return incidents;
+    }
+    let (topology, places) = (Topology::new(layout), call_graph::site_places(layout));
+    let mut kinds = BTreeSet::new();
+    for (rank, incident) in incidents.iter_mut().enumerate() {
+        let is_first_of_kind = kinds.insert((incident.harm(), incident.to_s.is_none()));
+        if rank >= EXPLAINED && !is_first_of_kind {
+            continue;
+        }
+        let analysis = Analysis::new(layout, &topology, &places, replication, incident);
+        let (why, _) = match incident.harm() {
+            Harm::Requests => analysis.explain_requests(incident),
+            _ => background::explain(analysis, replication, incident),
+        };
+        incident.why = why;
+    }
+    triggers::find(layout, replication, &mut incidents);
+    incidents
+}
+
+/// The analysis of one incident, over its sampling steps.
+#[derive(Clone)]
+struct Analysis<'a> {
+    layout: &'a Layout<'a>,
+    topology: &'a Topology,
+    places: &'a [SitePlace],
+    replication: &'a Replication,
+    measure: &'a Measure,
+    during: Range<usize>,
+    /// The steps before this one are the baseline.
+    onset: usize,
+    /// The service whose pod terminations an earlier link of the chain has counted.
+    counted: Option<ServiceId>,
+}
+
+/// Observed causes that have the same [`subject`].
+#[derive(Clone)]
+struct Link {
+    /// The most frequent cause in the group.
+    cause: DegradationCause,
+    /// The group's fraction of all observations.
+    share: f64,
+    is_certain: bool,
+}
+
+/// Groups causes that have the same fix. For example, queued and rejected requests suffer from the same overload.
+fn subject(cause: &DegradationCause) -> (Kind, Part, Option<SiteId>) {
+    match cause.kind {
+        kind if is_overload(kind) => (Kind::Queue, cause.at, None),
+        Kind::LostNode | Kind::Refused | Kind::Reset | Kind::NoBackend => (Kind::NoBackend, cause.at, None),
+        Kind::OpenBreaker | Kind::Throttled | Kind::Expired => (cause.kind, cause.at, cause.site),
+        kind => (kind, cause.at, None),
+    }
+}
+
+fn is_overload(kind: Kind) -> bool {
+    matches!(kind, Kind::Queue | Kind::FullQueue | Kind::Shed | Kind::Contention)
+}
+
+/// The sum of each key, the largest first.
+fn ranked<K: Ord>(counts: impl IntoIterator<Item = (K, f64)>) -> Vec<(K, f64)> {
+    let mut sums: BTreeMap<K, f64> = BTreeMap::new();
+    counts.into_iter().for_each(|(key, count)| *sums.entry(key).or_default() += count);
+    let mut sums: Vec<(K, f64)> = sums.into_iter().filter(|(_, sum)| *sum > 0.0).collect();
+    sums.order_by(|a, b| b.1.total_cmp(&a.1));
+    sums
+}
+
+/// Groups counted observations by subject, the most frequent first. An observation without a cause only adds to the total.
+fn links(seen: impl Iterator<Item = (Option<DegradationCause>, f64)>) -> Vec<Link> {
+    let seen = ranked(seen);
+    let all: f64 = seen.iter().map(|(_, count)| count).sum();
+    let mut by_subject: BTreeMap<_, Vec<(DegradationCause, f64)>> = BTreeMap::new();
+    for (cause, count) in seen.iter().filter_map(|(cause, count)| Some(((*cause)?, *count))) {
+        by_subject.entry(subject(&cause)).or_default().push((cause, count));
+    }
+    let link = |(key, count): (_, f64)| {
+        let alike = &by_subject[&key];
+        let (mut cause, _) = alike[0];
+        // Name a version only if it accounts for nearly all observations.
+        let same = alike.iter().filter(|(other, _)| other.version == cause.version);
+        let is_usual = same.map(|(_, count)| count).sum::<f64>() >= (1.0 - MENTIONED) * count;
+        cause.version = cause.version.filter(|_| is_usual);
+        Link { cause, share: count / all, is_certain: count >= CERTAIN * all && count >= SEEN_MIN }
+    };
+    let counts = by_subject.iter().flat_map(|(key, alike)| alike.iter().map(move |(_, count)| (*key, *count)));
+    ranked(counts).into_iter().map(link).collect()
+}
+
+impl<'a> Analysis<'a> {
+    fn new(
+        layout: &'a Layout<'a>,
+        topology: &'a Topology,
+        places: &'a [SitePlace],
+        replication: &'a Replication,
+        incident: &DegradedPeriod,
+    ) -> Analysis<'a> {
+        let measure = &replication.measure;
+        let steps = &measure.run.steps;
+        let at = |seconds: f64| {
+            steps.partition_point(|step| step.end.as_secs_f64() - step.length.as_secs_f64() / 2.0 < seconds)
+        };
+        let onset = incident.from_s.map_or(0, at);
+        let during = onset..incident.to_s.map_or(steps.len(), at);
+        Analysis { layout, topology, places, replication, measure, onset, during, counted: None }
+    }
+
+    /// The causes, and the part at their root.
+    fn explain_requests(mut self, incident: &DegradedPeriod) -> (Why, Option<Part>) {
+        let until_s = self.leave_out_throttling();
+        let scenario = self.layout.scenario;
+        let workload = (incident.kind == "workload").then(|| self.layout.workload(&incident.subject));
+        let region = scenario.regions.get_index_of(&incident.subject).filter(|_| incident.kind == "region");
+        let pooled = Pool::for_incident(incident, self.measure).map(|pool| pool.workloads).unwrap_or_default();
+        let bad = self.steps().iter().flat_map(|step| &step.bad);
+        let affected = bad.filter(|((_, (source, from)), _)| {
+            let is_pooled = pooled.binary_search(&usize::from(source.0)).is_ok();
+            is_pooled || Some(*source) == workload || Some(usize::from(from.0)) == region
+        });
+        // Slow responses count only if they are part of the incident.
+        let count = |bad: &BadRequests| if incident.late == 0 { bad.failed as f64 } else { bad.all() };
+        let met = links(affected.map(|((cause, _), bad)| (Some(*cause), count(bad))));
+        let (why, root) = self.explain_links(met, workload, &triggers::reached(self.layout, self.topology, incident));
+        (Why { until_s: until_s.filter(|_| root.is_some()), ..why }, root)
+    }
+
+    /// Ends the period when operators throttle a workload, which is a reaction and not a cause. Returns that time.
+    fn leave_out_throttling(&mut self) -> Option<f64> {
+        let specs: Vec<_> = self.layout.scenario.injections().collect();
+        let throttles = self
+            .measure
+            .chaos
+            .actions
+            .iter()
+            .filter(|action| matches!(specs[usize::from(action.action.0)].what.names(), Named::Workload(_)));
+        let mut steps = throttles.map(|action| self.measure.run.steps.partition_point(|step| step.end <= action.done));
+        self.during.end = steps.find(|step| self.during.contains(step)).filter(|step| *step > self.during.start)?;
+        Some(self.time(self.during.end))
+    }
+
+    fn steps(&self) -> &[StepCauses] {
+        &self.measure.causes[self.during.clone()]
+    }
+
+    fn holders(&self, held: Held) -> impl Iterator<Item = (&Holder, f64)> {
+        // A circuit breaker opens before it rejects calls.
+        let from = self.during.start.saturating_sub(usize::from(matches!(held, Held::Failure(_))));
+        let all = self.measure.causes[from..self.during.end].iter().flat_map(|step| &step.holders);
+        all.filter(move |(holder, _)| holder.held == held).map(|(holder, count)| (holder, *count as f64))
+    }
+}
+
+/// The name of a service or component.
+fn name<'a>(layout: &Layout<'a>, part: Part) -> &'a str {
+    layout.caller(match part {
+        Part::Service(id) => Caller::Service(id),
+        Part::Component(id) => Caller::Component(id),
+    })
+}
+
+/// The name of a part with its version, if one is to blame: "stock v2".
+fn versioned(layout: &Layout<'_>, part: Part, version: Option<ReplicaSetId>) -> String {
+    let name = name(layout, part);
+    version.map_or_else(|| name.to_owned(), |id| format!("{name} {}", layout.pods[usize::from(id.0)].version))
+}
+
+/// The name of whatever called the service, or used the component.
+fn caller<'a>(layout: &Layout<'a>, cause: &DegradationCause) -> &'a str {
+    cause.site.map(|site| layout.sites[usize::from(site.0)]).map_or("", |site| match cause.at {
+        Part::Service(_) => layout.caller(site.caller),
+        Part::Component(_) => name(layout, Part::Service(site.callee)),
+    })
+}

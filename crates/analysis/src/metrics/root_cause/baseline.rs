@@ -1,0 +1,147 @@
+//! Compares measurements during an incident with their baseline before it.
+
+use std::ops::Range;
+
+use gameday_engine::measure::causes::StepCauses;
+use models::requests::attribution::ReplicaStates;
+use models::service::ServiceId;
+use models::world::Gauge;
+use sim_core::metric_value::Better;
+use sim_core::order::Order;
+use sim_core::root_cause::Evidence;
+
+use super::Analysis;
+use crate::metrics::mean;
+
+/// A value has changed if it has grown or shrunk by this factor.
+pub(super) const CHANGED: f64 = 1.25;
+/// A rate has risen if it has grown by this factor, and by this many standard deviations of a Poisson count.
+const RISEN: (f64, f64) = (1.15, 4.0);
+/// A baseline needs at least this many steps and seconds.
+const BASELINE_MIN: (usize, f64) = (3, 5.0);
+/// The time before an incident is divided into about this many blocks.
+const BLOCKS: usize = 9;
+/// The start of an incident lasts at least this many steps and seconds.
+const OPENING: (usize, f64) = (3, 10.0);
+
+impl<'a> Analysis<'a> {
+    /// The same analysis over other steps.
+    pub(super) fn over(&self, during: Range<usize>) -> Analysis<'a> {
+        Analysis { onset: self.onset.min(during.start), during, ..self.clone() }
+    }
+
+    /// The simulated time in seconds at which a step began. For the step after the last, the end of the run.
+    pub(super) fn time(&self, step: usize) -> f64 {
+        let steps = &self.measure.run.steps;
+        match step.checked_sub(1) {
+            Some(before) => steps[before].end.as_secs_f64(),
+            None => steps[0].end.as_secs_f64() - steps[0].length.as_secs_f64(),
+        }
+    }
+
+    /// The step that contains a time, or else the nearest one.
+    pub(super) fn step_at(&self, seconds: f64) -> usize {
+        let steps = &self.measure.run.steps;
+        steps.partition_point(|step| step.end.as_secs_f64() < seconds).min(steps.len() - 1)
+    }
+
+    pub(super) fn seconds(&self, steps: &Range<usize>) -> f64 {
+        self.time(steps.end) - self.time(steps.start)
+    }
+
+    fn opening_steps(&self) -> usize {
+        ((OPENING.1 / self.seconds(&(0..1))).ceil() as usize).max(OPENING.0)
+    }
+
+    /// The steps just before `step`, and that step itself.
+    pub(super) fn lead_up(&self, step: usize) -> Range<usize> {
+        step.saturating_sub(self.opening_steps())..(step + 1).min(self.measure.run.steps.len())
+    }
+
+    /// Three increasingly long periods at the start of `steps`. A trigger shows in the shortest, before its effects can
+    /// be mistaken for it.
+    pub(super) fn earliest_first(&self, steps: &Range<usize>) -> [Analysis<'a>; 3] {
+        let end = |length: usize| steps.start.saturating_add(length).min(steps.end);
+        [steps.start.saturating_sub(1)..end(2), steps.start..end(self.opening_steps()), steps.clone()]
+            .map(|steps| self.over(steps))
+    }
+
+    /// The increase of a counter per second.
+    pub(super) fn rate(&self, steps: &Range<usize>, counter: impl Fn(&StepCauses) -> u64) -> f64 {
+        let at = |step: usize| step.checked_sub(1).map_or(0, |before| counter(&self.measure.causes[before])) as f64;
+        (at(steps.end) - at(steps.start)) / self.seconds(steps)
+    }
+
+    pub(super) fn gauge(&self, service: ServiceId, gauge: Gauge, steps: &Range<usize>) -> f64 {
+        let readings = &self.measure.services[usize::from(service.0)].gauges[gauge as usize].steps;
+        mean(readings.iter().take(steps.end).skip(steps.start).map(|(_, mean)| *mean))
+    }
+
+    /// The mean number of a service's replicas that are in a state.
+    pub(super) fn replicas(&self, service: ServiceId, state: fn(&ReplicaStates) -> u32) -> f64 {
+        let all = self.steps().iter().flat_map(|step| &step.states);
+        let sum: f64 = all.filter(|(id, _)| *id == service).map(|(_, states)| f64::from(state(states))).sum();
+        sum / self.during.len().max(1) as f64
+    }
+
+    /// The first step of the period in which a replica of the service is in a state, if any.
+    pub(super) fn first_step_with(&self, service: ServiceId, state: fn(&ReplicaStates) -> u32) -> Option<usize> {
+        let has = |step: &usize| {
+            self.measure.causes[*step].states.iter().any(|(id, states)| *id == service && state(states) > 0)
+        };
+        let first = self.during.clone().find(has)?;
+        Some((0..first).rev().take_while(has).last().unwrap_or(first))
+    }
+
+    /// The baseline of a value: its median over blocks of the time before the incident. NaN if that time is too short.
+    pub(super) fn before(&self, value: impl Fn(&Range<usize>) -> f64) -> f64 {
+        self.baseline(&value)
+    }
+
+    fn baseline(&self, value: &dyn Fn(&Range<usize>) -> f64) -> f64 {
+        let length = (self.onset / BLOCKS).max(1);
+        let mut each: Vec<f64> = (0..self.onset / length).map(|at| value(&(at * length..(at + 1) * length))).collect();
+        each.retain(|value| value.is_finite());
+        each.order_by(f64::total_cmp);
+        let is_short = each.len() < BASELINE_MIN.0 || self.seconds(&(0..self.onset)) < BASELINE_MIN.1;
+        if is_short { f64::NAN } else { each[each.len() / 2] }
+    }
+
+    /// The baseline and the current value of a rate, if it has risen by more than chance explains.
+    pub(super) fn risen(&self, rate: &dyn Fn(&Range<usize>) -> f64) -> Option<(f64, f64)> {
+        let (before, during, seconds) = (self.baseline(rate), rate(&self.during), self.seconds(&self.during));
+        let noise = (before * seconds).max(1.0).sqrt() / seconds;
+        (during > RISEN.0 * before && during - before > RISEN.1 * noise).then_some((before, during))
+    }
+
+    /// The level to which a rate has risen. The first steps of a short period can still be from before the rise.
+    pub(super) fn settled(&self, rate: &dyn Fn(&Range<usize>) -> f64) -> f64 {
+        let last = self.during.end.saturating_sub(1);
+        rate(&self.during).max(rate(&(last..(last + self.opening_steps()).min(self.measure.run.steps.len()))))
+    }
+
+    /// A value as evidence, if it is clearly worse in `steps` than its baseline.
+    pub(super) fn changed(
+        &self,
+        what: &str,
+        unit: &str,
+        better: Better,
+        steps: &Range<usize>,
+        value: impl Fn(&Range<usize>) -> f64,
+    ) -> Option<Evidence> {
+        let (before, during) = (self.baseline(&value), value(steps));
+        let is_worse = match better {
+            Better::Lower => during > CHANGED * before,
+            // A fall from 99% to 90% is a tenfold rise of the remainder.
+            Better::Higher if unit == "%" => 100.0 - during > CHANGED * (100.0 - before) && before - during >= 1.0,
+            Better::Higher => CHANGED * during < before,
+            Better::Neither => false,
+        };
+        (is_worse && during.is_finite()).then(|| change(what, unit, (before, during)))
+    }
+}
+
+/// Evidence that a value went from `before` to `during`.
+pub(super) fn change(what: &str, unit: &str, (before, during): (f64, f64)) -> Evidence {
+    Evidence::Changed { what: what.to_owned(), unit: unit.to_owned(), before, during }
+}

@@ -1,0 +1,80 @@
+//! Determines whether cache misses explain a service's load.
+
+use gameday_engine::measure::component_metrics::ReadingMeter;
+use models::component::{Component, ComponentId};
+use models::metric_spec;
+use models::requests::attribution::Part;
+use models::requests::plan::SiteId;
+use models::service::ServiceId;
+use sim_core::root_cause::{Cause, Evidence};
+
+use super::baseline::{CHANGED, change};
+use super::chain::Chain;
+use super::{Analysis, CERTAIN, name, ranked};
+
+/// Below this hit ratio, in percent, a cache is to blame for the load behind it even if it never did better.
+const HIT_RATIO_MIN: f64 = 60.0;
+
+impl Analysis<'_> {
+    /// Adds a cache in front of `sites` whose hit ratio has fallen.
+    pub(super) fn explain_cold_cache(&self, chain: &mut Chain, sites: &[SiteId]) -> bool {
+        self.caches(sites).into_iter().any(|(id, share)| {
+            let fallen = self.hit_ratio(id).and_then(|meter| self.reading_evidence(meter));
+            fallen.is_some_and(|fallen| self.blame_cold_cache(chain, id, share, fallen))
+        })
+    }
+
+    /// Adds a cache in front of `sites` whose miss ratio has just jumped, by more than the calls through `inbound` did.
+    /// The comparison is with the last steps, because traffic that has grown for hours is far above its baseline.
+    pub(super) fn explain_sudden_misses(&self, chain: &mut Chain, sites: &[SiteId], inbound: &[SiteId]) -> bool {
+        let recent = self.over(self.lead_up(self.during.start).start..self.during.start);
+        let load = (self.calls(inbound, &self.during) / self.calls(inbound, &recent.during)).max(1.0);
+        self.caches(sites).into_iter().any(|(id, share)| {
+            let Some(meter) = self.hit_ratio(id) else { return false };
+            let (before, during) = (recent.mean_of(meter), self.mean_of(meter));
+            let has_jumped = 100.0 - during > CHANGED * load * (100.0 - before) && before - during >= 1.0;
+            has_jumped && self.blame_cold_cache(chain, id, share, change("hit ratio", "%", (before, during)))
+        })
+    }
+
+    fn blame_cold_cache(&self, chain: &mut Chain, id: ComponentId, share: f64, fallen: Evidence) -> bool {
+        let at = Part::Component(id);
+        let cause = self.finding("cold cache", at, format!("{} is cold", name(self.layout, at)), vec![fallen]);
+        chain.push(Cause { is_certain: share >= CERTAIN, ..cause }, at)
+    }
+
+    /// Adds the cache whose misses are most of a service's load, if its hit ratio is low. That is only likely, because
+    /// the service could as well be too small.
+    pub(super) fn explain_misses(&self, chain: &mut Chain, service: ServiceId) -> bool {
+        let caches = self.caches(&self.sites_to(service));
+        let Some(&(id, share)) = caches.first().filter(|(_, share)| *share >= CERTAIN) else { return false };
+        let (at, cache) = (Part::Component(id), name(self.layout, Part::Component(id)));
+        chain.root().evidence.push(Evidence::Share { share, of: format!("of its load is misses of {cache}") });
+        let hits = self.hit_ratio(id).map_or(f64::NAN, |meter| self.mean_of(meter));
+        if hits.is_nan() || hits >= HIT_RATIO_MIN {
+            return false;
+        }
+        let evicted = self.reading(id, "evicted");
+        let is_full = evicted >= share * self.calls(&self.sites_to(service), &self.during) / 2.0;
+        let mut evidence = vec![Evidence::Share { share: hits / 100.0, of: "of lookups hit".to_owned() }];
+        evidence.extend(is_full.then(|| Evidence::Seen(format!("it evicts {evicted:.0} entries per second"))));
+        let (kind, claim) = match is_full {
+            true => ("small cache", format!("{cache} is too small for its keys")),
+            false => ("cache misses", format!("{cache} has a low hit ratio")),
+        };
+        chain.push(Cause { is_certain: false, ..self.finding(kind, at, claim, evidence) }, at)
+    }
+
+    /// The caches that enclose any of `sites`, each with its share of their calls. The largest comes first.
+    fn caches(&self, sites: &[SiteId]) -> Vec<(ComponentId, f64)> {
+        let all = self.calls(sites, &self.during);
+        let each = sites.iter().flat_map(|site| {
+            self.components_around(*site).iter().map(move |id| (*id, self.calls(&[*site], &self.during) / all))
+        });
+        ranked(each.filter(|(id, _)| matches!(self.layout.scenario.components[usize::from(id.0)], Component::Cache(_))))
+    }
+
+    fn hit_ratio(&self, id: ComponentId) -> Option<&ReadingMeter> {
+        self.measure.components[usize::from(id.0)].iter().find(|meter| meter.reading.kind == metric_spec::Kind::Share)
+    }
+}

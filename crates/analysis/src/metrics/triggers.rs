@@ -1,0 +1,115 @@
+//! Infers the event that triggered an incident: the one that best fits its root cause in place, mechanism and time.
+//!
+//! An event counts for more the closer it is to the root cause, if the symptoms that it produces were observed, if it
+//! is severe, and if it is recent. A mild event without its symptoms is never named, nor is a fault that was injected
+//! repeatedly without an incident. The result is a correlation, which [`crate::confirm`] can test.
+
+mod candidates;
+mod context;
+pub mod extent;
+mod mechanism;
+mod scope;
+pub mod surges;
+
+use std::collections::BTreeMap;
+
+use gameday_engine::measure::chaos::InjectionRecord;
+use gameday_engine::measure::subject::Subject;
+use language::layout::Layout;
+use language::schema::InjectionSpec;
+use language::text::key;
+use models::chaos::{FaultId, Named};
+use sim_core::Time;
+use sim_core::results::DegradedPeriod;
+use sim_core::trigger::{Attribution, Event};
+
+use self::context::Context;
+use self::scope::Scope;
+pub(crate) use self::scope::reached;
+use super::Replication;
+use super::incidents::requests::pools::Pool;
+use super::incidents::requests::{PAUSE, StepCounts, step_counts};
+
+/// A fault that was injected this often without an incident is not the trigger of one.
+const HARMLESS: usize = 5;
+
+/// Sets the trigger of each incident and, for one that did not end, the operator actions that are still in effect. The
+/// incidents must have their root causes.
+pub(super) fn find(layout: &Layout<'_>, replication: &Replication, incidents: &mut [DegradedPeriod]) {
+    let context = Context::new(layout, replication);
+    let harmless = harmless(&replication.measure.chaos.injections, incidents);
+    for incident in incidents {
+        let scope = Scope::new(&context, incident);
+        let trigger = candidates::best(&scope, &harmless).map(|event| event.description);
+        let mut in_force = if incident.to_s.is_none() { candidates::in_force(&scope) } else { Vec::new() };
+        in_force.retain(|action| trigger.as_ref() != Some(action));
+        (incident.trigger, incident.in_force) = (trigger, in_force);
+    }
+}
+
+/// The inferred attribution of each incident of the replication with this `index`.
+pub(crate) fn attributions(
+    layout: &Layout<'_>,
+    (index, replication): (u32, &Replication),
+    incidents: &[DegradedPeriod],
+) -> Vec<Attribution> {
+    let suspects = suspects(layout, replication, incidents).into_iter().enumerate();
+    suspects.map(|(incident, suspect)| Attribution::inferred(incident, index, suspect)).collect()
+}
+
+/// The most likely trigger of each incident, if any event fits.
+pub(super) fn suspects(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    incidents: &[DegradedPeriod],
+) -> Vec<Option<Event>> {
+    if incidents.is_empty() {
+        return Vec::new();
+    }
+    let context = Context::new(layout, replication);
+    let harmless = harmless(&replication.measure.chaos.injections, incidents);
+    incidents.iter().map(|incident| candidates::best(&Scope::new(&context, incident), &harmless)).collect()
+}
+
+/// The faults that were injected too often without an incident to be the trigger of one.
+fn harmless(injections: &[InjectionRecord], incidents: &[DegradedPeriod]) -> Vec<FaultId> {
+    let mut without: BTreeMap<FaultId, usize> = BTreeMap::new();
+    for record in injections {
+        let at = record.begun.as_secs_f64();
+        let is_near = |incident: &DegradedPeriod| {
+            incident.from_s.unwrap_or(0.0) - incident.limit_s.max(0.0) - PAUSE.1 <= at
+                && at <= incident.to_s.unwrap_or(f64::INFINITY)
+        };
+        *without.entry(record.fault).or_default() += usize::from(!incidents.iter().any(is_near));
+    }
+    without.into_iter().filter(|(_, times)| *times >= HARMLESS).map(|(fault, _)| fault).collect()
+}
+
+/// The requests of each step of the workloads or the region that an incident affected.
+fn requests(layout: &Layout<'_>, replication: &Replication, incident: &DegradedPeriod) -> Option<Vec<StepCounts>> {
+    let measure = &replication.measure;
+    match Pool::for_incident(incident, measure) {
+        Some(pool) => Some(step_counts(&pool.meter(measure))),
+        None => Subject::find(layout.scenario, &incident.kind, &incident.subject)
+            .map(|subject| step_counts(subject.meter(measure))),
+    }
+}
+
+/// The event for an injection of a fault or operator action. `index` counts the faults first, then the actions.
+pub fn injection_event(layout: &Layout<'_>, index: usize, spec: &InjectionSpec<'_>, at: Time) -> Event {
+    let kind = if spec.people.is_some() { "operator action" } else { "fault" };
+    let release = if let Named::Release(name) = spec.what.names() { Some(name.to_owned()) } else { None };
+    Event::new(format!("{kind} {}", layout.faults[index]), spec.path.clone(), release, at.as_secs_f64())
+}
+
+/// The start of the release with this index.
+pub fn release_event(layout: &Layout<'_>, index: usize, at: Time) -> Event {
+    let name = &layout.releases[index];
+    Event::new(format!("release {name}"), format!("releases[{index}]"), Some(name.clone()), at.as_secs_f64())
+}
+
+/// The pushes to a pipeline.
+pub fn pushes_event(pipeline: &str, at: Time) -> Event {
+    let path = format!("pipelines.{}", key(pipeline));
+    Event::new(format!("deployments of pipeline {pipeline}"), path, None, at.as_secs_f64())
+}

@@ -1,0 +1,400 @@
+//! Lists the events that may have triggered an incident, and ranks them.
+
+use gameday_engine::measure::chaos::InjectionRecord;
+use language::layout::Caller;
+use language::schema::{InjectionSpec, Release};
+use language::text::key;
+use models::chaos::{FaultId, Hits, Named};
+use models::gitops::Drift;
+use models::requests::attribution::{Kind, Part};
+use models::requests::workload::WorkloadId;
+use models::rollout::Phase;
+use models::self_healing::Affected;
+use models::service::ServiceId;
+use sim_core::harm::Harm;
+use sim_core::trigger::Event;
+use sim_core::{SimDuration, Time};
+
+use super::mechanism::{self, Fit, Mechanism};
+use super::scope::{Involvement, Scope};
+use super::{injection_event, pushes_event, release_event, surges};
+use crate::metrics::gitops;
+use crate::metrics::incidents::requests::step_counts;
+
+/// Harm to messages and data can surface this many seconds after its trigger has ended, as after a visibility timeout.
+const LINGERS: f64 = 900.0;
+
+/// Decides between events with equal scores. Operators often respond to a fault, and traffic follows their actions.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Precedence {
+    Background,
+    Action,
+    Fault,
+    /// The delayed effect of a fault, which describes the incident better than the fault.
+    Effect,
+}
+
+/// An event with what it affected and when.
+struct Candidate {
+    precedence: Precedence,
+    begun: f64,
+    /// When its effect ended, if it did.
+    ended: Option<f64>,
+    place: Involvement,
+    fit: Fit,
+}
+
+/// The best event so far.
+struct Ranking<'a> {
+    scope: &'a Scope<'a>,
+    specs: &'a [InjectionSpec<'a>],
+    best: Option<((u8, Precedence, f64), Event)>,
+}
+
+/// The event that fits the incident best, if any does. `harmless` faults are ignored.
+pub(super) fn best(scope: &Scope<'_>, harmless: &[FaultId]) -> Option<Event> {
+    let mut ranking = Ranking { scope, specs: &scope.context.specs, best: None };
+    ranking.add_faults(harmless);
+    ranking.add_actions();
+    (0..scope.layout.releases.len()).for_each(|index| ranking.add_release(index));
+    ranking.add_scale_ins();
+    ranking.add_reverts();
+    ranking.add_dns_expiry();
+    (0..scope.layout.scenario.workloads.len()).for_each(|index| ranking.add_traffic(index));
+    ranking.best.map(|(_, event)| event)
+}
+
+/// The operator actions on the involved parts that were not reverted.
+pub(super) fn in_force(scope: &Scope<'_>) -> Vec<String> {
+    let specs = &scope.context.specs;
+    let active = scope.replication.measure.chaos.actions.iter().filter(|action| action.ended.is_none());
+    let involved = active.filter_map(|action| {
+        let index = usize::from(action.action.0);
+        let is_involved = affected(scope, index, None, action.done).0 > Involvement::Elsewhere;
+        is_involved.then(|| injection_event(scope.layout, index, &specs[index], action.done).description)
+    });
+    involved.collect()
+}
+
+impl Ranking<'_> {
+    /// Scores a candidate, and keeps it if it is the best so far.
+    fn add(&mut self, candidate: Candidate, event: &dyn Fn() -> Event) {
+        let (Candidate { precedence, begun, ended, place, fit }, scope) = (candidate, self.scope);
+        let (since, until) = (scope.since, scope.onset + scope.step);
+        // The end of an event can also start an incident, as when a paused consumer resumes.
+        let is_recent = begun < until && (begun >= since || ended.is_some_and(|ended| (since..until).contains(&ended)));
+        let lingers = if scope.incident.harm() == Harm::Requests { 0.0 } else { LINGERS };
+        let is_earlier = begun < since && ended.is_none_or(|ended| ended >= since - lingers);
+        // Background errors can make an incident appear to start a little early.
+        let is_later = fit.is_severe && (until..until + scope.onset - since).contains(&begun);
+        let is_plausible = match place {
+            Involvement::Elsewhere => false,
+            _ if is_recent => fit.explains || fit.is_severe,
+            Involvement::Near => fit.explains && fit.is_severe && is_earlier,
+            _ => fit.explains && (is_earlier || (is_later && begun <= scope.incident.worst.1)),
+        };
+        let score = place as u8 + 2 * u8::from(fit.explains) + 2 * u8::from(fit.is_severe) + u8::from(is_recent);
+        let rank = (score, precedence, begun.min(scope.onset));
+        if is_plausible && self.best.as_ref().is_none_or(|(best, _)| rank >= *best) {
+            self.best = Some((rank, event()));
+        }
+    }
+
+    fn add_faults(&mut self, harmless: &[FaultId]) {
+        let injections = &self.scope.replication.measure.chaos.injections;
+        for record in injections.iter().filter(|record| !harmless.contains(&record.fault)) {
+            self.add_injection(record.fault, Some(record), record.begun, record.ended);
+        }
+    }
+
+    fn add_actions(&mut self) {
+        for action in &self.scope.replication.measure.chaos.actions {
+            let spec = &self.specs[usize::from(action.action.0)];
+            // Scaling is instantaneous, but its effect lasts.
+            let ended =
+                action.ended.filter(|ended| *ended > action.done || !matches!(spec.what.names(), Named::Scaled(..)));
+            // A triggered action is a response, so it did not start the incident.
+            if spec.when.trigger().is_none() {
+                self.add_injection(action.action, None, action.done, ended);
+            }
+        }
+    }
+
+    fn add_injection(&mut self, id: FaultId, record: Option<&InjectionRecord>, at: Time, ended: Option<Time>) {
+        let (scope, index, begun) = (self.scope, usize::from(id.0), at.as_secs_f64());
+        // A long run can have thousands of injections, of which few are near any one incident.
+        let is_long_over = ended.is_some_and(|ended| ended.as_secs_f64() < scope.since - LINGERS);
+        if is_long_over || begun > 2.0 * scope.onset + scope.step - scope.since {
+            return;
+        }
+        let spec = &scope.context.specs[index];
+        let (place, services) = affected(scope, index, record, at);
+        if place == Involvement::Elsewhere && scope.incident.harm() != Harm::BlockedDrain {
+            return;
+        }
+        let mechanisms = mechanism::of_injection(scope.layout.scenario, index);
+        let mut fit =
+            mechanisms.iter().map(|mechanism| mechanism.fit(scope, place, &services, begun)).max().unwrap_or_default();
+        let component = spec.target.component.as_deref().map(|name| scope.layout.component(name));
+        fit.explains |= component.is_some_and(|id| mechanisms.iter().any(|mechanism| mechanism.shows_at(scope, id)));
+        let precedence = if record.is_some() { Precedence::Fault } else { Precedence::Action };
+        // A blocked drain is an incident of the drain itself, whichever services it disturbs.
+        let is_blocked = scope.incident.harm() == Harm::BlockedDrain && matches!(mechanisms[..], [Mechanism::Drain]);
+        let place = if is_blocked { Involvement::Root } else { place };
+        let candidate = Candidate { precedence, begun, ended: ended.map(Time::as_secs_f64), place, fit };
+        self.add(candidate, &|| injection_event(scope.layout, index, spec, at));
+    }
+
+    /// Adds a release twice: for the defects of its version, and for its rollout.
+    fn add_release(&mut self, index: usize) {
+        let (scope, layout) = (self.scope, self.scope.layout);
+        let (release, name) = (&layout.scenario.releases[index], &layout.releases[index]);
+        let services = [layout.service(&release.service)];
+        let place = scope.place(Part::Service(services[0]));
+        if place == Involvement::Elsewhere {
+            return;
+        }
+        let log = scope.replication.measure.releases.log.iter();
+        let log = log.take_while(|(at, ..)| at.as_secs_f64() < scope.onset + scope.step);
+        // When its latest rollout began and last changed phase, whether that phase is final, and when it was replaced.
+        let mut latest: Option<(Time, Time, bool, Option<Time>)> = None;
+        for (at, id, entry) in log {
+            let is_final = matches!(entry.phase, Phase::Promoted | Phase::RolledBack);
+            let other = &layout.scenario.releases[usize::from(id.0)];
+            if usize::from(id.0) == index {
+                let began =
+                    latest.filter(|(_, _, was_final, _)| is_final || !was_final).map_or(*at, |rollout| rollout.0);
+                latest = Some((began, *at, is_final, (entry.phase == Phase::RolledBack).then_some(*at)));
+            } else if other.service == release.service && entry.phase == Phase::Promoted {
+                latest.iter_mut().for_each(|(.., replaced)| _ = replaced.get_or_insert(*at));
+            }
+        }
+        let Some((began, changed, is_final, replaced)) = latest else { return };
+        let is_blocked = scope.incident.harm() == Harm::BlockedRollout
+            && [name, &release.service].contains(&&scope.incident.subject);
+        let fit = |mechanism: &Mechanism| mechanism.fit(scope, place, &services, began.as_secs_f64());
+        let is_same_version = |other: &&Release| other.is_of(release);
+        let version = &layout.scenario.releases.iter().find(is_same_version).unwrap_or(release).version;
+        let mut defects = mechanism::of_version(version).iter().map(fit).max().unwrap_or_default();
+        defects.explains |= is_blocked;
+        let event = self.release_event(index, began);
+        let (precedence, begun) = (Precedence::Fault, changed.as_secs_f64());
+        self.add(Candidate { precedence, begun, ended: replaced.map(Time::as_secs_f64), place, fit: defects }, &|| {
+            event.clone()
+        });
+        // Stale addresses do harm only once the old pods have stopped, which can be long after the promotion.
+        if !is_final || begun >= scope.since || scope.has_stale_addresses(&release.service) {
+            let rollout = Candidate { precedence, begun, ended: None, place, fit: fit(&Mechanism::Churn) };
+            self.add(rollout, &|| event.clone());
+        }
+    }
+
+    /// A release as the event that started it: its own schedule, a fault, an operator action or a pipeline.
+    fn release_event(&self, index: usize, began: Time) -> Event {
+        let (layout, measure) = (self.scope.layout, &self.scope.replication.measure);
+        let (release, name) = (&layout.scenario.releases[index], &layout.releases[index]);
+        let mut event = release_event(layout, index, began);
+        if release.when.is_some() {
+            return event;
+        }
+        let faults = measure.chaos.injections.iter().map(|record| (record.begun, record.fault));
+        let injections = faults.chain(measure.chaos.actions.iter().map(|action| (action.done, action.action)));
+        let starts = |(at, id): &(Time, FaultId)| {
+            *at <= began && self.specs[usize::from(id.0)].what.names() == Named::Release(name)
+        };
+        if let Some((at, id)) = injections.filter(starts).max() {
+            return injection_event(layout, usize::from(id.0), &self.specs[usize::from(id.0)], at);
+        }
+        let push = measure.pushes.iter().find(|(_, push)| usize::from(push.release.0) == index);
+        if let Some(((pipeline, _), _)) = push.filter(|_| !release.version.is_faulty()) {
+            let (pipeline, _) = layout.scenario.pipelines.get_index(usize::from(pipeline.0)).expect("it exists");
+            event.path = pushes_event(pipeline, began).path;
+        }
+        event
+    }
+
+    fn add_scale_ins(&mut self) {
+        let (scope, layout) = (self.scope, self.scope.layout);
+        for (at, scaling) in
+            scope.replication.measure.cluster.scalings.0.iter().filter(|(_, scaling)| scaling.to < scaling.from)
+        {
+            let (pods, begun) = (&layout.pods[usize::from(scaling.replica_set.0)], at.as_secs_f64());
+            let place = scope.place(Part::Service(pods.service));
+            let fit = Mechanism::Churn.fit(scope, place, &[pods.service], begun);
+            self.add(Candidate { precedence: Precedence::Background, begun, ended: Some(begun), place, fit }, &|| {
+                let service = layout.caller(Caller::Service(pods.service));
+                let description = format!("scale-in of {} from {} to {} replicas", pods.name, scaling.from, scaling.to);
+                Event::new(description, format!("services.{}.autoscaler", key(service)), None, begun)
+            });
+        }
+    }
+
+    /// Adds the replica counts and settings that GitOps controllers reverted. A version is added as its release.
+    fn add_reverts(&mut self) {
+        let (scope, layout) = (self.scope, self.scope.layout);
+        for revert in &scope.replication.measure.cluster.reverted {
+            let mechanism = match revert.drift {
+                Drift::Replicas(live, in_git) if in_git < live => Mechanism::Outage,
+                Drift::Replicas(..) => Mechanism::ScaleOut,
+                Drift::Settings(_) => Mechanism::Other,
+                _ => continue,
+            };
+            let place = match revert.drift {
+                Drift::Settings(action) => affected(scope, usize::from(action.0), None, revert.at).0,
+                _ => scope.place(Part::Service(revert.service)),
+            };
+            let begun = revert.at.as_secs_f64();
+            let fit = mechanism.fit(scope, place, &[revert.service], begun);
+            self.add(Candidate { precedence: Precedence::Action, begun, ended: Some(begun), place, fit }, &|| {
+                let service = layout.caller(Caller::Service(revert.service));
+                let description = format!("GitOps sync of {service}, which {}", gitops::describe(layout, revert.drift));
+                Event::new(description, format!("services.{}.gitops", key(service)), None, begun)
+            });
+        }
+    }
+
+    /// Adds the expiry of service DNS records that an overloaded API server did not renew.
+    fn add_dns_expiry(&mut self) {
+        let (scope, measure) = (self.scope, &self.scope.replication.measure);
+        let Some(dns) = scope.layout.scenario.api().and_then(|api| api.dns) else { return };
+        for (since, _) in measure.cluster.dns_updates.0.iter().filter(|(_, renewed)| !renewed) {
+            let overloads = |record: &&InjectionRecord| {
+                let was_active = record.begun <= *since && record.ended.is_none_or(|ended| ended > *since);
+                was_active && self.specs[usize::from(record.fault.0)].what.ends_by_command()
+            };
+            let fault = measure.chaos.injections.iter().rfind(overloads).map(|record| usize::from(record.fault.0));
+            let by = fault.map_or_else(String::new, |index| format!(" (fault {})", scope.layout.faults[index]));
+            let path = fault.map_or("cluster.api", |index| &self.specs[index].path).to_owned();
+            let after = if dns.lasts() > SimDuration::ZERO { format!(" after {}", dns.lasts()) } else { String::new() };
+            let description =
+                format!("expiry of service DNS records{after}, because the API server was overloaded{by}");
+            let begun = (*since + dns.lasts()).as_secs_f64();
+            let explains = scope.shows_anywhere(&[Kind::Unresolved]);
+            let fit = Fit { explains, is_severe: explains };
+            let candidate =
+                Candidate { precedence: Precedence::Effect, begun, ended: None, place: Involvement::Root, fit };
+            self.add(candidate, &|| Event::new(description.clone(), path.clone(), None, begun));
+        }
+    }
+
+    /// Adds a sudden rise in a workload's measured traffic or, without one, the increases that its settings define.
+    fn add_traffic(&mut self, index: usize) {
+        let (scope, scenario) = (self.scope, self.scope.layout.scenario);
+        let (name, workload) = scenario.workloads.get_index(index).expect("the workload exists");
+        // Clients that reconnect after an incident are not a surge.
+        if workload.clients.is_some() {
+            return;
+        }
+        let is_root = scope.incident.why.chain.last().is_some_and(|root| root.at == *name);
+        let place = if is_root {
+            Involvement::Root
+        } else {
+            scope.place_of_workload(WorkloadId(index as u16)).min(Involvement::Chain)
+        };
+        if place < Involvement::Chain && !scope.involves(name) {
+            return;
+        }
+        let candidate = |begun, ended, (before, after): (f64, f64)| {
+            let fit = Mechanism::Load(after / before).fit(scope, place, &[], begun);
+            let place = if fit.explains { place } else { place.min(Involvement::Near) };
+            Candidate { precedence: Precedence::Background, begun, ended, place, fit }
+        };
+        let steps = step_counts(&scope.replication.measure.workloads[index]);
+        if let Some((by, rates)) = surges::measured(&steps, scope.since, scope.onset) {
+            let event = || surges::event(scenario, index, surges::describe(rates), by);
+            return self.add(candidate((by - scope.step).min(scope.onset), None, rates), &event);
+        }
+        for surge in surges::for_workload(workload, scenario.duration) {
+            let until = SimDuration::from_secs_f64(scope.onset + 2.0 * scope.step);
+            let rates = surge.rates(workload, until).unwrap_or((0.0, 1.0));
+            let candidate = candidate(surge.from.as_secs_f64(), Some(surge.to.as_secs_f64()), rates);
+            self.add(candidate, &|| surge.event(scenario, index));
+        }
+    }
+}
+
+/// The services that a fault or action affected, and the closest involvement of anything that it affected.
+fn affected(
+    scope: &Scope<'_>,
+    index: usize,
+    record: Option<&InjectionRecord>,
+    at: Time,
+) -> (Involvement, Vec<ServiceId>) {
+    let (layout, spec, nothing) = (scope.layout, &scope.context.specs[index], (Involvement::Elsewhere, Vec::new()));
+    let of_services = |services: Vec<ServiceId>| {
+        (services.iter().map(|id| scope.place(Part::Service(*id))).max().unwrap_or(Involvement::Elsewhere), services)
+    };
+    let of_component = |name: &str| (scope.place(Part::Component(layout.component(name))), Vec::new());
+    let sides = [spec.target, spec.from];
+    if !sides.iter().all(|side| side.workload.as_deref().is_none_or(|name| scope.involves(name))) {
+        return nothing;
+    }
+    match spec.what.names() {
+        Named::Emptied(name) | Named::Divided(name) | Named::Restored(name) => return of_component(name),
+        Named::Workload(name) if scope.involves(name) => return (Involvement::Chain, Vec::new()),
+        Named::Workload(_) => return nothing,
+        Named::Arrivals(name) => return (scope.place_of_workload(layout.workload(name)), Vec::new()),
+        Named::Scaled(name, _) => return of_services(vec![layout.service(name)]),
+        Named::Values(set) => {
+            return (set.values.iter().map(|value| setting(scope, value)).fold(nothing.0, Ord::max), nothing.1);
+        }
+        Named::Nothing | Named::Release(_) | Named::Fault(_) => {}
+    }
+    if let Some(component) = &spec.target.component {
+        return of_component(component);
+    }
+    let named = &scope.context.named[index];
+    match (spec.what.hits(), record) {
+        // The control plane serves no client requests.
+        (Hits::Members | Hits::Seats, _) if scope.incident.harm() == Harm::BlockedRollout => {
+            (Involvement::Chain, Vec::new())
+        }
+        (Hits::Members | Hits::Seats, _) => nothing,
+        (Hits::Pods | Hits::Nodes | Hits::Zones | Hits::Regions, Some(record)) if record.victims == 0 => nothing,
+        (Hits::Nodes | Hits::Zones | Hits::Regions, _) => {
+            let lost = scope.services().filter(|id| named.contains(id) || lost_replicas(scope, *id, at));
+            let (place, services) = of_services(lost.collect());
+            (place.max(Involvement::Near), services)
+        }
+        // The victims are known by name unless there are many.
+        (Hits::Pods, Some(record)) if record.hit.len() >= record.victims as usize => {
+            let service = |victim: &Affected| match victim {
+                Affected::Pod(set, _) => Some(layout.pods[usize::from(set.0)].service),
+                Affected::Node(_) => None,
+            };
+            of_services(record.hit.iter().filter_map(service).collect())
+        }
+        _ if named.is_empty() => {
+            let (place, services) = of_services(scope.services().collect());
+            (if spec.what.hits() == Hits::Named { place.min(Involvement::Near) } else { place }, services)
+        }
+        // The affected clients' calls use a route only if they depend on both of its ends.
+        _ if named.len() > 1 && !named.iter().all(|id| scope.reached[usize::from(id.0)]) => nothing,
+        _ => of_services(named.clone()),
+    }
+}
+
+/// Whether a service had fewer running replicas within three sampling intervals from `at` than before.
+fn lost_replicas(scope: &Scope<'_>, id: ServiceId, at: Time) -> bool {
+    let [.., running] = &scope.replication.measure.services[usize::from(id.0)].gauges;
+    let after = running.steps.partition_point(|(end, _)| *end <= at);
+    let Some((_, before)) = running.steps.get(after.saturating_sub(1)) else { return false };
+    running.steps[after..].iter().take(3).any(|(_, mean)| *mean < before - 0.01)
+}
+
+/// The involvement of the service or workload that a new setting, such as "services.shop.queue=20", belongs to.
+fn setting(scope: &Scope<'_>, value: &str) -> Involvement {
+    let scenario = scope.layout.scenario;
+    let is_below = |kind: &str, name: &str| {
+        let rest = value.strip_prefix(kind).and_then(|rest| rest.strip_prefix(&*key(name)));
+        rest.is_some_and(|rest| rest.starts_with('.'))
+    };
+    match scope.services().zip(scenario.services.keys()).find(|(_, name)| is_below("services.", name)) {
+        Some((id, _)) if scope.reached[usize::from(id.0)] => scope.place(Part::Service(id)).max(Involvement::Near),
+        Some((id, _)) => scope.place(Part::Service(id)),
+        None if scenario.workloads.keys().any(|name| scope.involves(name) && is_below("workloads.", name)) => {
+            Involvement::Chain
+        }
+        None => Involvement::Elsewhere,
+    }
+}

@@ -1,0 +1,87 @@
+//! Measures how much of an incident also occurs in another run, for counterfactual comparisons.
+
+use language::layout::Layout;
+use sim_core::results::DegradedPeriod;
+
+use super::requests;
+use crate::metrics::incidents::requests::StepCounts;
+use crate::metrics::{Replication, detect_incidents};
+
+/// The harm of one kind to one subject during the period of an incident.
+pub struct Extent {
+    /// The number of harmed requests, messages or other units, beyond the usual background.
+    size: f64,
+    /// The number of requests that the subject's clients sent in the period. `None` for harm to anything but requests.
+    sent: Option<f64>,
+}
+
+impl Extent {
+    /// The fraction of `original`, from 0 to 1, that this amounts to.
+    ///
+    /// Requests are compared by their percentage, because less traffic alone would lower their number.
+    pub fn relative_to(&self, original: &Extent) -> f64 {
+        let traffic = match (self.sent, original.sent) {
+            (Some(sent), Some(originally)) if sent > 0.0 && sent < originally => sent / originally,
+            _ => 1.0,
+        };
+        let expected = (traffic * original.size).max(1.0);
+        let fraction = (self.size / expected).min(1.0);
+        // Two counts of requests that differ by less than two standard deviations are the same incident.
+        if self.sent.is_some() && self.size > 0.0 && expected - self.size < 2.0 * (expected + self.size).sqrt() {
+            return 1.0;
+        }
+        fraction
+    }
+
+    /// Whether the subject had no traffic in the period.
+    pub fn is_idle(&self) -> bool {
+        self.sent == Some(0.0)
+    }
+}
+
+/// The extent in `replication` of each of `incidents`, which were detected in this run or another.
+///
+/// With `follows_moves`, an incident at a time at which `incidents` has none counts too: the harm has only moved.
+pub fn for_incidents(
+    layout: &Layout<'_>,
+    replication: &Replication,
+    incidents: &[DegradedPeriod],
+    follows_moves: bool,
+) -> Vec<Extent> {
+    let detected = detect_incidents(layout, replication);
+    let is_new = |found: &&DegradedPeriod| {
+        follows_moves && !incidents.iter().any(|known| known.harm() == found.harm() && overlap(known, found))
+    };
+    let extent = |incident: &DegradedPeriod| {
+        let alike = || detected.iter().filter(|other| other.harm() == incident.harm());
+        let own = || alike().filter(|other| other.subject == incident.subject);
+        let moved = own().filter(is_new).map(DegradedPeriod::size).sum::<u64>() as f64;
+        let Some(steps) = requests(layout, replication, incident) else {
+            let size: u64 = own().filter(|other| overlap(incident, other)).map(DegradedPeriod::size).sum();
+            return Extent { size: size as f64 + moved, sent: None };
+        };
+        // The detector reports the same requests under either their workload or their region, so they are counted here.
+
+        let is_in =
+            |step: &StepCounts, other: &DegradedPeriod| step.to > period(other).0 && step.from < period(other).1;
+        let totals = |keep: &dyn Fn(&StepCounts) -> bool| {
+            steps.iter().filter(|step| keep(step)).fold((0.0, 0.0, 0.0), |(bad, ended, begun), step| {
+                (bad + if incident.late > 0 { step.bad() } else { step.failed }, ended + step.ended, begun + step.begun)
+            })
+        };
+        let (bad, ended, sent) = totals(&|step| is_in(step, incident));
+        let (bad_outside, outside, _) = totals(&|step| !alike().chain([incident]).any(|other| is_in(step, other)));
+        let background = ended * bad_outside / f64::max(outside, 1.0);
+        let excess = if bad > background + 2.0 * background.sqrt() { bad - background } else { 0.0 };
+        Extent { size: excess + moved, sent: Some(sent) }
+    };
+    incidents.iter().map(extent).collect()
+}
+
+fn overlap(a: &DegradedPeriod, b: &DegradedPeriod) -> bool {
+    period(a).0 <= period(b).1 && period(b).0 <= period(a).1
+}
+
+fn period(incident: &DegradedPeriod) -> (f64, f64) {
+    (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY))
+}

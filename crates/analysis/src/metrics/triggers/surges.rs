@@ -1,0 +1,212 @@
+//! Finds increases in traffic: those that a workload's settings define, and those that a run measured.
+//!
+//! A defined increase can be removed by holding the earlier rate until the profile falls back to it. Recorded and
+//! bursty arrivals define none.
+
+use language::schema::{Scenario, Workload};
+use models::traffic::{Arrivals, Profile, Shape};
+use sim_core::digits::grouped;
+use sim_core::order::Order;
+use sim_core::trigger::Event;
+use sim_core::{Rate, Ratio, SimDuration, Time};
+
+use crate::metrics::incidents::requests::StepCounts;
+
+/// The number of points at which a rate profile is sampled to find its peak.
+const SAMPLES: u64 = 64;
+
+/// An increase in traffic that a workload's settings define.
+#[derive(Clone)]
+pub struct Surge {
+    /// When the rate begins to rise.
+    pub(super) from: SimDuration,
+    /// When it is back at its earlier level, or the end of the run.
+    pub(super) to: SimDuration,
+    /// The indices that lead through nested `Sum` and `Shaped` profiles to the one that rises.
+    place: Vec<usize>,
+}
+
+/// The increases in a workload's traffic that begin within `duration`.
+pub fn for_workload(workload: &Workload, duration: SimDuration) -> Vec<Surge> {
+    let mut surges = Vec::new();
+    match (&workload.arrivals, &workload.rate) {
+        (Arrivals::Herd(herd), _) => {
+            let to = if herd.every.is_some() { duration } else { herd.at + herd.within };
+            surges.push(Surge { from: herd.at, to, place: Vec::new() });
+        }
+        (_, Some(profile)) => collect(profile, &[], duration, &mut surges),
+        _ => {}
+    }
+    surges.retain(|surge| surge.from < duration);
+    surges
+}
+
+fn collect(profile: &Profile, place: &[usize], end: SimDuration, surges: &mut Vec<Surge>) {
+    let below = |index: usize| [place, &[index]].concat();
+    let periods = match profile {
+        Profile::Constant(_) => Vec::new(),
+        Profile::Steps(points) => rises(&levels(points, Rate::as_per_second), false, end),
+        Profile::Ramp(points) => rises(&levels(points, Rate::as_per_second), true, end),
+        Profile::Spike { base, peak, at, rise, hold, fall } => {
+            Vec::from_iter((peak.as_per_second() > base.as_per_second()).then_some((*at, *at + *rise + *hold + *fall)))
+        }
+        Profile::Wave { .. } => {
+            let rises = peak(profile, SimDuration::ZERO, end) > 1.1 * profile.rate_at(Time::ZERO);
+            Vec::from_iter(rises.then_some((SimDuration::ZERO, end)))
+        }
+        Profile::Shaped { by, .. } => {
+            return by
+                .iter()
+                .enumerate()
+                .for_each(|(index, shape)| collect(&as_profile(shape), &below(index), end, surges));
+        }
+        Profile::Sum(parts) => {
+            return parts.iter().enumerate().for_each(|(index, part)| collect(part, &below(index), end, surges));
+        }
+    };
+    surges.extend(periods.into_iter().map(|(from, to)| Surge { from, to, place: place.to_vec() }));
+}
+
+/// A shape as the profile that it gives a rate of one request per second.
+fn as_profile(shape: &Shape) -> Profile {
+    let rate = |ratio: Ratio| Rate::per_second(ratio.fraction());
+    let points = |points: &[(SimDuration, Ratio)]| points.iter().map(|(at, ratio)| (*at, rate(*ratio))).collect();
+    match *shape {
+        Shape::Steps(ref steps) => Profile::Steps(points(steps)),
+        Shape::Ramp(ref ramp) => Profile::Ramp(points(ramp)),
+        Shape::Spike { peak, at, rise, hold, fall } => {
+            Profile::Spike { base: rate(Ratio::ONE), peak: rate(peak), at, rise, hold, fall }
+        }
+        Shape::Wave { amplitude, period, peak_at } => {
+            Profile::Wave { mean: rate(Ratio::ONE), amplitude, period, peak_at }
+        }
+    }
+}
+
+fn levels<T: Copy>(points: &[(SimDuration, T)], level: fn(T) -> f64) -> Vec<(SimDuration, f64)> {
+    points.iter().map(|(at, value)| (*at, level(*value))).collect()
+}
+
+/// The periods from each rise until the level is back. A ramp rises from the point before, and its consecutive rising
+/// segments are one rise.
+fn rises(points: &[(SimDuration, f64)], is_ramp: bool, end: SimDuration) -> Vec<(SimDuration, SimDuration)> {
+    let is_higher = |index: usize| index > 0 && points[index].1 > points[index - 1].1;
+    let period = |index: usize| {
+        let back = points[index..].iter().find(|(_, level)| *level <= points[index - 1].1);
+        (points[index - usize::from(is_ramp)].0, back.map_or(end, |(at, _)| *at))
+    };
+    (1..points.len()).filter(|index| is_higher(*index) && !(is_ramp && is_higher(index - 1))).map(period).collect()
+}
+
+fn peak(profile: &Profile, from: SimDuration, to: SimDuration) -> f64 {
+    let at = |sample: u64| Time::ZERO + from + to.saturating_sub(from) / SAMPLES * sample;
+    (0..=SAMPLES).map(|sample| profile.rate_at(at(sample))).fold(0.0, f64::max)
+}
+
+impl Surge {
+    /// Whether `other` is a further rise on top of this one.
+    pub fn includes(&self, other: &Surge) -> bool {
+        self.place == other.place && self.from < other.from && other.to <= self.to
+    }
+
+    /// The workload's rate before the increase, and its peak up to `until` or the next rise, in requests per second.
+    pub(super) fn rates(&self, workload: &Workload, until: SimDuration) -> Option<(f64, f64)> {
+        let (profile, tick) = (workload.rate.as_ref()?, SimDuration::from_nanos(1));
+        let further =
+            for_workload(workload, until).into_iter().filter(|other| self.includes(other)).map(|other| other.from);
+        let until = further.fold(until.min(self.to), SimDuration::min).saturating_sub(tick);
+        Some((profile.rate_at(Time::ZERO + self.from.saturating_sub(tick)), peak(profile, self.from, until)))
+    }
+
+    /// The increase as an event of the workload with this index.
+    pub fn event(&self, scenario: &Scenario, index: usize) -> Event {
+        let workload = &scenario.workloads[index];
+        let description = match (&workload.arrivals, self.rates(workload, scenario.duration)) {
+            (Arrivals::Herd(herd), _) => format!("a burst of {} requests", grouped(u64::from(herd.count))),
+            (_, rates) => describe(rates.unwrap_or_default()),
+        };
+        event(scenario, index, description, self.from.as_secs_f64())
+    }
+
+    /// Holds the earlier rate for as long as the increase lasts, in a run of this `duration`.
+    pub fn remove(&self, workload: &mut Workload, duration: SimDuration) {
+        match (&mut workload.arrivals, &mut workload.rate) {
+            (Arrivals::Herd(herd), _) => herd.at = duration,
+            (_, Some(profile)) => self.flatten(profile, &self.place),
+            _ => {}
+        }
+    }
+
+    fn flatten(&self, profile: &mut Profile, place: &[usize]) {
+        let initial = |profile: &Profile| profile.rate_at(Time::ZERO);
+        match profile {
+            Profile::Constant(_) => {}
+            Profile::Steps(points) => self.hold(points, false, Rate::as_per_second),
+            Profile::Ramp(points) => self.hold(points, true, Rate::as_per_second),
+            Profile::Spike { base, peak, .. } => *peak = *base,
+            Profile::Wave { .. } => *profile = Profile::Constant(Rate::per_second(initial(profile))),
+            Profile::Sum(parts) => self.flatten(&mut parts[place[0]], &place[1..]),
+            Profile::Shaped { by, .. } => match &mut by[place[0]] {
+                Shape::Steps(points) => self.hold(points, false, Ratio::fraction),
+                Shape::Ramp(points) => self.hold(points, true, Ratio::fraction),
+                Shape::Spike { peak, .. } => *peak = Ratio::ONE,
+                wave @ Shape::Wave { .. } => {
+                    *wave = Shape::Steps(vec![(SimDuration::ZERO, Ratio::new(initial(&as_profile(wave))))]);
+                }
+            },
+        }
+    }
+
+    fn hold<T: Copy>(&self, points: &mut [(SimDuration, T)], is_ramp: bool, level: fn(T) -> f64) {
+        let first = points.partition_point(|(at, _)| *at < self.from) + usize::from(is_ramp);
+        let earlier = points[first - 1].1;
+        let raised = points[first..].iter_mut().take_while(|(_, value)| level(*value) > level(earlier));
+        raised.for_each(|(_, value)| *value = earlier);
+    }
+}
+
+/// A traffic increase of the workload with this index. The workload is named if there are several.
+pub(super) fn event(scenario: &Scenario, index: usize, mut description: String, at_s: f64) -> Event {
+    let (name, _) = scenario.workloads.get_index(index).expect("the workload exists");
+    if scenario.workloads.len() > 1 {
+        description.push_str(&format!(" in workload {name}"));
+    }
+    Event::new(description, format!("workloads.{}", language::text::key(name)), None, at_s)
+}
+
+/// "a traffic increase from 99 to 240 req/s".
+pub(super) fn describe((before, after): (f64, f64)) -> String {
+    let text = |rate: f64| match rate < 10.0 {
+        true => ((10.0 * rate).round() / 10.0).to_string(),
+        false => grouped(rate.round() as u64),
+    };
+    format!("a traffic increase from {} to {} req/s", text(before), text(after))
+}
+
+/// A significant rise of the measured request rate between `since` and `onset`: the end of the step in which it
+/// began, and the rates before and after it.
+pub(super) fn measured(steps: &[StepCounts], since: f64, onset: f64) -> Option<(f64, (f64, f64))> {
+    let rate = |step: &StepCounts| step.begun / (step.to - step.from);
+    // The baseline is recent, so that growth over hours does not count as a sudden rise.
+    let shortly = since - (onset - since);
+    let mut before: Vec<f64> = steps.iter().filter(|step| step.to <= since && step.to > shortly).map(rate).collect();
+    before.order_by(f64::total_cmp);
+    let usual = *before.get(before.len() / 2)?;
+    let length = steps[0].to - steps[0].from;
+    let near = || steps.iter().filter(|step| step.to > since && step.from < onset + 3.0 * length);
+    let most = near().map(rate).fold(0.0, f64::max);
+    // The rise must exceed five standard deviations of a Poisson count.
+    if most < 1.2 * usual || (most - usual) * length < 5.0 * (usual * length).max(1.0).sqrt() {
+        return None;
+    }
+    let risen = near().find(|step| rate(step) > usual + (most - usual) / 4.0)?;
+    // The maximum is noisy, so the new level is the median of the high steps.
+    let mut high: Vec<f64> = near().map(rate).filter(|rate| *rate > (usual + most) / 2.0).collect();
+    high.order_by(f64::total_cmp);
+    // Two significant digits are all that such a short sample supports.
+    let [usual, most] = [usual, high[high.len() / 2]].map(|rate| {
+        let grain = libm::exp10(libm::floor(libm::log10(rate.max(1.0))) - 1.0).max(1.0);
+        (rate / grain).round() * grain
+    });
+    (most > usual).then_some((risen.to, (usual, most)))
+}

@@ -1,0 +1,406 @@
+//! Runs the replications of a scenario in parallel and combines their results in order.
+//!
+//! A replication depends only on its seed, so the output is identical for any number of threads. After a stop request,
+//! the finished replications are kept; if there are none, the partial first one is. The same applies when replications
+//! exceed the simulator's size limit. That limit counts objects rather than memory, so it is reached at the same point
+//! on every machine.
+
+use std::cmp::Reverse;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use gameday_engine::alerting::{self, Alerting, Control};
+use gameday_engine::assemble::assemble;
+use gameday_engine::event_loop::{self, EventLoop, MonitoredSim, measured_from};
+use gameday_engine::measure::Measure;
+use gameday_engine::monitor::Monitor;
+use language::inputs::Inputs;
+use language::layout::Layout;
+use language::schema::Scenario;
+use models::service::ServiceId;
+use models::world::World;
+use rayon::iter::{IntoParallelIterator, ParallelIterator};
+use sim_core::digest::Digest;
+use sim_core::harm::Harm;
+use sim_core::metric_value::MetricValue;
+use sim_core::results::{Check, DegradedPeriod, Results};
+use sim_core::sim::{Observer, Sim};
+use sim_core::{Seed, SimDuration, Time};
+
+use crate::cell::Cell;
+use crate::metrics::{self, Replication};
+
+/// Receives the progress of a run. Its method is called from several threads.
+pub trait Progress: Sync {
+    /// Reports that `replication` has simulated the fraction `share` (0 to 1) of its duration, in `events` events.
+    fn advanced(&self, _replication: u32, _share: f64, _events: u64) {}
+}
+
+/// Ignores progress.
+impl Progress for () {}
+
+/// The output of a run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Run {
+    /// The metrics, series, checks and incidents.
+    pub results: Results,
+    /// The metrics of each replication, for paired comparisons. Empty if the run was interrupted.
+    pub cells: Vec<Cell>,
+    /// Whether a stop request or the simulator's size limit ended the run early.
+    pub interrupted: bool,
+    /// The message for a replication that exceeded the simulator's size limit.
+    pub overload: Option<String>,
+}
+
+/// Runs all replications of a checked scenario on rayon's current threads.
+///
+/// Setting `stop` ends the run early.
+pub fn run(scenario: &Scenario, inputs: &Inputs, progress: &dyn Progress, stop: &AtomicBool) -> Run {
+    run_with(scenario, inputs, &|_| {}, progress, stop)
+}
+
+/// As [`run`], but `prepare` can modify each replication's world before it starts, for example to install a custom
+/// strategy.
+pub fn run_with(
+    scenario: &Scenario,
+    inputs: &Inputs,
+    prepare: &(dyn Fn(&mut World) + Sync),
+    progress: &dyn Progress,
+    stop: &AtomicBool,
+) -> Run {
+    let seed = Seed::new(scenario.seed);
+    let replicate = |index| {
+        // The first replication starts even after a stop request, so that there is something to report.
+        (index == 0 || !stop.load(Ordering::Relaxed)).then(|| {
+            let advanced = |share, events| progress.advanced(index, share, events);
+            let setup = Setup { scenario, inputs, seed: seed.replication(index), prepare, stop };
+            (index, setup.controlled(setup.replicate((), &advanced)))
+        })
+    };
+    let mut kept: Vec<(u32, Finished)> = (0..scenario.replications).into_par_iter().filter_map(replicate).collect();
+    let completed = kept.iter().filter(|(_, finished)| finished.is_complete).count();
+    let interrupted = completed < scenario.replications as usize;
+    let overload = kept.iter().find_map(|(_, finished)| finished.overload.clone());
+    // A partial replication is kept only if none is complete.
+    kept.retain(|(index, finished)| if completed > 0 { finished.is_complete } else { *index == 0 });
+    let layout = Layout::of(scenario);
+    let cell = |(index, finished): &(u32, Finished)| {
+        Cell::new(metrics::metrics(&layout, &finished.replication), finished, *index)
+    };
+    let cells = if interrupted { Vec::new() } else { kept.iter().map(cell).collect() };
+    Run { results: results(scenario, kept), cells, interrupted, overload }
+}
+
+/// Runs one replication of a validated scenario. Returns `None` if `stop` was set before the end. The metrics are empty
+/// if the replication exceeded the simulator's size limit.
+#[doc(hidden)]
+pub fn single(
+    scenario: &Scenario,
+    inputs: &Inputs,
+    index: u32,
+    stop: &AtomicBool,
+    advanced: &dyn Fn(f64, u64),
+) -> Option<(Vec<MetricValue>, Finished)> {
+    let seed = Seed::new(scenario.seed).replication(index);
+    let setup = Setup { scenario, inputs, seed, prepare: &|_| {}, stop };
+    let finished = setup.controlled(setup.replicate((), advanced));
+    let metrics = match finished.overload {
+        None => metrics::metrics(&Layout::of(scenario), &finished.replication),
+        Some(_) => Vec::new(),
+    };
+    let is_over = finished.is_complete || finished.overload.is_some();
+    is_over.then_some((metrics, finished))
+}
+
+/// Runs the replication `index` as one of the runs that `progress` has planned. `None` if it did not complete.
+#[doc(hidden)]
+pub fn replay(
+    scenario: &Scenario,
+    inputs: &Inputs,
+    index: u32,
+    progress: &dyn crate::Progress,
+    stop: &AtomicBool,
+) -> Option<Replication> {
+    let reported = std::cell::Cell::new((0.0, 0));
+    let advanced = |share: f64, events: u64| {
+        let before = reported.replace((share, events));
+        progress.advanced(share - before.0, events - before.1);
+    };
+    let seed = Seed::new(scenario.seed).replication(index);
+    let finished = Setup { scenario, inputs, seed, prepare: &|_| {}, stop }.replicate((), &advanced);
+    finished.is_complete.then_some(finished.replication)
+}
+
+/// Runs replication `index` with an additional `observer`, and returns its check results and event count. Returns
+/// `None` if `stop` or the simulator's size limit ended it early.
+pub fn checked(
+    (scenario, inputs): (&Scenario, &Inputs),
+    index: u32,
+    prepare: &dyn Fn(&mut World),
+    observer: &mut dyn Observer<World>,
+    stop: &AtomicBool,
+) -> Option<(Vec<Check>, u64)> {
+    assess((scenario, inputs), index, prepare, observer, stop).map(|found| (found.checks, found.events))
+}
+
+/// The checks and incidents of a single replication.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Assessment {
+    /// The result of each of the scenario's expectations.
+    pub checks: Vec<Check>,
+    /// The incidents, worst first, without their triggers and root causes.
+    pub incidents: Vec<DegradedPeriod>,
+    /// The number of events executed.
+    pub events: u64,
+}
+
+/// As [`checked`], but also detects the incidents of the replication.
+pub fn assess(
+    (scenario, inputs): (&Scenario, &Inputs),
+    index: u32,
+    prepare: &dyn Fn(&mut World),
+    observer: &mut dyn Observer<World>,
+    stop: &AtomicBool,
+) -> Option<Assessment> {
+    let seed = Seed::new(scenario.seed).replication(index);
+    let setup = Setup { scenario, inputs, seed, prepare, stop };
+    let finished = setup.controlled(setup.replicate(observer, &|_, _| {}));
+    let layout = Layout::of(scenario);
+    finished.is_complete.then(|| Assessment {
+        incidents: metrics::detect_incidents(&layout, &finished.replication).to_vec(),
+        checks: metrics::checks(&layout, &[finished.replication]),
+        events: finished.events,
+    })
+}
+
+/// The mean number of requests in the system in each step of the first replication, including the warm-up. The series
+/// ends early if `stop` is set.
+#[doc(hidden)]
+pub fn requests_in_system(scenario: &Scenario, inputs: &Inputs, stop: &AtomicBool) -> Vec<f64> {
+    let cold = Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() };
+    let setup = Setup { scenario: &cold, inputs, seed: Seed::new(scenario.seed), prepare: &|_| {}, stop };
+    let finished = setup.replicate((), &|_, _| {});
+    metrics::requests_in_system(&Layout::of(&cold), &finished.replication)
+}
+
+/// Runs the first replication again with a custom `observer`, which [`run()`] does not accept. Returns the observer, or
+/// `None` if the run ended early.
+///
+/// Observers cannot affect the simulation, so the same events occur as in the original replication.
+pub fn observe<O: Observer<World>>(
+    scenario: &Scenario,
+    inputs: &Inputs,
+    mut observer: O,
+    stop: &AtomicBool,
+) -> Option<O> {
+    event_loop::observe(scenario, inputs, &mut observer, stop).then_some(observer)
+}
+
+/// The monitoring of a replication, if its scenario has any.
+#[doc(hidden)]
+pub fn monitor(layout: &Layout<'_>, inputs: &Inputs, seed: Seed) -> Option<Box<Monitor>> {
+    let setup = Setup { scenario: layout.scenario, inputs, seed, prepare: &|_| {}, stop: &AtomicBool::new(false) };
+    monitor_with(layout, inputs, seed, setup.prior_control().as_ref())
+}
+
+/// As [`monitor`]. Operator actions do not respond to the false alarms of the `control`.
+fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Option<&Control>) -> Option<Box<Monitor>> {
+    let (settings, mut watch) = layout.scenario.monitoring.as_ref().zip(inputs.watch.clone())?;
+    let (prompts, false_alarms) =
+        (alerting::prompts(layout.scenario), control.iter().flat_map(|control| &control.false_alarms));
+    watch.disregard(false_alarms.filter(|alert| prompts.contains(&&*alert.labels["alertname"])).cloned().collect());
+    Some(Box::new(Monitor::new(layout, watch, settings, seed, measured_from(layout.scenario))))
+}
+
+/// A replication that has ended, possibly early.
+#[doc(hidden)]
+pub struct Finished {
+    pub replication: Replication,
+    is_complete: bool,
+    overload: Option<String>,
+    pub(crate) digest: u64,
+    pub(crate) events: u64,
+    pub(crate) requests: u64,
+}
+
+/// The inputs of a replication.
+#[derive(Clone, Copy)]
+struct Setup<'a> {
+    scenario: &'a Scenario,
+    inputs: &'a Inputs,
+    seed: Seed,
+    prepare: &'a dyn Fn(&mut World),
+    stop: &'a AtomicBool,
+}
+
+impl Setup<'_> {
+    fn replicate<O: EventLoop>(self, observer: O, advanced: &dyn Fn(f64, u64)) -> Finished {
+        simulate(self, Time::ZERO + self.scenario.duration, self.prior_control(), observer, advanced)
+    }
+
+    /// The [control](alerting), if it must run first because an operator action waits for an alert.
+    fn prior_control(self) -> Option<Control> {
+        let is_needed = !alerting::prompts(self.scenario).is_empty();
+        is_needed.then(|| self.control(Time::ZERO + self.scenario.duration)).flatten()
+    }
+
+    /// Adds the control to a replication in which an alert fired.
+    fn controlled(self, mut finished: Finished) -> Finished {
+        if let Some(alerts) =
+            finished.replication.alerts.as_mut().filter(|alerts| finished.is_complete && alerts.control.is_none())
+            && let Some(end) = alerts.control_end()
+        {
+            alerts.control = self.control(end);
+            // An interrupted control would leave later alerts unverified.
+            finished.is_complete = alerts.control.is_none() || !self.stop.load(Ordering::Relaxed);
+        }
+        finished
+    }
+
+    /// Runs the replication without its faults until `end`. `None` if it has none.
+    fn control(self, end: Time) -> Option<Control> {
+        let scenario = &alerting::undisturbed(self.scenario)?;
+        let end = end.max(measured_from(scenario) + scenario.step()).min(Time::ZERO + scenario.duration);
+        let replication = simulate(Setup { scenario, ..self }, end, None, (), &|_, _| {}).replication;
+        let incidents = metrics::detect_incidents(&Layout::of(scenario), &replication).to_vec();
+        Some(replication.alerts?.into_control(incidents))
+    }
+}
+
+fn simulate<O: EventLoop>(
+    Setup { scenario, inputs, seed, prepare, stop }: Setup<'_>,
+    end: Time,
+    control: Option<Control>,
+    observer: O,
+    advanced: &dyn Fn(f64, u64),
+) -> Finished {
+    let mut world = assemble(scenario, inputs, seed);
+    prepare(&mut world);
+    let (layout, measured_from) = (Layout::of(scenario), measured_from(scenario));
+    let mut sim =
+        Sim::new(world, (Measure::new(&layout), monitor_with(&layout, inputs, seed, control.as_ref()), observer));
+    sim.prime(|world, cx| world.start_unless(cx, &|| stop.load(Ordering::Relaxed)));
+    let report = |sim: &MonitoredSim<O>| advanced(sim.now().as_secs_f64() / end.as_secs_f64(), sim.events());
+    let is_warm = measured_from <= end && O::run(&mut sim, measured_from, stop, &report);
+    let hours_before = sim.world().on_demand_hours(sim.now());
+    let warm = is_warm.then(|| work_done(sim.world(), scenario, measured_from));
+    let is_complete = O::run(&mut sim, end, stop, &report);
+    report(&sim);
+    let overload = sim.is_halted().then(|| overload(scenario, &sim));
+    let (end, digest, events) = (sim.now(), sim.digest(), sim.events());
+    let (mut world, (mut measure, monitor, _)) = sim.into_parts();
+    measure.finish(&world, end);
+    let replicas = match warm {
+        Some(before) => work_since(&before, work_done(&world, scenario, end), end.since(measured_from)),
+        None => Vec::new(),
+    };
+    let (node_hours, on_demand_hours) = (world.node_hours(end), world.on_demand_hours(end));
+    let (unplaced, requests) = (world.unplaced(), world.requests());
+    let (seen, telemetry) = monitor.map(|monitor| monitor.finish(end)).unzip();
+    // Without alerting rules, no incident counts as missed.
+    let seen = seen.filter(|seen| !seen.names.is_empty()).zip(scenario.monitoring.as_ref());
+    let alerts = seen.map(|(seen, settings)| Alerting::new(seen, control, scenario, settings, end));
+    let replication = Replication {
+        measure,
+        end,
+        replicas,
+        node_hours,
+        on_demand_hours,
+        warm: (measured_from, hours_before),
+        unplaced,
+        alerts,
+        telemetry: telemetry.unwrap_or_default(),
+        incidents: Default::default(),
+    };
+    Finished { replication, is_complete, overload, digest, events, requests }
+}
+
+/// The error message for a world that halted because it exceeded the simulator's size limit.
+#[doc(hidden)]
+pub fn overload<O>(scenario: &Scenario, sim: &MonitoredSim<O>) -> String {
+    let world = sim.world();
+    let backlog = world.most_crowded().and_then(|(service, backlog)| {
+        let (name, _) = scenario.services.get_index(usize::from(service.0))?;
+        Some(format!(
+            "; the largest backlog is at {name:?} ({backlog}), so check its callers, its queue limit and retries without \
+             backoff"
+        ))
+    });
+    format!(
+        "the simulation exceeded its size limit after {} of {}: {} calls in flight, {} events pending{}",
+        SimDuration::from_millis(sim.now().as_nanos().div_ceil(1_000_000)),
+        scenario.duration,
+        world.calls_in_flight(),
+        sim.pending(),
+        backlog.unwrap_or_default()
+    )
+}
+
+/// For each replica of each service, the attempts started and the core-nanoseconds used up to `now`.
+fn work_done(world: &World, scenario: &Scenario, now: Time) -> Vec<Vec<(u64, u64)>> {
+    let elapsed = now.since(Time::ZERO).as_nanos() as f64;
+    let done = |(taken, working): (u64, f64)| (taken, (working * elapsed).round() as u64);
+    let services = 0..scenario.services.len();
+    services.map(|index| world.replicas_of(ServiceId(index as u16), now).map(done).collect()).collect()
+}
+
+/// For each replica, the attempts started since `before` and the mean number of busy cores.
+fn work_since(before: &[Vec<(u64, u64)>], now: Vec<Vec<(u64, u64)>>, elapsed: SimDuration) -> Vec<Vec<(u64, f64)>> {
+    let since = |(&(taken_before, worked_before), (taken, worked)): (&(u64, u64), (u64, u64))| {
+        (taken.saturating_sub(taken_before), worked.saturating_sub(worked_before) as f64 / elapsed.as_nanos() as f64)
+    };
+    before.iter().zip(now).map(|(before, now)| before.iter().zip(now).map(since).collect()).collect()
+}
+
+/// Combines finished replications, each with its index, into results.
+fn results(scenario: &Scenario, finished: Vec<(u32, Finished)>) -> Results {
+    let (indices, finished): (Vec<u32>, Vec<Finished>) = finished.into_iter().unzip();
+    let layout = Layout::of(scenario);
+    let digest = Digest::combine(finished.iter().map(|run| run.digest));
+    let (events, requests) = finished.iter().fold((0, 0), |(e, r), run| (e + run.events, r + run.requests));
+    let replications: Vec<Replication> = finished.into_iter().map(|run| run.replication).collect();
+    let first = replications.first();
+    let detected =
+        indices.into_iter().zip(&replications).map(|indexed| (indexed, metrics::detect_incidents(&layout, indexed.1)));
+    let affected: Vec<_> = detected.filter(|(_, found)| !found.is_empty()).collect();
+    let incident_replications = affected.len() as u32;
+    // Harm that cannot be undone must not be hidden behind an earlier replication that has none.
+    let permanent = |found: &[DegradedPeriod]| {
+        Harm::ALL
+            .iter()
+            .filter(|harm| harm.is_permanent() && found.iter().any(|incident| incident.harm() == **harm))
+            .count()
+    };
+    let described = affected.into_iter().min_by_key(|(_, found)| Reverse(permanent(found))).map(|(indexed, found)| {
+        let incidents = metrics::explain(&layout, indexed.1, found.to_vec());
+        (metrics::triggers::attributions(&layout, indexed, &incidents), incidents)
+    });
+    let (attributions, incidents) = described.unwrap_or_default();
+    let mut results = Results {
+        scenario: scenario.name.clone(),
+        description: scenario.description.clone(),
+        seed: scenario.seed,
+        replications: replications.len() as u32,
+        digest,
+        events,
+        requests,
+        simulated_seconds: first.map_or(0.0, |first| first.end.as_secs_f64()),
+        warm_up_seconds: scenario.warm_up.as_secs_f64(),
+        figures: metrics::over_all(&layout, &replications),
+        series: first
+            .map_or_else(Vec::new, |first| metrics::series(&layout, first))
+            .into_iter()
+            .chain(metrics::spread(&replications))
+            .chain(metrics::timeline::replications(&replications))
+            .collect(),
+        distributions: metrics::distributions(scenario, &replications),
+        tables: first.map_or_else(Vec::new, |first| metrics::tables(&layout, first)),
+        checks: metrics::checks(&layout, &replications),
+        limit_s: scenario.limit_of_all().map_or(f64::NAN, SimDuration::as_secs_f64),
+        troubled: incident_replications,
+        troubles: incidents,
+        scorecard: Vec::new(),
+    };
+    results.set_triggers(&attributions);
+    results
+}

@@ -1,0 +1,18 @@
+//! The Prometheus series of a run, for export to other tools.
+
+use std::sync::atomic::AtomicBool;
+
+use gameday_engine::monitor::{ScrapedSeries, record_series};
+use language::inputs::Inputs;
+use language::layout::Layout;
+use language::schema::Scenario;
+use sim_core::Seed;
+
+/// Runs the first replication again, and returns the series that its rules see, in order of their metric names.
+///
+/// They include the basic series of requests, CPU use, restarts and replicas, even if the scenario has no rules.
+/// Returns `None` if `stop` is set before the end.
+pub fn scraped_series(scenario: &Scenario, inputs: &Inputs, stop: &AtomicBool) -> Option<Vec<ScrapedSeries>> {
+    let monitor = crate::run::monitor(&Layout::of(scenario), inputs, Seed::new(scenario.seed).replication(0));
+    record_series(scenario, inputs, monitor, stop)
+}

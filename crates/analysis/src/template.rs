@@ -1,0 +1,74 @@
+//! A scenario that is read once, and from which studies and searches derive their variants.
+
+use std::path::Path;
+
+use language::Loaded;
+use language::schema::Scenario;
+use language::text::{Diagnostics, Source};
+
+use crate::cell::Fingerprint;
+use crate::{built_in, metrics};
+
+/// A parsed scenario. A variant gives the same result as [`load`](crate::load) with its overrides, but only the parts
+/// that they change are parsed again.
+///
+/// ```
+/// let template = gameday_analysis::Template::read("hello", &[]).unwrap();
+/// for seed in 1..=3 {
+///     assert_eq!(template.load(&[format!("seed={seed}")]).unwrap().scenario.seed, seed);
+/// }
+/// ```
+#[derive(Debug)]
+pub struct Template(language::Template);
+
+impl Template {
+    /// Reads a scenario file or a built-in scenario, with the `overrides` that all variants share.
+    ///
+    /// # Errors
+    ///
+    /// The first syntax or type error. Nothing is validated yet.
+    pub fn read(path: &str, overrides: &[String]) -> Result<Template, Diagnostics> {
+        Template::new(built_in::read(path)?.set_all(overrides)?, crate::folder_of(path))
+    }
+
+    /// Parses `source`, whose data files are relative to `folder`.
+    ///
+    /// # Errors
+    ///
+    /// As [`read`](Template::read).
+    pub fn new(source: Source, folder: &Path) -> Result<Template, Diagnostics> {
+        let files = built_in::data_files(source.name(), folder);
+        Ok(Template(language::Template::new(source, files)?))
+    }
+
+    /// The text that variants start from.
+    pub fn source(&self) -> &Source {
+        self.0.source()
+    }
+
+    /// The scenario as it is written, which has not been validated.
+    #[doc(hidden)]
+    pub fn scenario(&self) -> &Scenario {
+        self.0.scenario()
+    }
+
+    /// The validated scenario with `overrides`, each written "path=value".
+    ///
+    /// # Errors
+    ///
+    /// The first error in an override, or else every validation error, each with its location.
+    pub fn load(&self, overrides: &[String]) -> Result<Loaded, Diagnostics> {
+        self.0.load(overrides, |loaded| metrics::expectations(&loaded.scenario, &loaded.inputs))
+    }
+
+    /// Builds a variant again that [`load`](Template::load) has accepted.
+    #[doc(hidden)]
+    pub fn reload(&self, overrides: &[String]) -> Loaded {
+        self.0.reload(overrides)
+    }
+
+    /// [`Fingerprint::of`] the `variant` that was loaded with `overrides`. Unchanged services are hashed only once.
+    pub fn fingerprint(&self, variant: &Loaded, overrides: &[String]) -> Fingerprint {
+        Fingerprint(self.0.identity(variant, overrides))
+    }
+}

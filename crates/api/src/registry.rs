@@ -1,0 +1,77 @@
+//! The strategies that a program adds to the built-in ones.
+
+use models::balance::{self, Balancer};
+use models::component::cache::{Eviction, EvictionSettings};
+use models::plugin::{CustomSettings, Family, Registration};
+use models::policy::{self, CallPolicy};
+use models::rollout::{self, Rollout};
+use models::scale::{self, Autoscaler};
+use models::schedule::{Score, ScorePlugin};
+
+use super::Error;
+
+/// Your own strategies, each with the name that it has in scenario files. Pass it to `gameday::cli::main`,
+/// or [`install`](Registry::install) it in a test.
+#[derive(Debug, Default)]
+#[must_use]
+pub struct Registry {
+    provider: String,
+    strategies: Vec<Registration>,
+}
+
+impl Registry {
+    /// An empty registry of the crate with this name and version. Stored runs are reused only by the same version.
+    pub fn new(name: &str, version: &str) -> Registry {
+        Registry { provider: format!("{name} {version}"), strategies: Vec::new() }
+    }
+
+    /// Adds the load balancer whose settings are an `S`.
+    pub fn balancer<S: balance::Settings + CustomSettings>(self, name: &'static str) -> Registry {
+        self.with::<Balancer, S>(name, |settings| settings)
+    }
+
+    /// Adds the call policy whose settings are an `S`.
+    pub fn policy<S: policy::Settings + CustomSettings>(self, name: &'static str) -> Registry {
+        self.with::<CallPolicy, S>(name, |settings| settings)
+    }
+
+    /// Adds the autoscaler whose settings are an `S`.
+    pub fn autoscaler<S: scale::Settings + CustomSettings>(self, name: &'static str) -> Registry {
+        self.with::<Autoscaler, S>(name, |settings| settings)
+    }
+
+    /// Adds the score plug-in of the scheduler whose settings are an `S`.
+    pub fn score<S: Score + Clone + CustomSettings>(self, name: &'static str) -> Registry {
+        self.with::<ScorePlugin, S>(name, |settings| settings)
+    }
+
+    /// Adds the rollout strategy whose settings are an `S`.
+    pub fn rollout<S: rollout::Settings + CustomSettings>(self, name: &'static str) -> Registry {
+        self.with::<Rollout, S>(name, |settings| settings)
+    }
+
+    /// Adds the eviction policy whose settings are an `S`.
+    pub fn eviction<S: EvictionSettings + CustomSettings>(self, name: &'static str) -> Registry {
+        self.with::<Eviction, S>(name, |settings| settings)
+    }
+
+    /// Adds the strategies of another registry, which keep their own version.
+    pub fn and(mut self, other: Registry) -> Registry {
+        self.strategies.extend(other.strategies);
+        self
+    }
+
+    /// Makes the strategies available to all scenarios of this process. Each of several tests can do so.
+    ///
+    /// # Errors
+    ///
+    /// If a name is not in `UpperCamelCase`, or belongs to another strategy of the same kind.
+    pub fn install(self) -> Result<(), Error> {
+        self.strategies.into_iter().try_for_each(Registration::register).map_err(Error::Name)
+    }
+
+    fn with<F: Family, S: CustomSettings>(mut self, name: &'static str, upcast: fn(&S) -> &F::Settings) -> Registry {
+        self.strategies.push(Registration::new::<F, S>(name, &self.provider, upcast));
+        self
+    }
+}

@@ -1,0 +1,57 @@
+//! The results of a run.
+
+use std::fmt;
+
+use language::Loaded;
+use sim_core::metric_value::MetricValue;
+use sim_core::results::{Results, Verdict};
+
+use super::Error;
+
+/// The width of the summary, in columns.
+const WIDTH: usize = 100;
+
+/// The metrics, checks and incidents of a run. It is displayed as the summary of `gameday run`.
+#[derive(Clone, Debug)]
+pub struct Run {
+    loaded: Loaded,
+    results: Results,
+}
+
+impl Run {
+    pub(super) fn new(loaded: Loaded, mut results: Results) -> Run {
+        results.tables.extend(crate::qualifications(&loaded, false));
+        Run { loaded, results }
+    }
+
+    /// The metric with a name as in a check, such as `"error_rate"` or `"web.p99"`, with its unit and its interval.
+    /// The value is NaN if nothing was measured.
+    ///
+    /// # Errors
+    ///
+    /// If the name matches no metric, or several.
+    pub fn metric(&self, name: &str) -> Result<MetricValue, Error> {
+        gameday_analysis::derived_metrics::named(&self.loaded, &self.results, name).map_err(Error::Name)
+    }
+
+    /// Whether the scenario has checks, and all of them have passed. An inconclusive check has not.
+    pub fn passed(&self) -> bool {
+        !self.results.checks.is_empty() && self.results.checked(Verdict::Pass) == self.results.checks.len()
+    }
+
+    /// The digest and every metric, one per line, for a snapshot test. The text is the same on every machine.
+    pub fn snapshot(&self) -> String {
+        reports::snapshot::text(&self.results)
+    }
+
+    /// Everything that was measured, including time series and incidents.
+    pub fn results(&self) -> &Results {
+        &self.results
+    }
+}
+
+impl fmt::Display for Run {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&reports::terminal::summary(&self.results, WIDTH, false))
+    }
+}

@@ -1,0 +1,8 @@
+//! Hashes the sources that affect simulation results, so that stored runs of different simulators are not mixed.
+
+fn main() {
+    build_support::export_source_hash(
+        &["src"],
+        &["src/access_log.rs", "src/counters.rs", "src/live_metrics.rs", "src/spans.rs"],
+    );
+}

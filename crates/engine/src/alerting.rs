@@ -1,0 +1,176 @@
+//! Separates the alerts that detect an incident from those that would have fired anyway.
+//!
+//! The control is the same replication, on identical traffic, without its faults, operator actions, releases and
+//! pushes. An alert that also fires in the control at about the same time detects only an incident that the control
+//! has too, such as an overload. An alert whose condition has held since the first evaluations, as that of a Watchdog
+//! does, detects no incident that started later.
+//!
+//! The control runs only if an alert fired, and ends soon after the last one did. If an operator action waits for an
+//! alert, the control must come first, and covers the whole run.
+
+use language::schema::{Monitoring, Scenario, Workload};
+use models::chaos::{Schedule, Times, Trigger};
+use models::traffic::Profile;
+use monitoring::rules::{Alert, COINCIDENCE, Firings, Status};
+use sim_core::results::DegradedPeriod;
+use sim_core::{SimDuration, Time};
+
+use crate::monitor::Alerts;
+
+/// An alert still belongs to an incident this many seconds after its end, to allow for a 5 min window and a 5 min `for`
+/// clause.
+const LATE_MAX_S: f64 = 600.0;
+
+/// The alerts of a replication, and what is needed to interpret them.
+#[derive(Clone, Debug)]
+pub struct Alerting {
+    pub seen: Alerts,
+    /// `None` if nothing fired, the scenario has no faults, or the run was interrupted.
+    pub control: Option<Control>,
+    /// When a rate has its first value: after two scrapes.
+    first_rates: Time,
+    /// The longest time until a rule sees a change: a scrape, its delay and an evaluation.
+    pub reaction: SimDuration,
+    /// The end of the warm-up, if the rate of some workload is not constant.
+    pub traffic_varies_from: Option<Time>,
+    pub end: Time,
+}
+
+/// What happened in the run without faults.
+#[derive(Clone, Debug)]
+pub struct Control {
+    fired: Firings,
+    incidents: Vec<DegradedPeriod>,
+    /// The alerts that belong to none of these incidents.
+    pub false_alarms: Vec<Alert>,
+}
+
+impl Alerting {
+    pub fn new(
+        seen: Alerts,
+        control: Option<Control>,
+        scenario: &Scenario,
+        settings: &Monitoring,
+        end: Time,
+    ) -> Alerting {
+        let first_rates = Time::ZERO + settings.scrape_interval * 2 + settings.scrape_delay;
+        let reaction = settings.scrape_interval + settings.scrape_delay + settings.evaluation_interval;
+        let varies = |workload: &Workload| !matches!(workload.rate, Some(Profile::Constant(_)));
+        let traffic_varies_from = scenario.workloads.values().any(varies).then(|| Time::ZERO + scenario.warm_up);
+        Alerting { seen, control, first_rates, reaction, traffic_varies_from, end }
+    }
+
+    /// The alerts of a rule, including those that were only pending.
+    pub fn of_rule<'a>(&'a self, status: &'a Status) -> impl Iterator<Item = &'a Alert> {
+        status.alerts.iter().map(|at| &self.seen.all[*at])
+    }
+
+    /// The alerts that fired.
+    pub(crate) fn fired(&self) -> impl Iterator<Item = &Alert> {
+        self.seen.all.iter().filter(|alert| alert.firing_since.is_some())
+    }
+
+    /// The time until which a control must run. `None` if no alert fired.
+    pub fn control_end(&self) -> Option<Time> {
+        Some(self.end.min(self.fired().filter_map(|alert| alert.firing_since).max()? + COINCIDENCE))
+    }
+
+    /// This replication as the control of another.
+    pub fn into_control(self, incidents: Vec<DegradedPeriod>) -> Control {
+        let is_false = |alert: &&Alert| !incidents.iter().any(|incident| self.detects(alert, incident));
+        let false_alarms = self.fired().filter(is_false).cloned().collect();
+        Control { fired: Firings::of(&self.seen.all), incidents, false_alarms }
+    }
+
+    /// The start and end of an alert's firing period, in seconds.
+    pub fn span(&self, alert: &Alert) -> (f64, f64) {
+        let seconds = |time: Option<Time>| time.unwrap_or(self.end).as_secs_f64();
+        (seconds(alert.firing_since), seconds(alert.ended))
+    }
+
+    /// Whether the condition of an alert has held since the first evaluation that could have data.
+    pub fn holds_from_start(&self, alert: &Alert) -> bool {
+        alert.pending_since < self.first_rates + alert.interval
+    }
+
+    /// Whether an alert that fired belongs to `incident`.
+    pub fn detects(&self, alert: &Alert, incident: &DegradedPeriod) -> bool {
+        self.detects_given(alert, incident, || self.fires_in_control(alert), || self.is_in_control(incident))
+    }
+
+    /// As [`detects`](Self::detects), for a caller that keeps what it has looked up in the control.
+    pub fn detects_given(
+        &self,
+        alert: &Alert,
+        incident: &DegradedPeriod,
+        fires_in_control: impl FnOnce() -> bool,
+        is_in_control: impl FnOnce() -> bool,
+    ) -> bool {
+        let (start, (from, to)) = (incident.from_s.unwrap_or(0.0), self.span(alert));
+        if to <= start || from >= incident.to_s.unwrap_or(f64::INFINITY) + LATE_MAX_S {
+            return false;
+        }
+        // Only a rule that needs no series is evaluated at time zero.
+        let precedes = alert.pending_since == Time::ZERO || alert.pending_since.as_secs_f64() < start;
+        let is_unrelated = precedes && self.holds_from_start(alert);
+        match &self.control {
+            Some(_) if fires_in_control() => !is_unrelated && is_in_control(),
+            Some(_) => true,
+            None => !is_unrelated,
+        }
+    }
+
+    /// Whether the control has this alert too.
+    pub fn fires_in_control(&self, alert: &Alert) -> bool {
+        self.control.as_ref().is_some_and(|control| control.fired.has(alert))
+    }
+
+    /// Whether the control has this incident too.
+    pub fn is_in_control(&self, incident: &DegradedPeriod) -> bool {
+        self.control.iter().flat_map(|control| &control.incidents).any(|other| is_same(incident, other))
+    }
+
+    /// Whether an alert that fired does so without the faults too, and detects none of the `incidents`.
+    pub fn fires_without_fault(&self, alert: &Alert, incidents: &[DegradedPeriod]) -> bool {
+        self.fires_in_control(alert) && !incidents.iter().any(|incident| self.detects(alert, incident))
+    }
+}
+
+/// Whether two runs have the same incident.
+fn is_same(incident: &DegradedPeriod, other: &DegradedPeriod) -> bool {
+    let apart = (incident.from_s.unwrap_or(0.0) - other.from_s.unwrap_or(0.0)).abs();
+    incident.kind == other.kind && incident.subject == other.subject && apart <= COINCIDENCE.as_secs_f64()
+}
+
+/// The scenario of the control run. `None` if `scenario` has no faults or releases, and only alerts trigger its
+/// actions.
+///
+/// Nothing is deleted, so names, indices and random streams stay as they are.
+pub fn undisturbed(scenario: &Scenario) -> Option<Scenario> {
+    let never = Schedule::Times(Times(Vec::new()));
+    let is_cause = |when: &Schedule| *when != never && awaited(when.trigger()).is_none();
+    let has_faults = scenario.faults.iter().any(|fault| fault.when != never);
+    let has_releases = scenario.releases.iter().any(|release| release.when.is_some()) || !scenario.pipelines.is_empty();
+    if !has_faults && !has_releases && !scenario.actions.iter().any(|action| is_cause(&action.when)) {
+        return None;
+    }
+    let mut control = scenario.clone();
+    control.faults.iter_mut().for_each(|fault| fault.when = never.clone());
+    control.actions.iter_mut().for_each(|action| action.when = never.clone());
+    control.releases.iter_mut().for_each(|release| release.when = None);
+    let teams = control.pipelines.values_mut().flat_map(|pipeline| pipeline.teams.values_mut());
+    teams.for_each(|team| team.pushes = never.clone());
+    Some(control)
+}
+
+/// The alerts that start or end an operator action. One that also starts a fault is part of the experiment's design,
+/// not a detection, and is left out.
+pub fn prompts(scenario: &Scenario) -> Vec<&str> {
+    let of_actions = scenario.actions.iter().flat_map(|action| [action.when.trigger(), action.until.as_ref()]);
+    let starts_fault = |name: &str| scenario.faults.iter().any(|fault| awaited(fault.when.trigger()) == Some(name));
+    of_actions.filter_map(awaited).filter(|name| !starts_fault(name)).collect()
+}
+
+fn awaited(trigger: Option<&Trigger>) -> Option<&str> {
+    if let Some(Trigger::Alert(name)) = trigger { Some(name) } else { None }
+}

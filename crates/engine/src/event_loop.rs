@@ -1,0 +1,81 @@
+//! Runs a simulation until its end or until a stop request.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use language::inputs::Inputs;
+use language::schema::Scenario;
+use models::world::World;
+use sim_core::sim::{Observer, Sim};
+use sim_core::{Seed, Time};
+
+use crate::assemble::assemble;
+use crate::live_metrics::LiveMetrics;
+use crate::measure::Measure;
+use crate::monitor::{Monitor, run_watched};
+
+/// The number of events and facts between checks of the stop flag: at most a millisecond of work.
+const WORK_PER_POLL: usize = 4_096;
+
+/// The number of checks of the stop flag between progress reports.
+const POLLS_PER_REPORT: u64 = 32;
+
+/// A running replication with its observers: the measurements, the optional monitoring, and a custom observer.
+pub type MonitoredSim<O> = Sim<World, (Measure, Option<Box<Monitor>>, O)>;
+
+/// An additional observer for which this crate has an event loop.
+///
+/// A generic function would be compiled in the calling crate, which is not optimised.
+pub trait EventLoop: Observer<World> + Sized {
+    /// Runs until `end`, and calls `report` periodically. Returns false if `stop` or a size limit ended the run early.
+    fn run(sim: &mut MonitoredSim<Self>, end: Time, stop: &AtomicBool, report: &dyn Fn(&MonitoredSim<Self>)) -> bool;
+}
+
+impl EventLoop for () {
+    fn run(sim: &mut MonitoredSim<Self>, end: Time, stop: &AtomicBool, report: &dyn Fn(&MonitoredSim<Self>)) -> bool {
+        run_watched(sim, end, stop, report)
+    }
+}
+
+impl EventLoop for LiveMetrics {
+    fn run(sim: &mut MonitoredSim<Self>, end: Time, stop: &AtomicBool, report: &dyn Fn(&MonitoredSim<Self>)) -> bool {
+        run_watched(sim, end, stop, report)
+    }
+}
+
+impl EventLoop for &mut (dyn Observer<World> + '_) {
+    fn run(sim: &mut MonitoredSim<Self>, end: Time, stop: &AtomicBool, report: &dyn Fn(&MonitoredSim<Self>)) -> bool {
+        run_watched(sim, end, stop, report)
+    }
+}
+
+/// The time from which all metrics are measured: the first sample at or after the end of the warm-up.
+pub fn measured_from(scenario: &Scenario) -> Time {
+    Time::from_nanos(scenario.warm_up.as_nanos().next_multiple_of(scenario.step().as_nanos()))
+}
+
+/// Runs the first replication with `observer` alone. Returns whether it reached its end.
+pub fn observe(scenario: &Scenario, inputs: &Inputs, observer: &mut dyn Observer<World>, stop: &AtomicBool) -> bool {
+    let mut sim = Sim::new(assemble(scenario, inputs, Seed::new(scenario.seed).replication(0)), observer);
+    sim.prime(World::start);
+    run_until(&mut sim, Time::ZERO + scenario.duration, stop, &|_| {})
+}
+
+/// Runs until `end`, calling `report` periodically. Returns false if `stop` was set or the world halted first.
+pub(crate) fn run_until<O: Observer<World>>(
+    sim: &mut Sim<World, O>,
+    end: Time,
+    stop: &AtomicBool,
+    report: &dyn Fn(&Sim<World, O>),
+) -> bool {
+    let mut polls = 0;
+    while !stop.load(Ordering::Relaxed) {
+        if !sim.run_some(end, WORK_PER_POLL) {
+            return !sim.is_halted();
+        }
+        polls += 1;
+        if polls % POLLS_PER_REPORT == 0 {
+            report(sim);
+        }
+    }
+    false
+}

@@ -1,0 +1,22 @@
+//! Builds a simulated world from a scenario, runs its event loop and records what happens.
+//!
+//! [`assemble`] builds the world and [`event_loop`] runs it. [`measure`] counts the facts that it emits, and
+//! [`monitor`] is the simulated Prometheus. The other observers record data for exports and for `gameday play`.
+//! `gameday-analysis` interprets the recordings.
+//!
+//! This crate is internal to gameday. Programs use it through `gameday` or `scenarios`.
+
+pub mod access_log;
+pub mod alerting;
+pub mod assemble;
+pub mod counters;
+pub mod event_loop;
+pub mod live_metrics;
+pub mod measure;
+pub mod monitor;
+pub mod spans;
+pub mod telemetry;
+pub mod topology;
+
+/// A hash of the sources of this crate that affect simulation results.
+pub const SOURCE_HASH: &str = env!("SOURCE_HASH");

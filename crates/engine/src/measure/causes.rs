@@ -1,0 +1,82 @@
+//! Records the input of root-cause analysis for each step: causes of failed and slow requests, retries and queues.
+
+use std::collections::BTreeMap;
+
+use models::place::RegionId;
+use models::requests::attribution::{
+    DeclinedFailover, DegradationCause, Holder, QueuedReplicas, Repeat, ReplicaStates,
+};
+use models::requests::plan::SiteId;
+use models::requests::workload::WorkloadId;
+use models::service::ServiceId;
+use models::world::World;
+
+use super::Measure;
+
+/// The root cause data of one step.
+#[derive(Clone, Debug, Default)]
+pub struct StepCauses {
+    /// The failed and slow client requests, by cause and origin.
+    pub bad: BTreeMap<(DegradationCause, (WorkloadId, RegionId)), BadRequests>,
+    /// The number of retries and other extra attempts, by call site and reason.
+    pub repeats: BTreeMap<(SiteId, Repeat), u64>,
+    /// What was holding resources at the end of the step. `queues` has the queues at that time.
+    pub holders: Vec<(Holder, u64)>,
+    pub queues: Vec<(ServiceId, QueuedReplicas)>,
+    /// The services that have replicas in an abnormal state at its end.
+    pub states: Vec<(ServiceId, ReplicaStates)>,
+    /// The replicas that lagged too much to become the primary.
+    pub declined: Vec<DeclinedFailover>,
+    /// The cumulative number of calls from each call site at the end of the step.
+    pub calls: Vec<u64>,
+    /// The attempt counts of each service.
+    pub services: Vec<Attempts>,
+}
+
+/// Counts of failed and slow requests.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct BadRequests {
+    pub failed: u64,
+    pub late: u64,
+}
+
+/// The cumulative attempt counts of a service at the end of a step.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Attempts {
+    pub sent: u64,
+    pub started: u64,
+    /// The attempts being processed at the end of the step.
+    pub busy: u64,
+}
+
+impl StepCauses {
+    /// Counts a failed or slow client request.
+    pub(super) fn count(&mut self, client: (WorkloadId, RegionId), cause: DegradationCause, failed: bool) {
+        let bad = self.bad.entry((cause, client)).or_default();
+        *(if failed { &mut bad.failed } else { &mut bad.late }) += 1;
+    }
+}
+
+impl BadRequests {
+    pub fn all(self) -> f64 {
+        (self.failed + self.late) as f64
+    }
+}
+
+impl Measure {
+    /// Copies the history of replica states from a world that has ended into the steps.
+    pub(super) fn read_replica_states(&mut self, world: &World) {
+        let mut changes = world.replica_states().iter().peekable();
+        let mut declined = world.declined_failovers().iter().peekable();
+        let mut current: Vec<(ServiceId, ReplicaStates)> = Vec::new();
+        for (seen, step) in self.causes.iter_mut().zip(&self.run.steps) {
+            while let Some(&(_, service, states)) = changes.next_if(|(at, ..)| *at <= step.end) {
+                current.retain(|(other, _)| *other != service);
+                current.extend((states != ReplicaStates::default()).then_some((service, states)));
+            }
+            seen.states.clone_from(&current);
+            seen.declined =
+                std::iter::from_fn(|| declined.next_if(|failover| failover.at <= step.end).copied()).collect();
+        }
+    }
+}

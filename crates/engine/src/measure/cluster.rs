@@ -1,0 +1,301 @@
+//! Measures the cluster: replica counts over time, scaling, self-healing, probes and leader changes.
+
+use std::collections::BTreeMap;
+
+use models::api;
+use models::chaos::FaultId;
+use models::cluster::{ClusterGauge, Command, DelayedCommand, RefusedEvictions, ReplicaSetId, Unready};
+use models::consensus::{ConsensusGroupId, Status};
+use models::gitops::Reverted;
+use models::pipeline::Reworked;
+use models::pod::probe::ProbeKind;
+use models::raft::check::Rule;
+use models::raft::{MemberId, Role, Term};
+use models::scale::Reason;
+use models::self_healing::{Action, Affected, Cause, Recovery};
+use models::service::ServiceId;
+use models::stateful::Stall;
+use models::world::{Fact, World};
+use sim_core::stats::Welford;
+use sim_core::{SimDuration, Time};
+
+/// The maximum number of entries in a log. Later events are only counted.
+const LOG_MAX: usize = 10_000;
+
+/// The cluster measurements of one replication.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterMeter {
+    /// Indexed by replica set.
+    pub replica_sets: Vec<ReplicaSetMeter>,
+    /// The value of each cluster gauge at each sample.
+    pub gauges: Vec<(Time, [u64; ClusterGauge::ALL.len()])>,
+    pub recoveries: Log<(Recovery, RecoveryEnd)>,
+    pub healed: BTreeMap<(Cause, Action), RecoveryStats>,
+    pub scalings: Log<Scaling>,
+    pub commands: u64,
+    /// The longest time from a decision to its effect, including decisions still pending at the end of the run.
+    pub decision_wait_max: SimDuration,
+    /// The API server's statistics up to each sample.
+    pub api: Vec<(Time, api::Reading)>,
+    /// For each node pool, the total and ready node counts at each sample.
+    pub pools: Vec<Vec<(Time, u32, u32)>>,
+    /// The leadership history of each consensus group.
+    pub leaders: BTreeMap<ConsensusGroupId, LeaderMeter>,
+    /// The sampled status of the members of consensus groups.
+    pub members: MemberLog,
+    /// Replicas that were elected to lead their service.
+    pub elected: Log<Affected>,
+    /// The times when DNS stopped (false) or resumed (true) receiving updates from the API server.
+    pub dns_updates: Log<bool>,
+    /// The leaders that could not renew their lease.
+    pub stepped_down: Log<Affected>,
+    /// The consensus group members that replaced other members.
+    pub replaced: Log<(ConsensusGroupId, MemberId)>,
+    /// The safety guarantees that consensus groups violated.
+    pub violations: Log<(ConsensusGroupId, Rule)>,
+    /// Pods that could not start, each with the unavailable service that it depends on.
+    pub missing_dependencies: Log<(Affected, ServiceId)>,
+    /// Attempts to place a pod that found no node.
+    pub unschedulable: u64,
+    /// The number of requested nodes for which the provider had no capacity.
+    pub sold_out: u64,
+    /// The longest time that a node request waited before the provider began to launch the node.
+    pub launch_wait_max: SimDuration,
+    /// The periods in which disruption budgets refused evictions.
+    pub refusals: Vec<RefusedEvictions>,
+    /// The replica set of each pod that is not ready at the end of the run, with the reason.
+    pub unready: Vec<(ReplicaSetId, Unready)>,
+    /// The periods in which pods of StatefulSets could not run.
+    pub stalls: Vec<Stall>,
+    /// The pushes that corrected an earlier one.
+    pub reworked: Vec<Reworked>,
+    /// The changes that GitOps controllers reverted.
+    pub reverted: Vec<Reverted>,
+    /// The services with a change that was not reverted yet at the end of the run.
+    pub pending_reverts: Vec<ServiceId>,
+    /// The commits that a suspended GitOps controller did not apply, and since when.
+    pub suspended: Vec<(Command, Time)>,
+    /// The operator actions that were not applied yet at the end of the run.
+    pub pending_actions: Vec<FaultId>,
+    /// The commands that waited for the control plane.
+    pub delayed: Vec<DelayedCommand>,
+}
+
+/// The leadership history of a consensus group.
+#[derive(Clone, Debug, Default)]
+pub struct LeaderMeter {
+    /// Each leader with the time when it took over. The first entry is the leader at the start of the run.
+    pub log: Log<Option<MemberId>>,
+    pub changes: u64,
+    /// When the group lost its leader, if it has none now.
+    missing_since: Option<Time>,
+    missing: SimDuration,
+    /// The longest completed period without a leader.
+    longest: SimDuration,
+}
+
+impl LeaderMeter {
+    fn set_leader(&mut self, now: Time, leader: Option<MemberId>) {
+        self.log.push(now, leader);
+        self.changes += u64::from(leader.is_some() && now > Time::ZERO);
+        if let Some(since) = self.missing_since.take() {
+            self.missing += now.since(since);
+            self.longest = self.longest.max(now.since(since));
+        }
+        self.missing_since = leader.is_none().then_some(now);
+    }
+
+    /// The total time without a leader, up to `end`.
+    pub fn missing(&self, end: Time) -> SimDuration {
+        self.missing + self.missing_at(end)
+    }
+
+    /// The longest period without a leader, up to `end`.
+    pub fn longest(&self, end: Time) -> SimDuration {
+        self.longest.max(self.missing_at(end))
+    }
+
+    fn missing_at(&self, end: Time) -> SimDuration {
+        self.missing_since.map_or(SimDuration::ZERO, |since| end.since(since))
+    }
+}
+
+/// The status of consensus group members, logged 100 times per run and whenever a member's role or term changes.
+#[derive(Clone, Debug, Default)]
+pub struct MemberLog {
+    pub rows: Vec<(Time, ConsensusGroupId, MemberId, Status)>,
+    /// The interval at which all members are logged. `written` is the last such time.
+    every: SimDuration,
+    written: Option<Time>,
+    known: BTreeMap<(ConsensusGroupId, MemberId), (Option<Role>, Term)>,
+}
+
+impl MemberLog {
+    pub(crate) fn new(every: SimDuration) -> MemberLog {
+        MemberLog { every, ..MemberLog::default() }
+    }
+
+    fn push(&mut self, now: Time, group: ConsensusGroupId, member: MemberId, status: Status) {
+        let known = self.known.insert((group, member), (status.role, status.term));
+        if self.written.is_none_or(|written| now >= written + self.every) {
+            self.written = Some(now);
+        }
+        if self.written == Some(now) || known != Some((status.role, status.term)) {
+            self.rows.push((now, group, member, status));
+        }
+    }
+}
+
+/// The measurements of a replica set.
+#[derive(Clone, Debug, Default)]
+pub struct ReplicaSetMeter {
+    /// Desired and ready replicas at each sample.
+    pub counts: Vec<(Time, u32, u32)>,
+    pub scaled_out: u64,
+    pub scaled_in: u64,
+    /// Relative errors of forecasts.
+    pub forecast_error: Welford,
+    /// The number of successful and failed probes of each kind.
+    pub probes: BTreeMap<ProbeKind, (u64, u64)>,
+}
+
+/// The result of a self-healing action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecoveryEnd {
+    Succeeded,
+    Failed,
+    /// The run ended before the action finished.
+    Unfinished,
+}
+
+/// Statistics of the self-healing attempts with the same cause and action.
+#[derive(Clone, Debug, Default)]
+pub struct RecoveryStats {
+    pub succeeded: u64,
+    pub failed: u64,
+    /// The attempts still in progress at the end of the run.
+    pub unfinished: u64,
+    /// The duration of successful attempts, in seconds.
+    pub took: Welford,
+}
+
+/// An autoscaler's decision to change a replica count.
+#[derive(Clone, Copy, Debug)]
+pub struct Scaling {
+    pub replica_set: ReplicaSetId,
+    pub from: u32,
+    pub to: u32,
+    pub reason: Reason,
+}
+
+/// A timestamped log that keeps only the first `LOG_MAX` entries.
+#[derive(Clone, Debug)]
+pub struct Log<T>(pub Vec<(Time, T)>);
+
+impl<T> Default for Log<T> {
+    fn default() -> Log<T> {
+        Log(Vec::new())
+    }
+}
+
+impl<T> Log<T> {
+    pub(super) fn push(&mut self, now: Time, entry: T) {
+        if self.0.len() < LOG_MAX {
+            self.0.push((now, entry));
+        }
+    }
+}
+
+impl ClusterMeter {
+    fn replica_set(&mut self, id: ReplicaSetId) -> &mut ReplicaSetMeter {
+        let index = usize::from(id.0);
+        if self.replica_sets.len() <= index {
+            self.replica_sets.resize_with(index + 1, ReplicaSetMeter::default);
+        }
+        &mut self.replica_sets[index]
+    }
+
+    /// Records a fact. `measured` is true after the warm-up. Logs also cover the warm-up.
+    pub(crate) fn fact(&mut self, now: Time, fact: &Fact, measured: bool) {
+        match *fact {
+            Fact::Commanded { .. } => self.commands += 1,
+            Fact::Applied { after, .. } => self.record_decision_wait(after),
+            Fact::Led { of, leader } => self.leaders.entry(of).or_default().set_leader(now, leader),
+            Fact::Asked { of, member, status } => self.members.push(now, of, member, status),
+            Fact::Elected { leader } => self.elected.push(now, leader),
+            Fact::SteppedDown { leader } => self.stepped_down.push(now, leader),
+            Fact::Replaced { of, member } => self.replaced.push(now, (of, member)),
+            Fact::Broken { of, rule } => self.violations.push(now, (of, rule)),
+            Fact::NamesRenewed(renewed) => self.dns_updates.push(now, renewed),
+            Fact::ApiRead(reading) if measured => self.api.push((now, reading)),
+            Fact::SoldOut { count } => self.sold_out += u64::from(count),
+            Fact::Launched { after } => self.launch_wait_max = self.launch_wait_max.max(after),
+            Fact::Lacked { pod, service } => self.missing_dependencies.push(now, (pod, service)),
+            Fact::Unschedulable { .. } => self.unschedulable += 1,
+            Fact::Recovered(recovery) => {
+                let end = if recovery.success { RecoveryEnd::Succeeded } else { RecoveryEnd::Failed };
+                self.record_recovery(now, recovery, end);
+            }
+            Fact::Counted { replica_set, desired, ready, .. } if measured || now == Time::ZERO => {
+                self.replica_set(replica_set).counts.push((now, desired, ready));
+            }
+            Fact::Pooled { pool, nodes, ready } if measured => {
+                let pool = usize::from(pool.0);
+                self.pools.resize_with(self.pools.len().max(pool + 1), Vec::new);
+                self.pools[pool].push((now, nodes, ready));
+            }
+            Fact::Surveyed { gauge, value } if measured => {
+                if self.gauges.last().is_none_or(|(at, _)| *at < now) {
+                    self.gauges.push((now, [0; ClusterGauge::ALL.len()]));
+                }
+                let (_, values) = self.gauges.last_mut().expect("just added");
+                values[gauge as usize] = value;
+            }
+            Fact::Scaled { replica_set, from, to, reason } => {
+                self.scalings.push(now, Scaling { replica_set, from, to, reason });
+                let meter = self.replica_set(replica_set);
+                *(if to > from { &mut meter.scaled_out } else { &mut meter.scaled_in }) += 1;
+            }
+            Fact::Forecast { replica_set, error: Some(error), .. } => {
+                self.replica_set(replica_set).forecast_error.record(error);
+            }
+            Fact::Probed { replica_set, kind, ok } => {
+                let counts = self.replica_set(replica_set).probes.entry(kind).or_default();
+                *(if ok { &mut counts.0 } else { &mut counts.1 }) += 1;
+            }
+            _ => {}
+        }
+    }
+
+    /// Reads what holds up drains and rollouts at the end of the run.
+    pub(super) fn finish(&mut self, world: &World, now: Time) {
+        self.refusals = world.refused_evictions().to_vec();
+        self.stalls = world.stalls().to_vec();
+        self.reworked = world.reworked_pushes().to_vec();
+        self.reverted = world.gitops_reverts().to_vec();
+        self.pending_reverts = world.pending_gitops_reverts().collect();
+        self.suspended = world.suspended_commits().collect();
+        self.pending_actions = world.pending_actions().collect();
+        self.delayed = world.delayed_commands(now);
+        self.unready = world.unready_pods().collect();
+    }
+
+    /// Records how long a decision waited before it took effect.
+    pub(crate) fn record_decision_wait(&mut self, waited: SimDuration) {
+        self.decision_wait_max = self.decision_wait_max.max(waited);
+    }
+
+    /// Records a self-healing action that has finished, or that the end of the run interrupted.
+    pub(crate) fn record_recovery(&mut self, now: Time, recovery: Recovery, end: RecoveryEnd) {
+        self.recoveries.push(now, (recovery, end));
+        let kind = self.healed.entry((recovery.incident.cause, recovery.incident.action)).or_default();
+        match end {
+            RecoveryEnd::Succeeded => {
+                kind.succeeded += 1;
+                kind.took.record(recovery.took.as_secs_f64());
+            }
+            RecoveryEnd::Failed => kind.failed += 1,
+            RecoveryEnd::Unfinished => kind.unfinished += 1,
+        }
+    }
+}

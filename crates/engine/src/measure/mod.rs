@@ -1,0 +1,763 @@
+//! Measures a replication: request counts, latencies and gauges by workload, region and service.
+//!
+//! Each request is counted once at its origin (per workload and region) and once at the service that it called. All
+//! other counts are sums of these. Time is divided into steps, which form the time series, and into sections, whose
+//! variance gives the confidence interval of a single replication (sectioning; Asmussen and Glynn, Stochastic
+//! Simulation, III.5). Latencies cover successful requests. Failures are counted by reason.
+//!
+//! A request is measured if it started after the warm-up, so successful, failed and unfinished requests add up to the
+//! total. Time series count a request in the step in which it ends. Incidents and their causes count a slow one in the
+//! step in which it passes its threshold (`slow`).
+
+#[doc(hidden)]
+pub mod causes;
+#[doc(hidden)]
+pub mod chaos;
+#[doc(hidden)]
+pub mod cluster;
+#[doc(hidden)]
+pub mod component_metrics;
+mod connections;
+mod containers;
+mod cpu;
+mod finish;
+#[doc(hidden)]
+pub mod objective;
+#[doc(hidden)]
+pub mod pipeline;
+#[doc(hidden)]
+pub mod release;
+#[doc(hidden)]
+pub mod slow;
+#[doc(hidden)]
+pub mod subject;
+#[doc(hidden)]
+pub mod windows;
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use language::layout::{Layout, each_call};
+use language::schema::{LIMIT_DEFAULT, Scenario, Workload};
+use models::outcome::Outcome;
+use models::place::RegionId;
+use models::policy::Turn;
+use models::requests::plan::{PolicyId, SiteId};
+use models::requests::workload::WorkloadId;
+use models::self_healing::Recovery;
+use models::service::ServiceId;
+use models::traffic::Clients;
+use models::world::{Fact, Gauge, World};
+use sim_core::sim::{self, Observer};
+use sim_core::stats::Histogram;
+use sim_core::{SimDuration, Time};
+
+use self::causes::{Attempts, StepCauses};
+use self::chaos::ChaosMeter;
+use self::cluster::{ClusterMeter, Log, MemberLog, RecoveryEnd};
+use self::component_metrics::{PolicyMeter, ReadingMeter};
+use self::objective::Objective;
+use self::pipeline::Pushes;
+use self::release::ReleasesMeter;
+use self::slow::{Ending, Outcomes, SlowLog};
+use self::windows::{Request, Stream, Windows};
+
+/// The number of sections into which a replication is divided.
+const SECTIONS: u64 = 20;
+
+/// Number of [`Outcome`]s.
+const OUTCOMES: usize = Outcome::ALL.len();
+
+/// The observer that collects the measurements of one replication.
+#[derive(Clone)]
+pub struct Measure {
+    warm_up: Time,
+    /// By workload: the latency threshold of `good_share`.
+    limits: Vec<SimDuration>,
+    /// By workload: its objective, and the requests that passed that objective's threshold.
+    #[doc(hidden)]
+    pub slow: Vec<SlowLog>,
+    step: SimDuration,
+    section_length: SimDuration,
+    /// When measurement began, or `None` during the warm-up.
+    measured_from: Option<Time>,
+    /// Requests that started before this time belong to the warm-up and are never counted.
+    counted_from: Time,
+    stepped: Time,
+    /// The client requests of the current step, indexed by workload, then region.
+    cells: Vec<Tally>,
+    #[doc(hidden)]
+    pub run: Meter,
+    #[doc(hidden)]
+    pub workloads: Vec<Meter>,
+    #[doc(hidden)]
+    pub regions: Vec<Meter>,
+    #[doc(hidden)]
+    pub services: Vec<ServiceMeter>,
+    /// Call counts, indexed by call site.
+    #[doc(hidden)]
+    pub sites: Vec<Calls>,
+    #[doc(hidden)]
+    pub cluster: ClusterMeter,
+    #[doc(hidden)]
+    pub windows: Windows,
+    #[doc(hidden)]
+    pub releases: ReleasesMeter,
+    #[doc(hidden)]
+    pub pushes: Pushes,
+    #[doc(hidden)]
+    pub chaos: ChaosMeter,
+    /// Component metrics, indexed by component, then metric.
+    #[doc(hidden)]
+    pub components: Vec<Vec<ReadingMeter>>,
+    /// Shard metrics, indexed by component, then shard, then metric.
+    #[doc(hidden)]
+    pub shards: Vec<Vec<Vec<ReadingMeter>>>,
+    /// The metrics of each workload's persistently connected clients. Empty for a workload without such clients.
+    #[doc(hidden)]
+    pub clients: Vec<Vec<ReadingMeter>>,
+    /// Circuit breaker transitions to open, half-open or closed.
+    #[doc(hidden)]
+    pub breaker_transitions: Log<(PolicyId, Turn)>,
+    /// The meters of the call policies that report metrics.
+    #[doc(hidden)]
+    pub policies: BTreeMap<PolicyId, PolicyMeter>,
+    /// The root cause data of each completed step. `current_causes` holds that of the current step.
+    #[doc(hidden)]
+    pub causes: Vec<StepCauses>,
+    current_causes: StepCauses,
+    cpu: cpu::CpuHistory,
+    connections: connections::ConnectionHistory,
+    containers: containers::ContainerHistory,
+}
+
+/// Counts and latencies of one stream of requests, cut into steps and sections.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Meter {
+    pub steps: Vec<StepMetrics>,
+    pub sections: Vec<Tally>,
+    /// The request outcomes of each step. This field and `threshold` are set when the run ends.
+    pub outcomes: Vec<Outcomes>,
+    /// The latency threshold of `outcomes`; the longest one if the stream mixes workloads.
+    pub threshold: SimDuration,
+}
+
+/// The call counts of one call site.
+#[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
+pub struct Calls {
+    pub begun: u64,
+    pub ended: u64,
+    pub failed: u64,
+}
+
+/// Request counts and latencies over a time interval.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Tally {
+    pub begun: u64,
+    pub(crate) ended: [u64; OUTCOMES],
+    pub latency: Histogram,
+    /// Successful client requests that took longer than their workload's latency threshold.
+    pub(crate) late: u64,
+    /// In a window: successful requests that were hanging when the window ended.
+    hung: u64,
+    /// How long the requests that are in flight at the end of the run have waited.
+    pub(crate) waiting: Histogram,
+    /// The requests in `waiting` that have exceeded the latency threshold.
+    pub overdue: u64,
+}
+
+/// The request metrics of one step of the time series.
+#[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
+pub struct StepMetrics {
+    pub end: Time,
+    pub length: SimDuration,
+    pub begun: u64,
+    pub ok: u64,
+    pub failed: u64,
+    /// The successful requests that got a degraded response.
+    pub degraded: u64,
+    /// p50, p95 and p99 in nanoseconds, if any request succeeded.
+    pub quantiles: Option<[u64; 3]>,
+}
+
+/// The step that is being closed.
+struct Step {
+    end: Time,
+    length: SimDuration,
+    section: usize,
+}
+
+/// A service's stream of calls and its gauges.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct ServiceMeter {
+    now: Tally,
+    pub slow: SlowLog,
+    pub calls: Meter,
+    pub attempts: u64,
+    pub waits: Histogram,
+    /// The attempts of the current step that did not wait for a worker. They join `waits` when the step ends.
+    immediate: u64,
+    /// One series per gauge, in the order of [`GAUGES`].
+    pub gauges: [Readings; GAUGES.len()],
+}
+
+/// The service gauges that are recorded.
+pub(crate) const GAUGES: [Gauge; 4] = [Gauge::Busy, Gauge::Working, Gauge::Waiting, Gauge::Running];
+
+/// Readings of a gauge.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Readings {
+    first: Option<(Time, u64)>,
+    last: Option<(Time, u64)>,
+    /// The mean over each step.
+    pub steps: Vec<(Time, f64)>,
+}
+
+impl ServiceMeter {
+    fn new(objective: Objective) -> ServiceMeter {
+        ServiceMeter {
+            now: Tally::default(),
+            slow: SlowLog::new(objective),
+            calls: Meter::default(),
+            attempts: 0,
+            waits: Histogram::default(),
+            immediate: 0,
+            gauges: Default::default(),
+        }
+    }
+}
+
+impl StepMetrics {
+    pub fn start(&self) -> Time {
+        Time::from_nanos(self.end.as_nanos() - self.length.as_nanos())
+    }
+}
+
+impl Calls {
+    pub fn merge(&mut self, other: &Calls) {
+        self.begun += other.begun;
+        self.ended += other.ended;
+        self.failed += other.failed;
+    }
+}
+
+impl Tally {
+    pub fn ok(&self) -> u64 {
+        self.count(Outcome::Ok)
+            + self.count(Outcome::Degraded)
+            + self.count(Outcome::Invalid)
+            + self.count(Outcome::Wrong)
+    }
+
+    /// The number of requests that ended with `outcome`.
+    pub fn count(&self, outcome: Outcome) -> u64 {
+        self.ended[outcome as usize]
+    }
+
+    pub fn ended(&self) -> u64 {
+        self.ended.iter().sum()
+    }
+
+    pub fn failed(&self) -> u64 {
+        self.ended() - self.ok()
+    }
+
+    pub(crate) fn merge(&mut self, other: &Tally) {
+        self.begun += other.begun;
+        for (mine, theirs) in self.ended.iter_mut().zip(other.ended) {
+            *mine += theirs;
+        }
+        self.late += other.late;
+        self.hung += other.hung;
+        self.overdue += other.overdue;
+        self.latency.merge(&other.latency);
+        self.waiting.merge(&other.waiting);
+    }
+
+    /// The fraction of requests that succeeded, within a threshold if one is given; `None` without requests.
+    ///
+    /// A request in flight counts as bad once it has waited longer than the threshold, or else longer than any
+    /// successful request took. So does one that hung until the end of its window.
+    pub fn success_ratio(&self, within: Option<SimDuration>) -> Option<f64> {
+        let late = match within {
+            Some(within) => self.ok() as f64 * self.latency.fraction_above(within.as_nanos()),
+            None => self.hung as f64,
+        };
+        let threshold = within.map_or_else(|| self.latency.max(), SimDuration::as_nanos);
+        let overdue = self.waiting.count() as f64 * self.waiting.fraction_above(threshold);
+        let all = self.ended() as f64 + overdue;
+        (all > 0.0).then(|| (self.ok() as f64 - late) / all)
+    }
+
+    /// The fraction of client requests that succeeded within their workload's latency threshold. A request in flight
+    /// counts as bad once it has waited longer than the threshold, or longer than any successful request took.
+    pub fn good(&self) -> Option<f64> {
+        let overdue = self.waiting.count() as f64 * self.waiting.fraction_above(self.latency.max());
+        let all = self.ended() as f64 + overdue.max(self.overdue as f64);
+        (all > 0.0).then(|| (self.ok() - self.late) as f64 / all)
+    }
+
+    /// The `q` quantile of the latency of all requests. Failed and overdue requests rank as the slowest, and count as
+    /// taking at least `failure_latency`.
+    pub fn latency_of_all(&self, q: f64, failure_latency: SimDuration) -> Option<SimDuration> {
+        let all = self.ended() + self.overdue;
+        let success_quantile = q * all as f64 / self.ok() as f64;
+        (all > 0).then(|| match success_quantile <= 1.0 {
+            true => SimDuration::from_nanos(self.latency.quantile(success_quantile)),
+            false => failure_latency.max(SimDuration::from_nanos(self.latency.max())),
+        })
+    }
+
+    /// The sum of `parts`.
+    pub fn total(parts: &[Tally]) -> Tally {
+        let mut total = Tally::default();
+        parts.iter().for_each(|part| total.merge(part));
+        total
+    }
+
+    /// Like [`Tally::total`], but a single part is not copied.
+    fn sum<'a>(parts: &mut dyn Iterator<Item = &'a Tally>) -> Cow<'a, Tally> {
+        let mut sum = parts.next().map(Cow::Borrowed).unwrap_or_default();
+        parts.for_each(|part| sum.to_mut().merge(part));
+        sum
+    }
+
+    #[inline(always)]
+    fn end(&mut self, outcome: Outcome, latency: SimDuration) {
+        self.ended[outcome as usize] += 1;
+        if outcome.is_served() {
+            self.latency.record(latency.as_nanos());
+        }
+    }
+
+    /// Counts a request that is still in flight.
+    fn wait(&mut self, waited: SimDuration, limit: SimDuration) {
+        self.waiting.record(waited.as_nanos());
+        self.overdue += u64::from(waited > limit);
+    }
+
+    /// Resets the counts of a step, keeping the allocated memory.
+    fn clear(&mut self) {
+        self.begun = 0;
+        self.ended = [0; OUTCOMES];
+        self.late = 0;
+        self.latency.clear();
+    }
+}
+
+impl Meter {
+    fn close_step(&mut self, step: &Step, tally: &Tally) {
+        let &Step { end, length, section } = step;
+        self.steps.push(StepMetrics {
+            end,
+            length,
+            begun: tally.begun,
+            ok: tally.ok(),
+            failed: tally.failed(),
+            degraded: tally.count(Outcome::Degraded),
+            quantiles: (tally.ok() > 0).then(|| tally.latency.quantiles([0.5, 0.95, 0.99])),
+        });
+        if self.sections.len() <= section {
+            self.sections.resize_with(section + 1, Tally::default);
+        }
+        self.sections[section].merge(tally);
+    }
+
+    /// The sum of all sections.
+    pub fn total(&self) -> Tally {
+        Tally::total(&self.sections)
+    }
+}
+
+impl Readings {
+    fn read(&mut self, now: Time, integral: u64, measured: bool) {
+        if measured && let Some((before, integral_before)) = self.last.filter(|(before, _)| *before < now) {
+            let mean = (integral - integral_before) as f64 / now.since(before).as_nanos() as f64;
+            self.steps.push((now, mean));
+        }
+        self.last = Some((now, integral));
+        if !measured || self.first.is_none() {
+            self.first = self.last;
+        }
+    }
+
+    /// Keeps only the steps that end at one of `ends`, which must be sorted.
+    pub fn of_steps(&self, ends: &[Time]) -> Readings {
+        let steps = self.steps.iter().filter(|(end, _)| ends.binary_search(end).is_ok());
+        Readings { first: None, last: None, steps: steps.copied().collect() }
+    }
+
+    /// The time-weighted mean over the measured period.
+    pub fn mean(&self) -> f64 {
+        match (self.first, self.last) {
+            (Some((from, before)), Some((to, after))) if to > from => {
+                (after - before) as f64 / to.since(from).as_nanos() as f64
+            }
+            _ => 0.0,
+        }
+    }
+}
+
+/// Creates the meters for a workload's persistently connected clients, if it has any.
+fn clients(workload: &Workload) -> Vec<ReadingMeter> {
+    workload.clients.iter().flat_map(|_| &Clients::READINGS).map(ReadingMeter::new).collect()
+}
+
+/// Creates a meter for each policy that reports metrics, named after the call that the policy wraps.
+fn policies(layout: &Layout<'_>) -> BTreeMap<PolicyId, PolicyMeter> {
+    let (mut meters, mut site) = (BTreeMap::<PolicyId, PolicyMeter>::new(), 0);
+    let mut names = BTreeMap::<String, usize>::new();
+    each_call(layout.scenario, &mut |caller, to, policies| {
+        let reporting = policies.iter().zip(0..).filter(|(policy, _)| !policy.readings().is_empty());
+        for (policy, layer) in reporting {
+            let name = format!("{} from {} to {to}", policy.name(), layout.caller(caller));
+            let duplicates = names.range(name.clone()..).take_while(|(other, _)| other.starts_with(&name));
+            let duplicates: usize = duplicates.map(|(_, count)| count).sum();
+            *names.entry(name.clone()).or_default() += 1;
+            let name = if duplicates == 0 { name } else { format!("{name} ({})", duplicates + 1) };
+            meters.insert(PolicyId { site: SiteId(site), layer }, PolicyMeter::new(name, policy.readings()));
+        }
+        site += 1;
+    });
+    meters
+}
+
+impl Measure {
+    /// Creates the meters for one replication of a scenario.
+    ///
+    /// Steps end when the world samples its gauges; what happens before the first of these at or
+    /// after the end of the warm-up is left out.
+    pub fn new(layout: &Layout<'_>) -> Measure {
+        let scenario = layout.scenario;
+        let Scenario { warm_up, duration, .. } = *scenario;
+        let (workloads, regions) = (scenario.workloads.len(), scenario.regions.len().max(1));
+        let objectives = Objective::of_workloads(scenario);
+        Measure {
+            slow: objectives.iter().copied().map(SlowLog::new).collect(),
+            step: scenario.step(),
+            warm_up: Time::ZERO + warm_up,
+            limits: scenario.workloads.keys().map(|name| scenario.limit(name).unwrap_or(LIMIT_DEFAULT)).collect(),
+            section_length: (duration.saturating_sub(warm_up) / SECTIONS).max(scenario.step()),
+            measured_from: None,
+            counted_from: if warm_up == SimDuration::ZERO { Time::ZERO } else { Time::MAX },
+            stepped: Time::ZERO,
+            cells: vec![Tally::default(); workloads * regions],
+            run: Meter::default(),
+            workloads: vec![Meter::default(); workloads],
+            regions: vec![Meter::default(); regions],
+            services: Objective::of_services(layout, &objectives).into_iter().map(ServiceMeter::new).collect(),
+            sites: vec![Calls::default(); layout.sites.len()],
+            cluster: ClusterMeter { members: MemberLog::new(duration / 100), ..ClusterMeter::default() },
+            windows: Windows::new(scenario),
+            releases: ReleasesMeter::default(),
+            pushes: Pushes::default(),
+            chaos: ChaosMeter::new(scenario),
+            components: scenario
+                .components
+                .keys()
+                .map(|component| scenario.metric_specs(component).map(ReadingMeter::new).collect())
+                .collect(),
+            shards: scenario.components.keys().map(|component| shards(scenario, component)).collect(),
+            clients: scenario.workloads.values().map(clients).collect(),
+            breaker_transitions: Log::default(),
+            policies: policies(layout),
+            causes: Vec::new(),
+            current_causes: StepCauses::default(),
+            cpu: Vec::new(),
+            connections: Vec::new(),
+            containers: containers::ContainerHistory::new(),
+        }
+    }
+
+    /// Takes the last readings at the end of the run.
+    pub fn finish(&mut self, world: &World, now: Time) {
+        for incident in world.incidents() {
+            let recovery = Recovery { incident, success: false, took: now.since(incident.since) };
+            self.cluster.record_recovery(now, recovery, RecoveryEnd::Unfinished);
+        }
+        self.cluster.finish(world, now);
+        world.undecided().for_each(|decided| self.cluster.record_decision_wait(now.since(decided)));
+        if now > self.stepped {
+            for fact in world.reports() {
+                self.fact(now, &fact);
+            }
+            self.end_step(now);
+            for fact in world.gauges(now) {
+                self.fact(now, &fact);
+            }
+        }
+        self.count_immediate_starts();
+        self.read_replica_states(world);
+        self.cpu = cpu::by_service(world);
+        self.connections = connections::by_service(world);
+        self.containers = containers::by_container(world, now);
+        for (component, reading, taken) in world.unfinished(now) {
+            self.components[usize::from(component.0)][usize::from(reading)].record_unfinished(taken);
+        }
+        for (workload, away) in world.clients_away(now) {
+            self.clients[usize::from(workload.0)].iter_mut().for_each(|meter| meter.record_unfinished(away));
+        }
+        self.count_open_requests(world, now);
+        self.count_open_calls(world, now);
+        self.windows.finish(&self.run.steps);
+        self.finish_outcomes();
+    }
+
+    /// The index of the section that contains `time`, when the first section starts at `from`.
+    fn section(&self, from: Time, time: Time) -> usize {
+        (time.since(from).as_nanos() / self.section_length.as_nanos()) as usize
+    }
+
+    /// The length of the measured period up to `now`.
+    #[doc(hidden)]
+    pub fn measured(&self, now: Time) -> SimDuration {
+        self.measured_from.map_or(SimDuration::ZERO, |from| now.since(from))
+    }
+
+    fn count_immediate_starts(&mut self) {
+        self.services.iter_mut().for_each(|meter| meter.waits.record_n(0, std::mem::take(&mut meter.immediate)));
+    }
+
+    fn end_step(&mut self, now: Time) {
+        self.count_immediate_starts();
+        match self.measured_from {
+            Some(from) => {
+                let section = self.section(from, self.stepped);
+                self.close_step(&Step { end: now, length: now.since(self.stepped), section });
+            }
+            None => self.services.iter_mut().for_each(|service| {
+                service.attempts = 0;
+                service.waits.clear();
+            }),
+        }
+        self.current_causes = StepCauses::default();
+        let is_measured = self.measured_from.is_some();
+        let policy_meters = self.policies.values_mut().flat_map(|policy| &mut policy.meters);
+        let meters = self
+            .components
+            .iter_mut()
+            .chain(&mut self.clients)
+            .chain(self.shards.iter_mut().flatten())
+            .flatten()
+            .chain(policy_meters);
+        meters.for_each(|reading| reading.end_step(now, is_measured));
+        let services = self.services.iter_mut().map(|service| &mut service.now);
+        self.cells.iter_mut().chain(services).for_each(Tally::clear);
+        self.stepped = now;
+        if self.measured_from.is_none() && now >= self.warm_up {
+            self.measured_from = Some(now);
+            // Some requests of this instant have already been skipped, so all of them count as warm-up.
+            self.counted_from = self.counted_from.min(now + SimDuration::from_nanos(1));
+        }
+    }
+
+    fn close_step(&mut self, step: &Step) {
+        let regions = self.regions.len();
+        for (index, cell) in self.cells.iter_mut().enumerate() {
+            let limit = self.limits[index / regions].as_nanos();
+            cell.late = (cell.latency.fraction_above(limit) * cell.ok() as f64).round() as u64;
+        }
+        for (meter, cells) in self.workloads.iter_mut().zip(self.cells.chunks(regions)) {
+            meter.close_step(step, &Tally::sum(&mut cells.iter()));
+        }
+        for (index, meter) in self.regions.iter_mut().enumerate() {
+            meter.close_step(step, &Tally::sum(&mut self.cells.iter().skip(index).step_by(regions)));
+        }
+        self.run.close_step(step, &Tally::sum(&mut self.cells.iter()));
+        for service in &mut self.services {
+            service.calls.close_step(step, &service.now);
+        }
+        let attempts =
+            |service: &ServiceMeter| Attempts { sent: service.attempts, started: service.waits.count(), busy: 0 };
+        self.causes.push(StepCauses {
+            calls: self.sites.iter().map(|calls| calls.begun).collect(),
+            services: self.services.iter().map(attempts).collect(),
+            ..std::mem::take(&mut self.current_causes)
+        });
+    }
+
+    fn read(&mut self, now: Time, service: ServiceId, gauge: Gauge, integral: u64) {
+        // The gauges of the first service come first: a new step begins.
+        if (service, gauge) == (ServiceId(0), GAUGES[0]) && (now > self.stepped || now == Time::ZERO) {
+            self.end_step(now);
+        }
+        let measured = self.measured_from.is_some_and(|from| now > from);
+        if let Some(index) = GAUGES.iter().position(|kept| *kept == gauge) {
+            self.services[usize::from(service.0)].gauges[index].read(now, integral, measured);
+        }
+    }
+
+    /// Whether a request that ends at `now` with this latency started after the warm-up.
+    #[inline]
+    fn counts(&self, now: Time, latency: SimDuration) -> bool {
+        now >= self.counted_from + latency
+    }
+
+    #[inline]
+    fn cell(&mut self, workload: WorkloadId, region: RegionId) -> &mut Tally {
+        let index = usize::from(workload.0) * self.regions.len() + usize::from(region.0);
+        &mut self.cells[index]
+    }
+
+    /// Counts a call that has ended.
+    #[inline(always)]
+    fn returned(
+        &mut self,
+        now: Time,
+        (site, service): (SiteId, ServiceId),
+        client: Option<(WorkloadId, RegionId)>,
+        (outcome, latency): (Outcome, SimDuration),
+    ) {
+        if let Some((workload, _)) = client.filter(|_| self.chaos.is_on()) {
+            let workload = usize::from(workload.0);
+            let overdue = latency.saturating_sub(self.limits[workload]);
+            let decided = Time::from_nanos(now.as_nanos() - overdue.as_nanos());
+            self.chaos.record_response(decided, workload, outcome.is_served(), latency);
+        }
+        if !self.counts(now, latency) {
+            return;
+        }
+        if let Some((workload, region)) = client {
+            self.cell(workload, region).end(outcome, latency);
+        }
+        let calls = &mut self.sites[usize::from(site.0)];
+        calls.ended += 1;
+        calls.failed += u64::from(!outcome.is_served());
+        let meter = &mut self.services[usize::from(service.0)];
+        meter.now.end(outcome, latency);
+        if latency > meter.slow.objective.threshold {
+            let ending = if outcome.is_served() { Ending::Succeeded } else { Ending::Failed };
+            self.slow_call(usize::from(service.0), now, latency, ending);
+        }
+        if self.windows.are_wanted() {
+            self.end_in_windows(now, service, client, (outcome, latency));
+        }
+    }
+
+    #[inline(never)]
+    fn begin_in_windows(&mut self, now: Time, service: ServiceId, client: Option<(WorkloadId, RegionId)>) {
+        if let Some((workload, region)) = client {
+            self.windows.begin(now, Stream::clients(workload, region));
+        }
+        self.windows.begin(now, Stream::Service(usize::from(service.0)));
+    }
+
+    #[inline(never)]
+    fn end_in_windows(
+        &mut self,
+        now: Time,
+        service: ServiceId,
+        client: Option<(WorkloadId, RegionId)>,
+        (outcome, latency): (Outcome, SimDuration),
+    ) {
+        let (service, began) = (usize::from(service.0), Time::from_nanos(now.as_nanos() - latency.as_nanos()));
+        let request = |limit| Request { began, until: now, outcome: Some(outcome), limit };
+        if let Some((workload, region)) = client {
+            self.windows.end(Stream::clients(workload, region), request(self.limits[usize::from(workload.0)]));
+        }
+        self.windows.end(Stream::Service(service), request(self.services[service].slow.objective.threshold));
+    }
+}
+
+impl Observer<World> for Measure {
+    #[inline(always)]
+    fn fact(&mut self, now: Time, fact: &<World as sim::World>::Fact) {
+        match *fact {
+            Fact::Called { site, service, customer: client, .. } => {
+                if self.counts(now, SimDuration::ZERO) {
+                    if let Some((workload, region)) = client {
+                        self.cell(workload, region).begun += 1;
+                    }
+                    self.sites[usize::from(site.0)].begun += 1;
+                    self.services[usize::from(service.0)].now.begun += 1;
+                    if self.windows.are_wanted() {
+                        self.begin_in_windows(now, service, client);
+                    }
+                }
+            }
+            Fact::Sent { service, .. } => self.services[usize::from(service.0)].attempts += 1,
+            Fact::Started { service, waited, .. } => {
+                let meter = &mut self.services[usize::from(service.0)];
+                match waited.as_nanos() {
+                    0 => meter.immediate += 1,
+                    nanos => meter.waits.record(nanos),
+                }
+            }
+            // With a constant outcome, the checks for failures are left out.
+            Fact::Returned { site, service, customer: client, outcome: Outcome::Ok, latency, .. } => {
+                self.returned(now, (site, service), client, (Outcome::Ok, latency));
+            }
+            Fact::Returned { site, service, customer: client, outcome, latency, .. } => {
+                self.returned(now, (site, service), client, (outcome, latency));
+            }
+            _ => self.record_rare_fact(now, fact),
+        }
+    }
+}
+
+/// Creates the meters for each shard of a component.
+fn shards(scenario: &Scenario, name: &str) -> Vec<Vec<ReadingMeter>> {
+    let component = &scenario.components[name];
+    let count = scenario.division(name).map_or(0, |division| division.shards);
+    (0..count).map(|_| component.readings_of_shards().iter().map(ReadingMeter::new).collect()).collect()
+}
+
+impl Measure {
+    /// Handles facts that do not occur for every request. It is separate to keep the hot path small.
+    #[inline(never)]
+    fn record_rare_fact(&mut self, now: Time, fact: &Fact) {
+        match *fact {
+            Fact::Sampled { service, gauge, value, integral } => {
+                self.read(now, service, gauge, integral);
+                if let Some(step) = self.causes.last_mut().filter(|_| gauge == Gauge::Busy) {
+                    step.services[usize::from(service.0)].busy = value;
+                }
+            }
+            Fact::ServedBadly { customer: client, failed, latency, setback } => {
+                if !self.counts(now, latency) {
+                    return;
+                }
+                if latency > self.slow[usize::from(client.0.0)].objective.threshold {
+                    let ending = if failed { Ending::Failed } else { Ending::Succeeded };
+                    self.slow_request(client, setback, now, latency, ending);
+                } else if failed {
+                    self.current_causes.count(client, setback, failed);
+                }
+            }
+            Fact::Repeated { site, by } => *self.current_causes.repeats.entry((site, by)).or_default() += 1,
+            Fact::Holding { holder, count } => self.current_causes.holders.push((holder, count)),
+            Fact::Lined { service, lines } => self.current_causes.queues.push((service, lines)),
+            Fact::Injected { .. } | Fact::Reverted { .. } => {
+                self.windows.fact(now, fact);
+                self.chaos.fact(now, fact);
+            }
+            Fact::Turned { policy, turn } => self.breaker_transitions.push(now, (policy, turn)),
+            Fact::Policy { policy, ref report } => {
+                if let Some(meter) = self.policies.get_mut(&policy) {
+                    meter.record(now, report);
+                }
+            }
+            Fact::Component { component, reading, value } => {
+                self.components[usize::from(component.0)][usize::from(reading)].record(now, value);
+            }
+            Fact::Shard { component, shard, reading, value } => {
+                self.shards[usize::from(component.0)][usize::from(shard)][usize::from(reading)].record(now, value);
+            }
+            Fact::Client { workload, reading, value } => {
+                self.clients[usize::from(workload.0)][usize::from(reading)].record(now, value);
+            }
+            Fact::Pipeline { pipeline, run, news } => pipeline::record(&mut self.pushes, now, pipeline, run, news),
+            Fact::Released { .. } | Fact::Harmed { .. } | Fact::Versioned { .. } => self.releases.fact(now, fact),
+            _ => {
+                self.cluster.fact(now, fact, self.measured_from.is_some_and(|from| now > from));
+                self.chaos.fact(now, fact);
+            }
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! What a scenario requires of each stream of requests: a latency threshold and error budgets.
+//!
+//! They are read from the scenario's SLOs, its steady-state checks, and its checks of success rate and latency. A
+//! service has the loosest objective of the workloads that wait for it. The `slos` of the monitoring are not read, so
+//! that alerts can be compared with incidents that were detected independently.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use language::layout::{Caller, Layout};
+use language::schema::{Bound, Expect, LIMIT_DEFAULT, Scenario, Workload, split_reference};
+use sim_core::metric::{AVAILABILITY, ERROR_RATE};
+use sim_core::{SimDuration, metric};
+
+use super::subject::possible_names;
+
+/// The latency percentiles whose checks set a threshold, each with the fraction of requests that may exceed it.
+const TAILS: [(&str, f64); 3] = [("p95", 0.05), ("p99", 0.01), ("p999", 0.001)];
+
+/// Many healthy requests exceed a limit on the mean or the median, so the threshold is this multiple of it.
+const ABOVE_TYPICAL: u64 = 4;
+
+/// The requirements on one stream of requests.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Objective {
+    /// A request is slow once it has waited this long.
+    pub(crate) threshold: SimDuration,
+    /// The fraction of requests that may fail, if the scenario states one.
+    pub failure_budget: Option<f64>,
+    pub slow_budget: SlowBudget,
+}
+
+/// The fraction of requests that may be slow.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum SlowBudget {
+    /// The scenario states none, and the threshold is only a default.
+    Unstated,
+    /// The budget of a latency percentile, which ignores failed requests.
+    Percentile(f64),
+    /// The budget of an SLO, which failed requests use up too.
+    Slo(f64),
+}
+
+impl Objective {
+    /// The objective of each workload.
+    pub(crate) fn of_workloads(scenario: &Scenario) -> Vec<Objective> {
+        // The indices of the checks that may be about each name. Those about the whole run have no name.
+        let mut by_name: BTreeMap<Option<&str>, Vec<usize>> = BTreeMap::new();
+        for (index, expect) in scenario.expect.iter().enumerate() {
+            let text = expect.metric.as_deref().unwrap_or_default();
+            let own = text.strip_prefix("run.").unwrap_or(text);
+            let is_of_run = failure_budget(own, expect).is_some() || latency_threshold(own, expect).is_some();
+            let names = possible_names(text).chain(expect.slo.as_deref()).map(Some);
+            names.chain(is_of_run.then_some(None)).for_each(|name| by_name.entry(name).or_default().push(index));
+        }
+        let of_workload = |(name, workload): (&String, &Workload)| {
+            let targets = workload.targets();
+            let mut services = targets.iter().map(|(_, target)| split_reference(target).0);
+            let entry = services.next().filter(|first| services.all(|other| other == *first));
+            let lists = [Some(name.as_str()), entry, None].into_iter().filter_map(|name| by_name.get(&name));
+            let indices: BTreeSet<usize> = lists.flatten().copied().collect();
+            let checks: Vec<&Expect> = indices.into_iter().map(|index| &scenario.expect[index]).collect();
+            Objective::of_workload(scenario, name, entry, &checks)
+        };
+        scenario.workloads.iter().map(of_workload).collect()
+    }
+
+    /// `entry` is the service that receives all of the workload's requests, and `checks` are those that may concern it.
+    fn of_workload(scenario: &Scenario, name: &str, entry: Option<&str>, checks: &[&Expect]) -> Objective {
+        let slos = checks.iter().filter(|expect| expect.slo.as_deref() == Some(name));
+        let steady = scenario.steady_state.values().filter(|check| check.workload.as_deref() == Some(name));
+        let slos = slos.map(|slo| (slo.good, slo.within)).chain(steady.map(|check| (check.good, check.within)));
+        let slos: Vec<_> = slos.filter_map(|(good, within)| Some((1.0 - good?.fraction(), within))).collect();
+        let checks = || checks.iter().filter_map(|expect| Some((metric_of(name, entry, expect)?, *expect)));
+        let budgets = checks().filter_map(|(metric, expect)| failure_budget(metric, expect));
+        let failure_budget = slos.iter().map(|(budget, _)| *budget).chain(budgets).reduce(f64::min);
+        let (threshold, slow_budget) = if let Some(limit) = scenario.limit(name) {
+            let budgets = slos.iter().filter(|(_, within)| *within == Some(limit)).map(|(budget, _)| *budget);
+            (limit, SlowBudget::Slo(budgets.fold(1.0, f64::min)))
+        } else {
+            // A check can only make the default stricter.
+            let thresholds = checks().filter_map(|(metric, expect)| latency_threshold(metric, expect));
+            let thresholds = thresholds.filter(|(threshold, _)| *threshold > SimDuration::ZERO);
+            let thresholds = thresholds.chain([(LIMIT_DEFAULT, SlowBudget::Unstated)]);
+            thresholds.min_by_key(|(threshold, _)| *threshold).expect("there is a default")
+        };
+        Objective { threshold: threshold.max(SimDuration::from_nanos(1)), failure_budget, slow_budget }
+    }
+
+    /// The objectives of all services, given those of the workloads.
+    pub(crate) fn of_services(layout: &Layout<'_>, workloads: &[Objective]) -> Vec<Objective> {
+        let mut callees = vec![Vec::new(); layout.scenario.services.len()];
+        let mut entries = vec![Vec::new(); workloads.len()];
+        for site in &layout.sites {
+            match site.caller {
+                Caller::Service(id) => callees[usize::from(id.0)].push(usize::from(site.callee.0)),
+                Caller::Workload(id) => entries[usize::from(id.0)].push(usize::from(site.callee.0)),
+                Caller::Probes | Caller::Component(_) => {}
+            }
+        }
+        let mut inherited: Vec<Option<Objective>> = vec![None; callees.len()];
+        for (objective, mut pending) in workloads.iter().zip(entries) {
+            let mut is_visited = vec![false; callees.len()];
+            while let Some(service) = pending.pop() {
+                if !std::mem::replace(&mut is_visited[service], true) {
+                    inherited[service] = Some(inherited[service].unwrap_or(*objective).loosest(*objective));
+                    pending.extend(&callees[service]);
+                }
+            }
+        }
+        let default = Objective { threshold: LIMIT_DEFAULT, failure_budget: None, slow_budget: SlowBudget::Unstated };
+        inherited.into_iter().map(|objective| objective.unwrap_or(default)).collect()
+    }
+
+    /// An objective for a stream that mixes requests of both.
+    pub fn loosest(self, other: Objective) -> Objective {
+        let slow_budget = match (self.slow_budget, other.slow_budget) {
+            (SlowBudget::Slo(a), SlowBudget::Slo(b)) => SlowBudget::Slo(a.max(b)),
+            (SlowBudget::Unstated, _) | (_, SlowBudget::Unstated) => SlowBudget::Unstated,
+            (SlowBudget::Slo(a) | SlowBudget::Percentile(a), SlowBudget::Slo(b) | SlowBudget::Percentile(b)) => {
+                SlowBudget::Percentile(a.max(b))
+            }
+        };
+        let failure_budget = self.failure_budget.zip(other.failure_budget).map(|(a, b)| a.max(b));
+        Objective { threshold: self.threshold.max(other.threshold), failure_budget, slow_budget }
+    }
+}
+
+/// The metric of a check without its subject, if that is the workload, the whole run, or the service that receives
+/// all of the workload's requests. The name of any other subject's metric is returned whole, and matches nothing.
+fn metric_of<'a>(workload: &str, entry: Option<&str>, expect: &'a Expect) -> Option<&'a str> {
+    let text = expect.metric.as_deref()?;
+    let below = |text: &'a str, name: &str| text.strip_prefix(name)?.strip_prefix('.');
+    let of = |kinds: [&str; 2], subject: &str| {
+        below(kinds.into_iter().find_map(|kind| below(text, kind)).unwrap_or(text), subject)
+    };
+    let own = of(["workloads", "workload"], workload).or_else(|| of(["services", "service"], entry?));
+    Some(own.or_else(|| below(text, "run")).unwrap_or(text))
+}
+
+fn limit(bound: Option<&Bound>, unit: &str) -> Option<f64> {
+    bound?.in_unit(unit).ok()
+}
+
+fn failure_budget(metric: &str, expect: &Expect) -> Option<f64> {
+    match metric {
+        metric::OK_SHARE | metric::GOOD_SHARE | AVAILABILITY => Some(1.0 - limit(expect.above.as_ref(), "%")? / 100.0),
+        ERROR_RATE => Some(limit(expect.below.as_ref(), "%")? / 100.0),
+        _ => None,
+    }
+}
+
+fn latency_threshold(metric: &str, expect: &Expect) -> Option<(SimDuration, SlowBudget)> {
+    if metric == metric::GOOD_SHARE {
+        return Some((LIMIT_DEFAULT, SlowBudget::Slo(failure_budget(metric, expect)?)));
+    }
+    let statistic =
+        ["latency.", "latency_all."].iter().find_map(|family| metric.strip_prefix(family)).unwrap_or(metric);
+    let bound = SimDuration::from_nanos_f64(1e6 * limit(expect.below.as_ref(), "ms")?).min(LIMIT_DEFAULT * 2);
+    match TAILS.iter().find(|(name, _)| *name == statistic) {
+        Some((_, budget)) => Some((bound, SlowBudget::Percentile(*budget))),
+        None => ["mean", "p50"].contains(&statistic).then(|| (bound * ABOVE_TYPICAL, SlowBudget::Unstated)),
+    }
+}

@@ -1,0 +1,192 @@
+//! Models Prometheus monitoring: periodic scrapes, rule evaluation and alerts.
+//!
+//! ```text
+//! world, facts ──▶ exporters ──▶ scrape ──▶ prometheus ──▶ alerts ──▶ operator actions
+//! ```
+//!
+//! Only the series that the rules ask for are scraped; [`language::series`] has their catalogue. The series of a target
+//! that cannot be scraped end until it responds again.
+//!
+//! Prometheus runs in the first zone of the first region. Its own failure is not modelled.
+
+mod budget;
+mod export;
+mod exporters;
+mod nodes;
+mod pods;
+mod prometheus;
+mod proxy;
+mod registry;
+mod releases;
+mod requests;
+mod run_loop;
+mod samples;
+mod scrape;
+mod workloads;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use language::inputs::Inputs;
+use language::layout::Layout;
+use language::schema::{Monitoring, Scenario};
+use language::series::{Demand, Exports};
+use models::chaos::{AlertId, Trigger};
+use models::world::{Fact, World};
+use monitoring::alertmanager::Notification;
+use monitoring::promql::Selector;
+use monitoring::rules::{Alert, Status};
+use monitoring::watch::Watch;
+use sim_core::order::Order;
+use sim_core::sim::Observer;
+use sim_core::{Seed, SimDuration, Time};
+
+pub use self::budget::Budget;
+pub use self::export::{ScrapedSeries, record_series};
+use self::exporters::Exporters;
+use self::prometheus::Prometheus;
+pub(crate) use self::requests::code;
+pub(crate) use self::run_loop::run_watched;
+use self::scrape::Scrape;
+use crate::telemetry::{Telemetry, TelemetryStats};
+
+/// The monitoring of one replication.
+#[derive(Clone)]
+pub struct Monitor {
+    exporters: Exporters,
+    /// `None` only while the simulation runs, when another thread may be evaluating the rules.
+    server: Option<Box<Server>>,
+    /// Whether a fault or an operator action waits for an alert.
+    is_awaited: bool,
+    /// The names of the alerts, by `AlertId`.
+    alerts: Vec<String>,
+    scrape_interval: SimDuration,
+    scrape_next: Time,
+    telemetry: Option<Telemetry>,
+    first_change: Option<Time>,
+}
+
+/// The part of the monitoring that needs no access to the simulation between scrapes.
+#[derive(Clone)]
+struct Server {
+    scrape: Scrape,
+    prometheus: Prometheus,
+}
+
+impl Server {
+    /// Returns the names of the alerts that start firing.
+    fn evaluate_before(&mut self, end: Time) -> Vec<String> {
+        self.prometheus.evaluate_before(end, self.scrape.registry())
+    }
+}
+
+/// The alerts and notifications of one replication.
+#[derive(Clone, Debug)]
+pub struct Alerts {
+    /// The names of all alerts that the rules define.
+    pub names: Vec<String>,
+    /// The status of each alerting rule and anomaly detector.
+    pub statuses: Vec<Status>,
+    /// The time of the first fault, operator action or release.
+    pub first_change: Option<Time>,
+    /// The alerts in order of their start, including those that stayed pending.
+    pub all: Vec<Alert>,
+    /// The notifications that Alertmanager sent.
+    pub notifications: Vec<Notification>,
+    /// The error budget of each SLO, in the scenario's order.
+    pub budgets: Vec<Budget>,
+    /// Problems and caveats, each with the name of its rule, or "alertmanager".
+    pub warnings: Vec<(String, String)>,
+}
+
+/// The series that the rules of `watch` ask for.
+fn demand(scenario: &Scenario, watch: &Watch, with_basics: bool) -> Demand {
+    let selectors: Vec<&Selector> = watch.selectors().collect();
+    Demand::of(Exports::of(scenario), &selectors, with_basics)
+}
+
+/// Makes a world count requests in its processes and proxies, if the rules of its scenario ask for such series.
+pub(crate) fn instrument(world: &mut World, scenario: &Scenario, inputs: &Inputs) {
+    if let Some((settings, watch)) = scenario.monitoring.as_ref().zip(inputs.watch.as_ref()) {
+        requests::instrument(world, &demand(scenario, watch, false), settings);
+    }
+}
+
+impl Monitor {
+    /// Creates the monitoring of a replication. Traces and logs that begin before `from` are not counted.
+    pub fn new(layout: &Layout<'_>, watch: Watch, settings: &Monitoring, seed: Seed, from: Time) -> Monitor {
+        let demand = Arc::new(demand(layout.scenario, &watch, false));
+        let mut triggers = layout.scenario.injections().flat_map(|spec| [spec.when.trigger(), spec.until]).flatten();
+        Monitor {
+            exporters: Exporters::new(layout, settings, Arc::clone(&demand), seed),
+            is_awaited: triggers.any(|trigger| matches!(trigger, Trigger::Alert(_))),
+            alerts: watch.names().map(str::to_owned).collect(),
+            server: Some(Box::new(Server {
+                scrape: Scrape::new(demand),
+                prometheus: Prometheus::new(watch, settings.scrape_delay),
+            })),
+            scrape_interval: settings.scrape_interval,
+            scrape_next: Time::ZERO + settings.scrape_interval,
+            telemetry: Telemetry::new(layout, settings, from),
+            first_change: None,
+        }
+    }
+
+    /// The rules, with their store and their alerts so far.
+    pub(crate) fn watch(&self) -> &Watch {
+        self.server.as_ref().expect("the simulation is paused").prometheus.watch()
+    }
+
+    fn server_mut(&mut self) -> &mut Server {
+        self.server.as_mut().expect("the simulation is paused")
+    }
+
+    /// Scrapes, if that is due. If alerts are awaited, evaluates the rules and returns the alerts that start firing.
+    fn poll(&mut self, now: Time, world: &World) -> Vec<AlertId> {
+        let server = self.server.as_mut().expect("the simulation is paused");
+        if self.scrape_next <= now {
+            server.prometheus.ingest(now, self.exporters.scrape(now, world, &mut server.scrape));
+            self.scrape_next = now + self.scrape_interval;
+        }
+        let begun = if self.is_awaited { server.evaluate_before(now + SimDuration::from_nanos(1)) } else { Vec::new() };
+        let id = |name: &String| self.alerts.iter().position(|other| other == name).map(|at| AlertId(at as u16));
+        begun.iter().filter_map(id).collect()
+    }
+
+    /// The names of the alerts that are firing.
+    pub fn firing(&self) -> BTreeSet<&String> {
+        let is_firing = |alert: &&Alert| alert.firing_since.is_some() && alert.ended.is_none();
+        self.watch().alerts().filter(is_firing).filter_map(|alert| alert.labels.get("alertname")).collect()
+    }
+
+    /// Ends the replication, and returns its alerts, traces and logs.
+    pub fn finish(self, now: Time) -> (Alerts, TelemetryStats) {
+        let (watch, caveats) = self.server.expect("the simulation has ended").prometheus.finish(now);
+        let telemetry = self.telemetry.map(Telemetry::finish).unwrap_or_default();
+        let mut names = self.alerts;
+        names.order_by(Ord::cmp);
+        names.dedup();
+        let alerts = Alerts {
+            names,
+            statuses: watch.statuses(),
+            first_change: self.first_change,
+            all: watch.alerts().cloned().collect(),
+            notifications: watch.notifications().to_vec(),
+            warnings: [watch.flaws(), caveats].concat(),
+            budgets: self.exporters.into_budgets(),
+        };
+        (alerts, telemetry)
+    }
+}
+
+impl Observer<World> for Monitor {
+    fn fact(&mut self, now: Time, fact: &Fact) {
+        if let Some(telemetry) = &mut self.telemetry {
+            telemetry.fact(now, fact);
+        }
+        if matches!(fact, Fact::Injected { .. } | Fact::Released { .. }) {
+            self.first_change.get_or_insert(now);
+        }
+        self.exporters.fact(now, fact);
+    }
+}

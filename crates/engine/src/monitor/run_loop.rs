@@ -1,0 +1,67 @@
+//! Runs a simulation together with its monitoring.
+//!
+//! The simulation pauses for each scrape. It waits for the rules only if a fault or an operator action waits for an
+//! alert. Otherwise the rules lag one scrape behind, so that a second thread can evaluate them meanwhile. They see the
+//! same samples at the same times either way.
+
+use std::sync::atomic::AtomicBool;
+
+use models::world::World;
+use sim_core::sim::Observer;
+use sim_core::{SimDuration, Time};
+
+use super::{Monitor, Server};
+use crate::event_loop::{MonitoredSim, run_until};
+
+/// A scrape with fewer values is evaluated faster than another thread wakes up.
+const PARALLEL_VALUES_MIN: usize = 2_000;
+
+/// Runs until `end`, calling `report` now and then. Returns false if `stop` or the world itself ended the run before.
+pub(crate) fn run_watched<O: Observer<World>>(
+    sim: &mut MonitoredSim<O>,
+    end: Time,
+    stop: &AtomicBool,
+    report: &dyn Fn(&MonitoredSim<O>),
+) -> bool {
+    loop {
+        let Some(monitor) = &mut sim.look().1.1 else { return run_until(sim, end, stop, report) };
+        let (pause, mut server) = (monitor.next(), monitor.server.take().expect("it is put back below"));
+        // Rules that are due at the time of the pause must wait for that scrape.
+        let limit = |now: Time| pause.min(now + SimDuration::from_nanos(1));
+        let mut is_reached = false;
+        server.evaluate_beside(limit(sim.now()), &mut || is_reached = run_until(sim, pause.min(end), stop, report));
+        let now = sim.now();
+        let (world, (_, monitor, _)) = sim.look();
+        let monitor = monitor.as_mut().expect("a run keeps its monitoring");
+        monitor.server = Some(server);
+        if !is_reached || pause > end {
+            monitor.server_mut().evaluate_before(limit(now));
+            return is_reached;
+        }
+        let begun = monitor.poll(pause, world);
+        sim.prime(|world, cx| begun.into_iter().for_each(|alert| world.fire_alert(cx, alert)));
+    }
+}
+
+impl Server {
+    /// Evaluates the rules that are due before `end` and calls `simulate`, at the same time if a thread is free.
+    #[inline(never)]
+    fn evaluate_beside(&mut self, end: Time, simulate: &mut dyn FnMut()) {
+        if self.prometheus.backlog() < PARALLEL_VALUES_MIN || rayon::current_thread_index().is_none() {
+            self.evaluate_before(end);
+            return simulate();
+        }
+        rayon::in_place_scope(|scope| {
+            scope.spawn(|_| _ = self.evaluate_before(end));
+            simulate();
+        });
+    }
+}
+
+impl Monitor {
+    /// The time at which the simulation must pause next.
+    fn next(&self) -> Time {
+        let rules = self.watch().next().filter(|_| self.is_awaited);
+        rules.map_or(self.scrape_next, |rules| rules.min(self.scrape_next))
+    }
+}

@@ -1,0 +1,88 @@
+//! Confirms the trigger of each incident by running its replication again without it.
+//!
+//! The candidates are the faults, operator actions, releases, pipeline pushes and traffic increases that occurred. A
+//! counterfactual run has the same seed, so it is identical to the original up to the removed event, and has the same
+//! traffic afterwards unless traffic is what was removed.
+//!
+//! Not tested: single injections of a recurring fault, which is removed as a whole; increases within recorded or bursty
+//! traffic; and what the system does by itself, such as scaling in.
+
+mod counterfactuals;
+mod events;
+mod search;
+
+use std::sync::atomic::AtomicBool;
+
+use gameday_analysis::run::replay;
+use language::inputs::Inputs;
+use language::layout::Layout;
+use language::schema::Scenario;
+use sim_core::order::Order;
+use sim_core::results::Results;
+use sim_core::trigger::{Attribution, Event};
+
+use self::counterfactuals::Counterfactuals;
+use self::events::Removable;
+use crate::study::Progress;
+
+/// The maximum number of runs that [`confirm`] adds, including one replay of the original.
+pub const RUNS_MAX: usize = 40;
+
+/// Tests the trigger of each incident in `results`, which must come from a complete [run](gameday_analysis::run::run) of
+/// `scenario`, and records the conclusions in [`Results::triggers`] and in each incident's `trigger`.
+///
+/// It simulates the replication that the incidents describe at most [`RUNS_MAX`] times, on rayon's current threads. The
+/// conclusions do not depend on the number of threads.
+///
+/// Returns false, and leaves `results` unchanged, if `stop` is set before the end or the replication does not complete.
+pub fn confirm(
+    scenario: &Scenario,
+    inputs: &Inputs,
+    results: &mut Results,
+    progress: &dyn Progress,
+    stop: &AtomicBool,
+) -> bool {
+    let inferred = results.triggers();
+    let Some(replication) = inferred.first().map(|first| first.replication) else { return true };
+    progress.planned(1);
+    let Some(original) = replay(scenario, inputs, replication, progress, stop) else { return false };
+    let layout = Layout::of(scenario);
+    let mut events = events::occurred(&layout, &original);
+    prioritise(&mut events, &inferred, results);
+    let incidents = &results.troubles;
+    let mut trials =
+        Counterfactuals::new((scenario, inputs), (replication, &original), &events, incidents, progress, stop);
+    let conclude = |inferred: &Attribution| search::conclude(&mut trials, inferred, &incidents[inferred.incident]);
+    let confirmed: Vec<Attribution> = inferred.iter().map(conclude).collect();
+    if trials.was_interrupted() {
+        return false;
+    }
+    results.set_triggers(&confirmed);
+    true
+}
+
+/// The scenario without one of its events, as [`confirm`] runs it. `None` if the event cannot be removed.
+///
+/// `event` comes from [`Results::triggers`], and `replication` is that of its attribution.
+pub fn without(scenario: &Scenario, inputs: &Inputs, replication: u32, event: &Event) -> Option<Scenario> {
+    let original = replay(scenario, inputs, replication, &(), &AtomicBool::new(false))?;
+    let events = events::occurred(&Layout::of(scenario), &original);
+    let found = &events[events::position(&events, event)?];
+    Some(events::remove(scenario, &events::timings(scenario, &original), &[found]))
+}
+
+/// Puts the events in the order in which they are tested: the suspects, then those that began shortly before the worst
+/// incident, then those that began after it.
+fn prioritise(events: &mut [Removable], inferred: &[Attribution], results: &Results) {
+    let onset = results.troubles[0].from_s.unwrap_or(0.0);
+    let distance = |event: &Removable| (event.event.at_s > onset, (onset - event.event.at_s).abs());
+    events.order_by(|a, b| {
+        let (a, b) = (distance(a), distance(b));
+        a.0.cmp(&b.0).then(a.1.total_cmp(&b.1))
+    });
+    for suspect in inferred.iter().rev().flat_map(|attribution| &attribution.events) {
+        if let Some(index) = events::position(events, suspect) {
+            events[..=index].rotate_right(1);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Runs counterfactual replications within a budget, and measures how much of each incident remains in them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use gameday_analysis::metrics::Replication;
+use gameday_analysis::metrics::triggers::extent::{self, Extent};
+use gameday_analysis::run::replay;
+use language::inputs::Inputs;
+use language::layout::Layout;
+use language::schema::Scenario;
+use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
+use sim_core::results::DegradedPeriod;
+
+use super::RUNS_MAX;
+use super::events::{self, Removable, Timings};
+use crate::study::Progress;
+
+/// A counterfactual run.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Counterfactual {
+    /// The indices of the removed events, in ascending order.
+    removed: Vec<usize>,
+    /// What is added to the number of the replication. With 0, the run has the original's random numbers.
+    pub(super) offset: u32,
+}
+
+impl Counterfactual {
+    pub(super) fn without(removed: &[usize]) -> Counterfactual {
+        let removed: BTreeSet<usize> = removed.iter().copied().collect();
+        Counterfactual { removed: removed.into_iter().collect(), offset: 0 }
+    }
+}
+
+/// The counterfactual runs of one replication. Each is simulated once, and serves all incidents.
+pub(super) struct Counterfactuals<'a> {
+    scenario: &'a Scenario,
+    inputs: &'a Inputs,
+    replication: u32,
+    pub(super) events: &'a [Removable],
+    timings: Timings,
+    incidents: &'a [DegradedPeriod],
+    original: Vec<Extent>,
+    /// The extent of each incident in each run, or `None` if the run did not complete.
+    done: BTreeMap<Counterfactual, Option<Vec<Extent>>>,
+    progress: &'a dyn Progress,
+    stop: &'a AtomicBool,
+}
+
+impl<'a> Counterfactuals<'a> {
+    pub(super) fn new(
+        (scenario, inputs): (&'a Scenario, &'a Inputs),
+        (replication, original): (u32, &Replication),
+        events: &'a [Removable],
+        incidents: &'a [DegradedPeriod],
+        progress: &'a dyn Progress,
+        stop: &'a AtomicBool,
+    ) -> Counterfactuals<'a> {
+        let timings = events::timings(scenario, original);
+        let original = extent::for_incidents(&Layout::of(scenario), original, incidents, false);
+        let done = BTreeMap::new();
+        Counterfactuals { scenario, inputs, replication, events, timings, incidents, original, done, progress, stop }
+    }
+
+    /// Simulates those of `wanted` that have not run yet, in order, as far as the budget allows.
+    pub(super) fn run(&mut self, wanted: &[Counterfactual]) {
+        let mut new: Vec<&Counterfactual> = Vec::new();
+        for trial in wanted {
+            // The replay of the original is the first run.
+            if 1 + self.done.len() + new.len() < RUNS_MAX && !self.done.contains_key(trial) && !new.contains(&trial) {
+                new.push(trial);
+            }
+        }
+        if new.is_empty() || self.was_interrupted() {
+            return;
+        }
+        self.progress.planned(new.len());
+        let extents: Vec<Option<Vec<Extent>>> = new.par_iter().map(|trial| self.simulate(trial)).collect();
+        for (trial, extents) in new.into_iter().zip(extents) {
+            self.done.insert(trial.clone(), extents);
+        }
+    }
+
+    fn simulate(&self, trial: &Counterfactual) -> Option<Vec<Extent>> {
+        let removed: Vec<&Removable> = trial.removed.iter().map(|index| &self.events[*index]).collect();
+        let scenario = events::remove(self.scenario, &self.timings, &removed);
+        let index = self.replication.wrapping_add(trial.offset);
+        let replication = replay(&scenario, self.inputs, index, self.progress, self.stop)?;
+        // In another replication, random faults have their incidents at other times anyway.
+        Some(extent::for_incidents(&Layout::of(&scenario), &replication, self.incidents, trial.offset == 0))
+    }
+
+    fn extent(&self, trial: &Counterfactual, incident: usize) -> Option<&Extent> {
+        Some(&self.done.get(trial)?.as_ref()?[incident])
+    }
+
+    /// The fraction of an incident, from 0 to 1, that remains in `trial`. `None` if that has not run to its end.
+    pub(super) fn remaining(&self, trial: &Counterfactual, incident: usize) -> Option<f64> {
+        Some(self.extent(trial, incident)?.relative_to(&self.original[incident]))
+    }
+
+    /// Whether `trial` removed all the traffic that an incident affected, so that it could not have occurred.
+    pub(super) fn is_idle(&self, trial: &Counterfactual, incident: usize) -> bool {
+        self.extent(trial, incident).is_some_and(Extent::is_idle)
+    }
+
+    pub(super) fn was_interrupted(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,125 @@
+//! Seeks to any time in the first replication of a branch.
+//!
+//! Seeking forward simulates as `gameday run` does. Seeking back restarts from the last checkpoint before the target
+//! time. Checkpoints cannot be reused after an edit, because a world's faults are fixed when it is built.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use gameday_analysis::run::monitor;
+use gameday_engine::assemble::assemble;
+use gameday_engine::event_loop::{EventLoop, MonitoredSim};
+use gameday_engine::live_metrics::LiveMetrics;
+use gameday_engine::measure::Measure;
+use language::Loaded;
+use language::layout::Layout;
+use language::schema::Scenario;
+use models::world::{Gauge, World};
+use serde::Serialize;
+use sim_core::sim::Sim;
+use sim_core::{Seed, SimDuration, Time};
+
+use super::Branch;
+
+/// The minimum and maximum number of checkpoints per run, in addition to the one at time zero.
+const CHECKPOINTS: (usize, usize) = (4, 16);
+/// The budget of services across all checkpoints, unless it allows too few checkpoints. Each takes about 100 kB.
+const CLONED_SERVICES: usize = 4_000;
+/// A world with more calls or events than this is not checkpointed: 16 copies of an overload would exhaust memory.
+const CLONED_MAX: usize = 100_000;
+
+/// A step of the charts, with rates per second. A request that passes its threshold is `late`, however it ends.
+#[derive(Clone, Copy, Serialize)]
+pub(super) struct Sample {
+    time: f64,
+    offered: f64,
+    failed: f64,
+    late: f64,
+    p99: Option<f64>,
+    running: f64,
+}
+
+pub(super) struct Replay {
+    /// The index of the branch that is replayed.
+    pub(super) branch: usize,
+    pub(super) sim: MonitoredSim<LiveMetrics>,
+    checkpoints: Vec<MonitoredSim<LiveMetrics>>,
+}
+
+impl Replay {
+    pub(super) fn new(branch: usize, Loaded { scenario, inputs, .. }: &Loaded) -> Replay {
+        let (seed, layout) = (Seed::new(scenario.seed).replication(0), Layout::of(scenario));
+        // An interactive session also shows the warm-up.
+        let measure = Measure::new(&Layout::of(&Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() }));
+        let live_metrics = LiveMetrics::new(&layout, &measure);
+        let observers = (measure, monitor(&layout, inputs, seed), live_metrics);
+        let mut sim = Sim::new(assemble(scenario, inputs, seed), observers);
+        sim.prime(World::start);
+        Replay { branch, checkpoints: vec![sim.clone()], sim }
+    }
+
+    pub(super) fn now(&self) -> Time {
+        self.sim.now()
+    }
+
+    /// Simulates towards `to` until `should_yield` returns true, always making some progress. Returns true if `to` was
+    /// reached or the simulation has halted.
+    pub(super) fn seek(&mut self, branches: &mut [Branch], to: Time, should_yield: &dyn Fn() -> bool) -> bool {
+        let branch = &mut branches[self.branch];
+        let nearest = self.checkpoints.iter().rfind(|clone| clone.now() <= to).expect("one is of the beginning");
+        if !(nearest.now()..=to).contains(&self.now()) {
+            self.sim = nearest.clone();
+        }
+        let (scenario, stop) = (&branch.loaded.scenario, AtomicBool::new(false));
+        let checkpoints = (CLONED_SERVICES / scenario.services.len().max(1)).clamp(CHECKPOINTS.0, CHECKPOINTS.1) as u64;
+        let is_reached = loop {
+            // Stopping at the end of each step makes the samples and thresholds independent of earlier seeks.
+            let step_end = (self.now().as_nanos() + 1).next_multiple_of(scenario.step().as_nanos());
+            let next = to.min(Time::from_nanos(step_end));
+            let has_arrived = self.advance(next, &stop, should_yield);
+            self.follow_steps(scenario, &mut branch.samples);
+            if !has_arrived {
+                break self.sim.is_halted();
+            }
+            let is_small = || self.sim.pending().max(self.sim.world().calls_in_flight()) <= CLONED_MAX;
+            if self.checkpoints.last().is_some_and(|last| next > last.now() + scenario.duration / checkpoints)
+                && is_small()
+            {
+                self.checkpoints.push(self.sim.clone());
+            }
+            if next == to || should_yield() {
+                break next == to;
+            }
+        };
+        branch.reached = branch.reached.max(self.now());
+        is_reached
+    }
+
+    fn advance(&mut self, to: Time, stop: &AtomicBool, should_yield: &dyn Fn() -> bool) -> bool {
+        LiveMetrics::run(&mut self.sim, to, stop, &|_| stop.store(should_yield(), Ordering::Relaxed))
+    }
+
+    /// Adds a sample for each step that has newly ended.
+    fn follow_steps(&mut self, scenario: &Scenario, samples: &mut Vec<Sample>) {
+        let (world, (measure, _, live_metrics)) = self.sim.look();
+        live_metrics.update_thresholds(scenario, measure);
+        let first = samples.len();
+        let bad = measure.bad_requests(world, &live_metrics.workloads, first);
+        samples.extend((first..).zip(bad).map(|(index, bad)| self.sample(index, bad)));
+    }
+
+    fn sample(&self, index: usize, (failed, late): (u64, u64)) -> Sample {
+        let (measure, ..) = self.sim.observer();
+        let step = &measure.run.steps[index];
+        let rate = |count: u64| count as f64 / step.length.as_secs_f64();
+        let running =
+            measure.services.iter().filter_map(|service| service.gauges[Gauge::Running as usize].steps.get(index));
+        Sample {
+            time: step.end.as_secs_f64(),
+            offered: rate(step.begun),
+            failed: rate(failed),
+            late: rate(late),
+            p99: step.quantiles.map(|[.., p99]| SimDuration::from_nanos(p99).as_millis_f64()),
+            running: running.map(|(_, mean)| mean).sum::<f64>().round(),
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Finds safe mitigations for `gameday advise` by testing candidate changes on identical traffic.
+//!
+//! ```text
+//! candidates ──▶ order (by root cause) ──▶ trial (screen, enlarge, combine, select) ──▶ ranking
+//!                  └─ suspects               └─ criteria (goal, checks, harm), rollouts
+//! ```
+//!
+//! A candidate is rejected if it breaks or worsens a check, increases any kind of harm, blocks a healthy release, or
+//! changes the test itself. The others are ranked by the checks that they leave failing, then by the goal, then by cost.
+//!
+//! Not tested: more than three changes at once, and most pairs in which neither change helps alone.
+
+mod candidates;
+mod checks;
+mod configurations;
+mod criteria;
+mod evasion;
+mod goal;
+mod order;
+mod ranking;
+mod report;
+mod rollouts;
+mod runner;
+mod screen;
+mod suspects;
+mod trial;
+
+use std::cell::OnceCell;
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use gameday_analysis::run::Run;
+use language::Loaded;
+use language::schema::Scenario;
+use language::text::Diagnostics;
+use sim_core::results::Results;
+
+pub use self::candidates::Candidates;
+use self::candidates::State;
+pub(super) use self::checks::{CHECK, check_values};
+use self::criteria::Criteria;
+use self::ranking::Ranking;
+pub use self::report::{
+    Advice, CheckResult, ExtraCost, Mitigation, Outcome, Reason, Recommendation, Rejection, Shift, Standing,
+};
+use self::runner::Runner;
+use self::trial::CandidateSearch;
+use super::execute::Work;
+use super::factor::Factor;
+use super::prepare::{Prepared, Study};
+use super::request::Request;
+
+/// The default number of events to simulate: some minutes on two cores.
+const EVENTS: u64 = 1_500_000_000;
+/// The most replications of each candidate in the first round.
+const FIRST_MAX: u64 = 10;
+/// Two effects count as equal if they differ by less than this fraction of the largest effect.
+pub const INDIFFERENCE: f64 = 0.05;
+
+impl Request {
+    /// As [`candidates`](Request::candidates), but loads all of them and leaves out those that are rejected.
+    ///
+    /// # Errors
+    ///
+    /// As [`candidates`](Request::candidates).
+    pub fn advisable(&mut self, own: &[Factor], stop: &AtomicBool) -> Result<Prepared, Diagnostics> {
+        let mut candidates = self.candidates(own, stop)?;
+        candidates.load_all(stop);
+        Ok(Study { plan: candidates.configs.plan, configurations: candidates.configs.configurations }.into())
+    }
+
+    /// As [`recommend`](Request::recommend), but asks for the budget of `runs` once and returns only the ranking.
+    ///
+    /// # Errors
+    ///
+    /// If the store cannot be written.
+    pub fn advise(&self, prepared: Prepared, work: &Work<'_>, runs: &dyn Fn(u64) -> u64) -> io::Result<Option<Advice>> {
+        let (candidates, budget) = (Candidates::new(prepared.into(), self), OnceCell::new());
+        Ok(self
+            .recommend(candidates, work, &|default, _| *budget.get_or_init(|| runs(default)))?
+            .map(|recommendation| recommendation.advice))
+    }
+
+    /// Diagnoses the scenario, tests the candidates and ranks those that are safe and help.
+    ///
+    /// `work` supplies everything but the plan and its scenarios. After the first run, and then from time to time,
+    /// `runs` receives the default number of runs and the number so far. It returns the total budget, which excludes
+    /// the diagnosis. Returns `None` if `work` was stopped before the baseline was complete.
+    ///
+    /// # Errors
+    ///
+    /// If the store cannot be written.
+    pub fn recommend(
+        &self,
+        candidates: Candidates,
+        work: &Work<'_>,
+        runs: &dyn Fn(u64, u64) -> u64,
+    ) -> io::Result<Option<Recommendation>> {
+        let Candidates { mut configs, offers } = candidates;
+        let base = configs.baseline.clone();
+        let Some(first) = simulate(&base, 1, work.stop) else { return Ok(None) };
+        let points = 1 + offers.all.len() as u64;
+        let default = (EVENTS / first.results.events.max(1)).max(3 * points);
+        let planned = runs(default, 0);
+        let each = (planned / (6 * points)).clamp(1, FIRST_MAX) as u32;
+
+        let reported = configs.plan.metrics.len();
+        let mut criteria = Criteria::new(&mut configs.plan, &base.scenario, &first.results);
+        let mut runner = Runner::new(configs, work);
+        let own = base.scenario.replications;
+        runner.extend(&[0], each.max(own.min((planned / 4).try_into().unwrap_or(u32::MAX))))?;
+        // Harm that occurs in only some of the scenario's own replications must not be missed, whatever the budget.
+        let extra = if criteria.first_incident(&runner).is_none() { runner.missing(&[0], own) } else { 0 };
+        if extra > 0 && !runner.extend(&[0], own)? {
+            return Ok(None);
+        }
+        let needed = criteria.first_incident(&runner).map_or(own, |replication| replication + 1);
+        let diagnosis = if needed > 1 { simulate(&base, needed, work.stop) } else { Some(first) };
+        let Some(Run { results: mut baseline, overload, .. }) = diagnosis else { return Ok(None) };
+        if overload.is_none() {
+            // If it is stopped, the triggers remain marked as inferred.
+            crate::confirm::confirm(&base.scenario, &base.inputs, &mut baseline, work.progress, work.stop);
+        }
+        let is_default = self.goal.as_deref() == Some(goal::DEFAULT);
+        let standing = if is_default { goal::choose(&mut runner, &criteria, &baseline) } else { Standing::Curable };
+        criteria.set_targets(&runner, is_default);
+
+        let budget = |spent: u64| runs(default, spent).saturating_add(extra);
+        let mut trial = CandidateSearch::new(offers, runner, criteria, &budget);
+        let mut probability = None;
+        if standing != Standing::Well && overload.is_none() && !trial.runner.is_stopped() {
+            probability = trial.search(order::by_cause(&trial.offers.all, &trial.runner.configs, &baseline), each)?;
+        }
+        let ranking = trial.rank(&baseline, reported)?;
+        Ok(Some(trial.conclude(ranking, (baseline, overload), standing, probability)))
+    }
+}
+
+impl CandidateSearch<'_> {
+    fn conclude(
+        self,
+        ranking: Ranking,
+        (baseline, overload): (Results, Option<String>),
+        standing: Standing,
+        probability: Option<f64>,
+    ) -> Recommendation {
+        let states = || self.offers.all.iter().map(|offer| offer.state);
+        let is_tested =
+            |state: &State| matches!(state, State::Loaded(point) if !self.runner.samples[*point].is_empty());
+        let tried = (states().filter(is_tested).count(), states().filter(|state| *state != State::Dropped).count());
+        let base = self.runner.configs.base();
+        let advice = Advice {
+            metric: ranking.metric,
+            results: ranking.results,
+            // The selection says nothing about a ranking that a later run has overturned.
+            probability: probability.filter(|_| !ranking.mitigations.is_empty()),
+            cures: ranking.mitigations,
+            trouble: baseline.troubles.first().cloned(),
+            standing,
+            within: base.limit_of_all(),
+            tried,
+            pairs: self.tested().len() - tried.0,
+            runs: self.spent(),
+        };
+        Recommendation {
+            advice,
+            missed: if baseline.replications >= base.replications { baseline.missed() } else { Vec::new() },
+            baseline,
+            overload,
+            without_change: ranking.without_change,
+            outcomes: ranking.outcomes,
+            rejected: self.rejections().into_iter().chain(self.offers.rejected.iter().cloned()).collect(),
+            was_stopped: self.runner.is_stopped(),
+            plan: self.runner.configs.plan,
+        }
+    }
+}
+
+/// Runs the first replications of a scenario in full, because cells keep no incidents or causes. `None` if it was
+/// stopped.
+fn simulate(loaded: &Loaded, replications: u32, stop: &AtomicBool) -> Option<Run> {
+    let scenario = Scenario { replications, ..loaded.scenario.clone() };
+    let run =
+        (!stop.load(Ordering::Relaxed)).then(|| gameday_analysis::run::run(&scenario, &loaded.inputs, &(), stop))?;
+    (!run.interrupted || !stop.load(Ordering::Relaxed)).then_some(run)
+}

@@ -1,0 +1,242 @@
+//! Collects the candidate changes: the user's own, and those that the scenario offers.
+//!
+//! A candidate is only a description and its overrides until it is about to be tested. It is then loaded, and dropped if
+//! it is invalid, changes the test or equals another.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use gameday_analysis::Template;
+use language::Loaded;
+use language::schema::{Action, Release, Scenario, Version, Workload};
+use language::text::Diagnostics;
+use sim_core::metric_value::Metric;
+use sim_core::strategy::CandidateChange;
+use sim_core::{Distribution, SimDuration};
+
+use super::configurations::{Applied, ConfigurationSet, for_advice};
+use super::report::{Reason, Rejection};
+use super::{goal, ranking};
+use crate::study::configurations::in_parallel;
+use crate::study::{Factor, Level, Plan, Request, Study};
+
+/// The number of values that are tested from a range without steps.
+const SPREAD: u32 = 5;
+/// Up to this product of candidates and parts of the scenario, loading them all takes a fraction of a second. It is
+/// then done first, so that the number of candidates is exact and every invalid one is reported.
+const SMALL: usize = 10_000;
+
+/// The baseline and the candidate changes, ready to be tested.
+#[derive(Clone, Debug)]
+pub struct Candidates {
+    pub(super) configs: ConfigurationSet,
+    pub(super) offers: Offers,
+}
+
+/// The candidate changes and their loading state.
+#[derive(Clone, Debug)]
+pub(super) struct Offers {
+    pub(super) all: Vec<Offer>,
+    /// The candidates that were rejected without a run.
+    pub(super) rejected: Vec<Rejection>,
+    /// The different lists of releases in the baseline and the loaded candidates.
+    releases: Vec<Vec<Release>>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Offer {
+    pub(super) change: Level,
+    pub(super) state: State,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum State {
+    Waiting,
+    /// It has been loaded as this point.
+    Loaded(usize),
+    Dropped,
+}
+
+impl Candidates {
+    /// The first point of `study` is the baseline, and any others are candidates.
+    pub(super) fn new(study: Study, request: &Request) -> Candidates {
+        let read = || Template::read(&request.scenario, &request.set).map(Arc::new);
+        let template = study.configurations.template(0).cloned().map_or_else(read, Ok);
+        let configs = ConfigurationSet::new(study, template);
+        let points = configs.plan.points.iter().enumerate().skip(1);
+        let all =
+            points.map(|(point, planned)| Offer { change: planned.levels[0].clone(), state: State::Loaded(point) });
+        let offers =
+            Offers { all: all.collect(), rejected: Vec::new(), releases: vec![configs.base().releases.clone()] };
+        Candidates { configs, offers }
+    }
+
+    /// The plan. Its points are the baseline and the candidates that have been loaded so far.
+    pub fn plan(&self) -> &Plan {
+        &self.configs.plan
+    }
+
+    /// The scenario without a change.
+    pub fn baseline(&self) -> &Loaded {
+        &self.configs.baseline
+    }
+
+    pub(super) fn load_all(&mut self, stop: &AtomicBool) {
+        self.offers.load(&Vec::from_iter(0..self.offers.all.len()), &mut self.configs, stop);
+        self.offers.all.retain(|offer| offer.state != State::Dropped);
+    }
+}
+
+impl Request {
+    /// Loads the scenario and lists the candidate changes, including each value of the factors in `own`.
+    ///
+    /// # Errors
+    ///
+    /// If the scenario, the goal or a limit is invalid, or if no value of one of the factors is valid.
+    pub fn candidates(&mut self, own: &[Factor], stop: &AtomicBool) -> Result<Candidates, Diagnostics> {
+        self.goal.get_or_insert_with(|| goal::DEFAULT.to_owned());
+        let mut study = self.whole_study(stop)?;
+        study.plan.points[0].label = "without change".to_owned();
+        study.plan.points[0].fingerprint = for_advice(study.plan.points[0].fingerprint);
+        let mut candidates = Candidates::new(study, self);
+        let Candidates { configs, offers } = &mut candidates;
+        let mut changes = Vec::new();
+        for factor in own {
+            changes.extend(own_changes(factor, configs)?);
+        }
+        changes.extend(offered(configs.base()));
+        offers.all.extend(changes.into_iter().map(|change| Offer { change, state: State::Waiting }));
+
+        let is_hours = |metric: &&Metric| **metric == ranking::replica_hours(&metric.subject);
+        let recorded: BTreeSet<&String> =
+            configs.plan.metrics.iter().filter(is_hours).map(|metric| &metric.subject).collect();
+        let services = configs.base().services.keys().filter(|name| !recorded.contains(name));
+        let mut added: Vec<Metric> = services.map(|name| ranking::replica_hours(name)).collect();
+        added.extend(Some(goal::success_rate()).filter(|metric| !configs.plan.metrics.contains(metric)));
+        configs.plan.metrics.extend(added);
+        let Scenario { services, workloads, components, .. } = configs.base();
+        if offers.all.len() * (services.len() + workloads.len() + components.len()) <= SMALL {
+            candidates.load_all(stop);
+        }
+        Ok(candidates)
+    }
+}
+
+/// A change for each value of one of the user's factors.
+fn own_changes(factor: &Factor, configs: &ConfigurationSet) -> Result<Vec<Level>, Diagnostics> {
+    let spread = || (0..SPREAD).map(|at| factor.at(f64::from(at) / f64::from(SPREAD))).collect();
+    let sets = factor.grid().unwrap_or_else(spread).into_iter().flat_map(|level| level.settings);
+    let changes: Vec<Level> = sets.map(|set| Level { label: set.clone(), settings: vec![set] }).collect();
+    // A factor without any valid value is a mistake in the command, such as a misspelt path.
+    let mut errors = changes.iter().map(|change| configs.apply(change.clone()).err());
+    match errors.next().flatten() {
+        Some(first) if errors.all(|error| error.is_some()) => Err(first),
+        _ => Ok(changes),
+    }
+}
+
+impl Offers {
+    /// Loads the offers at `indices` that are still waiting into `configs`, until `stop` is set.
+    pub(super) fn load(&mut self, indices: &[usize], configs: &mut ConfigurationSet, stop: &AtomicBool) {
+        let waiting: Vec<usize> = indices.iter().copied().filter(|at| self.all[*at].state == State::Waiting).collect();
+        // Only a few scenarios are in memory at once.
+        for batch in waiting.chunks(2 * rayon::current_num_threads()) {
+            let apply = |at: usize| {
+                let applied = configs.apply(self.all[batch[at]].change.clone());
+                let applied = applied.map_err(|errors| Reason::Invalid(errors.0[0].message.clone()))?;
+                changed_test(configs.base(), &applied.loaded.scenario)
+                    .map_or(Ok(applied), |part| Err(Reason::ChangesTest(part)))
+            };
+            let Some(all) = in_parallel(batch.len(), stop, &apply) else { return };
+            for (&index, applied) in batch.iter().zip(all) {
+                self.all[index].state = self.admit(index, applied, configs);
+            }
+        }
+    }
+
+    fn admit(&mut self, index: usize, applied: Result<Applied, Reason>, configs: &mut ConfigurationSet) -> State {
+        let Level { label, settings } = &self.all[index].change;
+        let applied = match applied {
+            Ok(applied) => applied,
+            Err(reason) => {
+                let (change, set) = (label.clone(), settings.clone());
+                self.rejected.push(Rejection { change, set, value: None, helps: false, reasons: vec![reason] });
+                return State::Dropped;
+            }
+        };
+        let releases = &applied.loaded.scenario.releases;
+        if !self.releases.contains(releases) {
+            self.releases.push(releases.clone());
+        } else if settings.iter().all(|set| set.starts_with("releases[")) {
+            // An earlier candidate changes the release in the same way, through the strategy of its service.
+            return State::Dropped;
+        }
+        match configs.add(applied) {
+            (point, true) => State::Loaded(point),
+            (_, false) => State::Dropped,
+        }
+    }
+
+    /// The points of the loaded offers among `indices`.
+    pub(super) fn points(&self, indices: &[usize]) -> Vec<usize> {
+        let point = |index: &usize| if let State::Loaded(point) = self.all[*index].state { Some(point) } else { None };
+        indices.iter().filter_map(point).collect()
+    }
+}
+
+/// The description and the overrides of every change that a scenario offers.
+pub(super) fn offered(scenario: &Scenario) -> Vec<Level> {
+    let changes = scenario.candidate_changes().into_iter().chain(scenario.cpu_share_changes());
+    let all = changes.map(|change| vec![change]).chain(scenario.raised_limits());
+    let describe = |changes: Vec<CandidateChange>| {
+        let about: Vec<&str> = changes.iter().map(|change| change.about.as_str()).collect();
+        Level { label: about.join(", and "), settings: overrides(&changes) }
+    };
+    all.map(describe).collect()
+}
+
+pub(super) fn overrides(changes: &[CandidateChange]) -> Vec<String> {
+    changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect()
+}
+
+/// The part of the test that differs between two scenarios: what the system must withstand, or how it is judged.
+///
+/// Client policies, connection settings, reconnection delays, operator response times, rollout strategies and
+/// migrations are choices of the system's owners, so they may differ.
+fn changed_test(base: &Scenario, changed: &Scenario) -> Option<&'static str> {
+    let none = || Distribution::Constant(SimDuration::ZERO);
+    let traffic = |scenario: &Scenario| -> Vec<Workload> {
+        let load = |workload: &Workload| {
+            let mut load = Workload { policies: Vec::new(), priority: 0, ..workload.clone() };
+            load.clients.iter_mut().for_each(|clients| clients.wait = none());
+            if let Some(connection) = &mut load.connection {
+                let clients = connection.clients;
+                *connection = Default::default();
+                connection.clients = clients;
+            }
+            load
+        };
+        scenario.workloads.values().map(load).collect()
+    };
+    let actions = |scenario: &Scenario| -> Vec<Action> {
+        scenario.actions.iter().map(|action| Action { takes: none(), ..action.clone() }).collect()
+    };
+    let releases = |scenario: &Scenario| -> Vec<Release> {
+        let version = |release: &Release| Version { migration: None, ..release.version.clone() };
+        let release = |release: &Release| Release { rollout: None, version: version(release), ..release.clone() };
+        scenario.releases.iter().map(release).collect()
+    };
+    let changed_actions = actions(changed);
+    let parts = [
+        ("faults", base.faults != changed.faults || base.guard != changed.guard),
+        ("traffic", traffic(base) != traffic(changed)),
+        ("releases", releases(base) != releases(changed)),
+        // A new action can be a remedy, but an existing one, such as a drain, can be what is tested.
+        ("operator actions", actions(base).iter().any(|action| !changed_actions.contains(action))),
+        ("checks", base.expect != changed.expect || base.steady_state != changed.steady_state),
+        ("measured period", (base.duration, base.warm_up) != (changed.duration, changed.warm_up)),
+        ("seed", base.seed != changed.seed),
+    ];
+    parts.into_iter().find_map(|(part, differs)| differs.then_some(part))
+}

@@ -1,0 +1,104 @@
+//! Records the value of each of the scenario's checks as a metric, and judges those values.
+//!
+//! A check is judged by its mean, both over all replications and over the scenario's own, because the latter is what
+//! `gameday run` reports when the change is applied.
+
+use gameday_analysis::derived_metrics::Row;
+use gameday_analysis::metrics::{self, Replication};
+use language::layout::Layout;
+use language::schema::{Bound, During, Expect, Scenario};
+use sim_core::metric;
+use sim_core::metric_value::{Better, Metric, MetricValue};
+use sim_core::results::{Check, Verdict};
+
+use super::criteria::record;
+use super::runner::mean;
+use crate::study::Plan;
+
+/// The kind of the metrics that hold the value of a check. Only the cells of `advise` have them.
+pub(in crate::study) const CHECK: &str = "expect";
+/// The name of the implicit check that counts the stores which violated their guarantees.
+const GUARANTEES: &str = "violated consistency guarantees";
+
+/// The value of each check in one replication, as rows of its cell.
+pub(in crate::study) fn check_values(scenario: &Scenario, replication: &Replication) -> Vec<Row> {
+    let checks = metrics::checks(&Layout::of(scenario), std::slice::from_ref(replication));
+    let row = |name: String, value: f64| ([CHECK.to_owned(), String::new(), name], value);
+    let violated = checks.iter().filter(|check| check.guarantees_of().is_some()).count();
+    // Latency is infinite if no request succeeded, which would make every mean useless.
+    let finite = |value: f64| if value.is_finite() { value } else { metric::FAILURE_MS };
+    // A check can fail without a value, as one on `pager.delay` does if an incident never paged.
+    let worst = |expect: &Expect| if expect.below.is_some() && expect.above.is_none() { f64::INFINITY } else { 0.0 };
+    let explicit = scenario.expect.iter().zip(checks.iter().filter(|check| check.guarantees_of().is_none()));
+    let values = explicit.filter_map(|(expect, check)| {
+        let value = check.value.or((check.verdict == Verdict::Fail).then(|| worst(expect)))?;
+        Some(row(check_name(check), finite(value)))
+    });
+    values.chain([row(GUARANTEES.to_owned(), violated as f64)]).collect()
+}
+
+fn check_name(check: &Check) -> String {
+    let name = check.slo().map_or_else(|| check.figure.clone(), |(workload, within)| format!("{workload} SLO{within}"));
+    if check.during == During::Whole.to_string() { name } else { format!("{name} ({})", check.during) }
+}
+
+/// A check, and the index of the metric that holds its value.
+pub(super) struct CheckRule {
+    pub(super) metric: usize,
+    pub(super) demand: String,
+    pub(super) is_slo: bool,
+    below: Option<f64>,
+    above: Option<f64>,
+}
+
+impl CheckRule {
+    pub(super) fn new(plan: &mut Plan, expect: &Expect, check: &Check) -> CheckRule {
+        let read = |bound: &Option<Bound>| bound.as_ref().and_then(|bound| bound.in_unit(&check.unit).ok());
+        // An SLO includes its limit, unlike `above`.
+        let objective = expect.good.map(|good| (100.0 * good.fraction()).next_down());
+        let (below, above) = (read(&expect.below), objective.or(read(&expect.above)));
+        let is_low = above.is_some_and(|limit| below.is_none() || check.value.is_some_and(|value| value <= limit));
+        let metric = MetricValue::new(CHECK, "", &check_name(check), &check.unit, 0.0).metric;
+        let metric = record(plan, Metric { better: if is_low { Better::Higher } else { Better::Lower }, ..metric });
+        CheckRule { metric, demand: check.demand.clone(), is_slo: expect.slo.is_some(), below, above }
+    }
+
+    /// The implicit check that no store violates its consistency guarantees.
+    pub(super) fn guarantees(plan: &mut Plan) -> CheckRule {
+        let metric = record(plan, MetricValue::new(CHECK, "", GUARANTEES, "stores", 0.0).lower().metric);
+        CheckRule { metric, demand: "none".to_owned(), is_slo: false, below: Some(f64::MIN_POSITIVE), above: None }
+    }
+
+    /// The verdict on the mean of `values`.
+    pub(super) fn verdict(&self, values: &[f64]) -> Verdict {
+        match mean(values) {
+            value if value.is_nan() => Verdict::Inconclusive,
+            value if self.below.is_none_or(|limit| value < limit) && self.above.is_none_or(|limit| value > limit) => {
+                Verdict::Pass
+            }
+            _ => Verdict::Fail,
+        }
+    }
+
+    /// The mean and its verdict, over all `values` or over the first `own` if only those fail.
+    pub(super) fn judge(&self, values: &[f64], own: usize) -> (f64, Verdict) {
+        let first = &values[..own.min(values.len())];
+        let only_first_fail = self.verdict(values) != Verdict::Fail && self.verdict(first) == Verdict::Fail;
+        let judged = if only_first_fail { first } else { values };
+        (mean(judged), self.verdict(judged))
+    }
+
+    /// How far `value` is beyond the limit, or zero.
+    pub(super) fn shortfall(&self, value: f64) -> f64 {
+        let beyond = [self.below.map(|limit| value - limit), self.above.map(|limit| limit - value)];
+        beyond.into_iter().flatten().fold(0.0, f64::max)
+    }
+}
+
+pub(super) fn severity(verdict: Verdict) -> u8 {
+    match verdict {
+        Verdict::Pass => 0,
+        Verdict::Inconclusive => 1,
+        Verdict::Fail => 2,
+    }
+}

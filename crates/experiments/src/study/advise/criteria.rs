@@ -1,0 +1,298 @@
+//! Judges a candidate against the baseline: whether it is safe, and how much it fixes.
+//!
+//! All comparisons are paired by replication.
+
+use language::schema::Scenario;
+use sim_core::harm::Harm;
+use sim_core::metric;
+use sim_core::metric_value::{Attention, Metric};
+use sim_core::results::{Results, Verdict};
+use sim_core::stats::Welford;
+
+use super::checks::{CheckRule, severity};
+use super::report::{CheckResult, Reason, Shift};
+use super::runner::{Runner, mean};
+use super::{INDIFFERENCE, evasion, rollouts};
+use crate::study::{Limit, Plan};
+
+/// A relative increase of this size counts even if there are too few replications to tell it from noise.
+const LARGE: f64 = 0.25;
+/// How much more the goal's kind of harm weighs than all others, where several remain.
+const GOAL_WEIGHT: u32 = 100;
+
+/// The checks and the kinds of harm that every candidate is judged by. Metrics are indices into the plan.
+pub(super) struct Criteria {
+    /// The scenario's checks, followed by the implicit one.
+    checks: Vec<CheckRule>,
+    /// The metric of each kind of harm, in the order of [`Harm::ALL`].
+    harms: Vec<usize>,
+    /// Counters of lost, repeated or dead-lettered data. They also show what is too little for an incident.
+    invariants: Vec<usize>,
+    incidents: usize,
+    /// The number of replications that the scenario itself asks for.
+    own: usize,
+    /// The kinds of harm that most replications of the baseline have.
+    present: Vec<Harm>,
+    /// The kind of harm that the goal measures.
+    target: Option<Harm>,
+    is_default_goal: bool,
+}
+
+/// What a configuration leaves unfixed. Less is better, and the checks count first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Tier {
+    failed_checks: usize,
+    /// A weighted count of the kinds of harm that remain.
+    harm: u32,
+}
+
+/// A candidate, compared with the baseline.
+#[derive(Clone, Debug)]
+pub(super) struct Score {
+    /// Why the candidate is unsafe. Empty if it is safe.
+    pub(super) reasons: Vec<Reason>,
+    pub(super) tier: Tier,
+    /// The mean improvement of the goal's metric.
+    pub(super) gain: f64,
+    /// Whether it restores a check or removes a kind of harm, which is useful whatever the gain.
+    pub(super) repairs: bool,
+    /// Whether it meets the `--subject-to` limits.
+    pub(super) is_within_limits: bool,
+    /// Whether all checks pass and almost no harm remains.
+    pub(super) is_complete: bool,
+}
+
+impl Score {
+    /// Whether the candidate is an improvement, leaving safety aside.
+    pub(super) fn improves(&self) -> bool {
+        self.is_within_limits && (self.gain > 0.0 || self.repairs)
+    }
+
+    pub(super) fn helps(&self) -> bool {
+        self.reasons.is_empty() && self.improves()
+    }
+}
+
+/// Adds a metric to the plan unless it is already there, and returns its index.
+pub(super) fn record(plan: &mut Plan, metric: Metric) -> usize {
+    plan.metrics.iter().position(|known| known.measures_same(&metric)).unwrap_or_else(|| {
+        plan.metrics.push(metric);
+        plan.metrics.len() - 1
+    })
+}
+
+impl Criteria {
+    /// Adds the metrics that the criteria need to `plan`. `baseline` is a run of `scenario`.
+    pub(super) fn new(plan: &mut Plan, scenario: &Scenario, baseline: &Results) -> Criteria {
+        let explicit = baseline.checks.iter().filter(|check| check.guarantees_of().is_none());
+        let mut checks: Vec<CheckRule> =
+            scenario.expect.iter().zip(explicit).map(|(expect, check)| CheckRule::new(plan, expect, check)).collect();
+        checks.push(CheckRule::guarantees(plan));
+
+        let known = gameday_analysis::known_metrics(scenario);
+        let mut of_run = |name: &str| {
+            let found = known.iter().find(|metric| metric.kind == "run" && metric.name == name);
+            record(plan, found.expect("every run has the metrics of harm").clone())
+        };
+        let incidents = of_run(metric::INCIDENTS);
+        let harms = Harm::ALL.iter().map(|harm| of_run(harm.metric())).collect();
+        let is_invariant = |metric: &Metric| {
+            metric.attention == Attention::Loss || [metric::DONE_AGAIN, metric::DEAD_LETTERS].contains(&&*metric.name)
+        };
+        let invariants =
+            known.iter().filter(|metric| is_invariant(metric)).map(|metric| record(plan, metric.clone())).collect();
+        let is_needed =
+            |metric: &&Metric| rollouts::is_outcome(metric) || evasion::is_needed(metric) || is_unprocessed(metric);
+        for metric in known.iter().filter(is_needed) {
+            record(plan, metric.clone());
+        }
+        let own = scenario.replications as usize;
+        Criteria { checks, harms, invariants, incidents, own, present: Vec::new(), target: None, is_default_goal: true }
+    }
+
+    /// Determines which kinds of harm the candidates should remove, once the baseline has run and the goal is set.
+    pub(super) fn set_targets(&mut self, runner: &Runner<'_>, is_default_goal: bool) {
+        let goal = &runner.configs.plan.goal.as_ref().expect("the goal is set").metric;
+        self.target = match goal.label().as_str() {
+            _ if goal.attention == Attention::Loss => Some(Harm::LostWrites),
+            metric::GOOD_SHARE | metric::OK_SHARE => Some(Harm::Requests),
+            name => Harm::ALL.iter().copied().find(|harm| harm.metric() == name),
+        };
+        let is_present = |harm: &Harm| {
+            let sizes = runner.values(0, self.metric_of(*harm));
+            2 * sizes.iter().filter(|size| **size > 0.0).count() > sizes.len()
+        };
+        self.present = Harm::ALL.iter().copied().filter(is_present).collect();
+        self.is_default_goal = is_default_goal;
+    }
+
+    pub(super) fn metric_of(&self, harm: Harm) -> usize {
+        self.harms[Harm::ALL.iter().position(|known| *known == harm).expect("the list is complete")]
+    }
+
+    /// The first replication of the baseline that has an incident.
+    pub(super) fn first_incident(&self, runner: &Runner<'_>) -> Option<u32> {
+        runner.values(0, self.incidents).iter().position(|count| *count > 0.0).map(|index| index as u32)
+    }
+
+    pub(super) fn has_incidents(&self, runner: &Runner<'_>, point: usize) -> bool {
+        runner.mean(point, self.incidents) > 0.0
+    }
+
+    /// The metric of the first check that the baseline fails.
+    pub(super) fn failed_check(&self, runner: &Runner<'_>) -> Option<usize> {
+        let fails = |rule: &&CheckRule| rule.judge(&runner.values(0, rule.metric), self.own).1 == Verdict::Fail;
+        self.checks.iter().find(fails).map(|rule| rule.metric)
+    }
+
+    /// Why a replication of `point` has no metrics, if one has none.
+    pub(super) fn failure(&self, runner: &Runner<'_>, point: usize) -> Option<Reason> {
+        let failed = runner.samples[point].iter().find(|sample| sample.values[self.incidents].is_nan())?;
+        Some(if failed.events == 0 { Reason::Panicked } else { Reason::TooLarge })
+    }
+
+    /// Compares `point`, which must have been run, with the baseline.
+    pub(super) fn score(&self, runner: &Runner<'_>, point: usize) -> Score {
+        let plan = &runner.configs.plan;
+        let goal = plan.goal.as_ref().expect("the goal is set");
+        let (before, after) = runner.paired(point, plan.index_of(&goal.metric));
+        let gain = goal.score(mean(&after) - mean(&before));
+        let excess = |limit: &Limit| limit.excess(runner.mean(point, plan.index_of(&limit.metric)));
+        let failure = self.failure(runner, point);
+        let is_within_limits =
+            failure.is_none() && !gain.is_nan() && plan.limits.iter().all(|limit| excess(limit) <= 0.0);
+        let (tier, base) = (self.tier(runner, point, after.len()), self.tier(runner, 0, after.len()));
+        let is_gone = |harm: &Harm| {
+            let (before, after) = runner.paired(point, self.metric_of(*harm));
+            mean(&after) <= INDIFFERENCE * mean(&before)
+        };
+        Score {
+            reasons: failure.map_or_else(|| self.side_effects(runner, point, gain), |failure| vec![failure]),
+            tier,
+            gain: if gain.is_nan() { f64::NEG_INFINITY } else { gain },
+            repairs: self.is_default_goal && tier < base,
+            is_within_limits,
+            is_complete: tier.failed_checks == 0 && self.present.iter().all(is_gone),
+        }
+    }
+
+    /// What `point` leaves unfixed in its first `replications`.
+    fn tier(&self, runner: &Runner<'_>, point: usize, replications: usize) -> Tier {
+        let values = |point: usize, metric: usize| runner.values(point, metric)[..replications].to_vec();
+        let fails = |rule: &&CheckRule| rule.judge(&values(point, rule.metric), self.own).1 == Verdict::Fail;
+        let remaining = |harm: &Harm| {
+            let [before, after] = [0, point].map(|point| mean(&values(point, self.metric_of(*harm))));
+            // With a single kind of harm, the goal already measures how much of it remains.
+            let mostly_remains = self.present.len() > 1 && after > before / 2.0;
+            let weight = if Some(*harm) == self.target { GOAL_WEIGHT } else { 2 };
+            // A few bad requests may be worth a cheaper fix, and the SLO decides that. Other harm has no such budget.
+            weight * u32::from(mostly_remains) + u32::from(*harm != Harm::Requests && after > 0.0)
+        };
+        let harm = if self.is_default_goal { self.present.iter().map(remaining).sum() } else { 0 };
+        Tier { failed_checks: self.checks.iter().filter(fails).count(), harm }
+    }
+
+    /// The checks and the harm that are worse at `point` than in the baseline.
+    fn side_effects(&self, runner: &Runner<'_>, point: usize, gain: f64) -> Vec<Reason> {
+        let metrics = &runner.configs.plan.metrics;
+        let shift = |name: String, metric: usize, before: &[f64], after: &[f64]| Shift {
+            name,
+            unit: metrics[metric].unit.clone(),
+            before: mean(before),
+            after: mean(after),
+        };
+        let mut reasons = evasion::reasons(runner, point);
+        for rule in &self.checks {
+            let (before, after) = runner.paired(point, rule.metric);
+            let of_first = |n: usize| shift(metrics[rule.metric].label(), rule.metric, &before[..n], &after[..n]);
+            let breaks = |n: &usize| severity(rule.verdict(&after[..*n])) > severity(rule.verdict(&before[..*n]));
+            let shortfalls = |values: &[f64]| values.iter().map(|value| rule.shortfall(*value)).collect::<Vec<_>>();
+            if let Some(n) = [after.len(), after.len().min(self.own)].into_iter().find(breaks) {
+                reasons.push(Reason::BreaksCheck(of_first(n)));
+            } else if rule.verdict(&after) == Verdict::Fail && increases(&shortfalls(&before), &shortfalls(&after)) {
+                reasons.push(Reason::WorsensCheck(of_first(after.len())));
+            }
+        }
+        // The goal measures its own kind of harm more precisely than the size of the incidents does.
+        let guarded = Harm::ALL.iter().filter(|harm| gain <= 0.0 || Some(**harm) != self.target);
+        let harms = guarded.map(|harm| (harm.label(), self.metric_of(*harm), harm.is_permanent()));
+        let invariants = self.invariants.iter().map(|metric| (metrics[*metric].label(), *metric, true));
+        for (name, metric, is_permanent) in harms.chain(invariants) {
+            let (before, after) = runner.paired(point, metric);
+            let grows = |n: &usize| mean(&after[..*n]) > (1.0 + INDIFFERENCE) * mean(&before[..*n]);
+            let worse = match is_permanent {
+                true => [after.len(), after.len().min(self.own)].into_iter().find(grows),
+                false if self.replaces_bad_requests(runner, point, metric) => None,
+                false if self.uncovers_backlog(runner, point, metric) => None,
+                false => increases(&before, &after).then_some(after.len()),
+            };
+            reasons.extend(worse.map(|n| Reason::IncreasesHarm(shift(name, metric, &before[..n], &after[..n]))));
+        }
+        reasons
+    }
+
+    /// Whether `metric` counts degraded responses that the baseline also serves, and `point` adds no more of them than
+    /// it removes failed or slow requests. An existing fallback that catches more failures is an improvement.
+    fn replaces_bad_requests(&self, runner: &Runner<'_>, point: usize, metric: usize) -> bool {
+        let increase = |harm: Harm| {
+            let (before, after) = runner.paired(point, self.metric_of(harm));
+            mean(&after) - mean(&before)
+        };
+        metric == self.metric_of(Harm::DegradedResponses)
+            && self.present.contains(&Harm::DegradedResponses)
+            && increase(Harm::DegradedResponses) <= -increase(Harm::Requests)
+    }
+
+    /// Whether `metric` is the backlog, and `point` only makes it visible. Constant redeliveries raise a queue's normal
+    /// delay, so the baseline can have more unprocessed messages than `point` and yet no backlog incident.
+    fn uncovers_backlog(&self, runner: &Runner<'_>, point: usize, metric: usize) -> bool {
+        let levels = || runner.configs.plan.metrics.iter().enumerate().filter(|(_, level)| is_unprocessed(level));
+        let increase = |(index, _): (usize, &Metric)| {
+            let (before, after) = runner.paired(point, index);
+            mean(&after) - mean(&before)
+        };
+        let growth = |subject: &str| levels().filter(|(_, level)| level.subject == subject).map(increase).sum::<f64>();
+        metric == self.metric_of(Harm::Backlog)
+            && self.present.contains(&Harm::Redelivery)
+            && !self.present.contains(&Harm::Backlog)
+            && levels().all(|(_, level)| growth(&level.subject) <= 0.0)
+    }
+
+    /// The result of each check at `point`. The implicit check is listed only if the baseline or `point` fails it.
+    pub(super) fn check_results(&self, runner: &Runner<'_>, point: usize) -> Vec<CheckResult> {
+        let (implicit, explicit) = self.checks.split_last().expect("there is an implicit check");
+        let is_violated = [0, point].iter().any(|point| runner.mean(*point, implicit.metric) > 0.0);
+        let result = |rule: &CheckRule| {
+            let (metric, values) = (&runner.configs.plan.metrics[rule.metric], runner.values(point, rule.metric));
+            let (value, verdict) = rule.judge(&values, self.own);
+            CheckResult {
+                name: metric.label(),
+                demand: rule.demand.clone(),
+                is_slo: rule.is_slo,
+                unit: metric.unit.clone(),
+                value: Some(value).filter(|value| !value.is_nan()),
+                verdict,
+                met_in: values.iter().filter(|value| rule.verdict(&[**value]) == Verdict::Pass).count() as u32,
+            }
+        };
+        explicit.iter().chain(is_violated.then_some(implicit)).map(result).collect()
+    }
+}
+
+/// Whether `metric` is the mean number of messages or records at one stage between publication and acknowledgement.
+fn is_unprocessed(metric: &Metric) -> bool {
+    metric.kind == "component"
+        && metric.unit != "requests"
+        && matches!(metric.name.as_str(), "waiting" | "unacknowledged" | "buffered" | "lag")
+}
+
+/// Whether a quantity that should be low is higher in `after` than in the paired replications `before`.
+///
+/// A large increase counts, including any from zero. A smaller one must exceed two standard errors.
+pub(super) fn increases(before: &[f64], after: &[f64]) -> bool {
+    let pairs = before.iter().zip(after).map(|(before, after)| after - before);
+    let differences: Welford = pairs.filter(|difference| !difference.is_nan()).collect();
+    let (increase, base) = (differences.mean(), mean(before));
+    let is_significant = differences.standard_error().is_some_and(|error| increase > 2.0 * error);
+    increase > LARGE * base || (increase > INDIFFERENCE * base && is_significant)
+}

@@ -1,0 +1,48 @@
+//! Detects candidates that avoid the harm only within the simulation: the fault misses, or the harm comes after the run.
+
+use sim_core::metric::{DEAD_LETTERS, STRIKES, VICTIMS};
+use sim_core::metric_value::Metric;
+
+use super::report::{Reason, Shift};
+use super::runner::{Runner, mean};
+
+/// The metric of a queue for the mean number of messages that a consumer holds or that wait for their redelivery.
+const HELD: &str = "unacknowledged";
+
+/// Whether [`reasons`] needs `metric`.
+pub(super) fn is_needed(metric: &Metric) -> bool {
+    matches!(
+        (metric.kind.as_str(), metric.name.as_str()),
+        ("fault", STRIKES | VICTIMS) | ("component", DEAD_LETTERS | HELD)
+    )
+}
+
+/// Why the candidate at `point` evades the test instead of passing it.
+pub(super) fn reasons(runner: &Runner<'_>, point: usize) -> Vec<Reason> {
+    let metrics = &runner.configs.plan.metrics;
+    let shift = |of: &Metric, name: &str| {
+        let index = metrics
+            .iter()
+            .position(|other| other.kind == of.kind && other.subject == of.subject && other.name == name)?;
+        let (before, after) = runner.paired(point, index);
+        let (name, unit) = (metrics[index].label(), metrics[index].unit.clone());
+        Some(Shift { name, unit, before: mean(&before), after: mean(&after) })
+    };
+    let reason = |metric: &Metric| match metric.name.as_str() {
+        VICTIMS => {
+            let (injections, victims) = (shift(metric, STRIKES)?, shift(metric, VICTIMS)?);
+            let misses = injections.after > 0.0 && victims.before > 0.0 && victims.after == 0.0;
+            misses.then_some(Reason::ChangesTest("faults"))
+        }
+        DEAD_LETTERS => {
+            let (lost, held) = (shift(metric, DEAD_LETTERS)?, shift(metric, HELD)?);
+            let saved = lost.before - lost.after;
+            // Messages that pile up steadily raise the mean by half of their number.
+            let is_postponed = saved > lost.before / 2.0 && held.after - held.before > (saved / 4.0).max(1.0);
+            is_postponed.then_some(Reason::PostponesHarm(held))
+        }
+        _ => None,
+    };
+    let leaks = runner.configs.differences[point].postponed_leak.clone().map(Reason::PostponesLeak);
+    metrics.iter().filter(|metric| is_needed(metric)).filter_map(reason).chain(leaks).collect()
+}

@@ -1,0 +1,236 @@
+//! The results of `gameday advise`, as plain data.
+
+use sim_core::SimDuration;
+use sim_core::harm::Harm;
+use sim_core::miss::Missed;
+use sim_core::results::{DegradedPeriod, Results, Verdict};
+use sim_core::study::{Comparison, StudyResults};
+
+use crate::study::Plan;
+
+/// The ranking of the candidate changes, with the evidence that they are safe.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Recommendation {
+    /// The ranking.
+    pub advice: Advice,
+    /// The run without a change, with its incidents, root causes and confirmed triggers.
+    pub baseline: Results,
+    /// The faults and actions that hit nothing. Empty if the diagnosis did not need all of the scenario's replications.
+    pub missed: Vec<Missed>,
+    /// The message of a baseline that exceeded the simulator's size limit. No candidate is tested then.
+    pub overload: Option<String>,
+    /// The checks and the harm without a change.
+    pub without_change: Outcome,
+    /// The checks and the harm with each of [`Advice::cures`], in the same order.
+    pub outcomes: Vec<Outcome>,
+    /// The candidates that are unsafe or could not be evaluated. Those that improve the goal most come first.
+    pub rejected: Vec<Rejection>,
+    /// The plan of the configurations in [`Advice::results`].
+    pub plan: Plan,
+    /// Whether the work was stopped before it was complete. A change that helps may then be missing from the ranking.
+    pub was_stopped: bool,
+}
+
+/// The ranking of the candidate changes.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Advice {
+    /// The metrics of every candidate that was loaded. The first point is the baseline.
+    pub results: StudyResults,
+    /// The index of the goal's metric in `results`.
+    pub metric: usize,
+    /// Up to five changes that are safe and help, best first.
+    pub cures: Vec<Mitigation>,
+    /// The worst incident of the baseline.
+    pub trouble: Option<DegradedPeriod>,
+    /// The health of the baseline.
+    pub standing: Standing,
+    /// The latency threshold of a good request, if all workloads have the same.
+    pub within: Option<SimDuration>,
+    /// The number of candidates that were tested, and the number that were offered. In a large scenario, the latter
+    /// includes untested ones that would turn out to be invalid or repeated.
+    pub tried: (usize, usize),
+    /// The number of tested combinations and larger steps of the best candidates.
+    pub pairs: usize,
+    /// The total number of runs, excluding the diagnosis of the baseline.
+    pub runs: u64,
+    /// The probability with which the best finalist was selected, if there were enough runs for that.
+    pub probability: Option<f64>,
+}
+
+/// The health of the baseline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// There is no incident, failed check or bad request.
+    Well,
+    /// There is no incident or failed check, and almost no bad request, so changes are ranked by latency.
+    NearlyWell,
+    /// There is something to fix, or the user set a goal.
+    Curable,
+}
+
+/// A change that helps, or a combination of changes.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Mitigation {
+    /// The index of its point in the results.
+    pub point: usize,
+    /// The overrides that apply it.
+    pub set: Vec<String>,
+    /// Its paired comparison with the baseline, on the goal's metric.
+    pub effect: Comparison,
+    /// The replica-hours that it adds to the baseline.
+    pub server_hours: f64,
+}
+
+/// The checks and the harm of one configuration, over all its replications.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// The scenario's checks.
+    pub checks: Vec<CheckResult>,
+    /// Each kind of harm that occurs, with its mean size per replication.
+    pub harm: Vec<(Harm, f64)>,
+    /// The costs that replica-hours do not include.
+    pub extra_costs: Vec<ExtraCost>,
+    /// The number of replications.
+    pub replications: u32,
+}
+
+impl Outcome {
+    /// Whether every check passes. `None` if the scenario has no checks.
+    pub fn meets_checks(&self) -> Option<bool> {
+        (!self.checks.is_empty()).then(|| self.checks.iter().all(|check| check.verdict == Verdict::Pass))
+    }
+
+    /// Whether every SLO check passes. `None` if the scenario has no SLO.
+    pub fn meets_slo(&self) -> Option<bool> {
+        let objectives = self.checks.iter().filter(|check| check.is_slo);
+        objectives.map(|check| check.verdict == Verdict::Pass).reduce(|all, passes| all && passes)
+    }
+}
+
+/// One of the scenario's checks, in one configuration.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct CheckResult {
+    /// The name of the check, with its window unless that is the whole run.
+    pub name: String,
+    /// The required value, such as "below 250ms".
+    pub demand: String,
+    /// Whether the check is an SLO.
+    pub is_slo: bool,
+    /// The unit of the value.
+    pub unit: String,
+    /// The mean over all replications, or the mean over the scenario's own replications if only that misses the limit.
+    /// `None` if the metric has no observations.
+    pub value: Option<f64>,
+    /// Whether the value meets the limit. It is inconclusive only if there is no value.
+    pub verdict: Verdict,
+    /// The number of replications that meet the limit on their own.
+    pub met_in: u32,
+}
+
+/// A cost that replica-hours do not include.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExtraCost {
+    /// Each replica may use more CPU.
+    Cpu,
+    /// Each replica may use more memory.
+    Memory,
+    /// The cluster has more nodes.
+    Nodes,
+}
+
+impl ExtraCost {
+    /// The identifier in machine-readable output.
+    pub const fn id(self) -> &'static str {
+        match self {
+            ExtraCost::Cpu => "cpu",
+            ExtraCost::Memory => "memory",
+            ExtraCost::Nodes => "nodes",
+        }
+    }
+}
+
+/// A candidate that is not recommended, whatever its effect on the goal.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Rejection {
+    /// The description of the change.
+    pub change: String,
+    /// The overrides that apply it.
+    pub set: Vec<String>,
+    /// The mean of the goal's metric, if the candidate was simulated.
+    pub value: Option<f64>,
+    /// Whether it would otherwise count as an improvement.
+    pub helps: bool,
+    /// Why it was rejected. There is at least one reason.
+    pub reasons: Vec<Reason>,
+}
+
+/// Why a candidate was rejected.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Reason {
+    /// The changed scenario is invalid. Holds the first error.
+    Invalid(String),
+    /// It changes the test instead of the system. Holds the part of the scenario, such as "faults".
+    ChangesTest(&'static str),
+    /// Its simulation panicked.
+    Panicked,
+    /// Its simulation exceeded the size limit.
+    TooLarge,
+    /// A check has a worse verdict than in the baseline.
+    BreaksCheck(Shift),
+    /// A check that already fails misses its limit by more.
+    WorsensCheck(Shift),
+    /// It introduces or increases a kind of harm.
+    IncreasesHarm(Shift),
+    /// It avoids dead letters only by keeping the messages until after the run. Holds the messages kept.
+    PostponesHarm(Shift),
+    /// It raises the memory limit of this service, which leaks, so the OOM kills only come later.
+    PostponesLeak(String),
+    /// A healthy version of this release is not promoted.
+    BlocksHealthyRelease(String),
+    /// This release is neither promoted nor rolled back.
+    StallsRelease(String),
+    /// The rollout strategy promotes this release, although it is harmful.
+    PromotesHarmfulRelease(String),
+    /// A healthy version of this release could not be tested, for lack of runs or because that run failed.
+    UntestedRelease(String),
+}
+
+impl Reason {
+    /// The identifier in machine-readable output, such as "breaks_check".
+    pub const fn id(&self) -> &'static str {
+        match self {
+            Reason::Invalid(_) => "invalid",
+            Reason::ChangesTest(_) => "changes_test",
+            Reason::Panicked => "panicked",
+            Reason::TooLarge => "too_large",
+            Reason::BreaksCheck(_) => "breaks_check",
+            Reason::WorsensCheck(_) => "worsens_check",
+            Reason::IncreasesHarm(_) => "increases_harm",
+            Reason::PostponesHarm(_) | Reason::PostponesLeak(_) => "postpones_harm",
+            Reason::BlocksHealthyRelease(_) => "blocks_healthy_release",
+            Reason::StallsRelease(_) => "stalls_release",
+            Reason::PromotesHarmfulRelease(_) => "promotes_harmful_release",
+            Reason::UntestedRelease(_) => "untested_release",
+        }
+    }
+}
+
+/// The mean of a check or of a kind of harm, without and with a change, on identical traffic.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Shift {
+    /// The name of the check, the harm or the metric.
+    pub name: String,
+    /// The unit of both values.
+    pub unit: String,
+    /// The value without the change. NaN if there were no observations.
+    pub before: f64,
+    /// The value with the change. NaN if there were no observations.
+    pub after: f64,
+}

@@ -1,0 +1,105 @@
+//! Runs replications of a growing set of configurations, and keeps their samples.
+
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::configurations::ConfigurationSet;
+use crate::study::tune::Race;
+use crate::study::{Level, Sample, Work};
+
+/// Configurations and their samples.
+pub(super) struct Runner<'a> {
+    pub(super) configs: ConfigurationSet,
+    pub(super) samples: Vec<Vec<Sample>>,
+    /// The store, the progress receiver and the stop flag. Its plan and scenarios are not used.
+    work: &'a Work<'a>,
+}
+
+impl<'a> Runner<'a> {
+    pub(super) fn new(configs: ConfigurationSet, work: &'a Work<'a>) -> Runner<'a> {
+        Runner { samples: vec![Vec::new(); configs.plan.points.len()], configs, work }
+    }
+
+    /// A runner that records the same metrics, and has no configurations yet.
+    pub(super) fn emptied(&self) -> Runner<'a> {
+        Runner::new(self.configs.emptied(), self.work)
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.work.stop.load(Ordering::Relaxed)
+    }
+
+    /// Lets `add` add configurations. It receives the stop flag.
+    pub(super) fn grow<T>(&mut self, add: impl FnOnce(&mut ConfigurationSet, &AtomicBool) -> T) -> T {
+        let result = add(&mut self.configs, self.work.stop);
+        self.samples.resize(self.configs.plan.points.len(), Vec::new());
+        result
+    }
+
+    /// Adds a change as [`ConfigurationSet::add`] does. `None` if it is invalid, or if the work was stopped.
+    pub(super) fn add(&mut self, change: Level) -> Option<(usize, bool)> {
+        let applied = (!self.is_stopped()).then(|| self.configs.apply(change))?.ok()?;
+        Some(self.grow(|configs, _| configs.add(applied)))
+    }
+
+    /// Lends the samples to a race between the configurations.
+    pub(super) fn race<T>(&mut self, with: impl FnOnce(&mut Race<'_>) -> T) -> T {
+        let work = Work { plan: &self.configs.plan, ..*self.work };
+        let mut race = Race {
+            work: &work,
+            configurations: &self.configs.configurations,
+            samples: std::mem::take(&mut self.samples),
+        };
+        let result = with(&mut race);
+        self.samples = race.samples;
+        result
+    }
+
+    /// Runs each of `points` up to `replications`. Returns false if it was stopped.
+    pub(super) fn extend(&mut self, points: &[usize], replications: u32) -> io::Result<bool> {
+        self.race(|race| race.extend(points, replications))
+    }
+
+    /// The number of runs that [`extend`](Self::extend) would need.
+    pub(super) fn missing(&self, points: &[usize], replications: u32) -> u64 {
+        points.iter().map(|point| u64::from(replications).saturating_sub(self.samples[*point].len() as u64)).sum()
+    }
+
+    pub(super) fn runs(&self) -> u64 {
+        self.samples.iter().map(|samples| samples.len() as u64).sum()
+    }
+
+    /// The value of a metric in each replication of `point`.
+    pub(super) fn values(&self, point: usize, metric: usize) -> Vec<f64> {
+        self.samples[point].iter().map(|sample| sample.values[metric]).collect()
+    }
+
+    /// The values of a metric in the baseline and at `point`, in the replications that both have had.
+    pub(super) fn paired(&self, point: usize, metric: usize) -> (Vec<f64>, Vec<f64>) {
+        self.values(0, metric).into_iter().zip(self.values(point, metric)).unzip()
+    }
+
+    pub(super) fn mean(&self, point: usize, metric: usize) -> f64 {
+        mean(&self.values(point, metric))
+    }
+
+    /// The description and the overrides of a candidate.
+    pub(super) fn change(&self, point: usize) -> &Level {
+        &self.configs.plan.points[point].levels[0]
+    }
+}
+
+/// The mean of the values that are defined, or NaN if there are none.
+pub(super) fn mean(values: &[f64]) -> f64 {
+    sim_core::stats::mean(values.iter().copied().filter(|value| !value.is_nan()))
+}
+
+/// The path of an override.
+pub(super) fn path(set: &str) -> &str {
+    set.split_once('=').map_or(set, |(path, _)| path)
+}
+
+/// Whether two lists of overrides set the same paths.
+pub(super) fn same_paths(a: &[String], b: &[String]) -> bool {
+    a.iter().map(|set| path(set)).eq(b.iter().map(|set| path(set)))
+}

@@ -1,0 +1,247 @@
+//! Runs the cells of a plan in parallel, each at most once.
+//!
+//! Stored cells are reused, and several processes may share a store. The number of replications of a point depends only
+//! on that point's own results, so the output is identical for any number of threads or processes.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::AtomicBool;
+
+use gameday_analysis::cell::{Cell, CellName, Fingerprint, strip_checksum, with_checksum};
+use gameday_analysis::metrics::over_replications;
+use gameday_analysis::{Progress, run};
+use language::Loaded;
+use sim_core::order::Order;
+use sim_core::rng::{hash_name, mix};
+
+use super::advise::{CHECK, check_values};
+use super::configurations::Configurations;
+use super::plan::{Plan, Repeat};
+use super::store::{ClaimResult, Record, Store, gather, once};
+
+/// The maximum number of result files. Larger sweeps store runs in batches, because shared file systems are slow with
+/// many small files.
+const FILES_MAX: usize = 4_096;
+
+/// The shard of a study that this process runs. Other processes run the rest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Share {
+    /// The zero-based index of the shard.
+    pub index: usize,
+    /// The total number of shards.
+    pub count: usize,
+}
+
+impl Share {
+    /// A single shard that covers the whole study.
+    pub const ALL: Share = Share { index: 0, count: 1 };
+}
+
+/// A plan with everything that is needed to execute it.
+pub struct Work<'a> {
+    /// The plan to execute.
+    pub plan: &'a Plan,
+    /// The scenarios of the points for [`run`](Work::run). If empty, only stored results are used.
+    pub scenarios: &'a [Loaded],
+    /// The store for finished cells.
+    pub store: &'a dyn Store,
+    /// The receiver of progress reports.
+    pub progress: &'a dyn Progress,
+    /// Ends the work early when it turns true.
+    pub stop: &'a AtomicBool,
+    /// The shard that this process runs.
+    pub share: Share,
+}
+
+/// The values of the plan's metrics in one replication at one point.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Sample {
+    pub(super) values: Vec<f64>,
+    pub(super) digest: u64,
+    pub(super) events: u64,
+}
+
+/// How the work ended.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Finished {
+    /// The study is complete. Holds the samples of each point, in order.
+    Whole(Vec<Vec<Sample>>),
+    /// This many cells are missing, and this process is not the one to run them.
+    Missing(usize),
+    /// The stop flag was set before the study was complete.
+    Stopped,
+}
+
+/// A batch is stored as one line per run, with only the plan's metrics.
+impl Record for Vec<Sample> {
+    fn text(&self) -> String {
+        let line = |Sample { values, digest, events }: &Sample| {
+            values.iter().fold(format!("{digest:016x} {events}"), |line, value| format!("{line} {value}")) + "\n"
+        };
+        with_checksum(self.iter().map(line).collect())
+    }
+
+    fn parse(text: &str) -> Option<Vec<Sample>> {
+        let sample = |line: &str| {
+            let mut words = line.split(' ');
+            let (digest, events) = (u64::from_str_radix(words.next()?, 16).ok()?, words.next()?.parse().ok()?);
+            Some(Sample { values: words.map(|word| word.parse().ok()).collect::<Option<_>>()?, digest, events })
+        };
+        strip_checksum(text)?.lines().map(sample).collect()
+    }
+}
+
+impl Work<'_> {
+    /// Runs this process's shard of the plan.
+    ///
+    /// # Errors
+    ///
+    /// If the store cannot be written.
+    pub fn run(&self) -> io::Result<Finished> {
+        self.run_on(&self.scenarios.to_vec().into())
+    }
+
+    /// As [`run`](Work::run), with `configurations` in place of [`scenarios`](Work::scenarios).
+    ///
+    /// # Errors
+    ///
+    /// If the store cannot be written.
+    pub fn run_on(&self, configurations: &Configurations) -> io::Result<Finished> {
+        let mut samples: Vec<Vec<Sample>> = vec![Vec::new(); self.plan.points.len()];
+        let mut open: Vec<usize> = (0..samples.len()).collect();
+        let mut target = self.plan.repeat.first();
+        let mut missing = 0;
+        while !open.is_empty() {
+            match self.extend(configurations, &mut samples, &open, target)? {
+                Some(elsewhere) => missing += elsewhere,
+                None => return Ok(Finished::Stopped),
+            }
+            // A point with missing replications cannot be judged until another shard has run them.
+            open.retain(|&point| samples[point].len() as u32 == target && !self.is_settled(&samples[point]));
+            target = (target + target.div_ceil(2)).min(self.plan.repeat.most());
+        }
+        Ok(if missing == 0 { Finished::Whole(samples) } else { Finished::Missing(missing) })
+    }
+
+    /// Whether a point has been run often enough.
+    fn is_settled(&self, samples: &[Sample]) -> bool {
+        let Repeat::Until(precision, metrics) = &self.plan.repeat else { return true };
+        let narrow = |&metric: &usize| {
+            let values: Vec<f64> = samples.iter().map(|sample| sample.values[metric]).filter(|v| !v.is_nan()).collect();
+            values.is_empty()
+                || over_replications(&values, &self.plan.metrics[metric].unit).is_some_and(|interval| {
+                    interval.half_width() <= precision.ci_width.fraction() * interval.value.abs()
+                })
+        };
+        samples.len() as u32 >= precision.cap || metrics.iter().all(narrow)
+    }
+
+    /// Runs each of `points` up to `replications`, and returns the number of missing cells that belong to other shards.
+    /// Returns `None` if it was stopped; `samples` then holds the finished replications, without gaps.
+    pub(super) fn extend(
+        &self,
+        configurations: &Configurations,
+        samples: &mut [Vec<Sample>],
+        points: &[usize],
+        replications: u32,
+    ) -> io::Result<Option<usize>> {
+        let left = |&point: &usize| (samples[point].len() as u32..replications).map(move |r| (point, r));
+        let mut wanted: Vec<(usize, u32)> = points.iter().flat_map(left).collect();
+        let is_fixed = matches!(self.plan.repeat, Repeat::Times(_));
+        if is_fixed {
+            // Replication by replication, so that shards get a part of every point.
+            wanted.order_by_key(|(_, replication)| *replication);
+        }
+        self.progress.planned(wanted.len());
+        let size = if is_fixed { wanted.len().div_ceil(FILES_MAX).next_power_of_two() } else { 1 };
+        let batches: Vec<(usize, &[(usize, u32)])> = wanted.chunks(size).enumerate().collect();
+        let all = gather(&batches, |&(number, cells)| {
+            // If the replication count depends on a point's own results, one shard must run all of that point.
+            let number = if is_fixed { number } else { cells[0].0 };
+            let is_mine = !configurations.is_empty() && number % self.share.count == self.share.index;
+            self.batch(configurations, cells, is_mine)
+        })?;
+        let mut missing = 0;
+        let mut stopped = BTreeSet::new();
+        for (got, (_, cells)) in all.into_iter().zip(batches) {
+            let points = cells.iter().map(|(point, _)| *point);
+            match got {
+                ClaimResult::Done(batch) => {
+                    let kept = points.zip(batch).filter(|(point, _)| !stopped.contains(point));
+                    kept.for_each(|(point, sample)| samples[point].push(sample));
+                }
+                ClaimResult::Missing => missing += cells.len(),
+                ClaimResult::Claimed | ClaimResult::Stopped => stopped.extend(points),
+            }
+        }
+        Ok(stopped.is_empty().then_some(missing))
+    }
+
+    /// Loads or runs `cells`. A batch of one cell is stored with all its metrics, so that other studies can reuse it.
+    fn batch(
+        &self,
+        configurations: &Configurations,
+        cells: &[(usize, u32)],
+        is_mine: bool,
+    ) -> io::Result<ClaimResult<Vec<Sample>>> {
+        let name =
+            |&(point, replication): &(usize, u32)| CellName { point: self.plan.points[point].fingerprint, replication };
+        let (shared, is_reused) = ((self.store, self.stop), std::cell::Cell::new(false));
+        let reused = || {
+            is_reused.set(true);
+            self.progress.advanced(cells.len() as f64, 0);
+        };
+        if let [cell] = cells {
+            let mut got = once(shared, name(cell), reused, is_mine.then_some(|| self.cell(configurations, *cell)))?;
+            // A cell from another study may lack replica counts. `merge` has no scenarios, so they must be stored.
+            if let ClaimResult::Done(found) = &mut got
+                && is_reused.get()
+                && !configurations.is_empty()
+                && self.plan.counts_replicas()
+                && found.add_fixed_replicas(&configurations.get(cell.0).scenario)
+                && let Some(_claim) = self.store.claim(name(cell))?
+            {
+                self.store.save(name(cell), &*found)?;
+            }
+            return Ok(got.map(|cell| vec![self.sample(&cell)]));
+        }
+        let metrics = self.plan.metrics.iter().flat_map(|metric| [&metric.kind, &metric.subject, &metric.name]);
+        let runs = cells.iter().map(name).flat_map(|name| [name.point.0, u64::from(name.replication)]);
+        let all = metrics.map(|word| hash_name(word)).chain(runs).fold(0, |hash, word| mix(hash ^ word));
+        let run = || cells.iter().map(|cell| Some(self.sample(&self.cell(configurations, *cell)?))).collect();
+        once(shared, CellName { point: Fingerprint(all), replication: cells[0].1 }, reused, is_mine.then_some(run))
+    }
+
+    /// Runs a cell. Returns `None` if it was stopped.
+    fn cell(&self, configurations: &Configurations, (point, replication): (usize, u32)) -> Option<Cell> {
+        let loaded = &configurations.get(point);
+        if self.plan.metrics.iter().all(|metric| metric.kind != CHECK) {
+            return self.simulate(loaded, replication, false);
+        }
+        // `advise` chooses its own candidates, so one that panics must not end it. That cell has no metrics or events.
+        let panicked = |_| Some(Cell { figures: Vec::new(), digest: 0, events: 0, requests: 0, timeline: Vec::new() });
+        catch_unwind(AssertUnwindSafe(|| self.simulate(loaded, replication, true))).unwrap_or_else(panicked)
+    }
+
+    fn simulate(&self, loaded: &Loaded, replication: u32, with_checks: bool) -> Option<Cell> {
+        let before = std::cell::Cell::new((0.0, 0));
+        let advanced = |share: f64, events: u64| {
+            let (share_before, events_before) = before.replace((share, events));
+            self.progress.advanced(share - share_before, events - events_before);
+        };
+        let (metrics, run) = run::single(&loaded.scenario, &loaded.inputs, replication, self.stop, &advanced)?;
+        let mut cell = Cell::new(metrics, &run, replication);
+        if with_checks && !cell.figures.is_empty() {
+            cell.figures.extend(check_values(&loaded.scenario, &run.replication));
+        }
+        if self.plan.counts_replicas() {
+            cell.add_fixed_replicas(&loaded.scenario);
+        }
+        Some(cell)
+    }
+
+    fn sample(&self, cell: &Cell) -> Sample {
+        Sample { values: cell.values(&self.plan.metrics), digest: cell.digest, events: cell.events }
+    }
+}

@@ -1,0 +1,292 @@
+//! Compares the checks and the harm of variants with those of a baseline.
+//!
+//! Every variant is judged by the checks of all variants, so deleting or loosening a check cannot hide a regression.
+//! That also gives them the same latency threshold, so their harm is comparable.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use gameday_analysis::cell::{Cell, CellName, Fingerprint};
+use gameday_analysis::metrics::harm::SUBJECT_KIND;
+use gameday_analysis::{metrics, run};
+use language::Loaded;
+use language::inputs::Inputs;
+use language::layout::Layout;
+use language::schema::{Expect, Scenario};
+use rayon::iter::{IntoParallelIterator, ParallelIterator};
+use serde::Serialize;
+use sim_core::harm::Harm;
+use sim_core::metric;
+use sim_core::miss::Missed;
+use sim_core::results::{Check, Verdict};
+use sim_core::stats::Interval;
+
+use super::Progress;
+use super::configurations::Configurations;
+use super::store::{Record, Store};
+use super::summary::LEVEL;
+
+/// The most replications from which checks and harm are judged. They are all in memory at once.
+pub const REPLICATIONS_MAX: u32 = 200;
+
+/// The checks of all `configurations` without duplicates, those of the first one first.
+pub fn all_checks(configurations: &Configurations) -> Vec<Expect> {
+    let (mut all, mut previous): (Vec<Expect>, Vec<Expect>) = Default::default();
+    for loaded in configurations.iter() {
+        if loaded.scenario.expect != previous {
+            previous.clone_from(&loaded.scenario.expect);
+            for expect in &previous {
+                if !all.contains(expect) {
+                    all.push(expect.clone());
+                }
+            }
+        }
+    }
+    all
+}
+
+/// Those of `checks` whose workload or metric exists in `scenario`, apart from other scenarios' checks of alerts.
+pub fn applicable(scenario: &Scenario, checks: &[Expect]) -> Vec<Expect> {
+    applicable_with(scenario, &Inputs::default(), checks)
+}
+
+/// Those of `checks` whose workload or metric exists in `scenario`, including those of the alerts in its `inputs`.
+pub fn applicable_with(scenario: &Scenario, inputs: &Inputs, checks: &[Expect]) -> Vec<Expect> {
+    if scenario.expect == checks {
+        return checks.to_vec();
+    }
+    let problems = metrics::expectations(&Scenario { expect: checks.to_vec(), ..scenario.clone() }, inputs);
+    let invalid: BTreeSet<&str> = problems.iter().filter_map(|problem| problem.path.split('.').next()).collect();
+    let applies = |(index, expect): &(usize, &Expect)| {
+        let exists = match &expect.slo {
+            Some(workload) => scenario.workloads.contains_key(workload),
+            None => !invalid.contains(format!("expect[{index}]").as_str()),
+        };
+        exists || scenario.expect.contains(expect)
+    };
+    checks.iter().enumerate().filter(applies).map(|(_, expect)| expect.clone()).collect()
+}
+
+/// The checks and the replications of one variant.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct Observed {
+    /// The results of its checks.
+    pub checks: Vec<Check>,
+    /// Its replications, in order. Empty if they were not kept.
+    pub cells: Vec<Cell>,
+}
+
+impl Observed {
+    /// Creates the value from recorded results.
+    pub fn new(checks: Vec<Check>, cells: Vec<Cell>) -> Observed {
+        Observed { checks, cells }
+    }
+
+    /// Simulates `loaded`, whose fingerprint is `point`, with `checks` in place of its own. `None` if it was stopped.
+    ///
+    /// If those are its own checks, the cells are shared with `store`, so that a study does not simulate them again.
+    ///
+    /// # Errors
+    ///
+    /// If the store cannot be written.
+    pub fn simulate(
+        (loaded, point): (&Loaded, Fingerprint),
+        checks: &[Expect],
+        replications: u32,
+        store: &dyn Store,
+        progress: &dyn Progress,
+        stop: &AtomicBool,
+    ) -> io::Result<Option<Observed>> {
+        let scenario =
+            Scenario { expect: applicable_with(&loaded.scenario, &loaded.inputs, checks), ..loaded.scenario.clone() };
+        let layout = Layout::of(&scenario);
+        let store = if scenario.expect == loaded.scenario.expect { store } else { &() };
+        // Checks need more than a cell holds. The guarantees of a consensus group are checks too.
+        let has_consensus = scenario.components.values().any(|component| component.group().is_some());
+        let has_checks = !scenario.expect.is_empty() || has_consensus || scenario.raft_group().is_some();
+        let replications = replications.min(REPLICATIONS_MAX);
+        progress.planned(replications as usize);
+        let replicate = |replication| {
+            if stop.load(Ordering::Relaxed) {
+                return Ok(None);
+            }
+            let name = CellName { point, replication };
+            let stored = store.load(name).and_then(|text| Cell::parse(&text));
+            if !has_checks && stored.is_some() {
+                progress.advanced(1.0, 0);
+                return Ok(stored.map(|cell| (cell, None)));
+            }
+            let before = std::cell::Cell::new((0.0, 0));
+            let advanced = |share: f64, events: u64| {
+                let (share_before, events_before) = before.replace((share, events));
+                progress.advanced(share - share_before, events - events_before);
+            };
+            let Some((metrics, run)) = run::single(&scenario, &loaded.inputs, replication, stop, &advanced) else {
+                return Ok(None);
+            };
+            let cell = Cell::new(metrics, &run, replication);
+            if stored.is_none() {
+                store.save(name, &cell)?;
+            }
+            Ok(Some((cell, has_checks.then_some(run.replication))))
+        };
+        let all: Vec<io::Result<Option<_>>> = (0..replications).into_par_iter().map(replicate).collect();
+        let (mut cells, mut kept) = (Vec::new(), Vec::new());
+        for result in all {
+            let Some((cell, replication)) = result? else { return Ok(None) };
+            cells.push(cell);
+            kept.extend(replication);
+        }
+        Ok(Some(Observed { checks: metrics::checks(&layout, &kept), cells }))
+    }
+
+    /// The faults and actions that hit nothing in any replication.
+    pub fn missed(&self) -> Vec<Missed> {
+        let metrics = self.cells.iter().flat_map(|cell| &cell.figures);
+        let count = self.cells.len() as f64;
+        Missed::among(&mut metrics.map(|(key, value)| (key.each_ref().map(String::as_str), value / count)))
+    }
+
+    /// Whether the release that produced the cells measured harm.
+    pub fn has_harm(&self) -> bool {
+        self.values(["run", "", metric::INCIDENTS]).iter().any(Option::is_some)
+    }
+
+    /// Whether any replication had an incident.
+    pub fn has_incidents(&self) -> bool {
+        self.values(["run", "", metric::INCIDENTS]).iter().flatten().any(|count| *count > 0.0)
+    }
+
+    /// The metric of this kind, subject and name in each replication.
+    fn values(&self, wanted: [&str; 3]) -> Vec<Option<f64>> {
+        let value = |cell: &Cell| cell.figures.iter().find(|(key, _)| *key == wanted).map(|(_, value)| *value);
+        self.cells.iter().map(value).collect()
+    }
+
+    /// Whether a replication exceeded the simulator's size limit, and so has no metrics.
+    pub fn is_overloaded(&self) -> bool {
+        self.cells.iter().any(|cell| cell.figures.is_empty())
+    }
+}
+
+/// How a check or a kind of harm differs from the baseline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Change {
+    /// A check fails that did not, or there is new harm or clearly more of it.
+    Regression,
+    /// A check that passed is undecided, or harm has doubled without that being significant.
+    Inconclusive,
+    /// A check passes that did not, or harm is gone or clearly less.
+    Improved,
+    /// There is no relevant difference.
+    Unchanged,
+}
+
+/// A check in the baseline and in a variant. It is `None` where it could not be evaluated.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct CheckChange {
+    /// Its result in the baseline.
+    pub baseline: Option<Check>,
+    /// Its result in the variant.
+    pub other: Option<Check>,
+    /// How the check changed.
+    pub change: Change,
+}
+
+/// The mean size per replication of one kind of harm, in the baseline and in a variant.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct HarmChange {
+    /// The metric: a [`Harm::metric`], or the number of unrecovered incidents.
+    pub metric: &'static str,
+    /// The harmed component or workload. `None` for the total of the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
+    /// The size in the baseline.
+    pub baseline: f64,
+    /// The size in the variant.
+    pub other: f64,
+    /// How the harm changed.
+    pub change: Change,
+}
+
+/// Compares every check that either side has.
+pub fn checks(baseline: &Observed, other: &Observed) -> Vec<CheckChange> {
+    fn key(check: &Check) -> [&str; 3] {
+        [&check.figure, &check.demand, &check.during]
+    }
+    // In reverse, so that the first of two equal checks wins.
+    let [before, after] = [baseline, other]
+        .map(|side| side.checks.iter().rev().map(|check| (key(check), check)).collect::<BTreeMap<_, _>>());
+    let added = other.checks.iter().filter(|check| !before.contains_key(&key(check)));
+    let compare = |check: &Check| {
+        let [baseline, other] = [&before, &after].map(|side| side.get(&key(check)).map(|found| (*found).clone()));
+        // A consistency guarantee is listed only when it is violated.
+        let absent = check.guarantees_of().map(|_| Verdict::Pass);
+        let verdict = |side: &Option<Check>| side.as_ref().map(|check| check.verdict).or(absent);
+        let value = |side: &Option<Check>| side.as_ref().and_then(|check| check.value);
+        let change = match (verdict(&baseline), verdict(&other)) {
+            (_, Some(_)) if check.figure == metric::RESILIENCE_SCORE && value(&other).is_none() => Change::Inconclusive,
+            // Any fall of a score that is too low is a regression. The margin is for its rounding in a results folder.
+            (Some(Verdict::Fail), Some(Verdict::Fail))
+                if check.figure == metric::RESILIENCE_SCORE
+                    && value(&other).map(|score| score + 0.01) < value(&baseline) =>
+            {
+                Change::Regression
+            }
+            (before, after) if before == after => Change::Unchanged,
+            // An earlier release may have judged the same value differently.
+            (Some(Verdict::Inconclusive), _) if value(&baseline).is_some() && value(&baseline) == value(&other) => {
+                Change::Unchanged
+            }
+            (_, Some(Verdict::Fail)) => Change::Regression,
+            (Some(Verdict::Pass), _) => Change::Inconclusive,
+            (Some(_), Some(Verdict::Pass)) => Change::Improved,
+            _ => Change::Unchanged,
+        };
+        CheckChange { baseline, other, change }
+    };
+    baseline.checks.iter().chain(added).map(compare).collect()
+}
+
+/// Compares each kind of harm that either side has, in the replications in which both measured it. A relative change of
+/// at most `margin` does not count. A regression of one subject is listed too if the total hides it.
+pub fn harm(baseline: &Observed, other: &Observed, margin: f64) -> Vec<HarmChange> {
+    let compare = |metric: &'static str, subject: Option<&str>| {
+        let key = subject.map_or(["run", "", metric], |subject| [SUBJECT_KIND, subject, metric]);
+        let pairs = baseline.values(key).into_iter().zip(other.values(key)).filter_map(|(a, b)| a.zip(b));
+        let (a, b): (Vec<f64>, Vec<f64>) = pairs.unzip();
+        let [before, after] = [&a, &b].map(|values| values.iter().sum::<f64>() / values.len().max(1) as f64);
+        let interval = Interval::paired(&b, &a, LEVEL);
+        // One pair has no interval, so only a doubling counts.
+        let is_more = interval.map_or(after >= 2.0 * before, |interval| interval.low > 0.0);
+        let is_less = interval.map_or(before >= 2.0 * after, |interval| interval.high < 0.0);
+        let change = if before == 0.0 || (is_more && after > before * (1.0 + margin)) {
+            Change::Regression
+        } else if after == 0.0 || (is_less && after < before * (1.0 - margin)) {
+            Change::Improved
+        } else if !is_more && after >= 2.0 * before {
+            Change::Inconclusive
+        } else {
+            Change::Unchanged
+        };
+        let subject = subject.map(str::to_owned);
+        (before + after > 0.0).then_some(HarmChange { metric, subject, baseline: before, other: after, change })
+    };
+    let mut changes = Vec::new();
+    for metric in Harm::ALL.iter().map(|harm| harm.metric()).chain([metric::INCIDENTS_UNRECOVERED]) {
+        let Some(total) = compare(metric, None) else { continue };
+        let is_hidden = total.change != Change::Regression;
+        changes.push(total);
+        let keys = other.cells.iter().take(1).flat_map(|cell| &cell.figures).map(|(key, _)| key);
+        let subjects = keys.filter(|[kind, _, name]| is_hidden && kind == SUBJECT_KIND && name == metric);
+        let each = subjects.filter_map(|[_, subject, _]| compare(metric, Some(subject)));
+        changes.extend(each.filter(|harm| harm.change == Change::Regression));
+    }
+    changes
+}

@@ -1,0 +1,60 @@
+//! Studies: parameter sweeps, paired comparisons, tuning and mitigation search, with confidence intervals.
+//!
+//! ```text
+//! file, arguments ──▶ request ──▶ prepare ──▶ plan ──▶ execute ──▶ analyse ──▶ results
+//!                                  (design, constraint)  (cell)
+//! ```
+//!
+//! All points see identical traffic (common random numbers): a given replication has the same seed at every point, so
+//! differences are paired. Each replication at a point is a [`Cell`]. Cells are independent, named by their content and
+//! kept in a [`Store`], so a study can be stopped, sharded and resumed without changing its results.
+
+mod advise;
+mod analyse;
+mod configurations;
+mod constraint;
+mod design;
+mod execute;
+mod factor;
+pub mod gate;
+mod objectives;
+mod plan;
+mod prepare;
+mod quantity;
+mod request;
+mod resolve;
+mod schema;
+mod sobol;
+mod store;
+mod summary;
+mod tune;
+mod variants;
+
+pub use advise::{
+    Advice, Candidates, CheckResult, ExtraCost, INDIFFERENCE, Mitigation, Outcome, Reason, Recommendation, Rejection,
+    Shift, Standing,
+};
+pub use analyse::{across, across_metrics, analyse, analyse_with_summaries};
+pub use configurations::Configurations;
+pub use execute::{Finished, Sample, Share, Work};
+pub use factor::{Factor, Level, split_outside};
+pub use gameday_analysis::Progress;
+pub use gameday_analysis::cell::{Cell, CellName, Fingerprint};
+pub use objectives::{Goal, Limit};
+pub use plan::{Plan, PlannedPoint, Repeat};
+pub use prepare::{Prepared, Study};
+pub use request::{MARGIN, Request, Variant};
+pub use schema::{Design, Precision, Replications, WarmUp};
+pub use store::{Claim, ClaimResult, Record, Store, gather, once};
+pub use summary::Summary;
+pub use tune::{Search, Tuned, tune, tune_on};
+pub use variants::variants;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `ClaimResult`")]
+pub use self::ClaimResult as Got;
+#[doc(hidden)]
+#[deprecated(note = "renamed to `Mitigation`")]
+pub use self::Mitigation as Cure;
+#[doc(hidden)]
+pub use self::Record as Piece;

@@ -1,0 +1,96 @@
+//! "Did you mean" suggestions: the known name closest to a misspelt one, or the place where a feature is configured.
+
+/// The maximum number of known names that a message lists.
+const LISTED_MAX: usize = 24;
+
+/// Hints for features that are configured elsewhere, by substrings of the names that users are likely to try.
+const ELSEWHERE: &[(&[&str], &str)] = &[
+    (&["breaker", "bulkhead"], "use a call policy: CircuitBreaker(), Bulkhead(at_once: 25)"),
+    (&["retrybudget"], "set a budget on the retry policy: Retry(budget: Share(\"20%\"))"),
+    (&["ratelimit", "tokenbucket"], "use a call policy: RateLimit(by: TokenBucket(rate: \"100/s\"))"),
+    (
+        &["maxconn", "healthcheck", "timeoutqueue"],
+        "set `proxy: (maxconn: 10, queue_timeout: \"5s\", check: (inter: \"2s\", fall: 3, rise: 2))` on the \
+             service",
+    ),
+    (&["prompt", "output"], "set token counts on the workload: `prompt: (mean: 1000, cv: 1)` and `output`"),
+    (&["loadshed"], "set `shedding: CoDel()` on the service"),
+    (&["fallback"], "use a step: Fallback(of: [(to: \"prices\"), (to: \"old prices\")])"),
+    (
+        &["cache", "semaphore", "mutex"],
+        "define a Cache or a Lock in `components`, and add the step Use(of: \"NAME\", steps: […])",
+    ),
+    (
+        &["connectionpool", "hikari"],
+        "define a Pool in `components`, and wrap the calls in Use(of: \"NAME\", steps: […])",
+    ),
+    (
+        &["publish", "consume", "enqueue", "topic", "broker", "kafka"],
+        "define a Queue in `components`, and publish asynchronously with the step Use(of: \"NAME\")",
+    ),
+];
+
+/// The candidate nearest to `name` by case-insensitive Damerau-Levenshtein distance, if it is near enough for `name` to
+/// be a typo. The first candidate wins a tie.
+pub fn closest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let wanted = name.to_lowercase();
+    let limit = (wanted.chars().count() / 3).max(1);
+    candidates
+        .into_iter()
+        .map(|candidate| (strsim::damerau_levenshtein(&wanted, &candidate.to_lowercase()), candidate))
+        .filter(|(distance, _)| *distance <= limit)
+        .min_by_key(|(distance, _)| *distance)
+        .map(|(_, candidate)| candidate)
+}
+
+/// A help line for an unknown variant or field, with a hint if that feature is configured elsewhere.
+pub fn unknown_name_help<'a>(name: &str, known: impl IntoIterator<Item = &'a str> + Clone) -> String {
+    let plain: String = name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
+    let elsewhere = ELSEWHERE.iter().find(|(parts, _)| parts.iter().any(|part| plain.contains(part)));
+    match elsewhere.filter(|_| closest(name, known.clone()).is_none()) {
+        Some((_, instead)) => format!("{instead}; {}", did_you_mean(name, known)),
+        None => did_you_mean(name, known),
+    }
+}
+
+/// A help line for an unknown `name`: ``did you mean `timeout`? (known: name, workers, timeout)``.
+pub fn did_you_mean<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+    let known: Vec<&str> = known.into_iter().collect();
+    let mut list = known.iter().take(LISTED_MAX).copied().collect::<Vec<_>>().join(", ");
+    if known.len() > LISTED_MAX {
+        list.push_str(", …");
+    }
+    match closest(name, known.iter().copied()) {
+        Some(near) => format!("did you mean `{near}`? (known: {list})"),
+        None if known.is_empty() => "none are defined".to_owned(),
+        None => format!("known: {list}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn typos_get_a_suggestion_and_unrelated_names_do_not() {
+        let known = ["name", "workers", "timeout"];
+        assert_eq!(closest("tiemout", known), Some("timeout"));
+        assert_eq!(closest("Timeout", known), Some("timeout"));
+        assert_eq!(closest("nam", known), Some("name"));
+        assert_eq!(closest("replicas", known), None);
+        assert_eq!(closest("", known), None);
+        assert_eq!(did_you_mean("x", known), "known: name, workers, timeout");
+    }
+
+    #[test]
+    fn help_points_to_features_that_are_configured_elsewhere() {
+        let known = ["Timeout", "Retry"];
+        for (name, help) in [
+            ("load_shedding", "set `shedding: CoDel()` on the service; known: Timeout, Retry"),
+            ("Rerty", "did you mean `Retry`? (known: Timeout, Retry)"),
+            ("Patience", "known: Timeout, Retry"),
+        ] {
+            assert_eq!(unknown_name_help(name, known), help);
+        }
+    }
+}

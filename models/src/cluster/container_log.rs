@@ -1,0 +1,145 @@
+//! The container templates of each service, and the statistics of their containers over time.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use gameday_algorithms::ids::{FaultId, ReplicaSetId, ServiceId};
+use gameday_algorithms::pod::container::ContainerTemplate;
+use gameday_algorithms::self_healing::Cause;
+use sim_core::{Bytes, Cores, Time};
+
+use super::containers::MAIN;
+use crate::cpu::CpuUsage;
+
+/// The statistics of one container of a service's pods, over one sampling interval.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct ContainerStats {
+    /// The number of container restarts.
+    pub restarts: u64,
+    /// The cause of the latest of those restarts.
+    pub cause: Option<Cause>,
+    /// Requests that this proxy refused while starting, although the main container listened.
+    pub refused_starting: u64,
+    /// Requests that this proxy refused or reset in a terminating pod, although the main container was still serving.
+    pub failed_stopping: u64,
+    /// Outgoing calls of the main container that failed because this sidecar did not listen.
+    pub refused_egress: u64,
+    /// Startups of the main container that failed because this proxy did not listen yet.
+    pub failed_startups: u64,
+    /// The pods in which this container held up the main container or the pod's readiness at the end of the interval.
+    pub blocking: u64,
+    /// The requests that this proxy held at the end of the interval.
+    pub held: u64,
+    /// CPU statistics. Those of the main container are in [`World::cpu_history`](crate::world::World::cpu_history).
+    pub cpu: CpuUsage,
+}
+
+impl ContainerStats {
+    /// Adds the statistics of a later interval. Levels become their maximum.
+    #[must_use]
+    pub fn plus(self, later: ContainerStats) -> ContainerStats {
+        ContainerStats {
+            restarts: self.restarts + later.restarts,
+            cause: later.cause.or(self.cause),
+            refused_starting: self.refused_starting + later.refused_starting,
+            failed_stopping: self.failed_stopping + later.failed_stopping,
+            refused_egress: self.refused_egress + later.refused_egress,
+            failed_startups: self.failed_startups + later.failed_startups,
+            blocking: self.blocking.max(later.blocking),
+            held: self.held.max(later.held),
+            cpu: self.cpu.plus(later.cpu),
+        }
+    }
+}
+
+/// One container of one pod, as kube-state-metrics and cAdvisor report it.
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct ContainerStatus<'a> {
+    /// The pod's replica set.
+    pub replica_set: ReplicaSetId,
+    /// The pod's number in its replica set.
+    pub serial: u32,
+    /// The container's name. `None` for the main container.
+    pub name: Option<&'a str>,
+    /// Whether it is an init container or a native sidecar.
+    pub is_init: bool,
+    /// Its restart count.
+    pub restarts: u32,
+    /// Its cumulative CPU statistics, if it is running and is not the main container.
+    pub cpu: Option<CpuUsage>,
+}
+
+/// The name and requests of a main container, and the other containers of its pods.
+#[derive(Clone, Debug)]
+pub(super) struct PodLayout {
+    pub(super) name: String,
+    pub(super) cpu: Option<Cores>,
+    pub(super) memory: Option<Bytes>,
+    pub(super) others: Vec<Arc<ContainerTemplate>>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ContainerLog {
+    layouts: BTreeMap<ServiceId, PodLayout>,
+    /// The containers that faults are aimed at.
+    targets: BTreeMap<FaultId, String>,
+    open: BTreeMap<(ServiceId, u8), ContainerStats>,
+    closed: Vec<(Time, ServiceId, u8, ContainerStats)>,
+}
+
+impl ContainerLog {
+    pub(super) fn set_layout(&mut self, service: ServiceId, layout: PodLayout) {
+        self.layouts.insert(service, layout);
+    }
+
+    pub(super) fn layout(&self, service: ServiceId) -> Option<&PodLayout> {
+        self.layouts.get(&service)
+    }
+
+    /// The containers of a service's pods, apart from the main one.
+    pub(super) fn others(&self, service: ServiceId) -> &[Arc<ContainerTemplate>] {
+        self.layout(service).map_or(&[], |layout| &layout.others)
+    }
+
+    pub(super) fn set_target(&mut self, fault: FaultId, container: &str) {
+        self.targets.insert(fault, container.to_owned());
+    }
+
+    /// The container that a fault affects in a service's pods, if they have it.
+    pub(super) fn target(&self, fault: FaultId, service: ServiceId) -> Option<u8> {
+        let Some(wanted) = self.targets.get(&fault) else { return Some(MAIN) };
+        let layout = self.layout(service)?;
+        let mut names = std::iter::once(&layout.name).chain(layout.others.iter().map(|other| &other.name));
+        names.position(|name| name == wanted).map(|index| index as u8)
+    }
+
+    /// Changes the statistics of the current interval. They are kept only for pods with several containers.
+    pub(super) fn count(&mut self, service: ServiceId, container: u8, change: impl FnOnce(&mut ContainerStats)) {
+        if !self.others(service).is_empty() {
+            change(self.open.entry((service, container)).or_default());
+        }
+    }
+
+    /// Ends the current interval at `now`.
+    pub(super) fn close(&mut self, now: Time) {
+        if !self.open.is_empty() {
+            let open = std::mem::take(&mut self.open);
+            self.closed.extend(Self::entries(&open, now));
+        }
+    }
+
+    /// All intervals, including the current one as if it ended at `now`.
+    pub(super) fn history(&self, now: Time) -> impl Iterator<Item = (Time, ServiceId, u8, ContainerStats)> {
+        self.closed.iter().copied().chain(Self::entries(&self.open, now))
+    }
+
+    fn entries(
+        open: &BTreeMap<(ServiceId, u8), ContainerStats>,
+        now: Time,
+    ) -> impl Iterator<Item = (Time, ServiceId, u8, ContainerStats)> {
+        let changed = open.iter().filter(|(_, stats)| **stats != ContainerStats::default());
+        changed.map(move |(&(service, container), &stats)| (now, service, container, stats))
+    }
+}

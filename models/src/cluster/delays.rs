@@ -1,0 +1,77 @@
+//! Records the commands that the control plane was slow to apply, as it is without a leader or under overload.
+
+use gameday_algorithms::ids::{FaultId, ServiceId};
+use gameday_algorithms::place::NodeId;
+use sim_core::{SimDuration, Time};
+
+use super::{Cluster, Command, ControlPlane};
+use crate::world::World;
+
+/// A command is delayed if it takes this much longer than configured. An election takes a few seconds.
+const DELAY_MIN: SimDuration = SimDuration::from_secs(30);
+
+/// A command that waited for the control plane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DelayedCommand {
+    /// The command.
+    pub command: Command,
+    /// The service whose pods or traffic it changes. `None` for nodes and operator actions.
+    pub service: Option<ServiceId>,
+    /// The node of the pod that it deletes.
+    pub node: Option<NodeId>,
+    /// When a controller or an operator issued it.
+    pub issued: Time,
+    /// When it was applied, if it was.
+    pub applied: Option<Time>,
+}
+
+impl Cluster {
+    /// The record of a command that has not been applied by `now`, if that is a delay.
+    fn delay_of(&self, command: Command, issued: Time, now: Time) -> Option<DelayedCommand> {
+        let configured = match self.settings.control_plane {
+            ControlPlane::After(delay) => delay,
+            ControlPlane::Agreed(_) => SimDuration::ZERO,
+        };
+        if now.since(issued).saturating_sub(configured) < DELAY_MIN {
+            return None;
+        }
+        let replica_set = match command {
+            Command::Scale { replica_set, .. }
+            | Command::Create { replica_set }
+            | Command::Resize { replica_set, .. } => Some(replica_set),
+            Command::Release { release } | Command::Route { release, .. } => Some(self[release].replica_set),
+            Command::Bind { pod, .. } | Command::Delete { pod, .. } => self.pod(pod).map(|pod| pod.replica_set),
+            Command::AddNodes { .. } | Command::RemoveNode { .. } | Command::Act { .. } | Command::Undo { .. } => None,
+        };
+        let node =
+            if let Command::Delete { pod, .. } = command { self.pod(pod).and_then(|pod| pod.node) } else { None };
+        Some(DelayedCommand { command, service: replica_set.map(|id| self[id].service), node, issued, applied: None })
+    }
+
+    /// Records a command that is about to be applied, if it was delayed.
+    pub(super) fn note_delay(&mut self, command: Command, issued: Time, now: Time) {
+        let delayed = self.delay_of(command, issued, now);
+        self.delayed.extend(delayed.map(|delayed| DelayedCommand { applied: Some(now), ..delayed }));
+    }
+}
+
+impl World {
+    /// The commands that have waited at least 30 s for the control plane by `now`, including those that still wait.
+    pub fn delayed_commands(&self, now: Time) -> Vec<DelayedCommand> {
+        let cluster = &self.cluster;
+        let commits = cluster.gitops.waiting_commits(false);
+        let waiting = cluster.commands.iter().map(|issued| (issued.command, issued.at)).chain(commits);
+        let waiting = waiting.filter_map(|(command, at)| cluster.delay_of(command, at, now));
+        cluster.delayed.iter().copied().chain(waiting).collect()
+    }
+
+    /// The operator actions that wait for the control plane or for a GitOps controller.
+    pub fn pending_actions(&self) -> impl Iterator<Item = FaultId> {
+        let issued = self.cluster.commands.iter().filter_map(|issued| match issued.command {
+            Command::Act { action } => Some(action),
+            _ => None,
+        });
+        issued.chain(self.cluster.gitops.waiting_actions())
+    }
+}

@@ -1,0 +1,178 @@
+//! Node drains: cordons a node, evicts its pods as disruption budgets allow, and optionally removes it.
+//!
+//! As in `kubectl drain`, an eviction that a budget blocks is retried after a delay.
+
+use gameday_algorithms::cluster_autoscaler::LONG_TERMINATING_EXTRA;
+use gameday_algorithms::ids::{PodId, ReplicaSetId};
+use gameday_algorithms::place::NodeId;
+use gameday_algorithms::pod::budget::{BudgetStatus, Guarded};
+use gameday_algorithms::self_healing::{Action, Affected, Cause, Incident, Recovery};
+use sim_core::sim::Cx;
+use sim_core::{SimDuration, Time};
+
+use super::{Cluster, RefusedEvictions, ReplicaSet, Unready};
+use crate::service::ServiceId;
+use crate::world::{Event, Fact, World};
+
+/// The delay before `kubectl drain` retries a refused eviction.
+pub(super) const RETRY: SimDuration = SimDuration::from_secs(5);
+
+impl World {
+    /// Lets drains evict the unready pods of a service whatever its disruption budget says, as
+    /// `unhealthyPodEvictionPolicy: AlwaysAllow` does.
+    pub fn allow_unready_evictions(&mut self, service: ServiceId) {
+        self.cluster.evict_unready.push(service);
+    }
+
+    /// The periods in which disruption budgets refused evictions, in order of their start.
+    pub fn refused_evictions(&self) -> &[RefusedEvictions] {
+        self.cluster.refusals.periods()
+    }
+
+    /// The replica set of each pod that is not ready, with the reason. Terminating pods count only if they belong to a
+    /// StatefulSet and their node is down.
+    pub fn unready_pods(&self) -> impl Iterator<Item = (ReplicaSetId, Unready)> {
+        self.cluster.unready_pods(&self.servers)
+    }
+
+    /// Cordons a node and starts to evict its pods.
+    pub(crate) fn drain(&mut self, cx: &mut Cx<'_, World>, id: NodeId, cause: Cause) {
+        let node = self.cluster.node(id);
+        (node.cordoned, node.was_disrupted) = (true, true);
+        self.cluster.cordon(cx, id, true);
+        let node = self.cluster.node(id);
+        let incident = Incident { affected: Affected::Node(id), cause, action: Action::Drain, since: cx.now };
+        node.drain.get_or_insert(incident);
+        self.continue_drain(cx, id);
+    }
+
+    /// Requests the eviction of the pods that remain on a draining node.
+    pub(crate) fn continue_drain(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        let Some(incident) = self.cluster.node(id).drain else { return };
+        let mut refused = false;
+        for pod in self.cluster.node(id).pods.clone() {
+            let record = &self.cluster.pods[pod];
+            if record.deleting.is_some() || record.marked {
+                continue;
+            }
+            let (replica_set, phase, ready) = (record.replica_set, record.phase, record.ready);
+            let (service, budget) = (self.cluster.replica_sets[replica_set].service, self.cluster.budget(replica_set));
+            let is_exempt = !ready && self.cluster.evict_unready.contains(&service);
+            if let Some(budget) = budget.filter(|budget| !is_exempt && !{ *budget }.evict(phase, ready)) {
+                refused = true;
+                let unready = self.cluster.main_unready(&self.servers, service);
+                self.cluster.refusals.refuse(cx.now, id, service, budget, unready);
+            } else {
+                self.cluster.refusals.allow(cx.now, service);
+                self.mark_for_deletion(cx, pod, Some(incident.cause));
+            }
+        }
+        self.drain_done(cx, id);
+        let node = self.cluster.node(id);
+        // A node that is being removed is checked again, in case its terminating pods never finish.
+        if node.drain.is_some() && (refused || node.leaving.is_some()) {
+            cx.after(RETRY, Event::Drain(id));
+        }
+    }
+
+    /// Completes the drain of a node if it has no pods left to wait for.
+    pub(crate) fn drain_done(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        let has_only_stuck_pods = self.cluster.has_only_stuck_pods(cx.now, id);
+        let node = self.cluster.node(id);
+        if (node.pods.is_empty() || has_only_stuck_pods)
+            && let Some(incident) = node.drain.take()
+        {
+            cx.emit(Fact::Recovered(Recovery { incident, success: true, took: cx.now.since(incident.since) }));
+            self.remove_if_scaled_down(cx, id);
+        }
+    }
+
+    /// Makes a node schedulable again.
+    pub(crate) fn uncordon(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        let node = self.cluster.node(id);
+        let is_leaving = node.leaving.is_some() || node.drain.is_some_and(|drain| drain.cause == Cause::Reclaimed);
+        if node.removed || is_leaving {
+            return;
+        }
+        let node = self.cluster.node(id);
+        node.cordoned = false;
+        if let Some(incident) = node.drain.take() {
+            cx.emit(Fact::Recovered(Recovery { incident, success: false, took: cx.now.since(incident.since) }));
+        }
+        self.cluster.cordon(cx, id, false);
+        self.schedule(cx);
+    }
+
+    /// Reclaims a node for the cloud provider: drains it during the notice period, and then removes it.
+    pub(crate) fn reclaim(&mut self, cx: &mut Cx<'_, World>, id: NodeId, notice: SimDuration) {
+        self.drain(cx, id, Cause::Reclaimed);
+        cx.after(notice, Event::Remove(id));
+    }
+
+    /// Removes a node from the cluster, and kills the pods that are still on it.
+    pub(crate) fn remove_node(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        let node = self.cluster.node(id);
+        if node.removed {
+            return;
+        }
+        let drain = node.drain.take();
+        if let Some(incident) = drain {
+            let success = node.pods.is_empty();
+            cx.emit(Fact::Recovered(Recovery { incident, success, took: cx.now.since(incident.since) }));
+        }
+        let cause = drain.map_or(Cause::NodeLost, |incident| incident.cause);
+        self.cluster.node_recovered(cx, id, false);
+        self.cluster.retire(cx.now, id);
+        if let Some(scheduler) = &mut self.cluster.scheduler {
+            scheduler.remove_node(cx.now, id);
+        }
+        for pod in self.cluster.node(id).pods.clone() {
+            if self.cluster.nodes[id].alive {
+                self.cluster.strand_volume(pod, id);
+            }
+            self.end_containers(cx, pod, None);
+            self.delete_pod(cx, pod, Some(cause));
+            // On a node that is down, it would otherwise wait for the kubelet.
+            if self.cluster.pods.get(pod).is_some() {
+                self.remove_pod(cx, pod);
+            }
+        }
+        self.schedule(cx);
+    }
+}
+
+impl Cluster {
+    /// Whether all pods on a node that is being removed are so far past their grace period that the removal stops
+    /// waiting. This happens if the kubelet is dead.
+    fn has_only_stuck_pods(&self, now: Time, id: NodeId) -> bool {
+        let is_over = |pod: &PodId| {
+            let record = &self.pods[*pod];
+            let grace = self.replica_sets[record.replica_set].template.termination.grace_period;
+            record.deleting.is_some_and(|since| since + grace + LONG_TERMINATING_EXTRA < now)
+        };
+        let node = &self.nodes[id];
+        node.leaving.is_some() && node.pods.iter().all(is_over)
+    }
+
+    /// Marks a node as unschedulable or schedulable in the scheduler.
+    fn cordon(&mut self, cx: &mut Cx<'_, World>, id: NodeId, cordoned: bool) {
+        if let Some(scheduler) = &mut self.scheduler {
+            scheduler.set_cordoned(cx.now, id, cordoned);
+        }
+    }
+
+    /// Returns the status of the disruption budget, if any, that a replica set shares with the other sets of its
+    /// service.
+    pub(crate) fn budget(&self, id: ReplicaSetId) -> Option<BudgetStatus> {
+        let ReplicaSet { service, template, .. } = &self.replica_sets[id];
+        let budget = template.budget?;
+        let all = || self.replica_sets.iter().filter(|other| other.service == *service);
+        let healthy = |pod: &&PodId| {
+            let record = &self.pods[**pod];
+            record.ready && record.deleting.is_none() && !record.marked
+        };
+        let healthy = all().flat_map(|set| &set.pods).filter(healthy).count() as u32;
+        let scales: Vec<u32> = all().map(|set| set.desired).collect();
+        Some(budget.status(&Guarded { pods: all().map(|set| set.active).sum(), healthy, scales: &scales }))
+    }
+}

@@ -1,0 +1,331 @@
+//! Runs [GitOps controllers](gameday_algorithms::gitops): tracks what Git and the cluster hold, and reverts the differences.
+//!
+//! Releases of a schedule, a pipeline or a fault are commits. So are operator actions that say so. Other actions,
+//! autoscalers, and rollouts that undo themselves as `kubectl rollout undo` does change only the cluster.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use gameday_algorithms::gitops::{Backoff, ChangeRoute, Drift, GitOps, Reverted};
+use gameday_algorithms::ids::{FaultId, InjectionId, ReleaseId, ReplicaSetId, ServiceId};
+use sim_core::Time;
+use sim_core::sim::Cx;
+
+use super::Command;
+use crate::world::{Subsystem, World};
+
+/// Marks the timer of a poll. The rest of a token is the service.
+const POLL: u64 = 1 << 32;
+
+/// The GitOps controllers of all services.
+#[derive(Clone, Default)]
+pub(super) struct Controllers {
+    applications: BTreeMap<ServiceId, Application>,
+    /// The operator actions that change a managed service.
+    actions: BTreeMap<FaultId, (ServiceId, ChangeRoute)>,
+    reverted: Vec<Reverted>,
+}
+
+#[derive(Clone)]
+struct Application {
+    settings: GitOps,
+    /// The replica count in Git of each group. Empty if the manifests set none.
+    replicas: Vec<(ReplicaSetId, u32)>,
+    /// The release of the version in Git. For the initial version, that is a release which returns to it.
+    release: Option<ReleaseId>,
+    has_other_version: bool,
+    /// The `Set` actions that were made in the cluster.
+    edits: Vec<(FaultId, InjectionId)>,
+    /// The commits since the last poll.
+    commits: Vec<Commit>,
+    /// The polled commits that are not applied yet, oldest first, each with the time of its poll.
+    polled: VecDeque<(Commit, Time)>,
+    /// Whether a committed action is on its way through the control plane.
+    is_applying: bool,
+    backoff: Backoff,
+    is_heal_scheduled: bool,
+    is_suspended: bool,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Commit {
+    Release(ReleaseId),
+    Action(FaultId),
+}
+
+impl Commit {
+    fn command(self) -> Command {
+        match self {
+            Commit::Release(release) => Command::Release { release },
+            Commit::Action(action) => Command::Act { action },
+        }
+    }
+}
+
+impl Application {
+    fn unapplied(&self) -> impl Iterator<Item = Commit> {
+        self.polled.iter().map(|(commit, _)| *commit).chain(self.commits.iter().copied())
+    }
+
+    /// Whether a release was polled and is not applied yet.
+    fn has_waiting_release(&self) -> bool {
+        self.polled.iter().any(|(commit, _)| matches!(commit, Commit::Release(_)))
+    }
+}
+
+impl Controllers {
+    /// The commits that wait behind a committed action, or for a suspended controller, and since when.
+    pub(super) fn waiting_commits(&self, is_suspended: bool) -> impl Iterator<Item = (Command, Time)> {
+        let applications = self.applications.values().filter(move |app| app.is_suspended == is_suspended);
+        applications.flat_map(|app| &app.polled).map(|(commit, at)| (commit.command(), *at))
+    }
+
+    /// The committed actions that have not been sent to the control plane.
+    pub(super) fn waiting_actions(&self) -> impl Iterator<Item = FaultId> {
+        self.applications.values().flat_map(Application::unapplied).filter_map(|commit| match commit {
+            Commit::Action(action) => Some(action),
+            Commit::Release(_) => None,
+        })
+    }
+}
+
+impl World {
+    /// Puts a service under a GitOps controller. Git sets its replica counts only if `settings.replicas` is true.
+    ///
+    /// Call this after adding the service's releases, and before the world starts. The controller can return to the
+    /// initial version only if one of these releases does.
+    pub fn set_gitops(&mut self, service: ServiceId, settings: GitOps) {
+        let groups = self.cluster.replica_sets.entries().filter(|(_, set)| set.service == service && set.version == 0);
+        let mut replicas: Vec<(ReplicaSetId, u32)> = groups.map(|(id, set)| (id, set.desired)).collect();
+        let is_initial = |set: ReplicaSetId| replicas.iter().any(|(initial, _)| *initial == set);
+        let release = self.cluster.releases.entries().find(|(_, release)| is_initial(release.replica_set));
+        let release = release.map(|(id, _)| id);
+        replicas.retain(|_| settings.replicas == Some(true));
+        let application = Application {
+            settings,
+            replicas,
+            release,
+            has_other_version: false,
+            edits: Vec::new(),
+            commits: Vec::new(),
+            polled: VecDeque::new(),
+            is_applying: false,
+            backoff: Backoff::default(),
+            is_heal_scheduled: false,
+            is_suspended: false,
+        };
+        self.cluster.gitops.applications.insert(service, application);
+    }
+
+    /// Sets how an operator action changes a service that has a GitOps controller.
+    pub fn set_change_route(&mut self, action: FaultId, service: ServiceId, route: ChangeRoute) {
+        assert!(self.cluster.gitops.applications.contains_key(&service), "the service has a GitOps controller");
+        self.cluster.gitops.actions.insert(action, (service, route));
+    }
+
+    /// The changes that GitOps controllers have reverted so far.
+    pub fn gitops_reverts(&self) -> &[Reverted] {
+        &self.cluster.gitops.reverted
+    }
+
+    /// The services whose GitOps controller is about to revert a change.
+    pub fn pending_gitops_reverts(&self) -> impl Iterator<Item = ServiceId> {
+        let applications = self.cluster.gitops.applications.iter();
+        applications.filter(|(_, app)| app.is_heal_scheduled && !app.is_suspended).map(|(service, _)| *service)
+    }
+
+    /// The commits that a suspended GitOps controller does not apply, each with the time at which it would have.
+    pub fn suspended_commits(&self) -> impl Iterator<Item = (Command, Time)> {
+        self.cluster.gitops.waiting_commits(true)
+    }
+
+    fn application(&mut self, service: ServiceId) -> &mut Application {
+        self.cluster.gitops.applications.get_mut(&service).expect("the service has a GitOps controller")
+    }
+
+    fn service_of_release(&self, release: ReleaseId) -> ServiceId {
+        self.cluster[self.cluster[release].replica_set].service
+    }
+
+    /// Starts a release, or commits it if its service has a GitOps controller.
+    pub(crate) fn publish_release(&mut self, cx: &mut Cx<'_, World>, release: ReleaseId) {
+        let service = self.service_of_release(release);
+        if !self.cluster.gitops.applications.contains_key(&service) {
+            self.release(cx, release);
+        } else if self.cluster[release].is_migrating {
+            self.deploy_managed(cx, service, release);
+            self.watch_for_drift(cx, service);
+        } else {
+            self.commit_to_git(cx, service, Commit::Release(release));
+        }
+    }
+
+    /// Whether a release is committed, but not applied yet.
+    pub(crate) fn awaits_poll(&self, release: ReleaseId) -> bool {
+        let application = self.cluster.gitops.applications.get(&self.service_of_release(release));
+        application.is_some_and(|app| app.unapplied().any(|commit| commit == Commit::Release(release)))
+    }
+
+    /// Starts a release of a managed service, and records whether that is the version in Git.
+    fn deploy_managed(&mut self, cx: &mut Cx<'_, World>, service: ServiceId, release: ReleaseId) {
+        // An earlier start of it may have been undone.
+        self.cluster.releases[release].allow_again();
+        self.release(cx, release);
+        let in_git = self.application(service).release.map(|release| self.cluster[release].replica_set);
+        let started = &self.cluster[release];
+        self.application(service).has_other_version = !started.is_migrating && in_git != Some(started.replica_set);
+    }
+
+    /// Sends an operator action to the control plane, or commits it.
+    pub(crate) fn submit_action(&mut self, cx: &mut Cx<'_, World>, action: FaultId) {
+        match self.cluster.gitops.actions.get(&action) {
+            Some(&(service, ChangeRoute::Commit)) => self.commit_to_git(cx, service, Commit::Action(action)),
+            _ => self.command(cx, Command::Act { action }),
+        }
+    }
+
+    fn commit_to_git(&mut self, cx: &mut Cx<'_, World>, service: ServiceId, commit: Commit) {
+        let application = self.application(service);
+        if application.commits.is_empty() {
+            cx.at(application.settings.next_poll(cx.now), Subsystem::GitOps.timer(POLL | u64::from(service.0)));
+        }
+        application.commits.push(commit);
+    }
+
+    /// Starts the release of a fault or an operator action.
+    pub(crate) fn release_by(&mut self, cx: &mut Cx<'_, World>, by: FaultId, release: ReleaseId) {
+        let Some(&(service, route)) = self.cluster.gitops.actions.get(&by) else {
+            return self.publish_release(cx, release);
+        };
+        if route == ChangeRoute::Commit {
+            self.application(service).release = Some(release);
+        }
+        self.deploy_managed(cx, service, release);
+    }
+
+    /// Records the settings that a `Set` action has changed, if a GitOps controller will revert them.
+    pub(crate) fn note_edit(&mut self, action: FaultId, injection: InjectionId) {
+        if let Some(&(service, route)) = self.cluster.gitops.actions.get(&action)
+            && route != ChangeRoute::Commit
+        {
+            self.application(service).edits.push((action, injection));
+        }
+    }
+
+    /// Records the replica count that a `Scale` action has set, if that was a commit.
+    pub(crate) fn note_scale(&mut self, action: FaultId, replicas: u32) {
+        if let Some(&(service, ChangeRoute::Commit)) = self.cluster.gitops.actions.get(&action) {
+            self.application(service).replicas.iter_mut().for_each(|(_, in_git)| *in_git = replicas);
+        }
+    }
+
+    /// Lets the controller of the service that an operator action names react. `is_done` is false if it was skipped.
+    pub(super) fn note_action(&mut self, cx: &mut Cx<'_, World>, action: FaultId, is_done: bool) {
+        match self.cluster.gitops.actions.get(&action) {
+            Some(&(service, ChangeRoute::Commit)) => self.apply_commits(cx, service),
+            Some(&(service, ChangeRoute::Suspend)) => self.application(service).is_suspended |= is_done,
+            Some(&(service, _)) => self.watch_for_drift(cx, service),
+            None => {}
+        }
+    }
+
+    /// Records that a rollout is returning to the previous version without a commit.
+    pub(super) fn note_undo(&mut self, cx: &mut Cx<'_, World>, release: ReleaseId) {
+        let service = self.service_of_release(release);
+        if let Some(application) = self.cluster.gitops.applications.get(&service) {
+            let returns_to = self.cluster.deployments[self.cluster[release].deployment].stable;
+            let differs = |in_git: ReleaseId| in_git == release || self.cluster[in_git].replica_set != returns_to;
+            self.application(service).has_other_version = application.release.is_some_and(differs);
+            self.watch_for_drift(cx, service);
+        }
+    }
+
+    /// Schedules self-healing if the service has a controller and differs from Git.
+    pub(super) fn watch_for_drift(&mut self, cx: &mut Cx<'_, World>, service: ServiceId) {
+        if !self.cluster.gitops.applications.contains_key(&service) || self.drift(service).is_empty() {
+            return;
+        }
+        let application = self.application(service);
+        if let Some(due) = application.backoff.due(cx.now, application.settings.self_heal)
+            && !std::mem::replace(&mut application.is_heal_scheduled, true)
+        {
+            cx.at(due, Subsystem::GitOps.timer(u64::from(service.0)));
+        }
+    }
+
+    /// Handles the timer of a poll or of self-healing.
+    pub(crate) fn reconcile_with_git(&mut self, cx: &mut Cx<'_, World>, token: u64) {
+        let service = ServiceId(token as u16);
+        let application = self.application(service);
+        if token & POLL != 0 {
+            application.polled.extend(application.commits.drain(..).map(|commit| (commit, cx.now)));
+        }
+        if application.is_suspended {
+            return;
+        }
+        if token & POLL == 0 {
+            application.is_heal_scheduled = false;
+            // Applying commits ends with a sync of its own.
+            if !application.is_applying && !self.drift(service).is_empty() {
+                self.application(service).backoff.record(cx.now);
+                self.sync_with_git(cx, service);
+            }
+            return;
+        }
+        application.backoff = Backoff::default();
+        if !application.is_applying {
+            self.apply_commits(cx, service);
+        }
+    }
+
+    /// Applies the polled commits in order, and then reverts all other changes. It pauses for each committed action.
+    fn apply_commits(&mut self, cx: &mut Cx<'_, World>, service: ServiceId) {
+        if self.application(service).is_suspended {
+            return;
+        }
+        while let Some((commit, polled)) = self.application(service).polled.pop_front() {
+            self.cluster.note_delay(commit.command(), polled, cx.now);
+            let application = self.application(service);
+            match commit {
+                Commit::Action(action) => {
+                    application.is_applying = true;
+                    return self.command(cx, Command::Act { action });
+                }
+                Commit::Release(_) if application.has_waiting_release() => {}
+                Commit::Release(release) => {
+                    application.release = Some(release);
+                    self.deploy_managed(cx, service, release);
+                }
+            }
+        }
+        self.application(service).is_applying = false;
+        self.sync_with_git(cx, service);
+    }
+
+    /// The differences between a service and Git, each with the command that reverts it.
+    fn drift(&self, service: ServiceId) -> Vec<(Drift, Command)> {
+        let application = &self.cluster.gitops.applications[&service];
+        let replicas = application.replicas.iter().filter_map(|&(replica_set, replicas)| {
+            let live = self.cluster.wanted(replica_set);
+            (live != replicas).then_some((Drift::Replicas(live, replicas), Command::Scale { replica_set, replicas }))
+        });
+        let release = application.release.filter(|_| application.has_other_version);
+        let version = release.map(|release| (Drift::Version, Command::Release { release }));
+        let edits = application.edits.iter().filter(|(_, injection)| self.chaos.fault_of(*injection).is_some());
+        let edits = edits.map(|&(action, injection)| (Drift::Settings(action), Command::Undo { injection }));
+        replicas.chain(version).chain(edits).collect()
+    }
+
+    fn sync_with_git(&mut self, cx: &mut Cx<'_, World>, service: ServiceId) {
+        for (drift, command) in self.drift(service) {
+            let release = if let Command::Release { release } = command { Some(release) } else { None };
+            if let Some(release) = release {
+                self.cluster.releases[release].allow_again();
+            }
+            self.cluster.gitops.reverted.push(Reverted::new(cx.now, service, drift, release));
+            self.command(cx, command);
+        }
+        let application = self.application(service);
+        application.has_other_version = false;
+        application.edits.clear();
+    }
+}

@@ -1,0 +1,56 @@
+//! The resource metrics of one container, as metrics-server computes them from consecutive scrapes.
+
+use gameday_algorithms::scale::PodSample;
+use sim_core::{Bytes, Cores, SimDuration, Time};
+
+/// What one scrape reads of a running container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Scrape {
+    pub(super) at: Time,
+    /// Cumulative CPU time, in nanoseconds.
+    pub(super) cpu: u128,
+    pub(super) memory: Bytes,
+    /// The cumulative number of requests that the pod has started.
+    pub(super) requests: u64,
+    pub(super) in_flight: u32,
+}
+
+/// The samples of a container that autoscalers can see now or later.
+#[derive(Clone, Debug, Default)]
+pub(super) struct MetricSeries {
+    latest: Option<Scrape>,
+    samples: Vec<PodSample>,
+}
+
+impl MetricSeries {
+    /// Records that the container did not run at a scrape.
+    pub(super) fn miss(&mut self) {
+        self.latest = None;
+    }
+
+    /// Records a scrape of a container that has run since `started`. A rate needs two scrapes of the same process.
+    pub(super) fn record(&mut self, scrape: Scrape, started: Time, delay: SimDuration) {
+        let Some(before) = self.latest.replace(scrape).filter(|before| (started..scrape.at).contains(&before.at))
+        else {
+            return;
+        };
+        let window = scrape.at.since(before.at);
+        let nanos = window.as_nanos() as f64;
+        let cpu = scrape.cpu.saturating_sub(before.cpu) as u64 as f64 * 1e3 / nanos;
+        let visible = self.samples.iter().rposition(|sample| sample.at + delay <= scrape.at).unwrap_or(0);
+        self.samples.drain(..visible);
+        self.samples.push(PodSample {
+            at: scrape.at,
+            window,
+            cpu: Cores::milli((cpu + 0.5) as u64),
+            memory: scrape.memory,
+            requests: ((scrape.requests - before.requests) as f64 * 1e12 / nanos) as i64,
+            in_flight: i64::from(scrape.in_flight) * 1_000,
+        });
+    }
+
+    /// The latest sample that has passed through a pipeline with this delay.
+    pub(super) fn visible(&self, now: Time, delay: SimDuration) -> Option<PodSample> {
+        self.samples.iter().rfind(|sample| sample.at + delay <= now).copied()
+    }
+}

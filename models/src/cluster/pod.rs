@@ -1,0 +1,108 @@
+//! The cluster's record of a pod.
+
+use gameday_algorithms::ids::{ReplicaId, ReplicaSetId};
+use gameday_algorithms::place::NodeId;
+use gameday_algorithms::pod::Phase;
+use gameday_algorithms::self_healing::{Action, Affected, Cause, Incident};
+use sim_core::{EventHandle, RequestRng, Time};
+
+use super::Cluster;
+use super::containers::{Container, Containers, MAIN};
+use super::probing::Probing;
+
+/// The state of one pod.
+#[derive(Clone, Debug)]
+pub(crate) struct PodRecord {
+    pub(crate) replica_set: ReplicaSetId,
+    /// Its number among the pods of its replica set.
+    pub(crate) serial: u32,
+    pub(crate) phase: Phase,
+    pub(crate) created: Time,
+    /// The node that the scheduler has chosen.
+    pub(crate) assigned: Option<NodeId>,
+    /// The node that the pod is bound to. `replica` is the replica that it runs there.
+    pub(crate) node: Option<NodeId>,
+    pub(crate) replica: Option<ReplicaId>,
+    pub(crate) containers: Containers,
+    /// When its first container started.
+    pub(crate) started: Option<Time>,
+    /// The requests that its replica had started when the main container started.
+    pub(crate) served_before: u64,
+    /// The probes of all its containers.
+    pub(crate) probes: Vec<Probing>,
+    pub(crate) ready: bool,
+    /// When `ready` last changed.
+    pub(crate) ready_changed: Time,
+    /// When the pod was deleted, if it is terminating.
+    pub(crate) deleting: Option<Time>,
+    /// Whether a command to delete the pod has been issued.
+    pub(crate) marked: bool,
+    /// The open incident that ends when this pod is serving: its own failure, or that of the pod it replaces.
+    pub(crate) incident: Option<Incident>,
+    /// Pending until its containers can be launched, such as during the image pull.
+    pub(crate) timer: Option<EventHandle>,
+    /// The pod's random stream.
+    pub(crate) rng: RequestRng,
+}
+
+/// A timed step in the lifecycle of a pod's container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PodEvent {
+    /// The container starts.
+    Start,
+    /// The process starts to accept connections.
+    Listen,
+    /// The process receives SIGTERM.
+    Term,
+    /// The process receives SIGKILL.
+    Kill,
+    /// The process crashes because of a defect, or a sidecar exceeds its memory limit.
+    Crash,
+}
+
+impl Cluster {
+    /// The record of a new pod of a replica set.
+    pub(super) fn pod_record(&self, now: Time, replica_set: ReplicaSetId, serial: u32, rng: RequestRng) -> PodRecord {
+        let owner = &self.replica_sets[replica_set];
+        let others = self.containers.others(owner.service);
+        PodRecord {
+            replica_set,
+            serial,
+            phase: Phase::Pending,
+            created: now,
+            assigned: None,
+            node: None,
+            replica: None,
+            containers: Containers::new(now, others, &self.settings.crash_loop, rng),
+            started: None,
+            served_before: 0,
+            probes: Probing::for_pod(&owner.template.probes, others),
+            ready: false,
+            ready_changed: now,
+            deleting: None,
+            marked: false,
+            incident: None,
+            timer: None,
+            rng,
+        }
+    }
+}
+
+impl PodRecord {
+    /// The state of the main container.
+    pub(crate) fn container(&self) -> Container {
+        self.containers[MAIN].state()
+    }
+
+    /// Records why a container must restart, and opens an incident unless the pod has one.
+    pub(super) fn fail(&mut self, now: Time, container: u8, cause: Cause) {
+        self.containers[container].fail(cause);
+        let affected = Affected::Pod(self.replica_set, self.serial);
+        self.incident.get_or_insert(Incident { affected, cause, action: Action::Restart, since: now });
+    }
+
+    /// Whether it counts as one of its replica set's replicas.
+    pub(crate) fn is_active(&self) -> bool {
+        self.deleting.is_none() && !matches!(self.phase, Phase::Succeeded | Phase::Failed)
+    }
+}

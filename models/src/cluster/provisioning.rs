@@ -1,0 +1,246 @@
+//! Node provisioning: adds the nodes that the cluster autoscaler requests, and removes those that are unneeded or that
+//! the provider reclaims.
+
+use gameday_algorithms::cluster_autoscaler::{
+    self, Action, ClusterAutoscaler, ClusterAutoscalerSettings, NodeView, Starting, View, Zones,
+};
+use gameday_algorithms::ids::PoolId;
+use gameday_algorithms::place::{NodeId, ZoneId};
+use gameday_algorithms::self_healing::Cause;
+use sim_core::dist::Sampler;
+use sim_core::sim::Cx;
+use sim_core::{Rng, SimDuration};
+
+use super::{Cluster, Command, Pool};
+use crate::world::{Event, Fact, World};
+
+/// How the nodes of a pool are provisioned, reclaimed and priced.
+#[derive(Clone, Debug)]
+pub struct Provision {
+    /// The minimum and maximum number of nodes for the cluster autoscaler.
+    pub bounds: Option<(u32, u32)>,
+    /// The time from requesting a node until it is ready.
+    pub delay: Sampler,
+    /// For spot nodes, the time until the provider reclaims a node, and the notice period.
+    pub spot: Option<(Sampler, SimDuration)>,
+    /// The maximum number of nodes that the provider can supply, if limited.
+    pub capacity: Option<u32>,
+    /// The price of a node per hour.
+    pub price: f64,
+    /// The number of reserved nodes, which are not billed at the on-demand price.
+    pub reserved: u32,
+    /// The random stream for provisioning delays and spot lifetimes.
+    pub rng: Rng,
+}
+
+/// The state of the running cluster autoscaler.
+#[derive(Clone)]
+pub(crate) struct NodeScaling {
+    autoscaler: ClusterAutoscaler,
+    scan_interval: SimDuration,
+    /// The nodes that have been requested and not delivered yet.
+    starting: Vec<Order>,
+    next_order: u32,
+    /// The scale-ups for one zone that the control plane has yet to apply: pool, node count and index of the place.
+    zonal: Vec<(PoolId, u32, usize)>,
+}
+
+/// A node that is being provisioned.
+#[derive(Clone, Copy)]
+struct Order {
+    number: u32,
+    node: Starting,
+    /// The index among the places of its pool, if it is needed in one zone.
+    place: Option<usize>,
+}
+
+impl Pool {
+    /// The index of one place in each zone that is not `lost`.
+    fn open_places(&self, lost: &[ZoneId]) -> Vec<usize> {
+        let mut seen = lost.to_vec();
+        let is_new = |index: &usize| {
+            let zone = self.places[*index].0.zone;
+            let is_new = !seen.contains(&zone);
+            seen.extend(is_new.then_some(zone));
+            is_new
+        };
+        (0..self.places.len()).filter(is_new).collect()
+    }
+}
+
+impl World {
+    /// Lets an autoscaler add and remove nodes of the pools that have bounds; `ties` decides between
+    /// equal pools.
+    ///
+    /// To be called when all pools have been added.
+    pub fn set_cluster_autoscaler(&mut self, settings: &ClusterAutoscalerSettings, ties: Rng) {
+        let scheduler = self.cluster.scheduler.as_ref().expect("nodes are scaled for a scheduler");
+        let pools = self.cluster.pools.entries().map(|(id, pool)| {
+            let count = self.cluster.nodes.iter().filter(|node| node.pool == Some(id)).count() as u32;
+            let (min, max) = pool.provision.bounds.unwrap_or((count, count));
+            let mut template = pool.node.clone();
+            template.labels.extend(pool.places[0].1.iter().cloned());
+            cluster_autoscaler::Pool { template, min, max, price: pool.provision.price }
+        });
+        let autoscaler = ClusterAutoscaler::new(settings, pools.collect(), scheduler.filters(), ties);
+        let scan_interval = settings.scan_interval;
+        self.cluster.node_scaling =
+            Some(NodeScaling { autoscaler, scan_interval, starting: Vec::new(), next_order: 0, zonal: Vec::new() });
+    }
+
+    /// Handles the reclaim notice of a spot node.
+    pub(crate) fn reclaim_spot(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        let pool = self.cluster.node(id).pool.expect("spot nodes are of a pool");
+        let spot = self.cluster.pools[pool].provision.spot.as_ref();
+        let notice = spot.expect("only spot nodes are wanted back").1;
+        if !self.cluster.node(id).removed {
+            self.reclaim(cx, id, notice);
+        }
+    }
+
+    /// Runs one scan of the cluster autoscaler, and issues its commands.
+    pub(crate) fn scale_nodes(&mut self, cx: &mut Cx<'_, World>) {
+        let cluster = &mut self.cluster;
+        let (Some(scaling), Some(scheduler)) = (&mut cluster.node_scaling, &cluster.scheduler) else { return };
+        let nodes = cluster.nodes.entries().filter(|(_, node)| !node.removed);
+        let nodes: Vec<NodeView> = nodes
+            .map(|(id, node)| NodeView {
+                node: id,
+                pool: cluster_autoscaler::PoolId(node.pool.expect("with a scheduler, nodes are of pools").0.into()),
+                ready: node.ready,
+                scale_down_disabled: node.drain.is_some() && node.leaving.is_none(),
+                deleting: node.leaving,
+            })
+            .collect();
+        let starting: Vec<Starting> = scaling.starting.iter().map(|order| order.node).collect();
+        let pending: Vec<_> = scheduler.unplaced().collect();
+        let view = View { cluster: scheduler.cluster(), nodes: &nodes, starting: &starting, pending: &pending };
+        let mut open = Vec::new();
+        if pending.iter().any(|pod| scheduler.cluster().is_pinned(pod.class)) {
+            for (id, pool) in cluster.pools.entries() {
+                open.extend(pool.open_places(&cluster.lost_zones).into_iter().map(|place| (id, place)));
+            }
+        }
+        let pools = &cluster.pools;
+        let labels = |pool: PoolId, place: usize| pools[pool].places[place].1.as_slice();
+        let zone_of = |order: &Order| order.place.map_or(&[][..], |at| labels(PoolId(order.node.pool.0 as u16), at));
+        let zones = Zones {
+            open: open.iter().map(|&(id, at)| (cluster_autoscaler::PoolId(id.0.into()), labels(id, at))).collect(),
+            starting: scaling.starting.iter().map(zone_of).collect(),
+        };
+        let (actions, zone) = scaling.autoscaler.step_in_zones(cx.now, &view, &zones);
+        if let (Some(zone), Some(&Action::Add { count, .. })) = (zone, actions.last()) {
+            scaling.zonal.push((open[zone].0, count, open[zone].1));
+        }
+        cx.after(scaling.scan_interval, Event::ScaleNodes);
+        for action in actions {
+            match action {
+                Action::Add { pool, count } => {
+                    self.command(cx, Command::AddNodes { pool: PoolId(pool.0 as u16), count });
+                }
+                Action::Remove { node } => {
+                    self.cluster.node(node).leaving = Some(cx.now);
+                    self.command(cx, Command::RemoveNode { node });
+                }
+                Action::GiveUp { pool, count } => self.cluster.cancel_orders(pool, count),
+            }
+        }
+    }
+
+    /// Adds a provisioned node, unless the autoscaler has given up on it or its zone or pool is unavailable.
+    pub(crate) fn deliver_node(&mut self, cx: &mut Cx<'_, World>, pool: PoolId, order: u32) {
+        let scaling = self.cluster.node_scaling.as_mut().expect("only the autoscaler asks for nodes");
+        let Some(index) = scaling.starting.iter().position(|other| other.number == order) else { return };
+        let (place, places) = (scaling.starting[index].place, &self.cluster.pools[pool].places);
+        let places = place.map_or(&places[..], |at| &places[at..=at]);
+        let no_place = places.iter().all(|(place, _)| self.cluster.lost_zones.contains(&place.zone));
+        if no_place || self.cluster.lost_pools.contains(&pool) {
+            // It is delivered when the outage ends.
+            return self.cluster.overdue.push((pool, order));
+        }
+        scaling.starting.remove(index);
+        let node = self.cluster.add_node(cx.now, pool, place);
+        self.cluster.schedule_reclaim(cx, node);
+        self.schedule(cx);
+    }
+
+    /// Retries the overdue node orders after a zone or pool has become available again.
+    pub(crate) fn deliver_overdue(&mut self, cx: &mut Cx<'_, World>) {
+        for (pool, order) in std::mem::take(&mut self.cluster.overdue) {
+            self.deliver_node(cx, pool, order);
+        }
+    }
+
+    /// Starts to drain an unneeded node for removal. Returns false if it is already gone.
+    pub(crate) fn scale_down_node(&mut self, cx: &mut Cx<'_, World>, node: NodeId) -> bool {
+        if self.cluster.node(node).removed {
+            return false;
+        }
+        self.drain(cx, node, Cause::Drained);
+        true
+    }
+
+    /// Removes a drained node, if the cluster autoscaler is scaling it down.
+    pub(crate) fn remove_if_scaled_down(&mut self, cx: &mut Cx<'_, World>, node: NodeId) {
+        if self.cluster.node(node).leaving.is_some() {
+            self.remove_node(cx, node);
+        }
+    }
+}
+
+impl Cluster {
+    /// Schedules the reclaim of the initial spot nodes, and the cluster autoscaler's first scan.
+    pub(crate) fn start_pools(&mut self, cx: &mut Cx<'_, World>) {
+        for id in self.nodes.ids() {
+            self.schedule_reclaim(cx, id);
+        }
+        if let Some(scaling) = &self.node_scaling {
+            cx.after(scaling.scan_interval, Event::ScaleNodes);
+        }
+    }
+
+    /// Schedules the reclaim of a node, if it is a spot node.
+    fn schedule_reclaim(&mut self, cx: &mut Cx<'_, World>, id: NodeId) {
+        let Some(pool) = self.node(id).pool else { return };
+        let Provision { spot: Some((lifetime, _)), rng, .. } = &mut self.pools[pool].provision else {
+            return;
+        };
+        let lifetime = lifetime.draw(rng);
+        cx.after(lifetime, Event::Reclaim(id));
+    }
+
+    /// Cancels the `count` oldest undelivered node orders of a pool.
+    fn cancel_orders(&mut self, pool: cluster_autoscaler::PoolId, count: u32) {
+        let scaling = self.node_scaling.as_mut().expect("it has looked");
+        let mut left = count;
+        scaling.starting.retain(|order| {
+            let is_cancelled = order.node.pool == pool && left > 0;
+            left -= u32::from(is_cancelled);
+            !is_cancelled
+        });
+    }
+
+    /// Requests nodes of a pool from the provider. Returns false if it has none left.
+    pub(crate) fn order_nodes(&mut self, cx: &mut Cx<'_, World>, pool: PoolId, count: u32) -> bool {
+        let scaling = self.node_scaling.as_mut().expect("only the autoscaler asks for nodes");
+        let id = cluster_autoscaler::PoolId(u32::from(pool.0));
+        let starting = scaling.starting.iter().filter(|order| order.node.pool == id).count();
+        let zonal = scaling.zonal.iter().position(|&(pool_id, nodes, _)| (pool_id, nodes) == (pool, count));
+        let place = zonal.map(|index| scaling.zonal.remove(index).2);
+        let available = self.pools[pool].available(count, starting as u32);
+        if available < count {
+            scaling.autoscaler.failed(cx.now, id);
+            cx.emit(Fact::SoldOut { count: count - available });
+        }
+        let provision = &mut self.pools[pool].provision;
+        for _ in 0..available {
+            let order = scaling.next_order;
+            scaling.next_order += 1;
+            scaling.starting.push(Order { number: order, node: Starting { pool: id, since: cx.now }, place });
+            let launched = self.provider.as_mut().map_or(SimDuration::ZERO, |provider| provider.launch(cx.now));
+            cx.emit(Fact::Launched { after: launched });
+            cx.after(launched + provision.delay.draw(&mut provision.rng), Event::Deliver { pool, order });
+        }
+        available > 0
+    }
+}

@@ -1,0 +1,354 @@
+//! Replica sets: pods created from one template. The controller adds and removes pods to reach the desired count.
+//!
+//! The replica sets of a StatefulSet only hold its pods. The controller in `stateful.rs` adds and removes them.
+
+use std::collections::VecDeque;
+
+use gameday_algorithms::ids::{DefectsId, DeploymentId, PodId, ReplicaSetId, ServiceId};
+use gameday_algorithms::place::{Place, RegionId, ZoneId};
+use gameday_algorithms::pod::Resources;
+use gameday_algorithms::pod::budget::DisruptionBudget;
+use gameday_algorithms::pod::termination::Termination;
+use gameday_algorithms::schedule::{BudgetId, ClassId};
+use gameday_algorithms::self_healing::Incident;
+use gameday_algorithms::stateful::{Stall, StatefulSet};
+use gameday_algorithms::support::slots::SlotId;
+use sim_core::dist::Sampler;
+use sim_core::sim::Cx;
+use sim_core::{Draw, RequestRng, SimDuration, Time};
+
+use super::stateful::Decision;
+use super::{Command, Needs, PodRecord, ProbeTemplate, Scaling};
+use crate::chaos::Occurrence;
+use crate::world::{Due, World};
+
+/// What all pods of a replica set have in common.
+#[derive(Clone, Debug)]
+pub struct Template {
+    /// The load balancing weight of each pod.
+    pub weight: u32,
+    /// The processing speed of each pod; 1 is normal.
+    pub speed: f64,
+    /// A CPU limit as a fraction of each pod's cores; 1 is no limit. [`World::set_cpu`] takes precedence.
+    pub cpu_share: f64,
+    /// The fraction of requests that fail.
+    pub error_rate: f64,
+    /// Whether the pods refuse connections.
+    pub down: bool,
+    /// The zones in which the pods may run, grouped by region. If empty, they run in a single default zone.
+    pub zones: Vec<Vec<(RegionId, ZoneId)>>,
+    /// Each pod's effective resource request, over all its containers.
+    pub requests: Option<Resources>,
+    /// The pod priority. Under memory pressure, pods with a lower priority are evicted first.
+    pub priority: i32,
+    /// The time to pull the image after a pod is bound to a node.
+    pub pull: Option<Sampler>,
+    /// The time from the start of the container until its process listens.
+    pub startup: Option<Sampler>,
+    /// Whether the start-up is CPU work.
+    pub startup_busy: bool,
+    /// The services that the process needs in order to start.
+    pub needs: Needs,
+    /// The graceful termination settings.
+    pub termination: Termination,
+    /// The PodDisruptionBudget, which limits voluntary evictions.
+    pub budget: Option<DisruptionBudget>,
+    /// The probes of the main container.
+    pub probes: Vec<ProbeTemplate>,
+    /// The defects of this version, if any.
+    pub defects: Option<DefectsId>,
+}
+
+/// A replica set at run time.
+#[derive(Clone)]
+pub(crate) struct ReplicaSet {
+    pub(crate) service: ServiceId,
+    pub(crate) template: Template,
+    /// The scheduler's ids for the set's pod class and disruption budget.
+    pub(crate) class: Option<ClassId>,
+    pub(crate) budget: Option<BudgetId>,
+    pub(crate) desired: u32,
+    /// All pods, including terminating ones, in order of creation.
+    pub(crate) pods: Vec<PodId>,
+    /// The number of pods that count as replicas, which excludes terminating ones.
+    pub(crate) active: u32,
+    /// The number of pods that are ready and not terminating.
+    pub(crate) ready: u32,
+    /// The number of pod creations that have been issued and not applied yet.
+    pub(crate) creating: u32,
+    /// The number of active pods whose deletion has been issued and not applied yet.
+    pub(crate) marked: u32,
+    serial: u32,
+    /// How many of its pods each zone of the template has.
+    pub(crate) spread: Vec<Vec<u32>>,
+    /// The random stream from which the pods' streams are derived.
+    pub(crate) rng: RequestRng,
+    pub(crate) scaling: Option<Scaling>,
+    /// Requests that reached pods which are gone.
+    pub(crate) reached_before: u64,
+    /// The incidents of deleted pods whose replacements have not been created yet.
+    pub(crate) replacing: VecDeque<Incident>,
+    /// The set's deployment, if its service has releases. `version` is the set's index in it.
+    pub(crate) deployment: Option<DeploymentId>,
+    pub(crate) version: u8,
+    /// When this version was released; `None` for the initial version.
+    pub(crate) released: Option<Time>,
+    /// The load balancer subset of the set's pods. `selected` is whether they may receive traffic there.
+    pub(crate) subset: u8,
+    pub(crate) selected: bool,
+    /// When `selected` last changed.
+    pub(crate) selected_changed: Time,
+}
+
+impl World {
+    /// Adds a replica set of `service` with `replicas` pods, all of which are running and ready when the run begins.
+    ///
+    /// To be called before the world starts.
+    pub fn add_replica_set(&mut self, service: ServiceId, replicas: u32, template: Template) -> ReplicaSetId {
+        let owner = &mut self.servers[service];
+        let stream = format!("deployment/{:x}/{}", owner.settings.identity, owner.replica_sets);
+        owner.replica_sets += 1;
+        let rng = RequestRng::new(self.cluster.seed.stream(&stream).next_u64());
+        let spread = template.zones.iter().map(|zones| vec![0; zones.len()]).collect();
+        self.cluster.replica_sets.push(ReplicaSet {
+            service,
+            spread,
+            template,
+            class: None,
+            budget: None,
+            desired: replicas,
+            pods: Vec::new(),
+            active: 0,
+            ready: 0,
+            creating: 0,
+            marked: 0,
+            serial: 0,
+            rng,
+            scaling: None,
+            reached_before: 0,
+            replacing: VecDeque::new(),
+            deployment: None,
+            version: 0,
+            released: None,
+            subset: 0,
+            selected: true,
+            selected_changed: Time::ZERO,
+        })
+    }
+
+    /// Makes a replica set, with all later versions of it, a StatefulSet. `min_ready` is its `minReadySeconds` while no
+    /// release is in progress. Its releases are rolling updates without surge, whichever strategy they name.
+    ///
+    /// Call this before the world starts.
+    pub fn set_stateful(&mut self, id: ReplicaSetId, settings: StatefulSet, min_ready: SimDuration) {
+        self.cluster.stateful.add(id, settings, min_ready);
+    }
+
+    /// The periods in which pods of StatefulSets could not run, in order of their start.
+    pub fn stalls(&self) -> &[Stall] {
+        self.cluster.stateful.stalls()
+    }
+
+    #[doc(hidden)]
+    pub fn holdups(&self) -> &[Stall] {
+        self.stalls()
+    }
+
+    /// Queues a sync of the StatefulSet that a replica set belongs to, if any.
+    pub(crate) fn queue_sync(&mut self, id: ReplicaSetId) {
+        self.agenda.extend(self.cluster.queue_sync(id).map(Due::SyncStatefulSet));
+    }
+
+    /// Runs the controller of a StatefulSet, and issues its commands.
+    pub(crate) fn sync_stateful_set(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
+        for decision in self.cluster.sync_stateful_set(cx, id) {
+            match decision {
+                Decision::Create(replica_set) => {
+                    self.cluster.replica_sets[replica_set].creating += 1;
+                    self.command(cx, Command::Create { replica_set });
+                }
+                Decision::Delete(pod) => self.mark_for_deletion(cx, pod, None),
+            }
+        }
+    }
+
+    /// Handles the timer of a pod that waits for its volume.
+    pub(crate) fn wake_volume(&mut self, cx: &mut Cx<'_, World>, token: u64) {
+        let pod = SlotId::from_word(token);
+        self.cluster.continue_launch(cx, pod);
+        self.queue_sync(self.cluster.pods[pod].replica_set);
+    }
+
+    /// Creates the pods that run at time zero.
+    pub(crate) fn start_replica_sets(&mut self, cx: &mut Cx<'_, World>, stopped: &dyn Fn() -> bool) {
+        for id in self.cluster.replica_sets.ids() {
+            for _ in 0..self.cluster.replica_sets[id].desired {
+                let pod = self.new_pod(cx.now, id);
+                if !self.cluster.await_node(cx.now, pod) {
+                    self.assign_dedicated_node(cx, pod);
+                    self.cluster.mount_volume(pod);
+                    self.begin_running(cx, pod);
+                }
+            }
+        }
+        self.place_first_pods(cx, stopped);
+    }
+
+    /// Sets the desired size of a replica set or, if its service has releases, of all versions together.
+    pub(crate) fn scale(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, replicas: u32) -> bool {
+        let changed = match self.cluster.replica_sets[id].deployment {
+            None => self.set_replicas(cx, id, replicas),
+            Some(deployment) => self.scale_versions(cx, deployment, replicas),
+        };
+        self.watch_for_drift(cx, self.cluster.replica_sets[id].service);
+        changed
+    }
+
+    /// Notifies the rollout and the StatefulSet of a replica set that its pods have changed.
+    pub(crate) fn touch(&mut self, id: ReplicaSetId) {
+        if let Some(deployment) = self.cluster.replica_sets[id].deployment {
+            self.queue_rollout_sync(deployment);
+        }
+        self.queue_sync(id);
+    }
+
+    /// Sets the desired size of one replica set. Returns whether it changed.
+    pub(crate) fn set_replicas(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId, replicas: u32) -> bool {
+        let replica_set = &mut self.cluster.replica_sets[id];
+        let changed = replica_set.desired != replicas;
+        replica_set.desired = replicas;
+        if changed {
+            let service = replica_set.service;
+            self.chaos.occurred(cx, Occurrence::Scaled(service));
+        }
+        self.reconcile(cx, id);
+        changed
+    }
+
+    /// Issues the commands that bring a replica set to its desired size.
+    pub(crate) fn reconcile(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
+        if self.cluster.stateful_set(id).is_some() {
+            return self.queue_sync(id);
+        }
+        let replica_set = &mut self.cluster.replica_sets[id];
+        // `create_pod` skips pending creations that are no longer needed.
+        let (have, coming, desired) = (replica_set.staying(), replica_set.creating, replica_set.desired);
+        if have + coming < desired {
+            replica_set.creating = desired - have;
+            (have + coming..desired).for_each(|_| self.command(cx, Command::Create { replica_set: id }));
+            return;
+        }
+        if coming == 0 {
+            // The remaining pods will not be replaced.
+            replica_set.replacing.clear();
+        }
+        if have > desired {
+            let shard = |pod: PodId| self.cluster[pod].replica.map_or(0, |replica| self.servers[replica].upstream);
+            for pod in self.cluster.surplus(cx.now, id, (have - desired) as usize, shard) {
+                self.cluster.pods[pod].marked = true;
+                self.cluster.replica_sets[id].marked += 1;
+                self.command(cx, Command::Delete { pod, cause: None });
+            }
+        }
+    }
+
+    /// Creates a pod and schedules it. Returns false if it is no longer needed.
+    pub(crate) fn create_pod(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) -> bool {
+        self.cluster.replica_sets[id].creating -= 1;
+        let admitted = match self.cluster.stateful_set(id) {
+            Some(_) => self.cluster.admit_ordinal(id),
+            None => self.cluster.replica_sets[id].admit(),
+        };
+        let Some((serial, incident)) = admitted else { return false };
+        let pod = self.new_pod(cx.now, id);
+        let record = &mut self.cluster.pods[pod];
+        (record.serial, record.incident) = (serial, incident);
+        if self.cluster.await_node(cx.now, pod) {
+            self.schedule(cx);
+        } else {
+            self.launch_on_dedicated_node(cx, pod);
+        }
+        true
+    }
+
+    fn new_pod(&mut self, now: Time, id: ReplicaSetId) -> PodId {
+        let replica_set = &mut self.cluster.replica_sets[id];
+        let serial = replica_set.serial;
+        replica_set.serial += 1;
+        replica_set.active += 1;
+        let rng = replica_set.rng.branch(u64::from(serial));
+        let record = self.cluster.pod_record(now, id, serial, rng);
+        let pod = self.cluster.pods.insert_with(|| record);
+        self.cluster.replica_sets[id].pods.push(pod);
+        self.touch(id);
+        pod
+    }
+
+    /// Starts a pod on a dedicated node, or lets it wait until one of its zones is available.
+    fn launch_on_dedicated_node(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
+        match self.assign_dedicated_node(cx, pod) {
+            true => self.cluster.launch(cx, pod),
+            false => self.cluster.without_node.push(pod),
+        }
+    }
+
+    /// Retries the pods that are waiting for a dedicated node, after a zone may have become available.
+    pub(crate) fn place_waiting(&mut self, cx: &mut Cx<'_, World>) {
+        for pod in std::mem::take(&mut self.cluster.without_node) {
+            if self.cluster.pods.get(pod).is_some_and(PodRecord::is_active) {
+                self.launch_on_dedicated_node(cx, pod);
+            }
+        }
+    }
+
+    /// Gives a pod a dedicated node, in the zone with the fewest pods of its replica set. Returns false if all zones
+    /// that it and its volume can use are lost.
+    fn assign_dedicated_node(&mut self, cx: &mut Cx<'_, World>, pod: PodId) -> bool {
+        let replica_set = &self.cluster.replica_sets[self.cluster.pods[pod].replica_set];
+        let far = replica_set.template.zones.iter().flatten().filter(|zone| !self.cluster.reaches_volume(pod, **zone));
+        let excluded: Vec<ZoneId> = far.map(|(_, zone)| zone).chain(&self.cluster.lost_zones).copied().collect();
+        let (region, zone) = replica_set.emptiest(&excluded);
+        if excluded.contains(&zone) {
+            return false;
+        }
+        let node = self.cluster.dedicated_node(cx.now, Place { region, zone, ..Place::default() });
+        self.cluster.node(node).allocatable =
+            self.cluster.replica_sets[self.cluster.pods[pod].replica_set].template.requests.unwrap_or_default();
+        self.settle_on(cx, pod, node);
+        true
+    }
+}
+
+impl ReplicaSet {
+    /// The serial number of its next pod and the incident that the pod resolves, unless it has enough pods.
+    fn admit(&mut self) -> Option<(u32, Option<Incident>)> {
+        if self.staying() >= self.desired {
+            self.replacing.clear();
+            return None;
+        }
+        Some((self.serial, self.replacing.pop_front()))
+    }
+
+    /// Returns the number of active pods that are not marked for deletion.
+    fn staying(&self) -> u32 {
+        self.active - self.marked
+    }
+
+    /// The zone with the fewest pods in the region with the fewest, as far as they are not `lost`.
+    fn emptiest(&self, lost: &[ZoneId]) -> (RegionId, ZoneId) {
+        let zones = &self.template.zones;
+        let is_lost = |region: usize, zone: usize| lost.contains(&zones[region][zone].1);
+        let all_lost = |region: usize| (0..zones[region].len()).all(|zone| is_lost(region, zone));
+        let pods = |&region: &usize| (all_lost(region), self.spread[region].iter().sum::<u32>());
+        let Some(region) = (0..self.spread.len()).min_by_key(pods) else { return Default::default() };
+        let zone =
+            (0..self.spread[region].len()).min_by_key(|&zone| (is_lost(region, zone), self.spread[region][zone]));
+        zones[region][zone.expect("a region has a zone")]
+    }
+
+    /// How many of its pods are in the zone.
+    pub(crate) fn in_zone(&mut self, zone: ZoneId) -> Option<&mut u32> {
+        let zones = self.template.zones.iter().flatten();
+        zones.zip(self.spread.iter_mut().flatten()).find(|((_, other), _)| *other == zone).map(|(_, count)| count)
+    }
+}

@@ -1,0 +1,266 @@
+//! Runs autoscalers: scrapes pod metrics, passes them on after a delay, and turns decisions into commands.
+
+use gameday_algorithms::ids::{ComponentId, PodId, ReplicaSetId, ServiceId, WorkloadId};
+use gameday_algorithms::pod::Resources;
+use gameday_algorithms::pod::container::ContainerKind;
+use gameday_algorithms::scale::hpa::controller::Conditions;
+use gameday_algorithms::scale::{Bounds, ContainerReading, Decision, PodReading, PodSample, Reading, Scale};
+use sim_core::sim::Cx;
+use sim_core::{Bytes, Cores, EventHandle, SimDuration, Time};
+
+use super::containers::MAIN;
+use super::metrics::Scrape;
+use super::{Cluster, Command};
+use crate::world::{Event, Fact, World};
+
+/// A metric that an autoscaler reads in addition to its pods' resource usage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// The requests per second that reach the autoscaler's own pods.
+    OwnRate,
+    /// The requests per second sent to a service.
+    Rate(ServiceId),
+    /// The requests that a service has queued or in progress, plus those that found no backend.
+    Waiting(ServiceId),
+    /// The unprocessed work items of a component, such as messages.
+    Backlog(ComponentId),
+    /// The requests per second that a workload sends.
+    Workload(WorkloadId),
+}
+
+/// The state of a running autoscaler.
+#[derive(Clone)]
+pub(crate) struct Scaling {
+    scale: Box<dyn Scale>,
+    sources: Vec<Source>,
+    /// What each source had counted when it was last read.
+    counted: Vec<u64>,
+    /// The time integral of each source's backlog when it was last read, in request-nanoseconds.
+    integrals: Vec<u128>,
+    last_read: Time,
+    /// The timer for the next evaluation.
+    timer: Option<EventHandle>,
+}
+
+impl Scaling {
+    pub(crate) fn new(scale: Box<dyn Scale>, sources: Vec<Source>) -> Scaling {
+        let (counted, integrals) = (vec![0; sources.len()], vec![0; sources.len()]);
+        Scaling { scale, sources, counted, integrals, last_read: Time::ZERO, timer: None }
+    }
+
+    pub(super) fn hpa_status(&self) -> Option<(Bounds, Conditions)> {
+        self.scale.hpa_status()
+    }
+}
+
+impl World {
+    /// Attaches an autoscaler to a replica set.
+    ///
+    /// To be called before the world starts.
+    pub fn set_autoscaler(&mut self, id: ReplicaSetId, scale: Box<dyn Scale>, sources: Vec<Source>) {
+        self.cluster.replica_sets[id].scaling = Some(Scaling::new(scale, sources));
+    }
+
+    pub(crate) fn start_scaling(&mut self, cx: &mut Cx<'_, World>) {
+        if self.cluster.replica_sets.iter().all(|replica_set| replica_set.scaling.is_none()) {
+            return;
+        }
+        self.cluster.is_scraped = true;
+        self.scrape(cx);
+        for id in self.cluster.replica_sets.ids() {
+            self.schedule_autoscaler(cx, id);
+        }
+    }
+
+    /// Replaces or removes the autoscaler of a replica set during the run.
+    pub(crate) fn exchange_autoscaler(
+        &mut self,
+        cx: &mut Cx<'_, World>,
+        id: ReplicaSetId,
+        scale: Option<(Box<dyn Scale>, Vec<Source>)>,
+    ) {
+        if let Some(timer) = self.cluster.replica_sets[id].scaling.take().and_then(|before| before.timer) {
+            cx.cancel(timer);
+        }
+        let Some((scale, sources)) = scale else { return };
+        let mut scaling = Scaling::new(scale, sources);
+        self.read(cx.now, id, &mut scaling);
+        self.cluster.replica_sets[id].scaling = Some(scaling);
+        if !std::mem::replace(&mut self.cluster.is_scraped, true) {
+            self.scrape(cx);
+        }
+        self.schedule_autoscaler(cx, id);
+    }
+
+    /// Schedules the next evaluation of a replica set's autoscaler, if it has one.
+    fn schedule_autoscaler(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
+        if let Some(scaling) = &mut self.cluster.replica_sets[id].scaling {
+            scaling.timer = Some(cx.after(scaling.scale.period(), Event::Autoscale(id)));
+        }
+    }
+
+    /// Scrapes the pod metrics of all replica sets whose autoscalers use them.
+    pub(crate) fn scrape(&mut self, cx: &mut Cx<'_, World>) {
+        let (every, delay) = (self.cluster.settings.metrics.every, self.cluster.settings.metrics.delay);
+        self.servers.update_cpu_gauges(cx.now);
+        for id in self.cluster.replica_sets.ids() {
+            let scaling = self.cluster.replica_sets[self.cluster.head_of(id)].scaling.as_ref();
+            if !scaling.is_some_and(|scaling| scaling.scale.looks_at_pods()) {
+                continue;
+            }
+            for number in 0..self.cluster.replica_sets[id].pods.len() {
+                let pod = self.cluster.replica_sets[id].pods[number];
+                self.scrape_pod(cx.now, pod, delay);
+            }
+        }
+        cx.after(every, Event::Scrape);
+    }
+
+    fn scrape_pod(&mut self, now: Time, pod: PodId, delay: SimDuration) {
+        for container in self.cluster.pods[pod].containers.ids() {
+            let record = &self.cluster.pods[pod];
+            let own = &record.containers[container];
+            let scrape = record.replica.filter(|_| own.runs()).map(|replica| {
+                let replica = &self.servers[replica];
+                let cpu = match &own.sidecar {
+                    Some(sidecar) => (sidecar.cpu_usage(now, &self.servers).used * 1e9) as u128,
+                    None => replica.working.integral(now),
+                };
+                let memory = self.container_memory(pod, container, now);
+                Scrape { at: now, cpu, memory, requests: replica.taken, in_flight: replica.held() }
+            });
+            let started = own.started();
+            let metrics = &mut self.cluster.pods[pod].containers[container].metrics;
+            match scrape {
+                Some(scrape) => metrics.record(scrape, started, delay),
+                None => metrics.miss(),
+            }
+        }
+    }
+
+    /// Evaluates the autoscaler of a replica set.
+    pub(crate) fn autoscale(&mut self, cx: &mut Cx<'_, World>, id: ReplicaSetId) {
+        let mut scaling = self.cluster.replica_sets[id].scaling.take().expect("only scaled deployments ask");
+        let signals = self.read(cx.now, id, &mut scaling);
+        // The autoscaler's selector matches the pods of all versions.
+        let sets = || self.cluster.versions(id).map(|set| &self.cluster.replica_sets[set]);
+        let pods = sets().filter(|_| scaling.scale.looks_at_pods()).flat_map(|set| set.pods.iter().copied());
+        let pods: Vec<PodId> = pods.collect();
+        let (desired, current) = (self.cluster.wanted(id), sets().map(|set| set.active).sum());
+        let reading = Reading { desired, current, pods: &[], signals: &signals };
+        let decision = self.cluster.run_autoscaler(cx.now, &mut *scaling.scale, id, &pods, reading);
+        if let Some(forecast) = decision.forecast {
+            cx.emit(Fact::Forecast { replica_set: id, value: forecast.value, error: forecast.error });
+        }
+        if decision.replicas != desired {
+            let (from, to, reason) = (desired, decision.replicas, decision.reason);
+            cx.emit(Fact::Scaled { replica_set: id, from, to, reason });
+            self.command(cx, Command::Scale { replica_set: id, replicas: to });
+        }
+        self.cluster.replica_sets[id].scaling = Some(scaling);
+        self.schedule_autoscaler(cx, id);
+    }
+
+    /// Reads the sources, in thousandths.
+    fn read(&self, now: Time, id: ReplicaSetId, scaling: &mut Scaling) -> Vec<Option<i64>> {
+        let elapsed = now.since(scaling.last_read);
+        let (seconds, averages) = (elapsed.as_secs_f64(), scaling.scale.averages_backlog());
+        scaling.last_read = now;
+        let signal = |((source, counted), integral): ((&Source, &mut u64), &mut u128)| {
+            let count = match source {
+                Source::OwnRate => self.reached(id),
+                Source::Rate(service) => self.servers[*service].attempts,
+                Source::Waiting(service) => self.servers[*service].unserved,
+                Source::Backlog(component) => return Some(self.components[*component].backlog() as i64 * 1_000),
+                Source::Workload(workload) => self.requests.workloads()[*workload].started(),
+            };
+            let since = count - std::mem::replace(counted, count);
+            Some(match source {
+                Source::Waiting(service) if averages => {
+                    let levels = &self.servers[*service].levels;
+                    let total = levels.busy.integral(now) + levels.waiting.integral(now);
+                    let area = total - std::mem::replace(integral, total);
+                    // Rounding up keeps a service with rare, short requests from appearing idle.
+                    (area * 1_000).div_ceil(u128::from(elapsed.as_nanos().max(1))) as i64 + since as i64 * 1_000
+                }
+                Source::Waiting(service) => {
+                    let levels = &self.servers[*service].levels;
+                    (levels.busy.value() + levels.waiting.value() + since) as i64 * 1_000
+                }
+                _ => (since as f64 / seconds * 1_000.0).round() as i64,
+            })
+        };
+        scaling.sources.iter().zip(&mut scaling.counted).zip(&mut scaling.integrals).map(signal).collect()
+    }
+
+    /// Requests that have reached the pods of a replica set since the beginning.
+    fn reached(&self, id: ReplicaSetId) -> u64 {
+        let requests_of = |set: ReplicaSetId| {
+            let replica_set = &self.cluster.replica_sets[set];
+            let replicas = replica_set.pods.iter().filter_map(|&pod| self.cluster.pods[pod].replica);
+            replica_set.reached_before + replicas.map(|replica| self.servers[replica].reached).sum::<u64>()
+        };
+        self.cluster.versions(id).map(requests_of).sum()
+    }
+}
+
+impl Cluster {
+    /// Completes `reading` with the state of these pods and their containers, and passes it to an autoscaler.
+    fn run_autoscaler(
+        &self,
+        now: Time,
+        scale: &mut dyn Scale,
+        id: ReplicaSetId,
+        pods: &[PodId],
+        reading: Reading<'_>,
+    ) -> Decision {
+        let read = |container| pods.iter().map(|pod| self.pod_reading(now, *pod, container)).collect::<Vec<_>>();
+        let mut whole = read(MAIN);
+        let Some(layout) = self.containers.layout(self.replica_sets[id].service) else {
+            return scale.decide(now, &Reading { pods: &whole, ..reading });
+        };
+        let mut containers = vec![ContainerReading::new(&layout.name, layout.cpu, layout.memory, whole.clone())];
+        for (other, index) in layout.others.iter().zip(1..).filter(|(other, _)| other.kind != ContainerKind::Init) {
+            containers.push(ContainerReading::new(&other.name, other.cpu, other.memory, read(index)));
+        }
+        if !layout.others.is_empty() {
+            for (index, pod) in whole.iter_mut().enumerate() {
+                *pod = total(*pod, containers.iter().map(|container| &container.pods[index]));
+            }
+        }
+        scale.decide_per_container(now, &Reading { pods: &whole, ..reading }, &containers)
+    }
+
+    /// A pod with the metrics of one of its containers.
+    fn pod_reading(&self, now: Time, pod: PodId, container: u8) -> PodReading {
+        let record = &self.pods[pod];
+        PodReading {
+            phase: record.phase,
+            deleting: record.deleting.is_some(),
+            ready: record.started.map(|_| record.ready),
+            started: record.started,
+            ready_changed: record.started.map(|_| record.ready_changed),
+            requests: self.replica_sets[record.replica_set].template.requests,
+            sample: record.containers[container].metrics.visible(now, self.settings.metrics.delay),
+        }
+    }
+}
+
+/// The reading of a main container, with the requests and usage summed over all containers of its pod.
+fn total<'a>(main: PodReading, containers: impl Iterator<Item = &'a PodReading>) -> PodReading {
+    let add = |sum: Resources, cpu: Cores, memory: Bytes| Resources {
+        cpu: Cores::milli(sum.cpu.as_milli().saturating_add(cpu.as_milli())),
+        memory: Bytes::new(sum.memory.count().saturating_add(memory.count())),
+    };
+    let (mut requested, mut used) = (Resources::default(), Resources::default());
+    for container in containers {
+        let Resources { cpu, memory } = container.requests.unwrap_or_default();
+        requested = add(requested, cpu, memory);
+        // A container that was not running at the pod's scrape is missing from it.
+        if let Some(sample) = container.sample.filter(|sample| main.sample.is_some_and(|main| main.at <= sample.at)) {
+            used = add(used, sample.cpu, sample.memory);
+        }
+    }
+    let sample = main.sample.map(|sample| PodSample { cpu: used.cpu, memory: used.memory, ..sample });
+    PodReading { requests: Some(requested), sample, ..main }
+}

@@ -1,0 +1,141 @@
+//! Pods as scrape targets of a monitoring system: decides whether each scrape succeeds.
+//!
+//! A scrape fails like any other request: if the process is not listening, hangs, has a queue that is at its limit or
+//! too slow, or is unreachable. Monitoring then reports the pod as down, whatever its actual state. The result is
+//! computed from the current state without sending a request, so that observation does not change the simulation.
+//!
+//! Source: Prometheus, which scrapes every pod that has an address, with a timeout of 10 s. Not modelled: slow or lossy
+//! links, which rarely fail a scrape.
+
+use gameday_algorithms::ids::{PodId, ReplicaId, ReplicaSetId, ServiceId};
+use gameday_algorithms::place::{Place, Reachability};
+use gameday_algorithms::pod::container::ContainerKind;
+use sim_core::{SimDuration, Time};
+
+use super::container_log::{ContainerStats, ContainerStatus};
+use super::objects::{NodeObject, PodObject, WorkloadObject};
+use crate::chaos::Side;
+use crate::cpu::CpuUsage;
+use crate::requests::meter::RequestMeter;
+use crate::world::World;
+
+/// The timeout of a scrape.
+const TIMEOUT: SimDuration = SimDuration::from_secs(10);
+
+/// A pod as a scrape target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Scraped {
+    /// The pod's replica set.
+    pub replica_set: ReplicaSetId,
+    /// The pod's number in its replica set.
+    pub serial: u32,
+    /// The replica that the pod runs.
+    pub replica: ReplicaId,
+    /// Whether the scrape succeeds.
+    pub answers: bool,
+    /// The replica's cumulative CPU time in nanoseconds, over all the pods that have run it.
+    pub worked: u64,
+}
+
+impl World {
+    /// Returns all pods that have a node, as a monitoring system at `from` sees them.
+    pub fn scraped(&self, now: Time, from: Place) -> impl Iterator<Item = Scraped> {
+        self.cluster.pods.ids().filter_map(move |pod| {
+            let record = &self.cluster.pods[pod];
+            let replica = record.replica?;
+            Some(Scraped {
+                replica_set: record.replica_set,
+                serial: record.serial,
+                replica,
+                answers: self.answers_scrape(now, from, pod, replica),
+                worked: u64::try_from(self.servers[replica].working.integral(now)).unwrap_or(u64::MAX),
+            })
+        })
+    }
+
+    /// Returns the status of each container of each pod that has a node.
+    pub fn container_statuses(&self, now: Time) -> impl Iterator<Item = ContainerStatus<'_>> {
+        self.cluster.pods.iter().filter(|pod| pod.replica.is_some()).flat_map(move |pod| {
+            pod.containers.iter().map(move |container| {
+                let sidecar = container.sidecar.as_deref();
+                ContainerStatus {
+                    replica_set: pod.replica_set,
+                    serial: pod.serial,
+                    name: sidecar.map(|sidecar| sidecar.template().name.as_str()),
+                    is_init: container.kind() != ContainerKind::Sidecar,
+                    restarts: container.restarts(),
+                    cpu: sidecar.filter(|_| container.runs()).map(|sidecar| sidecar.cpu_usage(now, &self.servers)),
+                }
+            })
+        })
+    }
+
+    /// Returns the status of each pod.
+    pub fn pod_objects(&self, now: Time) -> Vec<PodObject> {
+        let object = |pod: PodId| {
+            let record = &self.cluster.pods[pod];
+            let main = |replica: ReplicaId| CpuUsage {
+                used: self.servers[replica].working.integral(now) as f64 / 1e9,
+                ..self.cpu_usage(replica).unwrap_or_default()
+            };
+            self.cluster.pod_object(pod, &|container| {
+                let cpu = match &record.containers[container].sidecar {
+                    Some(sidecar) => sidecar.cpu_usage(now, &self.servers),
+                    None => record.replica.map(main).unwrap_or_default(),
+                };
+                (cpu, self.container_memory(pod, container, now))
+            })
+        };
+        self.cluster.pods.ids().map(object).collect()
+    }
+
+    /// Returns the status of each Deployment and StatefulSet.
+    pub fn workload_objects(&self) -> Vec<WorkloadObject> {
+        let heads = self.cluster.replica_sets.ids().filter(|id| self.cluster.head_of(*id) == *id);
+        heads.map(|head| self.cluster.workload_object(head)).collect()
+    }
+
+    /// Returns the status of each node, for monitoring that runs at `from`.
+    pub fn node_objects(&self, from: Place) -> Vec<NodeObject> {
+        let links = self.chaos.links();
+        let is_cut = |from, to| links.are_cut(Side::Watcher(from), Side::Watcher(to), &self.servers, &self.cluster);
+        self.cluster.node_objects(&|place| !(is_cut(from, place) || is_cut(place, from)))
+    }
+
+    /// Counts all requests in `meter`, which takes them off the fast path. Call this before the world starts.
+    pub fn set_request_meter(&mut self, meter: RequestMeter) {
+        self.requests.meter = Some(Box::new(meter));
+        self.disable_fast_path();
+    }
+
+    /// Returns the meter of [`set_request_meter`](Self::set_request_meter).
+    pub fn request_meter(&self) -> Option<&RequestMeter> {
+        self.requests.meter.as_deref()
+    }
+
+    /// Returns the statistics of each container in each sampling interval up to `now`, with the end of that interval.
+    ///
+    /// They cover services whose pods have several containers. The main container has the index 0.
+    pub fn container_history(&self, now: Time) -> impl Iterator<Item = (Time, ServiceId, u8, ContainerStats)> {
+        self.cluster.containers.history(now)
+    }
+
+    fn answers_scrape(&self, now: Time, from: Place, pod: PodId, id: ReplicaId) -> bool {
+        let replica = &self.servers[id];
+        let in_time = || match replica.wait_queue.next() {
+            // A new request would wait at least as long as the next request in the queue already has.
+            Some(next) => {
+                now.since(self.requests[next].reached()) < TIMEOUT && replica.wait_queue.len() < replica.room()
+            }
+            None => replica.has_free_worker() || replica.room() > 0,
+        };
+        let links = self.chaos.links();
+        let (watcher, target) = (Side::Watcher(from), Side::Replica(id));
+        let is_cut = |from, to| links.are_cut(from, to, &self.servers, &self.cluster);
+        replica.pod == Some(pod)
+            && replica.reachability == Reachability::Listening
+            && !replica.is_paused()
+            && in_time()
+            && !(links.are_disturbed() && (is_cut(watcher, target) || is_cut(target, watcher)))
+    }
+}
