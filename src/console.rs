@@ -105,7 +105,9 @@ impl Console {
 
     /// Warns where the simulation of these scenarios may be more optimistic than the real system, once per setting.
     pub(crate) fn caveats(&self, scenarios: impl IntoIterator<Item = impl Borrow<Loaded>>) {
-        let (mut busiest, mut found, mut seen) = ((f64::MIN, Vec::new()), Vec::new(), BTreeSet::new());
+        let mut busiest = (f64::MIN, Vec::new());
+        let mut found = Vec::new();
+        let mut seen = BTreeSet::new();
         for loaded in scenarios {
             let Loaded { scenario, inputs, .. } = loaded.borrow();
             let factor = load_factor(scenario).unwrap_or(0.0);

@@ -36,7 +36,9 @@ pub(crate) fn write(
     let mut skipped = Vec::new();
     for &export in Export::value_variants().iter().filter(|export| args.export.contains(export)) {
         let is_wanted = !run.interrupted && !stop.load(Ordering::Relaxed);
-        let (loaded, run, trace_every) = (Arc::clone(loaded), Arc::clone(run), args.trace_every);
+        let loaded = Arc::clone(loaded);
+        let run = Arc::clone(run);
+        let trace_every = args.trace_every;
         let start_ns = args.otlp_start.unwrap_or(reports::openmetrics::EPOCH as u64 * 1_000_000_000);
         let work = move || files(export, trace_every, start_ns, &loaded, &run.results, stop);
         match is_wanted.then(|| unless_stopped(stop, work)).flatten().flatten() {

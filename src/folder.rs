@@ -119,7 +119,8 @@ impl Folder {
 
     /// Writes a file atomically and directly to the destination. It is not listed in the manifest.
     pub(crate) fn write_now(&self, name: &str, bytes: impl AsRef<[u8]>) -> io::Result<()> {
-        let (aside, path) = (self.partial.results().join(name), self.place.join(name));
+        let aside = self.partial.results().join(name);
+        let path = self.place.join(name);
         for folder in [&aside, &path].into_iter().filter_map(|path| path.parent()) {
             fs::create_dir_all(folder)?;
         }
@@ -151,7 +152,8 @@ impl Folder {
         let ours = replaceable_files(from, self.kind)?;
         let others = leaves_below(from)?.into_iter().filter(|file| !ours.contains(file));
         for file in others.filter(|file| kept.insert(file.clone())) {
-            let (source, mut path) = (from.join(&file), to.join(&file));
+            let source = from.join(&file);
+            let mut path = to.join(&file);
             let is_folder = is_folder(&source);
             let folder = if is_folder { Some(file.as_path()) } else { file.parent() };
             let made = folder.map_or(Ok(()), |folder| mirror_folders(from, to, folder));
@@ -342,7 +344,8 @@ fn mirror_folders(from: &Path, to: &Path, name: &Path) -> io::Result<()> {
 /// Every file and every empty folder below `folder`, by its path from there; none if it does not exist. Links are
 /// not followed.
 fn leaves_below(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let (mut ends, mut folders) = (Vec::new(), vec![PathBuf::new()]);
+    let mut ends = Vec::new();
+    let mut folders = vec![PathBuf::new()];
     while let Some(next) = folders.pop() {
         let path = folder.join(&next);
         let entries = match fs::read_dir(&path) {

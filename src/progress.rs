@@ -181,11 +181,13 @@ impl gameday_experiments::study::Progress for StudyReporter {
             state.ran += share
         }
         state.events += events;
-        let (done, elapsed) = (state.ran + state.reused, state.begun.elapsed());
+        let done = state.ran + state.reused;
+        let elapsed = state.begun.elapsed();
         let planned = state.planned as f64;
         // Reused runs took no time, so they are excluded from the estimate.
         let left = elapsed.as_secs_f64() * (planned - done).max(0.0) / state.ran.max(1e-9);
-        let (share, seconds) = (done / planned.max(1.0), elapsed.as_secs_f64());
+        let share = done / planned.max(1.0);
+        let seconds = elapsed.as_secs_f64();
         let (share, left, of) = match state.budget {
             Some(budget) if state.planned == 0 || seconds / budget > share => {
                 ((seconds / budget).min(1.0), budget - seconds, String::new())

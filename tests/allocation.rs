@@ -78,7 +78,8 @@ fn after_spike(text: &str) -> Sim<World, Measure> {
 
 /// Continues for `span`, and returns the number of requests and the allocations in that time.
 fn run_for(sim: &mut Sim<World, Measure>, span: SimDuration) -> (u64, AllocationInfo) {
-    let (before, end) = (sim.world().requests(), sim.now() + span);
+    let before = sim.world().requests();
+    let end = sim.now() + span;
     let info = measure(|| sim.run_until(end));
     (sim.world().requests() - before, info)
 }

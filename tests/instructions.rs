@@ -45,7 +45,8 @@ fn measure(name: &str, millis: u64) -> (u64, u64) {
     let valgrind = ["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"];
     let mut run = Command::new("valgrind");
     let output = run.args(valgrind).arg(this).args(["run", name, &millis.to_string()]).output().expect("valgrind runs");
-    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     let instructions = stderr.lines().find_map(|line| Some(line.split_once("refs:")?.1.trim().replace(',', "")));
     let instructions = instructions.unwrap_or_else(|| panic!("valgrind says something else: {stderr}"));
     (instructions.parse().expect("a number"), stdout.trim().parse().expect("a number"))
@@ -67,7 +68,8 @@ fn main() -> ExitCode {
     }
     let mut has_risen = false;
     for (name, [short, long], recorded) in RECORDED {
-        let (short, long) = (measure(name, short), measure(name, long));
+        let short = measure(name, short);
+        let long = measure(name, long);
         let each = (long.0 - short.0) / (long.1 - short.1);
         let rises = each * 100 > recorded * (100 + TOLERANCE);
         let falls = each * 100 < recorded * (100 - TOLERANCE);

@@ -31,7 +31,8 @@ fn hits(store: &mut Store, keys: &[u64]) -> usize {
 }
 
 fn main() {
-    let (sampler, mut rng) = (KEYS.sampler(), Seed::new(1).stream("keys"));
+    let sampler = KEYS.sampler();
+    let mut rng = Seed::new(1).stream("keys");
     let keys: Vec<u64> = (0..REQUESTS).map(|_| sampler.draw(&mut rng, &mut 0)).collect();
     for listing in Eviction::LIST {
         let text =

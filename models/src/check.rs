@@ -77,7 +77,9 @@ impl World {
     /// Checks that a service's gauges equal the sums over its replicas.
     fn check_service(&self, id: ServiceId) {
         let service = &self.servers[id];
-        let (mut busy, mut waiting, mut working) = (0, 0, 0);
+        let mut busy = 0;
+        let mut waiting = 0;
+        let mut working = 0;
         for replica in service.all_replicas().map(|id| &self.servers[id]) {
             assert_eq!(replica.service, id, "a replica belongs to its service");
             busy += u64::from(replica.busy);
@@ -139,7 +141,9 @@ impl World {
     /// Checks that a replica set's counters match its pods, and that no pod is stuck.
     fn check_deployment(&self, id: ReplicaSetId) {
         let replica_set = &self.cluster[id];
-        let (mut active, mut ready, mut marked) = (0, 0, 0);
+        let mut active = 0;
+        let mut ready = 0;
+        let mut marked = 0;
         for &pod in &replica_set.pods {
             let record = self.cluster.pod(pod).unwrap_or_else(|| panic!("{pod:?} of {id:?} is gone"));
             assert_eq!(record.replica_set, id, "a pod belongs to its deployment");
@@ -208,7 +212,8 @@ impl World {
             !node.removed || node.incident.or(node.drain).is_none(),
             "removed node {id:?} has an open incident or drain"
         );
-        let (mut cpu, mut memory) = (0, 0);
+        let mut cpu = 0;
+        let mut memory = 0;
         for &pod in &node.pods {
             let record = self.cluster.pod(pod).unwrap_or_else(|| panic!("{pod:?} on {id:?} is gone"));
             assert_eq!(record.node, Some(id), "a pod must refer to its node");
@@ -392,7 +397,8 @@ impl Ledger {
     /// Panics unless the state of `world` agrees with the facts that it has emitted.
     pub fn check(&self, world: &World) {
         assert_eq!(self.arrived, world.requests());
-        let (ended, in_flight) = (self.ended.iter().sum::<u64>(), world.requests_in_flight() as u64);
+        let ended = self.ended.iter().sum::<u64>();
+        let in_flight = world.requests_in_flight() as u64;
         assert_eq!(self.arrived, ended + in_flight, "requests are conserved");
         assert_eq!(self.ended[Outcome::Cancelled as usize], 0, "a workload request was cancelled");
         assert!(self.reverted <= self.injected, "more reverts than injections");

@@ -134,9 +134,11 @@ impl ConsensusGroup {
                 .for_each(|(other, distance)| members.set_distance(id(first), id(other), *distance));
         }
         members.run_until(Time::ZERO + AGE);
-        let (faults, cuts) = (Vec::new(), vec![Members::NONE; places.len()]);
+        let faults = Vec::new();
+        let cuts = vec![Members::NONE; places.len()];
         let leader = leader(&members, &cuts);
-        let (places, replacing) = (places.clone(), VecDeque::new());
+        let places = places.clone();
+        let replacing = VecDeque::new();
         ConsensusGroup {
             group: members,
             places,
@@ -289,7 +291,8 @@ impl ConsensusGroup {
             let faults_of_member = |faults: &[(InjectionId, MemberId, MemberFault)]| -> Vec<MemberFault> {
                 faults.iter().filter(|(_, member, _)| *member == id).map(|(.., fault)| *fault).collect()
             };
-            let (previous, current) = (faults_of_member(&before), faults_of_member(&self.faults));
+            let previous = faults_of_member(&before);
+            let current = faults_of_member(&self.faults);
             if previous != current {
                 self.apply_faults(id, &previous, &current);
             }

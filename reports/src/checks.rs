@@ -134,7 +134,8 @@ mod tests {
         assert_eq!(format_value(&check(3_600_000.0, 3_600_000.0), true), "n/a (over 1% failed)");
         // One of the five replications had the placeholder.
         let results = Results { checks: vec![Check { verdict: Verdict::Fail, ..check(720_100.0, 2.7e6) }], ..results };
-        let (junit, markdown) = (crate::junit::text(&results, true), crate::markdown::summary(&results, ""));
+        let junit = crate::junit::text(&results, true);
+        let markdown = crate::markdown::summary(&results, "");
         for text in [crate::terminal::summary(&results, 120, false), junit, markdown] {
             assert!(text.contains("n/a (over 1% failed)") && !text.contains("12.0 min"), "{text}");
         }

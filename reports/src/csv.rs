@@ -37,7 +37,8 @@ pub fn series(series: &Series) -> String {
     header.extend(series.columns.iter().map(|column| column.name.as_str()));
     // Numbers need no quoting, so only the header and the names pass through the CSV writer.
     let mut text = Table::new(header).text();
-    let (mut times, mut time_cells): (&[f64], Vec<String>) = (&[], Vec::new());
+    let mut times: &[f64] = &[];
+    let mut time_cells: Vec<String> = Vec::new();
     for group in &series.groups {
         if group.t_s != times {
             (times, time_cells) = (&group.t_s, group.t_s.iter().copied().map(number).collect());

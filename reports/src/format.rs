@@ -117,7 +117,8 @@ fn scale(value: f64) -> (f64, &'static str) {
 
 /// Whether an interval is asymmetric around `value`, as when it is clipped at zero or 100%.
 pub(crate) fn is_uneven(value: f64, (low, high): (f64, f64)) -> bool {
-    let (below, above) = (value - low, high - value);
+    let below = value - low;
+    let above = high - value;
     below.min(above) < 0.99 * below.max(above)
 }
 
@@ -223,8 +224,11 @@ pub(crate) fn clock(seconds: f64) -> String {
         return MISSING.to_owned();
     }
     let total_millis = (seconds.max(0.0) * 1e3).round() as u64;
-    let (total, millis) = (total_millis / 1_000, total_millis % 1_000);
-    let (hours, minutes, secs) = (total / 3_600, total / 60 % 60, total % 60);
+    let total = total_millis / 1_000;
+    let millis = total_millis % 1_000;
+    let hours = total / 3_600;
+    let minutes = total / 60 % 60;
+    let secs = total % 60;
     let fraction = if millis == 0 { String::new() } else { format!(".{millis:03}").trim_end_matches('0').to_owned() };
     format!("{hours}:{minutes:02}:{secs:02}{fraction}")
 }
@@ -238,7 +242,9 @@ pub(crate) fn duration(seconds: f64) -> String {
         return if seconds < 1.0 { milliseconds(seconds * 1e3) } else { format!("{} s", trimmed(seconds, 3)) };
     }
     let total = seconds.round() as u64;
-    let (hours, minutes, secs) = (total / 3_600, total / 60 % 60, total % 60);
+    let hours = total / 3_600;
+    let minutes = total / 60 % 60;
+    let secs = total % 60;
     let parts = [(hours, "h"), (minutes, "min"), (secs, "s")];
     let shown: Vec<String> = parts.iter().filter(|part| part.0 > 0).map(|(n, unit)| format!("{n} {unit}")).collect();
     shown.join(" ")

@@ -271,7 +271,8 @@ fn all_metrics(page: &mut String, results: &Results) {
 
 /// A metric's value and the bounds of its confidence interval. None of them shows a [placeholder].
 fn value_and_bounds(metric: &MetricValue, replications: u32) -> [String; 3] {
-    let (name, unit) = (&metric.metric.name, &metric.metric.unit);
+    let name = &metric.metric.name;
+    let unit = &metric.metric.unit;
     let includes_placeholder = placeholder::is_in_mean(name, metric.value, metric.high, replications);
     let replacement = placeholder::text(name).filter(|_| includes_placeholder);
     // A single run's interval comes from batches, and one batch can hold the placeholder when the whole run does not.

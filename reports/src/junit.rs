@@ -24,9 +24,11 @@ pub fn strict_text(results: &Results, whole: bool) -> String {
 }
 
 fn document(results: &Results, whole: bool, is_strict: bool) -> String {
-    let (suite, missed) = (attribute(&results.scenario), results.missed());
+    let suite = attribute(&results.scenario);
+    let missed = results.missed();
     let mismatches = usize::from(contradicts_recording(results));
-    let (failed, inconclusive) = (results.checked(Verdict::Fail), results.checked(Verdict::Inconclusive) + mismatches);
+    let failed = results.checked(Verdict::Fail);
+    let inconclusive = results.checked(Verdict::Inconclusive) + mismatches;
     let (failed, skipped) = if is_strict { (failed + inconclusive, 0) } else { (failed, inconclusive) };
     let counts = format!(
         "tests=\"{}\" failures=\"{failed}\" errors=\"{}\" skipped=\"{}\"",

@@ -190,7 +190,8 @@ impl Page {
             for (at, time) in &readings {
                 let took = took(service, *at, &|_| true);
                 let within = |bound: f64| (bound, took.iter().filter(|took| **took <= bound).count() as u64);
-                let (buckets, sum) = (DEPLOYMENT_BOUNDS_S.map(within), took.iter().fold(0.0, |sum, took| sum + took));
+                let buckets = DEPLOYMENT_BOUNDS_S.map(within);
+                let sum = took.iter().fold(0.0, |sum, took| sum + took);
                 let sums = (&buckets[..], took.len() as u64, sum);
                 histogram(&mut self.text, name, &[("service", service)], sums, time.as_deref());
             }

@@ -54,7 +54,9 @@ impl<'a> Export<'a> {
     }
 
     fn lines(&self, keys: [&str; 3], records: &dyn Fn(&'a Trace, &'a TracedCall) -> Records<'a>) -> String {
-        let (mut text, mut batch, mut calls) = (String::new(), BTreeMap::<_, Vec<Value>>::new(), 0);
+        let mut text = String::new();
+        let mut batch = BTreeMap::<_, Vec<Value>>::new();
+        let mut calls = 0;
         for (index, trace) in self.traces.iter().enumerate() {
             for (resource, record) in trace.calls.iter().flat_map(|call| records(trace, call)) {
                 batch.entry(resource).or_default().push(record);
@@ -116,7 +118,8 @@ impl<'a> Export<'a> {
     }
 
     fn log(&self, trace: &Trace, call: &'a TracedCall) -> (Resource<'a>, Value) {
-        let ((service, route), (number, severity)) = (target(call), if is_error(call) { ERROR } else { INFO });
+        let (service, route) = target(call);
+        let (number, severity) = if is_error(call) { ERROR } else { INFO };
         let body = format!("GET {route} {} in {:.3} ms", call.outcome, (call.to_ns - call.from_ns) as f64 / 1e6);
         let record = json!({
             "timeUnixNano": self.time(call.to_ns), "observedTimeUnixNano": self.time(call.to_ns),

@@ -37,7 +37,8 @@ pub(crate) fn is_in_mean(name: &str, mean: f64, high: Option<f64>, replications:
 
 /// Whether the estimate of a metric at a point of a study includes the placeholder. Both arguments are indices.
 pub(crate) fn is_in_estimate(results: &StudyResults, point: usize, metric: usize) -> bool {
-    let (name, point) = (&results.metrics[metric].name, &results.points[point]);
+    let name = &results.metrics[metric].name;
+    let point = &results.points[point];
     let estimate = &point.estimates[metric];
     if estimate.samples.is_empty() {
         let high = estimate.half_width.map(|half| estimate.mean + half);

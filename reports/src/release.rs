@@ -42,7 +42,9 @@ pub(crate) const METRICS: [(&str, &str); 6] = [
 /// The releases of the results, in their order.
 pub(crate) fn releases(results: &Results) -> Vec<Release<'_>> {
     let known = results.of_kind("release").filter(|metric| metric.metric.name == metric::PROMOTED);
-    let (metrics, triggers, reasons) = (Index::new(results), results.triggers(), reasons(results));
+    let metrics = Index::new(results);
+    let triggers = results.triggers();
+    let reasons = reasons(results);
     let incidents = |name: &str| {
         let blamed = triggers.iter().filter_map(|found| {
             let event = found.blamed().find(|event| event.release.as_deref() == Some(name))?;

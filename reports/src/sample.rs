@@ -30,7 +30,8 @@ fn group(subject: &str, columns: &[&dyn Fn(f64) -> f64]) -> Group {
 }
 
 fn metric(kind: &str, subject: &str, name: &str, value: f64, margin: Option<f64>, unit: &str) -> MetricValue {
-    let (low, high) = (margin.map(|margin| value - margin), margin.map(|margin| value + margin));
+    let low = margin.map(|margin| value - margin);
+    let high = margin.map(|margin| value + margin);
     MetricValue { low, high, ..MetricValue::new(kind, subject, name, unit, value) }
 }
 
@@ -316,7 +317,8 @@ pub(crate) fn cluster() -> Results {
             .map(str::to_owned)
     };
     let scaling = |at: usize| {
-        let (from, to) = (38 + 2 * at, 40 + 2 * at);
+        let from = 38 + 2 * at;
+        let to = 40 + 2 * at;
         [&(240 + 60 * at).to_string(), "shop", &from.to_string(), &to.to_string(), "DesiredWithinRange"]
             .map(str::to_owned)
     };
@@ -433,7 +435,8 @@ pub(crate) fn explained() -> Results {
         metastable: Some(Metastable { from_s: 660.0, first_attempts: Some(702.0) }),
         ..Why::default()
     };
-    let (alert, paged) = ("HighErrorRate".to_owned(), "on-call".to_owned());
+    let alert = "HighErrorRate".to_owned();
+    let paged = "on-call".to_owned();
     results.troubles[0].notice = Notice::By(Alarm { alert, after_s: 105.0, paged, paged_after_s: Some(135.0) });
     results.figures.push(metric("component", "orders", "lost", 6_055.0, None, "writes").loss());
     results.tables.push(Table::new("guesses", "line,text", vec![vec!["7".to_owned(), String::new()]; 4]));

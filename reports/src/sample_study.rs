@@ -80,11 +80,13 @@ pub(crate) fn grown(loads: usize, strategies: usize) -> StudyResults {
     };
     let mut points = Vec::new();
     for at in 0..loads * strategies {
-        let (load, strategy) = (at / strategies, at % strategies);
+        let load = at / strategies;
+        let strategy = at % strategies;
         // Some strategies degrade under load more than others.
         let strain = (load + 1) as f64 / loads as f64;
         let latency = 20.0 + 30.0 * strain / (1.3 - strain * (1.0 - 0.1 * (strategy % 4) as f64));
-        let (latency, cost) = (latency + (at * 7919 % 13) as f64, 3.0 + (at * 104_729 % 17) as f64);
+        let latency = latency + (at * 7919 % 13) as f64;
+        let cost = 3.0 + (at * 104_729 % 17) as f64;
         let estimates = vec![estimate(latency, 2.0), estimate(100.0 - latency / 40.0, 0.01), estimate(cost, 0.2)];
         let label = format!("{}, {}", results.factors[0].levels[load].label, results.factors[1].levels[strategy].label);
         points.push(Point { label, levels: vec![load, strategy], replications: 5, digest: 7, estimates });
@@ -93,7 +95,8 @@ pub(crate) fn grown(loads: usize, strategies: usize) -> StudyResults {
     let verdicts = [Verdict::Better, Verdict::Worse, Verdict::NoDifference, Verdict::Inconclusive];
     let compare = |metric: usize, baseline: usize, other: usize| {
         let mean = |point: usize| results.points[point].estimates[metric].mean;
-        let (difference, share) = (mean(other) - mean(baseline), mean(other) / mean(baseline) - 1.0);
+        let difference = mean(other) - mean(baseline);
+        let share = mean(other) / mean(baseline) - 1.0;
         Comparison {
             metric,
             baseline,
@@ -123,7 +126,8 @@ pub(crate) fn grown(loads: usize, strategies: usize) -> StudyResults {
     results.frontier_metrics = vec![2, 0];
     let beats = |a: &Point, b: &Point| {
         let means = |point: &Point| (point.estimates[2].mean, point.estimates[0].mean);
-        let (a, b) = (means(a), means(b));
+        let a = means(a);
+        let b = means(b);
         a.0 <= b.0 && a.1 <= b.1 && a != b
     };
     let on = |at: &usize| !results.points.iter().any(|other| beats(other, &results.points[*at]));
@@ -146,9 +150,11 @@ fn point(label: &str, levels: &[usize], values: [(f64, f64); 2]) -> Point {
 /// A comparison of two points without sampling error; any difference is for the worse.
 fn compared(points: &[Point], metric: usize, baseline: usize, other: usize) -> Comparison {
     let [from, to] = [baseline, other].map(|point| points[point].estimates[metric].mean);
-    let (difference, share) = (to - from, to / from - 1.0);
+    let difference = to - from;
+    let share = to / from - 1.0;
     let (p, verdict) = if difference == 0.0 { (1.0, Verdict::NoDifference) } else { (0.001, Verdict::Worse) };
-    let (interval, relative) = (Some((difference, difference)), Some((share, share, share)));
+    let interval = Some((difference, difference));
+    let relative = Some((share, share, share));
     Comparison { metric, baseline, other, pairs: 2, difference, interval, relative, p: Some(p), gain: None, verdict }
 }
 

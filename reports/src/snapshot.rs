@@ -85,7 +85,8 @@ pub fn compare_across_releases(
     tolerance: f64,
     possible: &[Metric],
 ) -> Result<(Comparison, Vec<String>), String> {
-    let (golden, now) = (Snapshot::read(golden)?, Snapshot::read(now)?);
+    let golden = Snapshot::read(golden)?;
+    let now = Snapshot::read(now)?;
     let mut comparison = Comparison { figures: golden.metrics.len(), ..Comparison::default() };
     for (name, was) in golden.settings.iter().filter(|(name, _)| **name != "digest") {
         let is = now.settings.get(name).copied().unwrap_or("not recorded");
@@ -205,8 +206,10 @@ mod tests {
         results.digest += 1;
         let metric =
             |name: &str| results.figures.iter().position(|metric| metric.metric.name == name).expect("measured");
-        let (p50, p99, failed, requests) =
-            (metric("latency.p50"), metric("latency.p99"), metric("failed"), metric("requests"));
+        let p50 = metric("latency.p50");
+        let p99 = metric("latency.p99");
+        let failed = metric("failed");
+        let requests = metric("requests");
         results.figures[p50].value *= 1.02;
         results.figures[p99].value *= 0.9;
         results.figures[failed].value = 12.0;

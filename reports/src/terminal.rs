@@ -200,7 +200,8 @@ mod tests {
     #[test]
     fn cluster_summary_has_replica_and_self_healing_tables() {
         let text = summary(&sample::cluster(), 100, false);
-        let (from, to) = (text.find("REPLICAS ").unwrap_or(0), text.find("offered  ").unwrap_or(0));
+        let from = text.find("REPLICAS ").unwrap_or(0);
+        let to = text.find("offered  ").unwrap_or(0);
         insta::assert_snapshot!(text[from..to].trim_end(), @"
         REPLICAS  mean  max desired  max ready  final desired  replica-hours  scale-outs  scale-ins
         shop      61.4           72         70             70           30.7          16          1
@@ -244,7 +245,8 @@ mod tests {
     fn checks_come_first_and_keep_their_verdicts_in_a_narrow_terminal() {
         let checks = |width| {
             let text = summary(&sample::checked(), width, false);
-            let (from, to) = (text.find("\nCHECKS").unwrap_or(0), text.find("\nINCIDENT").unwrap_or(0));
+            let from = text.find("\nCHECKS").unwrap_or(0);
+            let to = text.find("\nINCIDENT").unwrap_or(0);
             text[from..to].trim().to_owned()
         };
         insta::assert_snapshot!(checks(100), @"

@@ -25,7 +25,8 @@ fn main() {
     let mut sim = Sim::new(world, ());
     sim.prime(|_, cx| (0..OBJECTS).for_each(|object| _ = cx.after(SimDuration::ZERO, object)));
     sim.run_until(Time::ZERO + SimDuration::from_secs(10_000));
-    let (least, most) = (sim.world().visits.iter().min().unwrap(), sim.world().visits.iter().max().unwrap());
+    let least = sim.world().visits.iter().min().unwrap();
+    let most = sim.world().visits.iter().max().unwrap();
     println!("{} events, digest {:016x}", sim.events(), sim.digest());
     println!("visits an object: {least} to {most}, about 10000 expected");
 }

@@ -194,7 +194,8 @@ mod tests {
             // Less than one key rounds up to one.
             (Keys::Hot { keys: 2, hot: Ratio::ZERO, share: Ratio::new(0.9) }, vec![0.9, 0.1]),
         ] {
-            let (sampler, mut rng) = (keys.sampler(), RequestRng::new(5));
+            let sampler = keys.sampler();
+            let mut rng = RequestRng::new(5);
             let mut counts = vec![0_u32; shares.len()];
             (0..SAMPLES).for_each(|_| counts[sampler.draw(&mut rng, &mut 0) as usize - 1] += 1);
             for (count, share) in counts.into_iter().zip(shares) {
@@ -210,8 +211,10 @@ mod tests {
     #[test]
     fn the_latest_distribution_prefers_the_newest_keys() {
         const SAMPLES: u32 = 20_000;
-        let (mut rng, mut new) = (RequestRng::new(3), 0);
-        let (signs_up, reads) = (Keys::New { keys: 10 }.sampler(), Keys::Latest { keys: 10, exponent: 1.0 }.sampler());
+        let mut rng = RequestRng::new(3);
+        let mut new = 0;
+        let signs_up = Keys::New { keys: 10 }.sampler();
+        let reads = Keys::Latest { keys: 10, exponent: 1.0 }.sampler();
         assert_eq!([(); 3].map(|()| signs_up.draw(&mut rng, &mut new)), [11, 12, 13]);
         let mut counts = [0_u32; 14];
         (0..SAMPLES).for_each(|_| counts[reads.draw(&mut rng, &mut new) as usize] += 1);

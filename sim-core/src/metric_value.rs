@@ -79,7 +79,8 @@ impl MetricValue {
     /// Creates a value with no preferred direction and no confidence interval.
     pub fn new(kind: &str, subject: &str, name: &str, unit: &str, value: f64) -> MetricValue {
         let [kind, subject, name, unit] = [kind, subject, name, unit].map(str::to_owned);
-        let (better, attention) = (Better::Neither, Attention::Normal);
+        let better = Better::Neither;
+        let attention = Attention::Normal;
         let metric = Metric { kind, subject, name, unit, better, counted: false, attention };
         MetricValue { metric, value, low: None, high: None, sections: Vec::new() }
     }

@@ -6,7 +6,8 @@ const CACHE_LINE: usize = 64;
 /// instruction.
 #[inline(always)]
 pub fn prefetch<T: ?Sized>(value: &T) {
-    let (start, size) = (std::ptr::from_ref(value).cast::<u8>(), size_of_val(value));
+    let start = std::ptr::from_ref(value).cast::<u8>();
+    let size = size_of_val(value);
     for line in 0..size.div_ceil(CACHE_LINE) {
         branches::prefetch_read_data::<u8, 0>(start.wrapping_add(line * CACHE_LINE));
     }

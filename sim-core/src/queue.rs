@@ -139,8 +139,11 @@ impl<E: Copy> Queue<E> {
         if self.vacant as usize >= self.slots.len() {
             self.add_slot(event);
         }
-        let (index, time, slots) = (self.vacant, time.as_nanos(), self.slots.as_mut_slice());
-        let (stamp, slot) = (self.sequence | u64::from(index), &mut slots[index as usize]);
+        let index = self.vacant;
+        let time = time.as_nanos();
+        let slots = self.slots.as_mut_slice();
+        let stamp = self.sequence | u64::from(index);
+        let slot = &mut slots[index as usize];
         self.sequence = self.sequence.checked_add(1 << SLOT_BITS).expect("at most 2^40 events can be scheduled");
         self.pending += 1;
         self.vacant = slot.next;

@@ -118,7 +118,8 @@ impl<C: Clone> Explorer<C> {
 pub fn shrink<C>(mut case: C, simpler: impl Fn(&C) -> Vec<C>, mut breaks: impl FnMut(&C) -> Option<bool>) -> C {
     let mut candidates = simpler(&case);
     // A candidate that has just failed is unlikely to succeed now, so it is retried last.
-    let (mut next, mut misses) = (0, 0);
+    let mut next = 0;
+    let mut misses = 0;
     while misses < candidates.len() {
         next %= candidates.len();
         match breaks(&candidates[next]) {
@@ -166,7 +167,8 @@ mod tests {
     fn coverage_guidance_finds_one_case_in_a_million() {
         let mut explorer = Explorer::new(Seed::new(1));
         let opens = (0..1_000).any(|_| {
-            let (case, mut coverage) = (explorer.propose(&Lock), Coverage::default());
+            let case = explorer.propose(&Lock);
+            let mut coverage = Coverage::default();
             let right = case.iter().take_while(|digit| **digit == 7).count() as u64;
             (0..=right).for_each(|click| coverage.reach(Time::from_nanos(click), &[click]));
             explorer.learn(&case, &coverage);

@@ -444,7 +444,8 @@ mod tests {
     #[test]
     fn running_in_slices_gives_the_same_digest() {
         let events = [(1, Event::Note(1)), (1, Event::Note(2)), (2, Event::Note(3))];
-        let (mut parts, mut whole) = (sim(&events), sim(&events));
+        let mut parts = sim(&events);
+        let mut whole = sim(&events);
         whole.run_until(at(9));
         // An event and the fact that it emits count as two units of work.
         assert!(parts.run_some(at(9), 3) && parts.now() == at(1));

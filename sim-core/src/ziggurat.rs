@@ -59,7 +59,8 @@ const fn layers(tail: f64, area: f64, height: f64, is_normal: bool) -> Layers {
 
 /// The natural logarithm for 0 < y <= 1. libm's cannot be called at compile time.
 const fn const_ln(y: f64) -> f64 {
-    let (mut mantissa, mut halvings) = (y, 0.0);
+    let mut mantissa = y;
+    let mut halvings = 0.0;
     while mantissa < 0.75 {
         mantissa *= 2.0;
         halvings += 1.0;

@@ -31,7 +31,8 @@ const RESERVED: f64 = 0.03;
 pub(crate) fn advise(args: &AdviseArgs, console: &Console) -> anyhow::Result<Exit> {
     args.out.iter().try_for_each(|path| folder::check(path, Kind::Study))?;
     interrupt::listen()?;
-    let (threads, budget) = (threads(args.threads)?, Budget::new(args.shard.is_none().then_some(args.budget)));
+    let threads = threads(args.threads)?;
+    let budget = Budget::new(args.shard.is_none().then_some(args.budget));
     budget.reserve(Duration::from_secs_f64(RESERVED * args.budget.as_secs_f64()));
     budget.watch(|over| advise_until(args, console, &threads, &budget, over))
 }

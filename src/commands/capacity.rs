@@ -36,8 +36,10 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
         }
     };
     let cells = begin(args)?;
-    let (threads, limit) = (threads(args.threads)?, args.shard.is_none().then_some(args.budget));
-    let (budget, reporter) = (Budget::new(limit), StudyReporter::new(args.progress, console.is_quiet()).within(limit));
+    let threads = threads(args.threads)?;
+    let limit = args.shard.is_none().then_some(args.budget);
+    let budget = Budget::new(limit);
+    let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);
     budget.reserve(RESERVED);
     let answer = budget.watch(|stop| threads.install(|| question.answer(&Runner::new(&cells, &reporter, stop))));
     reporter.finish();
@@ -53,7 +55,8 @@ pub(crate) fn capacity(args: &CapacityArgs, console: &Console) -> anyhow::Result
     let summary = text::CapacitySummary::new(&capacity, &caveats);
     let mut data = marked(json!(capacity));
     data["caveats"] = json!(caveats);
-    let (data, place) = (format!("{data:#}\n"), cells.folder.place().to_owned());
+    let data = format!("{data:#}\n");
+    let place = cells.folder.place().to_owned();
     // An incomplete answer must not replace a complete one.
     let is_kept = !capacity.stopped_early || !cells.folder.has_complete_results();
     let written = is_kept.then(|| files::write(cells, (&question, &capacity), &summary, &data, args)).transpose();

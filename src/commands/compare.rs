@@ -89,7 +89,8 @@ fn sweep_gate(places: &[PathBuf], margin: f64) -> anyhow::Result<Gate> {
 
 /// The recorded replications of each configuration of a sweep, by label.
 fn sweep_points(place: &Path) -> anyhow::Result<BTreeMap<String, Observed>> {
-    let (files, stored) = (cell_files(place)?, StoredPlan::find(place)?);
+    let files = cell_files(place)?;
+    let stored = StoredPlan::find(place)?;
     let cell = |name: CellName| {
         let (_, body) = Simulator::decode(&fs::read_to_string(files.get(&name)?).ok()?).ok()??;
         Cell::parse(&body)

@@ -38,7 +38,8 @@ pub(crate) fn durability(args: &DurabilityArgs, console: &Console) -> anyhow::Re
         let data = Redundancy { pieces, may_miss: pieces - needed, failures_a_year, repair, one_at_a_time };
         let years_max = args.nines.map_or(0.0, |nines| power_of_ten(nines + NINES_BEYOND_TARGET)).max(1e9);
         let chance_min = 1.0 / years_max;
-        let (independent, correlated) = (data.loss_within_a_year(), args.correlated.unwrap_or(0.0));
+        let independent = data.loss_within_a_year();
+        let correlated = args.correlated.unwrap_or(0.0);
         let loss = (independent - (1.0 - independent) * libm::expm1(-correlated)).max(chance_min);
         let years = data.mean_years_to_loss();
         let years = if correlated > 0.0 { 1.0 / (1.0 / years + correlated) } else { years }.min(years_max);

@@ -38,8 +38,10 @@ pub(crate) fn list(args: &ListArgs, console: &Console) -> anyhow::Result<Exit> {
                 Format::Json => {
                     let file = |(file, about): &(String, String)| json!({ "file": file, "about": about });
                     let files = |all: &[(String, String)]| all.iter().map(file).collect::<Vec<_>>();
-                    let (strategies, schema) = (catalog::choices(), catalog::file());
-                    let (scenarios, studies) = (files(&scenarios), files(&studies));
+                    let strategies = catalog::choices();
+                    let schema = catalog::file();
+                    let scenarios = files(&scenarios);
+                    let studies = files(&studies);
                     let all = json!({
                         "scenarios": scenarios, "outages": files(&outages), "studies": studies,
                         "library": files(&library), "strategies": strategies, "schema": schema,
@@ -184,7 +186,8 @@ fn columns(rows: &[(String, &str)], width: usize) -> String {
 
 /// Wraps `text` to `width` columns and indents every line.
 fn wrapped(text: &str, width: usize, indent: usize) -> String {
-    let (mut lines, mut column) = (String::new(), 0);
+    let mut lines = String::new();
+    let mut column = 0;
     for word in text.split(' ') {
         let length = word.chars().count() + 1;
         if column == 0 || column + length > width {

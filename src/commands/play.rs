@@ -91,7 +91,9 @@ fn load(session: &Session, file: &Path) -> Result<Loaded, Diagnostics> {
 /// Evaluates the session's current scenario as `run --task` does.
 fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
     let attempt = Attempt::new(load(session, file)?, &file.to_string_lossy())?;
-    let (mut is_fixed, mut good, mut servers) = (true, 1.0_f64, 0.0_f64);
+    let mut is_fixed = true;
+    let mut good = 1.0_f64;
+    let mut servers = 0.0_f64;
     for Loaded { scenario, inputs, .. } in SEEDS.map(|seed| attempt.on(seed)) {
         let run = gameday_analysis::run::run(&scenario, &inputs, &(), &Default::default());
         if let Some(overload) = run.overload {
@@ -101,7 +103,8 @@ fn judge(session: &Session, file: &Path) -> Result<String, Diagnostics> {
         is_fixed &= score.is_fixed();
         (good, servers) = (good.min(score.good_share), servers.max(score.servers));
     }
-    let (verdict, task) = (if is_fixed { "Fixed" } else { "Not fixed" }, &attempt.task);
+    let verdict = if is_fixed { "Fixed" } else { "Not fixed" };
+    let task = &attempt.task;
     Ok(format!(
         "{verdict}: worst case {:.2}% good requests (target {}) and {servers:.1} replicas (limit {}).",
         100.0 * good,
@@ -118,7 +121,8 @@ fn save(text: &str, original: &Path) -> anyhow::Result<PathBuf> {
         missing.retain(|(name, _)| !original.with_file_name(name).exists());
         data::extract(&missing, original)?;
     }
-    let (stem, mut number) = (original.file_stem().unwrap_or_default().to_string_lossy(), 1);
+    let stem = original.file_stem().unwrap_or_default().to_string_lossy();
+    let mut number = 1;
     loop {
         let path = original.with_file_name(format!("{stem}-played-{number}.ron"));
         match File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes())) {

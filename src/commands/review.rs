@@ -41,8 +41,10 @@ pub(crate) fn review(args: &ReviewArgs, console: &Console) -> anyhow::Result<Exi
         }
     };
     let cells = begin(&place)?;
-    let (threads, limit) = (threads(args.threads)?, args.shard.is_none().then_some(args.budget));
-    let (budget, reporter) = (Budget::new(limit), StudyReporter::new(args.progress, console.is_quiet()).within(limit));
+    let threads = threads(args.threads)?;
+    let limit = args.shard.is_none().then_some(args.budget);
+    let budget = Budget::new(limit);
+    let reporter = StudyReporter::new(args.progress, console.is_quiet()).within(limit);
     budget.reserve(RESERVED);
     let answer = budget.watch(|stop| threads.install(|| proposal.review(&Runner::new(&cells, &reporter, stop))));
     reporter.finish();
@@ -98,7 +100,8 @@ fn publish(
     let report = output::report(review, &commands);
     let mut data = marked(json!(review));
     commands.iter().enumerate().for_each(|(index, command)| data["findings"][index]["command"] = json!(command));
-    let (data, markdown) = (format!("{data:#}\n"), report.markdown());
+    let data = format!("{data:#}\n");
+    let markdown = report.markdown();
     console.result(&match args.format {
         ReviewFormat::Human => console.fit(|width, _| report.text(width, console.is_verbose())),
         ReviewFormat::Json => data.clone(),

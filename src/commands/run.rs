@@ -69,7 +69,8 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> anyhow::Result<Exit> {
     let finished = Finished { loaded: Arc::new(loaded), data, run: Arc::new(run), seconds };
     let Finished { loaded, run, .. } = &finished;
     // The summary is printed even if the files cannot be written.
-    let (written, written_for_ci) = (files::write(folder, args, &finished, stop), ci::write(args, run));
+    let written = files::write(folder, args, &finished, stop);
+    let written_for_ci = ci::write(args, run);
     match args.format {
         Format::Json => console.result(&format!("{}\n", summary::object(run)))?,
         Format::Human => console.result(&console.fit(|width, color| terminal::summary(&run.results, width, color)))?,

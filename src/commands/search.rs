@@ -36,7 +36,8 @@ const REPORT_RUNS: u32 = 5;
 const KNOWN_MAX: usize = 20;
 
 pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exit> {
-    let (interrupted, threads) = (interrupt::listen()?, threads(args.threads)?);
+    let interrupted = interrupt::listen()?;
+    let threads = threads(args.threads)?;
     let overrides: Vec<String> =
         args.overrides.set.iter().cloned().chain(args.seed.map(|seed| format!("seed={seed}"))).collect();
     let mut subject = match Subject::read(&args.file, &overrides, &args.expect) {
@@ -80,8 +81,11 @@ pub(crate) fn search(args: &SearchArgs, console: &Console) -> anyhow::Result<Exi
     } else if was_stopped && !interrupt::is_requested() {
         console.note(&format!("the budget ended after {}", output::counted(outcome.runs, "run")));
     }
-    let (is_analysed, analysis) = (analysis.is_some(), analysis.unwrap_or_default());
-    let (subject, outcome, scope) = (&subject, &outcome, &scope);
+    let is_analysed = analysis.is_some();
+    let analysis = analysis.unwrap_or_default();
+    let subject = &subject;
+    let outcome = &outcome;
+    let scope = &scope;
     let mut report = SearchReport { subject, outcome, scope, analysis, is_analysed, was_stopped, file: None };
     let kept = save(cells, &mut report, args);
     match args.format {
@@ -168,7 +172,8 @@ fn remembered(kept: &Value, place: &Path) -> anyhow::Result<Vec<Vec<ScheduledFau
 fn save(cells: Cells, report: &mut SearchReport<'_>, args: &SearchArgs) -> anyhow::Result<()> {
     let _turn = cells.lock_results()?;
     let mut folder = cells.folder;
-    let (place, finding) = (folder.place().to_owned(), report.outcome.finding.as_ref());
+    let place = folder.place().to_owned();
+    let finding = report.outcome.finding.as_ref();
     // Remember a schedule that violated its goal when no runs were left to confirm it, so that the next search tries it
     // first.
     let suspect =

@@ -15,7 +15,8 @@ type Experiment = (&'static str, Value);
 
 /// The manifest, and a sentence on each part of the scenario that it lacks.
 pub(crate) fn manifest(scenario: &Scenario) -> (String, Vec<String>) {
-    let (mut steps, mut gaps) = (Vec::new(), Vec::new());
+    let mut steps = Vec::new();
+    let mut gaps = Vec::new();
     for fault in &scenario.faults {
         let times = match &fault.when {
             Schedule::At(at) => Ok(vec![at.0]),
@@ -54,7 +55,8 @@ fn length(scenario: &Scenario, fault: &Fault, at: SimDuration) -> Option<SimDura
 
 fn workflow(steps: Vec<(SimDuration, Option<SimDuration>, Experiment)>) -> Value {
     let first = steps.iter().map(|step| step.0).min().unwrap_or_default();
-    let (mut children, mut templates) = (Vec::new(), Vec::new());
+    let mut children = Vec::new();
+    let mut templates = Vec::new();
     for (number, (at, lasts, (kind, spec))) in (1..).zip(steps) {
         let [step, wait, fault] = ["step", "wait", "fault"].map(|name| format!("{name}-{number}"));
         if at > first {
@@ -190,7 +192,8 @@ fn yaml(object: &Value, indent: &str, out: &mut String) {
             Value::Array(items) if items.iter().all(Value::is_object) => {
                 out.push_str(&format!("{indent}{key}:\n"));
                 for item in items {
-                    let (start, inner) = (out.len() + indent.len(), format!("{indent}  "));
+                    let start = out.len() + indent.len();
+                    let inner = format!("{indent}  ");
                     yaml(item, &inner, out);
                     out.replace_range(start..=start, "-");
                 }

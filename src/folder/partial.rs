@@ -62,7 +62,8 @@ impl Partial {
     /// Otherwise the destination is briefly missing. If the process is killed then, [`clear_abandoned`] restores the
     /// old results.
     pub(super) fn put(&self) -> io::Result<()> {
-        let (new, old) = (self.results(), self.folder.join(OLD));
+        let new = self.results();
+        let old = self.folder.join(OLD);
         while exchange(&new, &self.place).is_err() {
             let replaces = match fs::rename(&self.place, &old) {
                 Err(error) if error.kind() == ErrorKind::NotFound => false,

@@ -16,7 +16,8 @@ pub(super) fn page() -> String {
     let mut cli = Cli::command();
     cli.build();
     let is_shown = |command: &&Command| !command.is_hide_set() && !OMITTED.contains(&command.get_name());
-    let (mut overview, mut sections) = (Vec::new(), String::new());
+    let mut overview = Vec::new();
+    let mut sections = String::new();
     for command in cli.get_subcommands().filter(is_shown) {
         let heading = format!("gameday {}", command.get_name());
         let about = command.get_about().map(ToString::to_string).unwrap_or_default();
@@ -60,7 +61,9 @@ fn option(arg: &Arg) -> Vec<String> {
     names.extend(arg.get_short().map(|short| format!("-{short}")));
     let long = arg.get_long().into_iter().chain(arg.get_visible_aliases().unwrap_or_default());
     names.extend(long.map(|long| format!("--{long}")));
-    let (mut name, mut defaults, mut values) = (names.join(", "), Vec::new(), Vec::new());
+    let mut name = names.join(", ");
+    let mut defaults = Vec::new();
+    let mut values = Vec::new();
     if arg.get_action().takes_values() {
         for value in arg.get_value_names().unwrap_or_default() {
             name.push_str(&format!(" <{value}>"));

@@ -30,7 +30,8 @@ pub(super) fn index(all: &[Definition]) -> String {
             links.insert((title.to_uppercase(), definition.topic), link);
         }
     }
-    let (mut text, mut letter) = ("## Index of types\n".to_owned(), None);
+    let mut text = "## Index of types\n".to_owned();
+    let mut letter = None;
     for ((title, _), link) in &links {
         let first = title.chars().next();
         text.push_str(if first == letter { ",\n  " } else { "\n- " });
@@ -77,7 +78,8 @@ fn variants(definition: &Definition, all: &[Definition]) -> String {
     if definition.variants.is_empty() {
         return String::new();
     }
-    let (mut rows, mut sections) = (Vec::new(), String::new());
+    let mut rows = Vec::new();
+    let mut sections = String::new();
     for variant in &definition.variants {
         let Variant { description, details, .. } = variant;
         let mut name = code(&variant.name);

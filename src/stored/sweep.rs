@@ -50,7 +50,8 @@ impl StoredPlan {
 
 /// The results that the sweep in `folder` recorded.
 pub(crate) fn results(folder: &Path) -> anyhow::Result<StudyResults> {
-    let (path, shown) = (folder.join(STUDY), folder.display());
+    let path = folder.join(STUDY);
+    let shown = folder.display();
     ensure!(path.exists(), "the study in {shown} is not finished; resume it with `gameday sweep`, or merge its shards");
     let mut results = read_json(&path)?;
     ensure!(

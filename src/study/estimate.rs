@@ -32,7 +32,8 @@ pub(crate) fn describe(prepared: &Study, threads: usize, stop: &AtomicBool) -> S
             )
         }
         Repeat::Until(precision, _) => {
-            let (least, width) = (precision.least, precision.ci_width);
+            let least = precision.least;
+            let width = precision.ci_width;
             writeln!(
                 text,
                 "{}: {points} configurations, {least} to {most} replications each, target interval ±{width}",
@@ -60,7 +61,8 @@ pub(crate) fn describe(prepared: &Study, threads: usize, stop: &AtomicBool) -> S
             writeln!(text, "estimated duration: {} on {threads} threads", format_estimate(all(*times)))
         }
         Repeat::Until(precision, _) => {
-            let (from, to) = (format_estimate(all(precision.least)), format_estimate(all(most)));
+            let from = format_estimate(all(precision.least));
+            let to = format_estimate(all(most));
             writeln!(text, "estimated duration: {from} to {to} on {threads} threads")
         }
     };

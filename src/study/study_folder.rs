@@ -98,7 +98,8 @@ impl StudyFolder {
             return Ok(Err(self));
         }
         let _turn = self.shared.then(|| self.cells.lock_results()).transpose()?;
-        let (mut study, addition) = (json!(results), self.addition.take());
+        let mut study = json!(results);
+        let addition = self.addition.take();
         if let Some(addition) = &addition {
             study["gate"] = addition.json.clone();
         }

@@ -172,13 +172,15 @@ fn cuped(input: &Value) -> Result<Value, String> {
     let Arms::<Arm> { control, variant } = parameters(input)?;
     let pairs =
         |arm: &Arm| arm.before.iter().zip(&arm.during).map(|(before, during)| [*before, *during]).collect::<Vec<_>>();
-    let (control, variant) = (pairs(&control), pairs(&variant));
+    let control = pairs(&control);
+    let variant = pairs(&variant);
     let theta = slope(&[control.clone(), variant.clone()].concat());
     let less = |times: f64| {
         let rest = |arm: &[[f64; 2]]| arm.iter().map(|[before, during]| during - times * before).collect();
         Difference::of_means(&rest(&control), &rest(&variant))
     };
-    let (plain, adjusted) = (less(0.0), less(theta));
+    let plain = less(0.0);
+    let adjusted = less(theta);
     Ok(json!({
         "theta": theta,
         "difference_plain": plain.value,
@@ -273,7 +275,8 @@ fn always_valid(input: &Value) -> Result<Value, String> {
         tau2: f64,
     }
     let Input { control, variant, sigma2, tau2 } = parameters(input)?;
-    let (mut sum, mut p) = (0.0, 1.0_f64);
+    let mut sum = 0.0;
+    let mut p = 1.0_f64;
     let mut found = Vec::new();
     for (pair, (control, variant)) in control.iter().zip(&variant).enumerate() {
         sum += variant - control;
@@ -313,7 +316,8 @@ fn bandit(input: &Value, expected: &Value) -> Result<(), String> {
         let plays: u32 = plays.parse().map_err(|_| format!("{plays} is no number of plays"))?;
         let look = |seed: u64, trials: u32| {
             let mut rng = RequestRng::new(seed);
-            let (mut regret, mut first) = (Welford::default(), Welford::default());
+            let mut regret = Welford::default();
+            let mut first = Welford::default();
             for _ in 0..trials {
                 let mut seen = vec![Arm::default(); arms.len()];
                 for _ in 0..plays {

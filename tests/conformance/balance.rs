@@ -165,7 +165,8 @@ pub(crate) fn nginx_swrr_failures(file: &str) -> Vec<Case> {
             let mut got = Vec::new();
             for _ in &case.tries_per_request {
                 fixture.now = fixture.now + gap;
-                let (mut tried, mut letters) = (Vec::new(), String::new());
+                let mut tried = Vec::new();
+                let mut letters = String::new();
                 while let Some(picked) = fixture.pick(&tried) {
                     let letter = letter(picked.backend);
                     letters.push(letter);

@@ -79,7 +79,8 @@ fn trace(row: &Row) -> Result<String, String> {
 
 /// Replays one request per nanosecond, and returns the number of misses and their total size.
 fn misses(store: &mut Store, settings: &Cache, requests: &[(u64, u64)]) -> (u32, u64) {
-    let (mut count, mut size_of_all) = (0, 0);
+    let mut count = 0;
+    let mut size_of_all = 0;
     for (now, &(key, size)) in (0..).map(Time::from_nanos).zip(requests) {
         if store.ask(now, key, 0) == Found::Missing {
             let good_until = settings.ttl.map_or(Time::MAX, |ttl| now + ttl);
@@ -130,8 +131,9 @@ fn miss_ratio(row: &Row, requests: &[(u64, u64)]) -> Result<(), String> {
         return same("misses", misses, row.count("misses_exact")?);
     }
     // The band is given with four digits.
-    let (ratio, low, high) =
-        (f64::from(misses) / requests.len() as f64, row.number("miss_ratio_low")?, row.number("miss_ratio_high")?);
+    let ratio = f64::from(misses) / requests.len() as f64;
+    let low = row.number("miss_ratio_low")?;
+    let high = row.number("miss_ratio_high")?;
     if (low - 5e-5..=high + 5e-5).contains(&ratio) {
         return Ok(());
     }
@@ -151,7 +153,8 @@ struct BeladyMin {
 
 impl BeladyMin {
     fn new(requests: &[(u64, u64)]) -> BeladyMin {
-        let (mut next, mut uses) = (Vec::new(), BTreeMap::new());
+        let mut next = Vec::new();
+        let mut uses = BTreeMap::new();
         for (at, (key, _)) in requests.iter().enumerate().rev() {
             next.push(uses.insert(*key, at as u32).unwrap_or(u32::MAX - at as u32));
         }
@@ -251,7 +254,9 @@ fn as_expected(what: &str, expected: f64, tolerance_min: f64, sample: impl Fn(Se
 /// initial contents have turned over several times.
 fn hit_ratio(eviction: &str, capacity: u32, keys: Keys, seed: Seed, requests: u32) -> f64 {
     let settings = cache(json!({ "entries": capacity, "eviction": { eviction: {} } }));
-    let (mut store, sampler, mut rng) = (Store::new(&settings), keys.sampler(), seed.stream("keys"));
+    let mut store = Store::new(&settings);
+    let sampler = keys.sampler();
+    let mut rng = seed.stream("keys");
     (1..=u64::from(capacity)).rev().for_each(|key| store.keep(Time::ZERO, key, 1, Time::MAX));
     let mut draw =
         |count: u32| -> Vec<(u64, u64)> { (0..count).map(|_| (sampler.draw(&mut rng, &mut 0), 1)).collect() };
@@ -270,7 +275,9 @@ fn zipf(row: &Row) -> Result<Keys, String> {
 pub(crate) fn che_irm(file: &str) -> Vec<Case> {
     drawn(file, &["zipf_alpha", "objects", "capacity"], |row| {
         row.skip(&["che_characteristic_time_requests"]);
-        let (keys, capacity, seed) = (zipf(row)?, row.count("capacity")?, Seed::new(15));
+        let keys = zipf(row)?;
+        let capacity = row.count("capacity")?;
+        let seed = Seed::new(15);
         let near = |column: &str, got: f64| match row.number(column)? {
             expected if (got - expected).abs() <= HALF_A_POINT => Ok(()),
             expected => Err(format!("{column}: expected {expected:.4}, got {got:.4}")),
@@ -280,7 +287,8 @@ pub(crate) fn che_irm(file: &str) -> Vec<Case> {
         // The optimal static cache holds only the most popular keys.
         let mut store = Store::new(&cache(json!({ "entries": capacity })));
         (1..=u64::from(capacity)).for_each(|key| store.keep(Time::ZERO, key, 1, Time::MAX));
-        let (sampler, mut rng) = (keys.sampler(), seed.stream("keys"));
+        let sampler = keys.sampler();
+        let mut rng = seed.stream("keys");
         let is_hit = |_: &u32| store.ask(Time::ZERO, sampler.draw(&mut rng, &mut 0), 0) != Found::Missing;
         let hits = (0..10 * REQUESTS).filter(is_hit).count();
         near("hit_static_most_popular (perfect LFU)", hits as f64 / f64::from(10 * REQUESTS))
@@ -293,7 +301,8 @@ const HALF_A_POINT: f64 = 0.005;
 pub(crate) fn exact_small(file: &str) -> Vec<Case> {
     drawn(file, &["zipf_alpha", "objects", "capacity"], |row| {
         row.skip(&["hit_LRU_che"]);
-        let (keys, capacity) = (zipf(row)?, row.count("capacity")?);
+        let keys = zipf(row)?;
+        let capacity = row.count("capacity")?;
         for (column, eviction) in [("hit_LRU_exact", "Lru"), ("hit_FIFO_exact", "Fifo")] {
             let sample = |seed| hit_ratio(eviction, capacity, keys, seed, REQUESTS);
             as_expected(column, row.number(column)?, 0.0, sample)?;
@@ -305,7 +314,8 @@ pub(crate) fn exact_small(file: &str) -> Vec<Case> {
 /// The family `ttl-formula`.
 pub(crate) fn ttl_formula(file: &str) -> Vec<Case> {
     drawn(file, &["poisson_rate_per_s", "ttl_s"], |row| {
-        let (rate, ttl) = (row.number("poisson_rate_per_s")?, SimDuration::from_secs_f64(row.number("ttl_s")?));
+        let rate = row.number("poisson_rate_per_s")?;
+        let ttl = SimDuration::from_secs_f64(row.number("ttl_s")?);
         for (hits, fetches, restarts) in [
             ("hit_ttl_from_insert = lT/(1+lT)", "origin_fetch_rate_from_insert", false),
             ("hit_ttl_restarts_on_hit = 1-exp(-lT)", "origin_fetch_rate_restart", true),
@@ -313,9 +323,12 @@ pub(crate) fn ttl_formula(file: &str) -> Vec<Case> {
             let mut settings = cache(json!({ "entries": 1 }));
             (settings.ttl, settings.expire_after_access) = (Some(ttl), restarts);
             let run = |seed: Seed| {
-                let (mut store, mut now, mut rng) = (Store::new(&settings), Time::ZERO, seed.stream("gaps"));
+                let mut store = Store::new(&settings);
+                let mut now = Time::ZERO;
+                let mut rng = seed.stream("gaps");
                 let mut missed = |requests: u32| {
-                    let (begin, mut missed) = (now, 0);
+                    let begin = now;
+                    let mut missed = 0;
                     for _ in 0..requests {
                         now = now + exponential(&mut rng, rate);
                         if store.ask(now, 1, 0) == Found::Missing {
@@ -396,9 +409,14 @@ fn matches_published_recovery(case: &ColdCache) -> Result<(), String> {
 fn cold_run(case: &ColdCache, seconds: u32, seed: Seed) -> Vec<f64> {
     let mut store = Store::new(&cache(json!({ "entries": ENTRIES })));
     (1..=ENTRIES).for_each(|key| store.keep(Time::ZERO, key, 1, Time::MAX));
-    let (sampler, mut rng) = (KEYS.sampler(), seed.stream("keys"));
-    let (mut rates, mut counted_from, mut hits, mut requests) = (Vec::new(), 0, 0, 0);
-    let (mut answers_from, mut answers) = (0, 0.0);
+    let sampler = KEYS.sampler();
+    let mut rng = seed.stream("keys");
+    let mut rates = Vec::new();
+    let mut counted_from = 0;
+    let mut hits = 0;
+    let mut requests = 0;
+    let mut answers_from = 0;
+    let mut answers = 0.0;
     for ms in 1.. {
         if ms - counted_from > 1_000 {
             rates.push(f64::from(hits) / f64::from(requests));

@@ -65,7 +65,8 @@ pub(crate) enum Width {
 impl Check {
     /// A check against an exact value, with a confidence interval of half-width at most `half`.
     pub(crate) fn new(name: &str, metric: Metric, expected: f64, half: f64) -> Check {
-        let (expected, width) = (Expected::Exactly(expected), Width::Half(half));
+        let expected = Expected::Exactly(expected);
+        let width = Width::Half(half);
         Check { name: name.to_owned(), metric, expected, width, paired: None }
     }
 
@@ -170,7 +171,8 @@ fn run_long_enough(
     let mut runs = experiment.runs(0..first, metrics)?;
     loop {
         let count = runs.len() as u32;
-        let (mut must, mut should) = (0.0f64, 0.0f64);
+        let mut must = 0.0f64;
+        let mut should = 0.0f64;
         for check in checks {
             let of = if matches!(check.width, Width::Half(_)) { &mut must } else { &mut should };
             *of = of.max(check.width(&runs, experiment));

@@ -110,7 +110,8 @@ fn seconds(unit: &str) -> Result<f64, String> {
 /// Finds a constant by name, ignoring case and punctuation, or else by its significant words if exactly one constant
 /// matches.
 fn named<'a>(table: &'a [Constant], name: &str) -> Option<&'a Constant> {
-    let (exact, wanted) = (folded(name), words(name));
+    let exact = folded(name);
+    let wanted = words(name);
     let with = |fits: &dyn Fn(&str) -> bool| -> Vec<&Constant> {
         table.iter().filter(|constant| constant.names.iter().any(|known| fits(known))).collect()
     };

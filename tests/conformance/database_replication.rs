@@ -137,7 +137,8 @@ pub(crate) fn postgresql_failover(input: &Value, expected: &Value) -> Result<(),
     if condition.starts_with("s receives nothing") {
         replicas.set_state(Time::ZERO, CopyId(1), State::Cut);
     }
-    let (mut now, mut acknowledged) = (Time::ZERO, 0);
+    let mut now = Time::ZERO;
+    let mut acknowledged = 0;
     for _ in 0..50 {
         now = now + MS * 10;
         let Some(took) = commits(&mut replicas, now) else { break };
@@ -152,7 +153,8 @@ pub(crate) fn postgresql_failover(input: &Value, expected: &Value) -> Result<(),
 
 /// Fails unless `count` of `trials` is within 3.5 standard errors of the probability `wanted`.
 fn is_share(what: &str, count: u32, trials: u32, wanted: f64) -> Result<(), String> {
-    let (found, error) = (f64::from(count) / f64::from(trials), (wanted * (1.0 - wanted) / f64::from(trials)).sqrt());
+    let found = f64::from(count) / f64::from(trials);
+    let error = (wanted * (1.0 - wanted) / f64::from(trials)).sqrt();
     if (found - wanted).abs() <= 3.5 * error + 1e-9 {
         Ok(())
     } else {
@@ -252,7 +254,8 @@ struct Delay {
 
 impl Delay {
     fn draw(&self, rng: &mut RequestRng) -> SimDuration {
-        let (is_pareto, left) = (rng.chance(self.pareto_share), 1.0 - rng.unit());
+        let is_pareto = rng.chance(self.pareto_share);
+        let left = 1.0 - rng.unit();
         let ms = match is_pareto {
             true => self.pareto_min_ms * libm::pow(left, -1.0 / self.pareto_shape),
             false => -libm::log(left) / self.else_exponential_rate_per_ms,
@@ -264,7 +267,8 @@ impl Delay {
 /// Checks staleness when writes and reads go to all replicas, with delays fitted to production measurements.
 pub(crate) fn staleness_real_delays(input: &Value, expected: &Value) -> Result<(), String> {
     let Quorums { replicas, write_quorum, read_quorum } = parameters_except(input, &["write", "ack_request_response"])?;
-    let (write, other): (Delay, Delay) = (parameters(&input["write"])?, parameters(&input["ack_request_response"])?);
+    let write: Delay = parameters(&input["write"])?;
+    let other: Delay = parameters(&input["ack_request_response"])?;
     let mut rng = RequestRng::new(1);
     let mut consistent = |after: SimDuration| {
         let mut count = 0;
@@ -276,7 +280,8 @@ pub(crate) fn staleness_real_delays(input: &Value, expected: &Value) -> Result<(
                 ways
             };
             let mut state = LeaderlessState::new(LAST);
-            let (there, back) = (ways(&write), ways(&other));
+            let there = ways(&write);
+            let back = ways(&other);
             let written = state.write((Time::ZERO, 0), 1, replicas, &there, |replica| replica < replicas, write_quorum);
             let read =
                 written.at.and_then(|at| state.read(at + after, 1, &back, |replica| replica < replicas, read_quorum));
@@ -285,7 +290,8 @@ pub(crate) fn staleness_real_delays(input: &Value, expected: &Value) -> Result<(
         f64::from(count) / f64::from(4 * TRIALS)
     };
     let number = |key: &str| expected[key].as_f64().ok_or_else(|| format!("no {key}"));
-    let (found, wanted) = (consistent(SimDuration::ZERO), number("consistent_at_commit")?);
+    let found = consistent(SimDuration::ZERO);
+    let wanted = number("consistent_at_commit")?;
     // The expected value comes from a simulation with as many trials, so the variance doubles.
     let error = 3.5 * (2.0 * wanted * (1.0 - wanted) / f64::from(4 * TRIALS)).sqrt();
     if (found - wanted).abs() > error.max(0.001) {
@@ -309,7 +315,8 @@ pub(crate) fn sloppy_quorum(input: &Value, expected: &Value) -> Result<(), Strin
     }
     let Input { home_replicas, write_quorum, nodes, each_up } = parameters(input)?;
     for (key, all) in [("strict_write_succeeds", home_replicas), ("sloppy_write_succeeds", nodes)] {
-        let (found, wanted) = (1.0 - down(&vec![1.0 - each_up; all], all - write_quorum), expected[key].as_f64());
+        let found = 1.0 - down(&vec![1.0 - each_up; all], all - write_quorum);
+        let wanted = expected[key].as_f64();
         if wanted.is_some_and(|wanted| (found - wanted).abs() > 1e-9) {
             return Err(format!("{key}: {found} instead of {wanted:?}"));
         }
@@ -348,7 +355,9 @@ pub(crate) fn two_phase_commit(input: &Value, expected: &Value) -> Result<(), St
         "both" => &[0, 1],
         other => return Err(format!("unknown participant failure {other:?}")),
     };
-    let (mut rows, mut value, keys) = (Rows::default(), [100, 100], [10, 20]);
+    let mut rows = Rows::default();
+    let mut value = [100, 100];
+    let keys = [10, 20];
     rows.begin(ID);
     (0..2).for_each(|shard| _ = rows.lock(Owner::Transaction(ID, 0), shard, keys[usize::from(shard)]));
     if is_early {

@@ -99,7 +99,8 @@ pub(crate) fn priorities(file: &str) -> Vec<Case> {
             let others: Vec<BackendId> = all.iter().copied().filter(|id| *id != unhealthy).collect();
             bench.send(&others, |_| Outcome::Error)?;
         }
-        let (mut to_first, mut to_unhealthy) = (0, [0; 2]);
+        let mut to_first = 0;
+        let mut to_unhealthy = [0; 2];
         for _ in 0..REQUESTS {
             let backend = bench.send(&[], |_| Outcome::Ok)?;
             let region = (backend.0 / SERVERS) as usize;
@@ -169,7 +170,8 @@ fn policies(config: &str) -> Result<(String, bool), String> {
     const DEFAULT_LIMIT: u32 = 1_024;
     let mut text = Settings::new(config);
     let mut policies = Vec::new();
-    let (percent, min) = (text.number::<f64>("retry_budget")?, text.number("min_retry_concurrency")?);
+    let percent = text.number::<f64>("retry_budget")?;
+    let min = text.number("min_retry_concurrency")?;
     // A retry budget overrides `max_retries`.
     let budget = match (text.number::<u32>("max_retries")?, percent.is_some() || min.is_some()) {
         (_, true) => Some((percent.unwrap_or(20.0), min.unwrap_or(3))),
@@ -178,9 +180,11 @@ fn policies(config: &str) -> Result<(String, bool), String> {
     if let Some((percent, min)) = budget {
         policies.push(format!("Retry(attempts: 2, first: \"0s\", budget: AtOnce(share: \"{percent}%\", min: {min}))"));
     }
-    let (connections, pending) = (text.number("max_connections")?, text.number("max_pending_requests")?);
+    let connections = text.number("max_connections")?;
+    let pending = text.number("max_pending_requests")?;
     if connections.is_some() || pending.is_some() {
-        let (connections, pending) = (connections.unwrap_or(DEFAULT_LIMIT), pending.unwrap_or(DEFAULT_LIMIT));
+        let connections = connections.unwrap_or(DEFAULT_LIMIT);
+        let pending = pending.unwrap_or(DEFAULT_LIMIT);
         policies.push(format!("Bulkhead(at_once: {connections}, queue: {pending}, connect_time: \"1ms\")"));
     }
     if let Some(requests) = text.number::<u32>("max_requests")? {
@@ -193,7 +197,8 @@ fn policies(config: &str) -> Result<(String, bool), String> {
 pub(crate) fn limits(file: &str) -> Vec<Case> {
     numbered(file, "case", |case: &LimitCase| {
         let (policies, fails) = policies(&case.config)?;
-        let (count, held) = (case.concurrent, HELD);
+        let count = case.concurrent;
+        let held = HELD;
         let error_rate = if fails { "100%" } else { "0%" };
         let text = format!(
             "Scenario(name: \"limits\", duration: \"60s\", \

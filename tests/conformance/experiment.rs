@@ -325,7 +325,9 @@ impl Experiment {
         };
         let ends = [integrals_at(begin), integrals_at(begin + SimDuration::from_secs_f64(self.length))];
         let mean = |integral: fn(&Integrals) -> f64| (integral(&ends[1]) - integral(&ends[0])) / self.length;
-        let (busy, working, waiting) = (mean(|all| all.busy), mean(|all| all.working), mean(|all| all.waiting));
+        let busy = mean(|all| all.busy);
+        let working = mean(|all| all.working);
+        let waiting = mean(|all| all.waiting);
         Replication { seconds: self.length, busy, working, waiting, ..sim.into_parts().1.run }
     }
 }

@@ -57,7 +57,8 @@ fn fail_over(timeout_ms: u64, number: u64) -> (f64, f64) {
     let settings = RedisCluster { node_timeout, replica_validity_factor: 10, require_full_coverage: true };
     let mut election = settings.build();
     let mut rng = RequestRng::new(hash_words(&[number]));
-    let (mut now, mut failed) = (Time::ZERO, None);
+    let mut now = Time::ZERO;
+    let mut failed = None;
     loop {
         let copies = [Candidate { id: CopyId(0), missing_writes: 0, reaches: 1 }];
         let view =
@@ -79,7 +80,8 @@ fn fail_over(timeout_ms: u64, number: u64) -> (f64, f64) {
 
 fn agree(recorded: &[f64], mut ours: Vec<f64>) -> Result<(), String> {
     ours.sort_unstable_by(f64::total_cmp);
-    let (least, most) = (ours[0], ours[ours.len() - 1]);
+    let least = ours[0];
+    let most = ours[ours.len() - 1];
     if let Some(outlier) = recorded.iter().find(|time| !(least..=most).contains(time)) {
         return Err(format!("{outlier} s was recorded, and ours are from {least} s to {most} s"));
     }

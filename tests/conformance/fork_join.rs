@@ -55,7 +55,9 @@ pub(crate) fn scatter(row: &Row) -> Result<Vec<Part>, String> {
 
 /// Leaves with a queue each: fork-join.
 pub(crate) fn join(row: &Row) -> Result<Vec<Part>, String> {
-    let (leaves, rho, expected) = (row.count("n")?, row.number("rho")?, row.number("W(mu=1)")?);
+    let leaves = row.count("n")?;
+    let rho = row.number("rho")?;
+    let expected = row.number("W(mu=1)")?;
     let mut services = String::new();
     let mut calls = String::new();
     for leaf in 0..leaves {

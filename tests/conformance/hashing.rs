@@ -184,12 +184,14 @@ fn credible(recorded: f64, ensemble: impl ExactSizeIterator<Item = f64> + Clone)
 pub(crate) fn ring_balance_ensemble(file: &str) -> Vec<Case> {
     let run = |row: &Row| {
         row.skip(&["max_over_avg_p50", "min_over_avg_p50"]);
-        let (servers, points) = (row.count("servers")?, row.count("virtual_nodes_per_server")?);
+        let servers = row.count("servers")?;
+        let points = row.count("virtual_nodes_per_server")?;
         // The bands are given to three decimals.
         let band = |name: &str| -> Result<_, String> {
             Ok(row.number(&format!("{name}_p05"))? - 0.0005..=row.number(&format!("{name}_p95"))? + 0.0005)
         };
-        let (max_band, min_band) = (band("max_over_avg")?, band("min_over_avg")?);
+        let max_band = band("max_over_avg")?;
+        let min_band = band("min_over_avg")?;
         // With this many keys, their sampling variance is a tenth of the variance that the points cause.
         let keys = (10 * u64::from(points)).max(2_000) * u64::from(servers);
         eight_of_ten(|seed| {

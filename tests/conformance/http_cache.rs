@@ -247,15 +247,18 @@ const BURST_GAP_MS: u64 = 10;
 
 fn compare(input: &Input, expected: &Expected) -> Result<(), String> {
     let rules = Rules::new(&input.cache, &input.origin)?;
-    let (store, tolerance) = (Store::new(&rules.settings), rules.tolerance);
-    let (agenda, answers) = (BTreeSet::new(), BTreeMap::new());
+    let store = Store::new(&rules.settings);
+    let tolerance = rules.tolerance;
+    let agenda = BTreeSet::new();
+    let answers = BTreeMap::new();
     let mut timeline = Timeline { input, rules, store, agenda, cached: None, fetches: 0, failed: 0, answers };
     timeline.agenda = (0..input.requests_at_ms.len() as u64)
         .map(|request| (timeline.arrival(request), Event::Arrives(request)))
         .collect();
     timeline.run();
     let failed = expected.origin_asked.iter().filter(|fetches| fetches.get(2).is_some()).count() as u64;
-    let (fetches, theirs) = ((timeline.fetches, timeline.failed), (expected.origin_asked.len() as u64, failed));
+    let fetches = (timeline.fetches, timeline.failed);
+    let theirs = (expected.origin_asked.len() as u64, failed);
     if fetches != theirs {
         return Err(format!("the origin is asked and fails {theirs:?} times, here {fetches:?}"));
     }

@@ -146,7 +146,8 @@ fn nginx(system: &System) -> Value {
     };
     let checks = by("nginx").filter_map(|route| {
         let check = route.health_check.as_ref()?;
-        let (fails, passes) = (check.failure_threshold, check.success_threshold);
+        let fails = check.failure_threshold;
+        let passes = check.success_threshold;
         let upstream = &route.split[0].host;
         Some(json!({ "upstream": upstream, "intervalSeconds": check.period_seconds, "fails": fails, "passes": passes }))
     });
@@ -165,7 +166,8 @@ fn calls(wanted: &Value, found: &Value) -> Result<(), String> {
         format!("{} to {} by {}", call["from"], to, call["by"])
     };
     let all = |calls: &Value| calls.as_array().into_iter().flatten().cloned().collect::<Vec<Value>>();
-    let (wanted, found) = (all(wanted), all(found));
+    let wanted = all(wanted);
+    let found = all(found);
     let known: Vec<String> = found.iter().map(pair).collect();
     let missing = wanted.iter().find(|call| call["certainty"] != "possible" && !known.contains(&pair(call)));
     let recorded: Vec<String> = wanted.iter().map(pair).collect();
@@ -202,7 +204,8 @@ fn warnings(wanted: &Value, system: &System, text: &str) -> Result<(), String> {
         |text: &str| text.split_whitespace().filter(|word| *word != "//").collect::<Vec<_>>().join(" ").to_lowercase();
     let comments = words(text);
     for warning in wanted.as_array().into_iter().flatten() {
-        let (code, object) = (warning["code"].as_str().unwrap_or_default(), warning["object"].as_str().unwrap_or("*"));
+        let code = warning["code"].as_str().unwrap_or_default();
+        let object = warning["object"].as_str().unwrap_or("*");
         let meaning = MEANINGS.iter().find(|(known, _)| *known == code).map_or("", |(_, meaning)| meaning);
         let matches_warning = |note: &&import::Note| {
             let is_about = object == "*" || note.about == object || note.text.contains(object);

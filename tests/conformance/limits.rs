@@ -268,14 +268,16 @@ fn refused(row: &Row) -> Result<Vec<Check>, String> {
 
 /// A token bucket of the row's size, refilled at 100 tokens per second.
 pub(crate) fn token_bucket(row: &Row) -> Result<Vec<Part>, String> {
-    let (size, load) = (row.count("bucket_size_tokens")?, row.number("arrivals_per_token (lambda/r)")?);
+    let size = row.count("bucket_size_tokens")?;
+    let load = row.number("arrivals_per_token (lambda/r)")?;
     let by = format!("TokenBucket(rate: \"100/s\", size: {size})");
     Ok(vec![(limited(&by, 100.0 * load, 200.0), refused(row)?)])
 }
 
 /// A fixed or sliding window limiter.
 pub(crate) fn window(row: &Row) -> Result<Vec<Part>, String> {
-    let (limit, window) = (row.count("limit")?, row.number("window_s")?);
+    let limit = row.count("limit")?;
+    let window = row.number("window_s")?;
     let kind = match row.text("limiter")? {
         "fixed window" => "FixedWindow",
         "sliding log" => "SlidingWindow",

@@ -144,7 +144,8 @@ fn steps(input: &Serving, expected: &Value) -> Result<(), String> {
         };
         let before = ids(&scheduler);
         scheduler.schedule();
-        let (after, running) = (ids(&scheduler), scheduler.running());
+        let after = ids(&scheduler);
+        let running = scheduler.running();
         let of_each = |count: fn(&Sequence) -> u32| -> Value {
             let counted = running.iter().map(|sequence| (sequence.request.id.to_string(), count(sequence)));
             Value::Object(counted.filter(|(_, count)| *count > 0).map(|(id, count)| (id, json!(count))).collect())
@@ -207,8 +208,11 @@ fn latency(input: &Serving, expected: &Value) -> Result<(), String> {
     let requests = input.requests.iter().enumerate();
     let requests: Vec<_> =
         requests.map(|(index, request)| (at(request), request.request(index, &input.config))).collect();
-    let (mut first, mut last) = (vec![0; requests.len()], vec![0; requests.len()]);
-    let (mut found, mut preempted, mut end) = (0, 0, 0);
+    let mut first = vec![0; requests.len()];
+    let mut last = vec![0; requests.len()];
+    let mut found = 0;
+    let mut preempted = 0;
+    let mut end = 0;
     let micros = |span: SimDuration| span.as_nanos() / 1_000;
     serve(&mut engine, &requests, |now, event| match event {
         EngineEvent::First(id, after) => first[id as usize] = micros(after),
@@ -290,10 +294,12 @@ fn golden(input: &Golden, expected: &Value) -> Result<(), String> {
     let config: Config = read(&Value::Object(config.map(|(key, value)| (key.clone(), value.clone())).collect()))?;
     let mut engine = Engine::new(config.limits()?, hardware(&input.gpu, input.tensor_parallel, &input.model)?);
     let mut rng = Seed::new(1).stream("arrivals");
-    let (mut requests, mut begin) = (Vec::new(), Time::ZERO);
+    let mut requests = Vec::new();
+    let mut begin = Time::ZERO;
     for stage in &input.stages {
         let gap = Distribution::Exponential { mean: SimDuration::from_secs_f64(1.0 / stage.requests_per_s) };
-        let (gap, end) = (gap.sampler(&Recordings::default()), begin + SimDuration::from_secs(stage.seconds));
+        let gap = gap.sampler(&Recordings::default());
+        let end = begin + SimDuration::from_secs(stage.seconds);
         let mut at = begin + gap.draw(&mut rng);
         while at < end {
             let id = requests.len() as u64;
@@ -305,7 +311,10 @@ fn golden(input: &Golden, expected: &Value) -> Result<(), String> {
         }
         begin = end;
     }
-    let (mut first, mut whole, mut each, mut ended) = (0.0, 0.0, 0.0, 0);
+    let mut first = 0.0;
+    let mut whole = 0.0;
+    let mut each = 0.0;
+    let mut ended = 0;
     serve(&mut engine, &requests, |now, event| match event {
         EngineEvent::First(_, after) => first += after.as_millis_f64(),
         EngineEvent::Last(id, time) => {

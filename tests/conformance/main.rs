@@ -247,9 +247,12 @@ fn main() -> ExitCode {
     for (name, case) in planned_by.into_iter().zip(plan::execute(&plans)) {
         cases.entry(name).or_default().push(case);
     }
-    let (mut passed, mut failed, mut skipped) = (0, 0, 0);
+    let mut passed = 0;
+    let mut failed = 0;
+    let mut skipped = 0;
     for (family, cases) in cases {
-        let (mut ok, mut not) = (0, 0);
+        let mut ok = 0;
+        let mut not = 0;
         for Case { name, verdict, left_out } in cases {
             let verdict = left_out.as_ref().map_or(verdict, |why| skip::report(&format!("{family}, {name}"), why));
             match verdict {

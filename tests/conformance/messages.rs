@@ -497,10 +497,13 @@ fn lag(flow: &Flow, expected: &Lag) -> Result<(), String> {
     let mut logs = vec![Log::new(Commit::Every(SimDuration::from_secs(5))); partitions as usize];
     let mut turns = vec![0; consumers as usize];
     let allowed = f64::from(2 * partitions);
-    let (mut published, mut largest, mut drained) = (0, (0, 0.0), 0.0);
+    let mut published = 0;
+    let mut largest = (0, 0.0);
+    let mut drained = 0.0;
     // A tick is the time that a consumer needs for one record.
     for tick in 0..flow.until_s * each_handles_per_s {
-        let (second, now) = (tick / each_handles_per_s, tick as f64 / each_handles_per_s as f64);
+        let second = tick / each_handles_per_s;
+        let now = tick as f64 / each_handles_per_s as f64;
         let lag: u64 = logs.iter().map(Log::lag).sum();
         if lag > largest.0 {
             largest = (lag, now);
@@ -535,7 +538,8 @@ fn lag(flow: &Flow, expected: &Lag) -> Result<(), String> {
         if (found - expected).abs() <= allowed { Ok(()) } else { Err(format!("{what}: {found} instead of {expected}")) }
     };
     near("largest lag", largest.0 as f64, expected.largest_lag, allowed)?;
-    let (net, busy) = (allowed / each_handles_per_s as f64, f64::from(partitions.min(consumers)));
+    let net = allowed / each_handles_per_s as f64;
+    let busy = f64::from(partitions.min(consumers));
     near("largest lag, in s", largest.1, expected.largest_at_s, net)?;
     // The backlog drains at the capacity minus the arrival rate, which converts the tolerance to seconds.
     let rate = flow.arrivals_per_s.last().map_or(0, |last| last.1) as f64;

@@ -106,7 +106,8 @@ fn matches_published_run(recorded: &Run) -> Result<(), String> {
         sim.into_parts().1
     };
     let runs: Vec<Seconds> = (0..RUNS).into_par_iter().map(run).collect();
-    let (count, their_count) = (f64::from(RUNS), recorded.runs_averaged);
+    let count = f64::from(RUNS);
+    let their_count = recorded.runs_averaged;
     let both = (1.0 / count + 1.0 / their_count).sqrt();
     let counted = |what: &str, column: usize, (from, to): (usize, usize), scatter: f64| {
         let length = (to - from) as f64;
@@ -115,7 +116,8 @@ fn matches_published_run(recorded: &Run) -> Result<(), String> {
         let ours: Welford = runs.iter().map(per_second).collect();
         // Assume that the published runs have the same variance as these.
         let scatter = ours.variance().sqrt().max(scatter);
-        let (got, tolerance) = (ours.mean(), (0.05 * expected).max(ERRORS_MAX * scatter * both));
+        let got = ours.mean();
+        let tolerance = (0.05 * expected).max(ERRORS_MAX * scatter * both);
         if (got - expected).abs() <= tolerance {
             return Ok(());
         }
@@ -132,7 +134,8 @@ fn matches_published_run(recorded: &Run) -> Result<(), String> {
     let ours = sum(&mut runs.iter().flat_map(|run| run.0[tail.0..].iter().copied()));
     let share = |[starts, successes]: [f64; 2]| successes / starts;
     if (share(theirs) > 0.5) != (share(ours) > 0.5) {
-        let (ours, theirs) = (share(ours), share(theirs));
+        let ours = share(ours);
+        let theirs = share(theirs);
         return Err(format!("in the tail {ours:.2} of the requests succeed, but {theirs:.2} of the published runs'"));
     }
     // A run either recovers or collapses, so the success rate is the fraction of runs that recovered. Use the binomial

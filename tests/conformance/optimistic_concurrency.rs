@@ -125,7 +125,9 @@ fn case(row: &Row) -> Case {
 }
 
 fn compare(row: &Row) -> Result<(), String> {
-    let (clients, retry, runs) = (row.count("clients")?, policy(row.text("policy")?)?, row.number("runs")?);
+    let clients = row.count("clients")?;
+    let retry = policy(row.text("policy")?)?;
+    let runs = row.number("runs")?;
     let seed = Seed::new(rng::hash_words(&[u64::from(clients)]));
     let results: Vec<[f64; 3]> = (0..RUNS).map(|index| run(clients, &retry, seed.replication(index))).collect();
     let columns = [("mean_time_ms", Some("sd_time")), ("mean_calls", Some("sd_calls")), ("mean_failures", None)];

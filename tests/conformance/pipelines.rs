@@ -53,7 +53,8 @@ fn gates(input: &Value, expected: &Value) -> Result<(), String> {
     let outcomes = jobs.values().map(outcome).collect::<Result<Vec<Conclusion>, String>>()?;
     let settings = |(name, job): (&String, &Gated)| {
         let condition = job.r#if.as_ref().map(|text| text.as_str().map_or_else(|| text.to_string(), str::to_owned));
-        let (needs, continue_on_error) = (job.needs.clone(), job.continue_on_error);
+        let needs = job.needs.clone();
+        let continue_on_error = job.continue_on_error;
         (name.clone(), Job { needs, r#if: condition, continue_on_error, ..Job::default() })
     };
     let settings: BTreeMap<String, Job> = jobs.iter().map(settings).collect();

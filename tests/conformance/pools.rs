@@ -101,10 +101,12 @@ fn any_phase(period: i64, step: i64, run: impl Fn(i64) -> Result<(), String>) ->
 fn pgbouncer(entry: &Entry) -> Result<(), String> {
     let mut settings: PgBouncer =
         crate::json::convert(json!({ "to": "postgres" })).map_err(|error| error.to_string())?;
-    let (mut size, mut after) = (0, 5);
+    let mut size = 0;
+    let mut after = 5;
     for (key, value) in &entry.input.config {
         let number = value.as_u64().unwrap_or_default();
-        let (count, span) = (number as u32, SimDuration::from_secs(number));
+        let count = number as u32;
+        let span = SimDuration::from_secs(number);
         match (key.as_str(), value.as_str()) {
             ("pool_mode", Some("session")) => settings.mode = Mode::Session,
             ("pool_mode", Some("transaction")) => settings.mode = Mode::Transaction,
@@ -149,10 +151,12 @@ fn pgbouncer(entry: &Entry) -> Result<(), String> {
 
 fn hikaricp(entry: &Entry) -> Result<(), String> {
     let mut settings: Pool = crate::json::convert(json!({ "to": "database" })).map_err(|error| error.to_string())?;
-    let (mut opening, mut housekeeping) = (0, 30_000);
+    let mut opening = 0;
+    let mut housekeeping = 30_000;
     for (key, value) in &entry.input.config {
         let number = value.as_u64().ok_or_else(|| format!("{key}: {value} is no number"))?;
-        let (count, span) = (number as u32, SimDuration::from_millis(number));
+        let count = number as u32;
+        let span = SimDuration::from_millis(number);
         match key.as_str() {
             "maximum_pool_size" => settings.max = count,
             "minimum_idle" => settings.min = Some(count),
@@ -424,7 +428,8 @@ impl<R: Rules> Replay<R> {
                     let Op::Holds { millis: span, .. } = self.clients[client as usize].remove(0) else {
                         unreachable!("who thinks asks for nothing")
                     };
-                    let (index, from) = (client as usize, millis(now));
+                    let index = client as usize;
+                    let from = millis(now);
                     let to = match self.recorded[index].get(self.seen.clients[index].len()) {
                         Some(Record::Acquired { to, .. }) if *to > from => *to,
                         _ => from + span,

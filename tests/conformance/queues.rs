@@ -87,7 +87,8 @@ pub(crate) fn mmc_experiment(servers: u32, rho: f64, mu: f64) -> Experiment {
 /// M/M/1.
 pub(crate) fn mm1(row: &Row) -> Result<Vec<Part>, String> {
     row.skip(&["lambda"]);
-    let (rho, mu) = (row.number("rho")?, row.number("mu")?);
+    let rho = row.number("rho")?;
+    let mu = row.number("mu")?;
     let limit = limit(rho);
     let number = |column| row.number(column);
     let mut checks = Vec::new();
@@ -152,7 +153,8 @@ pub(crate) fn percentile(digits: &str) -> Result<f64, String> {
 /// M/M/c.
 pub(crate) fn mmc(row: &Row) -> Result<Vec<Part>, String> {
     row.skip(&["erlang_B"]);
-    let (servers, rho) = (row.count("c")?, row.number("rho")?);
+    let servers = row.count("c")?;
+    let rho = row.number("rho")?;
     let limit = limit(rho);
     let number = |column| row.number(column);
     let waited = number("erlang_C_P_wait")?;
@@ -180,8 +182,10 @@ pub(crate) fn mmc(row: &Row) -> Result<Vec<Part>, String> {
 /// M/M/c/K, where K counts both servers and queue slots.
 pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
     row.skip(&["rho_offered"]);
-    let (servers, room) = (row.count("c")?, row.count("K_total")?);
-    let (rate, blocked) = (row.number("lambda(mu=1)")?, row.number("P_block")?);
+    let servers = row.count("c")?;
+    let room = row.count("K_total")?;
+    let rate = row.number("lambda(mu=1)")?;
+    let blocked = row.number("P_block")?;
     let places = room.checked_sub(servers).ok_or("less room than servers")?;
     let utilisation = row.number("utilisation")?;
     let experiment = lossy(servers, places, rate, utilisation);
@@ -192,7 +196,8 @@ pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
         let expected = row.number(column)? * scale;
         checks.push(Check::new(column, metric, expected, 0.02 * expected));
     }
-    let (working, idle) = (f64::from(servers) * utilisation, f64::from(servers) * (1.0 - utilisation));
+    let working = f64::from(servers) * utilisation;
+    let idle = f64::from(servers) * (1.0 - utilisation);
     let check = Check::new("utilisation", Metric::Working, working, 0.02 * working);
     checks.push(if utilisation < ALWAYS_BUSY {
         check
@@ -208,7 +213,9 @@ pub(crate) fn mmck(row: &Row) -> Result<Vec<Part>, String> {
 
 /// Erlang's loss system, which has no queue.
 pub(crate) fn erlang_b(row: &Row) -> Result<Vec<Part>, String> {
-    let (servers, offered, blocked) = (row.count("c")?, row.number("offered_erlangs")?, row.number("P_block")?);
+    let servers = row.count("c")?;
+    let offered = row.number("offered_erlangs")?;
+    let blocked = row.number("P_block")?;
     let experiment = lossy(servers, 0, offered, offered * (1.0 - blocked) / f64::from(servers));
     let check = rare_check("P_block", blocked, &experiment);
     Ok(vec![(experiment, vec![check])])
@@ -249,11 +256,14 @@ fn rare_check(name: &str, expected: f64, experiment: &Experiment) -> Check {
 
 /// M/G/1, with first come, first served and with processor sharing.
 pub(crate) fn mg1(row: &Row) -> Result<Vec<Part>, String> {
-    let (rho, rate) = (row.number("rho")?, row.number("lambda")?);
-    let (mean, square) = (row.number("E[S]")?, row.number("E[S^2]")?);
+    let rho = row.number("rho")?;
+    let rate = row.number("lambda")?;
+    let mean = row.number("E[S]")?;
+    let square = row.number("E[S^2]")?;
     let service = row.text("service")?;
     let limit = if service.contains("pareto") { 0.05 } else { limit(rho) };
-    let (wait, response) = (row.number("Wq_FCFS")?, row.number("W_FCFS")?);
+    let wait = row.number("Wq_FCFS")?;
+    let response = row.number("W_FCFS")?;
     let spread = row.number("sd_Wq_FCFS")?;
     // The variance of the waiting time determines the third moment of the service time (Takács).
     let cube = 3.0 * (1.0 - rho) / rate * (spread * spread - wait * wait);
@@ -317,7 +327,9 @@ fn service_law(service: &str, parameters: &str, moments: [f64; 3]) -> Result<Str
             format!("Mixture([({first}, Constant(\"{low}s\")), ({second}, Constant(\"{high}s\"))])")
         }
         () if is(&["bounded pareto", "truncated pareto"]) => {
-            let (alpha, low, high) = (parameter("alpha")?, parameter("low")?, parameter("high")?);
+            let alpha = parameter("alpha")?;
+            let low = parameter("low")?;
+            let high = parameter("high")?;
             format!("Pareto(low: \"{low}s\", alpha: {alpha}, high: \"{high}s\")")
         }
         () if is(&["pareto"]) => {
@@ -334,7 +346,8 @@ fn two_points([mean, square, cube]: [f64; 3]) -> Result<[(f64, f64); 2], String>
     let sum = (cube - mean * square) / (square - mean * mean);
     let product = sum * mean - square;
     let root = (sum * sum / 4.0 - product).sqrt();
-    let (low, high) = (sum / 2.0 - root, sum / 2.0 + root);
+    let low = sum / 2.0 - root;
+    let high = sum / 2.0 + root;
     let first = (high - mean) / (high - low);
     let fits = low > 0.0 && (0.0..=1.0).contains(&first);
     if fits { Ok([(first, low), (1.0 - first, high)]) } else { Err("no two values have these moments".to_owned()) }

@@ -79,7 +79,8 @@ pub(crate) fn cases(results: &str, folder: &Path) -> Vec<Case> {
 
 /// A line of Markdown for each system: the range of its repetitions, real and simulated.
 pub(crate) fn table(results: &str, folder: &Path) -> Result<String, String> {
-    let (rows, seconds) = (rows(results)?, seconds(folder)?);
+    let rows = rows(results)?;
+    let seconds = seconds(folder)?;
     let compared = compare(&rows, &seconds, folder);
     let mut text = "| system | mean, ms | p50 | p95 | p99 | failed, % | most fail until second |\n".to_owned();
     text.push_str("| --- | --- | --- | --- | --- | --- | --- |");
@@ -126,7 +127,8 @@ fn shown((low, high): (f64, f64)) -> String {
         _ if value >= 100.0 || value.fract() == 0.0 => format!("{value:.0}"),
         _ => format!("{value:.1}"),
     };
-    let (low, high) = (number(low), number(high));
+    let low = number(low);
+    let high = number(high);
     if low == high { low } else { format!("{low} to {high}") }
 }
 

@@ -56,7 +56,8 @@ fn version_vector(input: &Value, expected: &Value) -> Result<(), String> {
         }
         vector
     };
-    let (mut first, other) = (vector(&a), vector(&b));
+    let mut first = vector(&a);
+    let other = vector(&b);
     let relation = match first.partial_cmp(&other) {
         Some(Ordering::Equal) => "equal",
         Some(Ordering::Less) => "a before b",
@@ -114,7 +115,8 @@ fn replicated_type(input: &Value, expected: &Value) -> Result<(), String> {
     let conflicts = if is_counter { Conflicts::Merge } else { Conflicts::Siblings };
     let mut copies = vec![Versions::default(); replicas];
     for Op(operation, at, value) in ops {
-        let (by, value) = (CopyId(at), value.unwrap_or(1));
+        let by = CopyId(at);
+        let value = value.unwrap_or(1);
         let same = |write: &Write| write.value == value;
         let received = if operation == "merge" { copies[value as usize].clone() } else { Versions::default() };
         let known = &mut copies[usize::from(at)];

@@ -37,7 +37,8 @@ fn retry(attempts: u32) -> String {
 
 /// One layer that fails with a probability: mean attempts, and how often one of them succeeds.
 pub(crate) fn amplification(row: &Row) -> Result<Vec<Part>, String> {
-    let (failure, attempts) = (row.number("p_fail_per_attempt")?, row.count("max_attempts")?);
+    let failure = row.number("p_fail_per_attempt")?;
+    let attempts = row.count("max_attempts")?;
     let services =
         format!("\"layer0\": (workers: None, error_rate: \"{}%\", endpoints: {{ \"ask\": [] }})", failure * 100.0);
     let success = row.number("P_success")?;
@@ -74,7 +75,8 @@ fn layer(case: &Layer) -> Plan {
     let Some(bottom) = case.layers.checked_sub(1) else { return Plan::failed("no layer at all") };
     let mut services = String::new();
     for layer in 0..bottom {
-        let (next, policies) = (layer + 1, retry(case.attempts_per_layer));
+        let next = layer + 1;
+        let policies = retry(case.attempts_per_layer);
         services += &format!(
             "\"layer{layer}\": (workers: None, endpoints: {{ \"ask\": [Call(to: \"layer{next}/ask\", policies: [{policies}])] }}), "
         );

@@ -45,7 +45,8 @@ fn fleet(servers: u32, rho: f64, balancer: &str) -> Experiment {
 
 /// Random, round robin, one shared queue, and power of d choices among infinitely many.
 pub(crate) fn exact(row: &Row) -> Result<Vec<Part>, String> {
-    let (servers, rho) = (row.count("servers")?, row.number("rho")?);
+    let servers = row.count("servers")?;
+    let rho = row.number("rho")?;
     let check = |column: &str| {
         let expected = row.number(column)?;
         Ok::<_, String>(Check::new(column, Metric::Response, expected, limit(rho) * expected))
@@ -109,7 +110,9 @@ fn balancer(policy: &str) -> Result<String, String> {
 /// Compares small fleets with the exact solution of their Markov chain.
 pub(crate) fn small(row: &Row) -> Result<Vec<Part>, String> {
     row.skip(&["truncation_mass"]);
-    let (servers, rho, expected) = (row.count("servers")?, row.number("rho")?, row.number("W(mu=1)")?);
+    let servers = row.count("servers")?;
+    let rho = row.number("rho")?;
+    let expected = row.number("W(mu=1)")?;
     let experiment = fleet(servers, rho, &balancer(row.text("policy")?)?);
     Ok(vec![(experiment, vec![Check::new("W", Metric::Response, expected, limit(rho) * expected)])])
 }
@@ -117,7 +120,9 @@ pub(crate) fn small(row: &Row) -> Result<Vec<Part>, String> {
 /// Compares fleets of 10 and 100 servers with an independent simulation of 3e8 steps, which has its own confidence
 /// interval.
 pub(crate) fn policies(row: &Row) -> Result<Vec<Part>, String> {
-    let (servers, rho, expected) = (row.count("servers")?, row.number("rho")?, row.number("W(mu=1)")?);
+    let servers = row.count("servers")?;
+    let rho = row.number("rho")?;
+    let expected = row.number("W(mu=1)")?;
     let theirs = row.number("ci95_half_width")? / 1.96;
     let experiment = fleet(servers, rho, &balancer(row.text("policy")?)?);
     let check = Check::new("W", Metric::Response, expected, limit(rho) * expected);

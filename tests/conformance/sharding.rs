@@ -126,7 +126,8 @@ fn hot_shard(input: &Popular, expected: &Shares) -> Result<(), String> {
     same("hottest shard", shard, expected.hottest_redis_shard)?;
 
     const SAMPLES: u32 = 1_000_000;
-    let (sampler, mut rng) = (Keys::Zipf { keys, exponent }.sampler(), RequestRng::new(keys));
+    let sampler = Keys::Zipf { keys, exponent }.sampler();
+    let mut rng = RequestRng::new(keys);
     let top = (0..SAMPLES).filter(|_| sampler.draw(&mut rng, &mut 0) == 1).count() as f64 / f64::from(SAMPLES);
     let share = expected.top_key_share;
     near("top key", top, share, 3.5 * (share * (1.0 - share) / f64::from(SAMPLES)).sqrt())
@@ -149,7 +150,8 @@ fn resharding(input: &Resharding, expected: &Moved) -> Result<(), String> {
     let keys = u64::from(before) * u64::from(after);
     let settings = Modulo { shards: before.max(after), empty: after.saturating_sub(before), hashed: false };
     let mut shards = built(settings, &data(keys, 1))?;
-    let (homes, held) = (shards.clone(), shards.held());
+    let homes = shards.clone();
+    let held = shards.held();
     (before..after).for_each(|shard| shards.set_draining(shard, false));
     (after..before).for_each(|shard| shards.set_draining(shard, true));
     let copied: u64 = std::iter::from_fn(|| migrate(&mut shards)).map(|transfer| transfer.records).sum();

@@ -126,7 +126,9 @@ fn firing(
         Rules::parse(&objective(input).rules(&alerts), settings).map_err(|problems| format!("{problems:?}"))?;
     let mut store = Store::default();
     let counters = ["requests_total", "errors_total"].map(|name| store.series(name, &[]));
-    let (mut scrapes, mut requests, mut errors) = (0.0, 0.0, 0.0);
+    let mut scrapes = 0.0;
+    let mut requests = 0.0;
+    let mut errors = 0.0;
     while rules.next() <= Time::ZERO + span(input.until) {
         let now = rules.next();
         while Time::ZERO + span(scrapes * input.sample_interval) <= now {

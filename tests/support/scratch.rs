@@ -65,7 +65,8 @@ impl Scratch {
 
     /// Every file below `folder` with its contents, except timing.json, which varies between runs.
     pub(crate) fn files(&self, folder: &str) -> Vec<(PathBuf, Vec<u8>)> {
-        let (mut found, root) = (Vec::new(), self.0.join(folder));
+        let mut found = Vec::new();
+        let root = self.0.join(folder);
         let mut folders = vec![root.clone()];
         while let Some(next) = folders.pop() {
             for entry in fs::read_dir(next).unwrap() {

@@ -65,7 +65,8 @@ fn check_page(browser: &Browser, scratch: &Scratch) {
         browser.open(&url(scratch));
         for scheme in ["dark", "light"] {
             browser.media("", scheme);
-            let (found, place) = (probed(browser), format!("{screen:?}, {scheme}, scripts {scripts}"));
+            let found = probed(browser);
+            let place = format!("{screen:?}, {scheme}, scripts {scripts}");
             assert_eq!(found["width"], screen.0, "{place}");
             assert!(
                 found["needed"].as_u64() <= found["width"].as_u64(),
@@ -213,7 +214,8 @@ fn by_switches(browser: &Browser, _: &Scratch) {
         browser.click(Mouse, "#chart-overview .legend button");
         assert_eq!(curves("overview"), left);
     }
-    let (shop, stock) = (named("shop"), named("* stock"));
+    let shop = named("shop");
+    let stock = named("* stock");
     assert!(stock > 2);
     browser.click(Mouse, ".opener");
     browser.click(Mouse, "[aria-label=services] [value=stock]");
@@ -266,7 +268,8 @@ fn by_finger(browser: &Browser, _: &Scratch) {
     assert_eq!(browser.texts("[aria-pressed=false]"), ["failed"]);
     browser.drag(Finger, &[15.0, 22.0, 30.0].map(|second| at(browser, second)));
     assert_eq!(range(browser), (15.0, 30.0));
-    let ((x, y), before) = (at(browser, 25.0), browser.eval("scrollY").as_f64());
+    let (x, y) = at(browser, 25.0);
+    let before = browser.eval("scrollY").as_f64();
     browser.drag(Finger, &[(x, y), (x + 5, y - 80), (x + 20, y - 160)]);
     assert!(browser.eval("scrollY").as_f64() > before, "upwards it scrolls");
     assert_eq!((cursor(browser), range(browser)), (20.0, (15.0, 30.0)));

@@ -56,7 +56,8 @@ fn passes(scratch: &Scratch, overrides: &[&str]) -> bool {
 
 /// The mean time in an M/M/c queue with a service rate of 100 per second, in seconds (Erlang C).
 fn mean_response(servers: u32, rate: f64) -> f64 {
-    let (load, servers) = (rate / 100.0, f64::from(servers));
+    let load = rate / 100.0;
+    let servers = f64::from(servers);
     let blocking = (1..=servers as u32).fold(1.0, |before, count| load * before / (f64::from(count) + load * before));
     let waits = blocking / (1.0 - load / servers * (1.0 - blocking));
     0.01 + waits / (100.0 * servers - rate)

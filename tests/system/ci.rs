@@ -240,7 +240,8 @@ fn traces_are_json_whose_slices_nest() {
         let ends = |slice: &serde_json::Value| {
             (slice["ts"].as_f64().unwrap(), slice["ts"].as_f64().unwrap() + slice["dur"].as_f64().unwrap())
         };
-        let ((from, to), (began, ended)) = (ends(slice), ends(parent));
+        let (from, to) = ends(slice);
+        let (began, ended) = ends(parent);
         assert!(began <= from && to <= ended + 1e-3, "{from} to {to} within {began} to {ended}");
         assert!(args["attempts"][0]["replica"].is_number());
     }

@@ -68,7 +68,8 @@ impl Page {
     fn open(path: &str) -> Page {
         let mut page = Page { path: path.to_owned(), prose: String::new(), blocks: Vec::new() };
         let text = read(path);
-        let (mut lines, mut file) = (text.lines(), None);
+        let mut lines = text.lines();
+        let mut file = None;
         while let Some(line) = lines.next() {
             if let Some(name) = line.strip_prefix("<!-- file: ") {
                 file = Some(name.trim_end_matches(" -->").to_owned());
@@ -297,7 +298,8 @@ fn the_arabic_readme_has_the_same_commands_numbers_and_links() {
         let numbers: BTreeSet<String> = numbers.map(|number| number.trim_matches('.').to_owned()).collect();
         ([code, links, numbers], page.anchors().len())
     };
-    let (arabic, english) = (Page::open("README.ar.md"), Page::open("README.md"));
+    let arabic = Page::open("README.ar.md");
+    let english = Page::open("README.md");
     assert_eq!(arabic.blocks, english.blocks);
     assert_eq!(parts(&arabic), parts(&english));
     assert!(arabic.prose.starts_with(r#"<div dir="rtl" lang="ar">"#));
@@ -334,7 +336,8 @@ fn the_release_example_is_rolled_back_as_described() {
     let results = support::simulate(&page.scenario("releases: [", &[]));
     let value = |name: &str| results.figure("release", "shop v2", name).expect("a metric of the release").value;
     assert!(value("rolled_back") > 0.0);
-    let (seconds, harmed) = (value("detect"), value("harmed"));
+    let seconds = value("detect");
+    let harmed = value("harmed");
     let claim = format!("after {seconds:.1} s and rolls back, and {harmed:.0} requests are harmed");
     assert!(collapse(&page.prose).contains(&claim), "{claim}");
 }

@@ -149,7 +149,8 @@ fn a_window_gives_each_check_the_requests_of_its_own_subject() {
 fn rules_by_service(count: usize) -> String {
     let group = |at| {
         let rate = |more| format!(r#"sum by (job) (rate(http_requests_total{{job="s{at}"{more}}}[1m]))"#);
-        let (errors, all) = (rate(r#",code=~"5..""#), rate(""));
+        let errors = rate(r#",code=~"5..""#);
+        let all = rate("");
         format!(
             "- name: g{at}\n  rules:\n  - record: job:errors:ratio\n    expr: {errors} / {all}\n  \
              - alert: Errors{at}\n    expr: job:errors:ratio{{job=\"s{at}\"}} > 0.05\n"

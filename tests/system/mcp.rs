@@ -28,7 +28,8 @@ impl Assistant {
     fn new(scratch: &Scratch) -> Assistant {
         let mut command = scratch.command(&["mcp", "shop"]);
         let mut server = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (to, from) = (server.stdin.take(), BufReader::new(server.stdout.take().unwrap()));
+        let to = server.stdin.take();
+        let from = BufReader::new(server.stdout.take().unwrap());
         let mut assistant = Assistant { server, to, from, last_id: 0 };
         let client = json!({ "name": "test", "version": "1" });
         let hello = json!({ "protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": client });

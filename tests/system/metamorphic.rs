@@ -173,13 +173,15 @@ fn latency(results: &Results) -> &MetricValue {
 /// Asserts that the first mean latency is not above the second, within their confidence intervals.
 #[track_caller]
 fn assert_not_longer(first: &Results, second: &Results, what: &str) {
-    let (first, second) = (latency(first), latency(second));
+    let first = latency(first);
+    let second = latency(second);
     assert!(first.low <= second.high, "{what}: {first:?} is longer than {second:?}");
 }
 
 #[test]
 fn scaling_all_times_by_ten_scales_latency_by_ten() {
-    let (fast, slow) = (run(&shop(1)), run(&shop(10)));
+    let fast = run(&shop(1));
+    let slow = run(&shop(10));
     assert_eq!(fast.requests, slow.requests);
     for name in ["latency.mean", "latency.p50", "latency.p99"] {
         let value = |results: &Results| results.figure("run", "", name).expect("requests were answered").value;
@@ -220,10 +222,12 @@ fn splitting_a_workload_in_two_gives_equivalent_results() {
         );
         workloads.insert(name.to_owned(), half.scenario.workloads["half"].clone());
     }
-    let (whole, parts) = (run(&whole), run(&parts));
+    let whole = run(&whole);
+    let parts = run(&parts);
     assert_not_longer(&whole, &parts, "the whole");
     assert_not_longer(&parts, &whole, "its parts");
-    let (a, b) = (whole.requests as f64, parts.requests as f64);
+    let a = whole.requests as f64;
+    let b = parts.requests as f64;
     assert!((a - b).abs() < 4.0 * (a + b).sqrt(), "{a} and {b} are no two counts of one rate");
 }
 

@@ -122,7 +122,8 @@ fn the_study_schema_has_the_names_that_the_parser_accepts() {
 
 #[test]
 fn every_subcommand_and_option_is_documented() {
-    let (page, scratch) = (page("cli.md"), Scratch::new("reference-cli", "empty", ""));
+    let page = page("cli.md");
+    let scratch = Scratch::new("reference-cli", "empty", "");
     let section = |heading: &str| {
         let (_, rest) = page.split_once(&format!("# {heading}\n")).unwrap_or_else(|| panic!("no section {heading}"));
         rest.split("\n##").next().unwrap()
@@ -145,7 +146,8 @@ fn every_subcommand_and_option_is_documented() {
 
 #[test]
 fn every_exit_code_and_error_code_is_documented() {
-    let (cli, errors) = (page("cli.md"), page("errors.md"));
+    let cli = page("cli.md");
+    let errors = page("errors.md");
     for code in [0, 1, 2, 3, 4, 99, 130] {
         assert!(cli.contains(&format!("\n| {code} | ")), "exit code {code}");
     }

@@ -101,7 +101,8 @@ fn a_run_and_a_sweep_have_folders_of_their_own() {
     let scratch = with_tiny("kinds");
     assert_eq!(scratch.code_and_output(&SWEEP).0, 0);
     assert_eq!(scratch.code_and_output(&["run", "tiny.ron"]).0, 0);
-    let (run, study) = ("results/tiny", "results/tiny-sweep");
+    let run = "results/tiny";
+    let study = "results/tiny-sweep";
     assert_eq!(
         (manifest(&scratch, run)["study"].is_null(), &manifest(&scratch, study)["study"]),
         (true, &"tiny".into())
@@ -241,7 +242,8 @@ fn very_long_service_names_get_their_own_chart_files() {
     let service = |end: &str, replicas: u32| {
         format!(r#""{long}{end}": (replicas: {replicas}, pod: (startup: "300ms"), endpoints: {{ "x": [] }}),"#)
     };
-    let (a, b) = (service("a", 2), service("b", 3));
+    let a = service("a", 2);
+    let b = service("b", 3);
     let services = format!(r#"faults: [(what: Crash, when: At("1s"))], services: {{ {a} {b}"#);
     scratch.write("long.ron", &SCENARIO.replace("services: {", &services));
     let (code, text) = scratch.code_and_output(&["run", "long.ron", "--out", "x"]);

@@ -63,7 +63,8 @@ fn without_a_report_the_earlier_one_is_removed_and_the_files_of_the_user_stay() 
 #[test]
 fn a_name_with_a_quote_a_backslash_and_a_newline_survives_every_export() {
     const NAME: &str = "say \"hi\" \\ and\nbye";
-    let (quoted, target) = (format!("{NAME:?}"), format!("{NAME}/{NAME}"));
+    let quoted = format!("{NAME:?}");
+    let target = format!("{NAME}/{NAME}");
     let mut text = SCENARIO.replace("\"a/x\"", &format!("{target:?}"));
     text = text.replace("\"w.latency.p50\"", &format!("{:?}", format!("workloads.{NAME}.latency.p50")));
     for name in ["\"Tiny\"", "\"a\"", "\"x\"", "\"w\""] {

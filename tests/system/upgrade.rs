@@ -95,7 +95,8 @@ fn a_half_finished_sweep_resumes_and_compares_with_a_finished_one() {
 fn a_search_finds_its_stored_finding_again() {
     for format in 2..=CURRENT {
         let scratch = stored("search", format);
-        let (finding, recorded) = (scratch.read("search/finding-1.ron"), json(&scratch, "search/search.json"));
+        let finding = scratch.read("search/finding-1.ron");
+        let recorded = json(&scratch, "search/search.json");
         scratch.expect(99, "run search/finding-1.ron");
         let search = "search shop.ron --runs 60 --expect run.ok_share>99% --out search";
         scratch.expect(99, search);

@@ -95,7 +95,8 @@ pub fn estimate(
     scenario: &Scenario,
     recorded: &BTreeMap<[String; 3], (f64, Option<f64>)>,
 ) -> Option<(f64, Option<f64>)> {
-    let (mut means, mut half_widths): (Vec<Row>, Vec<Row>) = (Vec::new(), Vec::new());
+    let mut means: Vec<Row> = Vec::new();
+    let mut half_widths: Vec<Row> = Vec::new();
     let fixed = fixed_replicas(scenario).into_iter().filter(|(key, _)| !recorded.contains_key(key));
     let fixed = fixed.map(|(key, value)| (key, (value, Some(0.0))));
     for (key, (mean, half_width)) in recorded.clone().into_iter().chain(fixed) {

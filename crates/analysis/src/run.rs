@@ -206,8 +206,8 @@ pub fn monitor(layout: &Layout<'_>, inputs: &Inputs, seed: Seed) -> Option<Box<M
 /// As [`monitor`]. Operator actions do not respond to the false alarms of the `control`.
 fn monitor_with(layout: &Layout<'_>, inputs: &Inputs, seed: Seed, control: Option<&Control>) -> Option<Box<Monitor>> {
     let (settings, mut watch) = layout.scenario.monitoring.as_ref().zip(inputs.watch.clone())?;
-    let (prompts, false_alarms) =
-        (alerting::prompts(layout.scenario), control.iter().flat_map(|control| &control.false_alarms));
+    let prompts = alerting::prompts(layout.scenario);
+    let false_alarms = control.iter().flat_map(|control| &control.false_alarms);
     watch.disregard(false_alarms.filter(|alert| prompts.contains(&&*alert.labels["alertname"])).cloned().collect());
     Some(Box::new(Monitor::new(layout, watch, settings, seed, measured_from(layout.scenario))))
 }
@@ -276,7 +276,8 @@ fn simulate<O: EventLoop>(
 ) -> Finished {
     let mut world = assemble(scenario, inputs, seed);
     prepare(&mut world);
-    let (layout, measured_from) = (Layout::of(scenario), measured_from(scenario));
+    let layout = Layout::of(scenario);
+    let measured_from = measured_from(scenario);
     let mut sim =
         Sim::new(world, (Measure::new(&layout), monitor_with(&layout, inputs, seed, control.as_ref()), observer));
     sim.prime(|world, cx| world.start_unless(cx, &|| stop.load(Ordering::Relaxed)));
@@ -287,15 +288,19 @@ fn simulate<O: EventLoop>(
     let is_complete = O::run(&mut sim, end, stop, &report);
     report(&sim);
     let overload = sim.is_halted().then(|| overload(scenario, &sim));
-    let (end, digest, events) = (sim.now(), sim.digest(), sim.events());
+    let end = sim.now();
+    let digest = sim.digest();
+    let events = sim.events();
     let (mut world, (mut measure, monitor, _)) = sim.into_parts();
     measure.finish(&world, end);
     let replicas = match warm {
         Some(before) => work_since(&before, work_done(&world, scenario, end), end.since(measured_from)),
         None => Vec::new(),
     };
-    let (node_hours, on_demand_hours) = (world.node_hours(end), world.on_demand_hours(end));
-    let (unplaced, requests) = (world.unplaced(), world.requests());
+    let node_hours = world.node_hours(end);
+    let on_demand_hours = world.on_demand_hours(end);
+    let unplaced = world.unplaced();
+    let requests = world.requests();
     let (seen, telemetry) = monitor.map(|monitor| monitor.finish(end)).unzip();
     // Without alerting rules, no incident counts as missed.
     let seen = seen.filter(|seen| !seen.names.is_empty()).zip(scenario.monitoring.as_ref());

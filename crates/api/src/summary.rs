@@ -164,7 +164,8 @@ fn value(measured: &MetricValue, replications: u32) -> Value {
 
 /// The metrics of each subject of `kind`, in the order of the results.
 fn by_subject<'a>(results: &'a Results, kind: &str) -> Vec<Vec<&'a MetricValue>> {
-    let (mut subjects, mut places) = (Vec::<Vec<_>>::new(), BTreeMap::new());
+    let mut subjects = Vec::<Vec<_>>::new();
+    let mut places = BTreeMap::new();
     let runs = results.figures.chunk_by(|a, b| a.metric.subject == b.metric.subject && a.metric.kind == b.metric.kind);
     for metrics in runs.filter(|metrics| metrics[0].metric.kind == kind) {
         let at = *places.entry(&metrics[0].metric.subject).or_insert(subjects.len());

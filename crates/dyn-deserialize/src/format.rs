@@ -127,7 +127,8 @@ impl<'de> de::Visitor<'de> for Visitor<'_> {
     }
 
     fn visit_enum<A: de::EnumAccess<'de>>(self, access: A) -> Result<(), A::Error> {
-        let (mut access, mut content) = (Some(access), None);
+        let mut access = Some(access);
+        let mut content = None;
         Held::scope(|held| {
             self.0.visit(Input::Enum(&mut |part| {
                 held.pass(match part {

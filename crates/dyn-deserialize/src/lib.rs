@@ -55,7 +55,8 @@ impl<'de, T> DeserializeSeed<'de> for &Erased<T> {
     type Value = T;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<T, D::Error> {
-        let (mut deserializer, mut failure) = (Some(deserializer), None);
+        let mut deserializer = Some(deserializer);
+        let mut failure = None;
         let value =
             self.0(&mut |seed| Seed(seed).deserialize(take(&mut deserializer)).map_err(|error| failure = Some(error)));
         value.ok_or_else(|| failure.expect("the seed was called"))

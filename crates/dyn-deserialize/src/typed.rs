@@ -12,7 +12,8 @@ pub(crate) fn with_seed<'de, S: DeserializeSeed<'de>, E>(
     seed: S,
     run: &mut dyn FnMut(Seed<'_>) -> Result<(), E>,
 ) -> Result<Option<S::Value>, E> {
-    let (mut seed, mut value) = (Some(seed), None);
+    let mut seed = Some(seed);
+    let mut value = None;
     run(&mut |source| {
         value = Some(take(&mut seed).deserialize(Deserializer(source))?);
         Ok(())

@@ -45,7 +45,8 @@ impl Observer<World> for AccessLogObserver<'_> {
             targets.push(self.layout.endpoint_name(service, endpoint));
             targets.len() as u16 - 1
         });
-        let (ended_ns, took_ns) = (now.as_nanos(), latency.as_nanos());
+        let ended_ns = now.as_nanos();
+        let took_ns = latency.as_nanos();
         self.log.requests.push(Logged { ended_ns, took_ns, target, status: code(outcome) });
     }
 }

@@ -106,7 +106,8 @@ impl Alerting {
         fires_in_control: impl FnOnce() -> bool,
         is_in_control: impl FnOnce() -> bool,
     ) -> bool {
-        let (start, (from, to)) = (incident.from_s.unwrap_or(0.0), self.span(alert));
+        let start = incident.from_s.unwrap_or(0.0);
+        let (from, to) = self.span(alert);
         if to <= start || from >= incident.to_s.unwrap_or(f64::INFINITY) + LATE_MAX_S {
             return false;
         }

@@ -66,7 +66,9 @@ impl Topology {
 
     /// The services that any of `callers` calls, directly or through services and components.
     pub fn downstream(&self, callers: Vec<Caller>) -> Vec<ServiceId> {
-        let (mut found, mut components, mut open) = (BTreeSet::new(), BTreeSet::new(), callers);
+        let mut found = BTreeSet::new();
+        let mut components = BTreeSet::new();
+        let mut open = callers;
         while let Some(caller) = open.pop() {
             for callee in self.callees(caller).filter(|callee| found.insert(*callee)) {
                 open.extend(self.used_by(callee).filter(|id| components.insert(*id)).map(Caller::Component));
@@ -78,7 +80,8 @@ impl Topology {
 
     /// The services that call any of `callees`, directly or through other services.
     pub fn upstream(&self, callees: &[ServiceId]) -> Vec<ServiceId> {
-        let (mut found, mut open) = (BTreeSet::new(), callees.to_vec());
+        let mut found = BTreeSet::new();
+        let mut open = callees.to_vec();
         while let Some(callee) = open.pop() {
             open.extend(self.callers[usize::from(callee.0)].iter().filter(|caller| found.insert(**caller)));
         }

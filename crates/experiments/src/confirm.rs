@@ -77,7 +77,8 @@ fn prioritise(events: &mut [Removable], inferred: &[Attribution], results: &Resu
     let onset = results.troubles[0].from_s.unwrap_or(0.0);
     let distance = |event: &Removable| (event.event.at_s > onset, (onset - event.event.at_s).abs());
     events.order_by(|a, b| {
-        let (a, b) = (distance(a), distance(b));
+        let a = distance(a);
+        let b = distance(b);
         a.0.cmp(&b.0).then(a.1.total_cmp(&b.1))
     });
     for suspect in inferred.iter().rev().flat_map(|attribution| &attribution.events) {

@@ -88,8 +88,8 @@ impl Attempt {
         };
         let good_share = value("run", "", metric::GOOD_SHARE).unwrap_or(0.0) / 100.0;
         let servers = self.changed.scenario.services.iter().map(servers_of).sum();
-        let (served, within_budget) =
-            (good_share >= self.task.good.fraction(), servers <= f64::from(self.task.servers));
+        let served = good_share >= self.task.good.fraction();
+        let within_budget = servers <= f64::from(self.task.servers);
         Score { seed: results.seed, good_share, servers, served, within_budget }
     }
 }

@@ -143,7 +143,9 @@ fn known_ports(store: &Workload, wanted: u16) -> Option<Vec<u16>> {
 /// Reports Compose store addresses that use the wrong port, such as the port published on the host.
 fn compose_addresses(system: &System) -> Vec<Omission> {
     let report = |address: &crate::kubernetes::UsedAddress| {
-        let (caller, port, name) = (system.workload(&address.caller)?, address.port?, &address.service);
+        let caller = system.workload(&address.caller)?;
+        let port = address.port?;
+        let name = &address.service;
         let store = system.workload(name).filter(|store| store.kind == "Container")?;
         let ports = known_ports(store, port).filter(|ports| !ports.contains(&port))?;
         system.called_by(&caller.name).find(|callee| callee == name)?;

@@ -10,9 +10,11 @@ pub(crate) fn resembles(word: &str, wanted: &str) -> bool {
     let letters = |text: &str| -> Vec<u8> {
         text.bytes().filter(u8::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
     };
-    let (word, wanted) = (letters(word), letters(wanted));
+    let word = letters(word);
+    let wanted = letters(wanted);
     let start = word.iter().zip(&wanted).take_while(|(left, right)| left == right).count();
-    let (word, wanted) = (&word[start..], &wanted[start..]);
+    let word = &word[start..];
+    let wanted = &wanted[start..];
     let end = word.iter().rev().zip(wanted.iter().rev()).take_while(|(left, right)| left == right).count();
     match (&word[..word.len() - end], &wanted[..wanted.len() - end]) {
         ([first, second], [third, fourth]) => first == fourth && second == third,
@@ -47,7 +49,8 @@ pub(crate) fn kind(kind: &str) -> Option<String> {
 /// An error message if the top-level `keys` suggest a malformed Kubernetes object.
 pub(crate) fn object(keys: &[&str]) -> Option<String> {
     let has = |wanted: &str| keys.iter().any(|key| resembles(key, wanted));
-    let (identity, body) = (["apiVersion", "kind"], has("metadata") && (has("spec") || has("data")));
+    let identity = ["apiVersion", "kind"];
+    let body = has("metadata") && (has("spec") || has("data"));
     let is_object =
         identity.iter().all(|key| has(key)) || body && (identity.iter().any(|key| has(key)) || keys.len() == 2);
     if !is_object {

@@ -74,8 +74,8 @@ impl<'a> Mounts<'a> {
         // Files that nginx includes, such as those in sites-enabled, need no extension.
         let is_nginx = target.starts_with("/etc/nginx");
         for name in self.files.list(source) {
-            let (inner, inner_target) =
-                (join(source, &name), join(if target.is_empty() { "/" } else { target }, &name));
+            let inner = join(source, &name);
+            let inner_target = join(if target.is_empty() { "/" } else { target }, &name);
             if name.starts_with('.')
                 || name.contains("compose")
                 || name == "node_modules/"
@@ -134,7 +134,8 @@ pub(crate) struct Copied {
 
 /// What a Dockerfile takes from its build context.
 pub(crate) fn copies(dockerfile: &str) -> Vec<Copied> {
-    let (mut all, mut folder) = (Vec::new(), "/".to_owned());
+    let mut all = Vec::new();
+    let mut folder = "/".to_owned();
     let mut variables = BuildVariables::default();
     for line in dockerfile.replace('\r', "").replace("\\\n", " ").lines() {
         let line = variables.read(line);

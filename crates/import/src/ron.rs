@@ -232,7 +232,8 @@ impl Entry {
     /// The entry on one line of at most `width`, and whether it contains a guess. `None` if there are comments inside
     /// it, or if a reader could not tell which part is the guess.
     fn flat(&self, width: usize) -> Option<(String, bool)> {
-        let (mut line, mut has_guess) = (self.key.clone(), false);
+        let mut line = self.key.clone();
+        let mut has_guess = false;
         match &self.value {
             Ron::Plain(value) => line.push_str(value),
             Ron::Group(name, open, entries) => {
@@ -267,7 +268,8 @@ impl Entry {
             return out.extend([indent.as_str(), &line, ",", mark(has_guess), "\n"]);
         }
         let Ron::Group(name, open, entries) = &self.value else { unreachable!("a plain value is always flat") };
-        let (mut opening, mut closing) = (format!("{}{name}{open}", self.key), close(*open).to_string());
+        let mut opening = format!("{}{name}{open}", self.key);
+        let mut closing = close(*open).to_string();
         let mut inner: Vec<&Entry> = written(entries).collect();
         // Brackets with nothing but other brackets inside open and close together.
         while let [only] = inner[..]

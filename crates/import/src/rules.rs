@@ -65,7 +65,8 @@ pub(crate) fn groups(groups: &Node, system: &mut System) -> Result<(), ParseErro
     describe(groups, system)?;
     groups.accept();
     if !groups.is_null() && !system.rule_files.iter().any(|file| file == groups.location.file()) {
-        let (mut text, mut line) = ("{\"groups\": ".to_owned(), groups.line());
+        let mut text = "{\"groups\": ".to_owned();
+        let mut line = groups.line();
         write_json(groups, &mut line, &mut text);
         embed(&(text + "}"), groups, Some(groups.line()), system);
     }

@@ -242,7 +242,9 @@ mod tests {
     fn every_example_parses() {
         for Choice { example, .. } in choices() {
             let field = example.split(':').next().expect("split yields something");
-            let (mut service, mut workload, mut rest) = ("", "", "");
+            let mut service = "";
+            let mut workload = "";
+            let mut rest = "";
             *match field {
                 "actions" | "components" | "cluster" | "faults" | "monitoring" => &mut rest,
                 "policies" | "rate" | "arrivals" | "keys" => &mut workload,

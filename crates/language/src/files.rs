@@ -74,7 +74,8 @@ impl<'a> DataFiles<'a> {
     /// The result of `read`, or that of an earlier call with the same `key` if the files are [cached](CachedFiles).
     pub(crate) fn cached<T: Clone + Send + 'static>(self, key: fmt::Arguments<'_>, read: impl FnOnce() -> T) -> T {
         let Some(cache) = self.cache else { return read() };
-        let (key, lock) = (key.to_string(), || cache.lock().unwrap_or_else(PoisonError::into_inner));
+        let key = key.to_string();
+        let lock = || cache.lock().unwrap_or_else(PoisonError::into_inner);
         let known = lock().get(&key).and_then(|value| value.downcast_ref::<T>()).cloned();
         known.unwrap_or_else(|| {
             let value = read();

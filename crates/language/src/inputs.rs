@@ -182,7 +182,8 @@ impl Inputs {
     fn read_monitoring(&mut self, scenario: &Scenario, monitoring: &Monitoring, folder: DataFiles<'_>) {
         let settings = Settings { evaluation_interval: monitoring.evaluation_interval, ..Settings::default() };
         // `entries[i]` is the source of `rules[i]`. The generated SLO rules come last, and have no entry.
-        let (mut rules, mut entries) = (Vec::new(), Vec::new());
+        let mut rules = Vec::new();
+        let mut entries = Vec::new();
         for entry in &monitoring.rules {
             if rules::is_inline(entry) || !self.lists(entry) {
                 let read = rules::read(entry, folder, settings).map(|read| rules.push(read));
@@ -263,7 +264,8 @@ impl Inputs {
         match arrivals {
             Arrivals::Counts(counts) => self.read_counts(&counts.file, &counts.column, folder),
             Arrivals::Times(times) if !self.lists(&times.file) => {
-                let (file, column) = (&times.file, &times.column);
+                let file = &times.file;
+                let column = &times.column;
                 self.add_trace(folder, ("times", file, column), column, &|all| {
                     trace::read_times(folder, file, column).map(|times| all.insert_times(file, column, times))
                 });

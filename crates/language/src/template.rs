@@ -35,7 +35,8 @@ impl Template {
     ///
     /// The first syntax or type error.
     pub fn new(source: Source, files: DataFiles<'_>) -> Result<Template, Diagnostic> {
-        let (scenario, files) = (Scenario::from_source(&source)?, CachedFiles::new(files));
+        let scenario = Scenario::from_source(&source)?;
+        let files = CachedFiles::new(files);
         Ok(Template { source, document: OnceLock::new(), scenario, files, hashed: OnceLock::new() })
     }
 

@@ -89,7 +89,9 @@ impl Model {
 
     /// The mean number of measured calls that a client's request causes, including itself.
     pub(crate) fn calls_per_request(&self) -> f64 {
-        let (mut known, mut calls, mut requests) = (vec![None; self.endpoints.len()], 0.0, 0.0);
+        let mut known = vec![None; self.endpoints.len()];
+        let mut calls = 0.0;
+        let mut requests = 0.0;
         for workload in &self.workloads {
             let rate = workload.observed.rate.unwrap_or(1.0);
             for (endpoint, share) in &workload.mix {

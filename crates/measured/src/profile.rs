@@ -49,7 +49,8 @@ impl Step {
 
     /// The difference of the rates in standard deviations of a Poisson process, squared.
     fn distance(&self, next: &Step) -> f64 {
-        let (both, difference) = (self.joined(next).rate(), self.rate() - next.rate());
+        let both = self.joined(next).rate();
+        let difference = self.rate() - next.rate();
         if both > 0.0 { difference * difference / (both / self.length + both / next.length) } else { 0.0 }
     }
 }
@@ -68,9 +69,11 @@ fn bins(arrivals: &[Interval], period: &Range<f64>) -> Option<Vec<Step>> {
     let mut bins: Vec<Step> = (0..count).map(|at| Step { start: at as f64 * size, length: size, count: 0.0 }).collect();
     let mut is_covered = vec![false; count];
     for interval in arrivals {
-        let (from, length) = ((interval.start - period.start) / size, interval.length / size);
+        let from = (interval.start - period.start) / size;
+        let length = interval.length / size;
         let index = |position: f64| (position.max(0.0) as usize).min(count - 1);
-        let (first, last) = (index(from), index(from + length));
+        let first = index(from);
+        let last = index(from + length);
         for (at, bin) in bins.iter_mut().enumerate().take(last + 1).skip(first) {
             is_covered[at] = true;
             let start = if at == first { from } else { at as f64 };
@@ -112,7 +115,8 @@ impl LoadProfile {
         };
         let period = period.start..period.end - idle(period.start, period.end);
         let bins = bins(&arrivals.iter().filter_map(closed).collect::<Vec<_>>(), &period)?;
-        let (steps, seconds) = (merged(bins.clone()), period.end - period.start);
+        let steps = merged(bins.clone());
+        let seconds = period.end - period.start;
         Some(LoadProfile {
             steps: steps.iter().map(|step| (step.start.round(), step.rate())).collect(),
             seconds,
@@ -173,7 +177,8 @@ fn merged(mut steps: Vec<Step>) -> Vec<Step> {
 
 fn dispersion(bins: &[Step], steps: &[Step]) -> Option<f64> {
     let inner = bins.get(1..bins.len() - 1).filter(|inner| inner.len() >= 12)?;
-    let (mut squares, mut total) = (0.0, 0.0);
+    let mut squares = 0.0;
+    let mut total = 0.0;
     for bin in inner {
         let expected = steps.iter().rfind(|step| step.start <= bin.start)?.rate() * bin.length;
         squares += (bin.count - expected) * (bin.count - expected);

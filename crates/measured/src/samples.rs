@@ -38,7 +38,9 @@ pub(crate) fn condensed(sorted: &[f64]) -> Vec<f64> {
 /// The means of [`KEPT`] parts of equal weight of sorted values.
 fn parts(weighted: &[(f64, f64)]) -> Vec<f64> {
     let size = weighted.iter().map(|(_, weight)| weight).sum::<f64>() / KEPT as f64;
-    let (mut parts, mut sum, mut room) = (Vec::new(), 0.0, size);
+    let mut parts = Vec::new();
+    let mut sum = 0.0;
+    let mut room = size;
     for &(value, mut weight) in weighted.iter().filter(|_| size > 0.0) {
         while weight >= room * (1.0 - 1e-9) && parts.len() < KEPT {
             parts.push((sum + value * room) / size);
@@ -80,7 +82,8 @@ pub(crate) fn merged(groups: &[(f64, &Latency)]) -> Option<Latency> {
         // The quantile is as uncertain as that of the largest group.
         let largest = groups.iter().max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, group)| group);
         all.quantile_bounds[index] = largest.and_then(|group| {
-            let ((low, high), own) = (group.quantile_bounds[index]?, quantile(&group.samples, share).max(1e-9));
+            let (low, high) = group.quantile_bounds[index]?;
+            let own = quantile(&group.samples, share).max(1e-9);
             let value = quantile(&all.samples, share);
             Some((value * (low / own).min(1.0), value * (high / own).max(1.0)))
         });

@@ -46,7 +46,8 @@ impl Shape {
         // A few very long values inflate the variance of their component, which moves all its quantiles.
         let with_tail = |count: usize| {
             let (body, tail) = values.split_at(values.len() - count);
-            let (mut shape, weight) = (Shape::most_likely(body, false), count as f64 / values.len() as f64);
+            let mut shape = Shape::most_likely(body, false);
+            let weight = count as f64 / values.len() as f64;
             shape.parts.iter_mut().for_each(|part| part.weight *= 1.0 - weight);
             shape.parts.push(Part { weight, mean: mean(tail), deviation: variance(tail).sqrt() });
             (shape.distance(&values), shape)
@@ -66,7 +67,8 @@ impl Shape {
             let variance = libm::log(1.0 + cv * cv);
             part.weight * 0.5 * libm::erfc(-(libm::log(value / part.mean) + variance / 2.0) / (2.0 * variance).sqrt())
         };
-        let (mut distance, mut rank) = (0.0, 0);
+        let mut distance = 0.0;
+        let mut rank = 0;
         for equal in values.chunk_by(|a, b| a == b) {
             let share = (rank as f64 + equal.len() as f64 / 2.0) / values.len() as f64;
             let fitted: f64 = self.parts.iter().map(|part| below(part, equal[0])).sum();
@@ -139,7 +141,8 @@ impl Shape {
     pub(crate) fn components(&self) -> Vec<(f64, String)> {
         let name = if self.is_gamma { "Gamma" } else { "LogNormal" };
         let written = |part: &Part| {
-            let (mean, cv) = (duration(part.mean), significant(part.deviation / part.mean, 2));
+            let mean = duration(part.mean);
+            let cv = significant(part.deviation / part.mean, 2);
             match cv < CV_MIN {
                 true if self.parts.len() == 1 => format!("\"{mean}\""),
                 true => format!("Constant(\"{mean}\")"),
@@ -161,7 +164,8 @@ fn gamma_likelihood(logs: &[f64], whole: &Part) -> f64 {
 /// Fits a mixture of normal distributions to the sorted logarithms. Returns the log-likelihood and the components.
 fn mixture(values: &[f64], logs: &[f64], components: usize) -> (f64, Vec<Part>) {
     // The components start on equal parts of the range, so that a few outliers can get their own.
-    let (low, range) = (logs[0], logs[logs.len() - 1] - logs[0]);
+    let low = logs[0];
+    let range = logs[logs.len() - 1] - logs[0];
     let start = |log: &f64| (((log - low) / range * components as f64) as usize).min(components - 1);
     let mut shares: Vec<[f64; 3]> =
         logs.iter().map(|log| [0, 1, 2].map(|component| f64::from(start(log) == component))).collect();

@@ -13,7 +13,8 @@ const UNEXPLAINED: (f64, f64) = (0.005, 0.1);
 pub(crate) fn check(model: &mut Model) {
     let total: f64 = model.workloads.iter().map(|workload| workload.observed.count).sum();
     for workload in model.workloads.clone() {
-        let (name, observed) = (&workload.name, &workload.observed);
+        let name = &workload.name;
+        let observed = &workload.observed;
         let is_busy = observed.count >= REQUESTS_MIN.max(0.1 * total);
         if let Some(failed) = observed.failed.filter(|failed| *failed > FAILED_MAX && is_busy) {
             let limit = format!("{} of its requests failed, which is modelled as random at any load", percent(failed));

@@ -38,11 +38,13 @@ pub(crate) fn report(base: &Base<'_>, model: &mut Model) {
         let own = endpoint.base.filter(|_| endpoint.body == Body::Kept);
         let sites = own.iter().flat_map(|own| &base.endpoints[endpoint.service][*own].sites);
         for callee in sites.map(|site| site.service).collect::<BTreeSet<usize>>() {
-            let (possible, service) = (model.calls_possible(index, &by_service[callee]), &model.services[callee]);
+            let possible = model.calls_possible(index, &by_service[callee]);
+            let service = &model.services[callee];
             if service.call_factor.is_none_or(|factor| factor <= possible) {
                 continue;
             }
-            let (reference, name) = (model.reference(index), &service.name);
+            let reference = model.reference(index);
+            let name = &service.name;
             let share = if possible > 0.0 { format!("only {}", percent(possible)) } else { "none".to_owned() };
             let limit = format!("it is much faster than {name}, so {share} of its requests are assumed to call {name}");
             if model.much_faster(index, &by_service[callee]).is_some_and(|(own, callee)| has_room(own, callee)) {

@@ -90,7 +90,9 @@ fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize
         );
     }
     if let Some(lock) = &service.lock {
-        let (name, holders, evidence) = (&service.name, lock.holders, &lock.evidence);
+        let name = &service.name;
+        let holders = lock.holders;
+        let evidence = &lock.evidence;
         model.notes.push(format!(
             "{name} works on at most {holders} of its requests at a time, which is modelled as a lock: {evidence}"
         ));
@@ -115,7 +117,8 @@ fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize
     for endpoint in endpoints {
         let Some(own) = model.endpoints[*endpoint].time.as_ref().filter(|time| time.is_whole_latency) else { continue };
         if own.mean < 0.01 * own.measured.mean() && own.measured.mean() > 1e-3 {
-            let (reference, latency) = (model.reference(*endpoint), time(own.measured.mean()));
+            let reference = model.reference(*endpoint);
+            let latency = time(own.measured.mean());
             let limit = format!("it takes {latency}, which is less than its calls take, so a guessed call is wrong");
             model.add_contradiction(&reference, limit, "add traces, or remove the call");
         }
@@ -132,7 +135,8 @@ fn capacity(base: &Base<'_>, model: &mut Model, index: usize, endpoints: &[usize
 
 /// Reports CPU time that is assumed, or that no request explains.
 fn cpu_time(model: &mut Model, service: &crate::model::Service) {
-    let (used, cores) = (significant(service.used_cores, 2), service.cores);
+    let used = significant(service.used_cores, 2);
+    let cores = service.cores;
     match (&service.cpu, cores) {
         (Cpu::Unknown, Some(_)) => {
             let mut limit = format!(

@@ -123,7 +123,8 @@ mod tests {
 
     #[test]
     fn each_value_is_made_once_whatever_the_order() {
-        let (mut memo, mut made) = (Memo::default(), Vec::new());
+        let mut memo = Memo::default();
+        let mut made = Vec::new();
         for key in [1, 2, 3, 1, 2, 3, 1, 3, 4, 2, 2, 4, 1_u32] {
             let make = || {
                 made.push(key);

@@ -62,10 +62,14 @@ fn traceparent(text: &str) -> Option<TraceContext> {
         let is_hex = field.len() == length && field.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
         if is_hex { u128::from_str_radix(field, 16).ok() } else { None }
     };
-    let (version, trace_id, parent_id, flags) = (hex(2)?, hex(32)?, hex(16)? as u64, hex(2)?);
+    let version = hex(2)?;
+    let trace_id = hex(32)?;
+    let parent_id = hex(16)? as u64;
+    let flags = hex(2)?;
     // Later versions may append further fields.
     let is_known = version == 0 && fields.next().is_none() || (1..0xff).contains(&version);
-    let (sampled, random) = (flags & 1 != 0, flags & 2 != 0);
+    let sampled = flags & 1 != 0;
+    let random = flags & 2 != 0;
     (is_known && trace_id != 0 && parent_id != 0).then(|| TraceContext {
         trace_id,
         parent_id,

@@ -101,7 +101,8 @@ impl Watch {
             let timing = timings.query(&detector.query, interval, SimDuration::ZERO);
             let (History { lookback, complete_from, .. }, training) =
                 (History::from_timing(timing), detector.by.training());
-            let (lookback, complete_from) = (lookback + training, complete_from + training);
+            let lookback = lookback + training;
+            let complete_from = complete_from + training;
             (assess::with_clock(coverage, timing), History { lookback, complete_from, compares_periods: true })
         };
         self.coverages = Some(self.anomalies.iter_mut().map(assess).collect());
@@ -114,7 +115,8 @@ impl Watch {
         let files =
             files.filter(|(_, problems)| !problems.is_empty()).map(|(at, problems)| Excess::Rules(at, problems));
         let detectors = self.anomalies.iter().filter_map(|detector| {
-            let (steps, interval) = (detector.query.steps(&self.settings), self.settings.evaluation_interval);
+            let steps = detector.query.steps(&self.settings);
+            let interval = self.settings.evaluation_interval;
             Some(Excess::Detector(detector.name.clone(), limits::too_much_work(steps, interval, duration)?))
         });
         let flushes = limits::too_many_flushes(self.alertmanager.shortest_interval(), duration);
@@ -198,7 +200,8 @@ impl Watch {
     /// includes the evaluations that failed.
     pub fn statuses(&self) -> Vec<Status> {
         let recordings = Recordings::new(&self.rules);
-        let (mut statuses, mut first) = (Vec::new(), 0);
+        let mut statuses = Vec::new();
+        let mut first = 0;
         for rules in &self.rules {
             statuses.extend(rules.statuses(first, &recordings));
             first += rules.alerts().len();

@@ -31,7 +31,8 @@ pub(crate) fn find(
     relieved: &[String],
     rate: f64,
 ) -> Result<Option<Bottleneck>, Halt> {
-    let (factor, scenario) = (limit.factor(), system.scenario());
+    let factor = limit.factor();
+    let scenario = system.scenario();
     let beyond = system.test(&Point::new(OVERLOAD * factor, &knobs.relieve(relieved)), INITIAL_REPLICATIONS)?.trial;
     let causes = || beyond.causes.iter().chain(&limit.above.trial.causes);
     let mut suspects: Vec<&str> = Vec::new();

@@ -29,7 +29,8 @@ impl Question {
     /// If the question does not fit the scenario, or if the store cannot be written.
     pub fn answer(&self, runner: &Runner<'_>) -> Result<Capacity, Error> {
         let scenario = &self.loaded.scenario;
-        let (trial_runner, load) = (TrialRunner::new(*runner), Load::new(scenario, self.workload.as_deref())?);
+        let trial_runner = TrialRunner::new(*runner);
+        let load = Load::new(scenario, self.workload.as_deref())?;
         let losses = Loss::all(scenario, self.survive)?;
         let mut system = System {
             question: self,
@@ -69,7 +70,8 @@ fn unsuitable(load: &Load<'_>, today: &Trial) -> Option<String> {
 
 /// Removes the losses that the scenario cannot express, with a note.
 fn drop_invalid_losses(system: &mut System<'_>, notes: &mut Vec<String>) -> Result<(), Error> {
-    let (mut valid, mut reasons) = (Vec::new(), Vec::new());
+    let mut valid = Vec::new();
+    let mut reasons = Vec::new();
     for loss in &system.losses {
         match system.template.load(&system.overrides(&Point::new(1.0, &[]), loss)) {
             Ok(_) => valid.push(loss.clone()),
@@ -129,7 +131,8 @@ impl<'a> CapacityAnalysis<'a> {
     }
 
     fn fill(&self, capacity: &mut Capacity) -> Result<(), Halt> {
-        let (system, mut found) = (self.system, None);
+        let system = self.system;
+        let mut found = None;
         let today = system.load.rate(1.0, &self.today);
         capacity.rate = rounded(today);
         system.add_worst_loss(&Point::new(1.0, &[]), INITIAL_REPLICATIONS)?;
@@ -217,9 +220,11 @@ impl<'a> CapacityAnalysis<'a> {
     }
 
     fn bottlenecks(&self, limit: &Limit, capacity: &mut Capacity) -> Result<(), Halt> {
-        let (parts, rate) = ((self.system, &self.knobs), self.unit_rate(&limit.below));
+        let parts = (self.system, &self.knobs);
+        let rate = self.unit_rate(&limit.below);
         let Some(first) = bottleneck::find(parts, limit, &[], rate)? else { return Ok(()) };
-        let (relieved, scenario) = ([first.name.clone()], self.system.scenario());
+        let relieved = [first.name.clone()];
+        let scenario = self.system.scenario();
         if scenario.services.get(&first.name).is_some_and(|service| scenario.is_scaled(service)) {
             capacity.notes.push(format!(
                 "{} is autoscaled, and meets the load with its initial replicas. For the limit after it has scaled, set a \

@@ -84,7 +84,8 @@ pub(crate) fn scaled(line: &str, factor: f64) -> String {
 }
 
 fn scaled_counts(text: &str, factor: f64) -> String {
-    let (mut result, mut is_count) = (String::new(), false);
+    let mut result = String::new();
+    let mut is_count = false;
     for piece in text.split_inclusive(':') {
         let value = piece.trim_start();
         let rest = value.trim_start_matches(|c: char| c.is_ascii_digit());

@@ -51,7 +51,8 @@ impl Grid {
         passes: &mut dyn FnMut(i32) -> Result<bool, Halt>,
     ) -> Result<Located, Halt> {
         let clamp = |index: i32| index.clamp(*self.range.start(), *self.range.end());
-        let (mut near, rises) = (clamp(start), passes(clamp(start))?);
+        let mut near = clamp(start);
+        let rises = passes(clamp(start))?;
         let far = loop {
             let next = clamp(if rises { near + stride } else { near - stride });
             if next == near {
@@ -62,7 +63,8 @@ impl Grid {
             }
             (near, stride) = (next, (2 * stride).min(self.index(2.0)).max(1));
         };
-        let (mut low, mut high) = (near.min(far), near.max(far));
+        let mut low = near.min(far);
+        let mut high = near.max(far);
         while high - low > 1 {
             let middle = low.midpoint(high);
             *(if passes(middle)? { &mut low } else { &mut high }) = middle;
@@ -103,7 +105,8 @@ pub(crate) struct Limit {
 impl Limit {
     /// The multiple of today's load at which the margin is zero.
     pub(crate) fn factor(&self) -> f64 {
-        let (left, beyond) = (self.below.trial.margin(), self.above.trial.margin());
+        let left = self.below.trial.margin();
+        let beyond = self.above.trial.margin();
         let share = if left > beyond { left / (left - beyond) } else { 0.0 };
         self.below.factor + share.clamp(0.0, 1.0) * (self.above.factor - self.below.factor)
     }
@@ -147,12 +150,14 @@ impl Search<'_> {
     /// Finds the limit and its interval. `best` always has the latest result, in case the work is stopped.
     pub(crate) fn precisely(&self, best: &mut Option<Found>) -> Result<(), Halt> {
         let fixed = self.system.question.replications;
-        let (mut from, mut stride, mut replications) =
-            (1.0, self.grid.index(2.0), fixed.unwrap_or(INITIAL_REPLICATIONS));
+        let mut from = 1.0;
+        let mut stride = self.grid.index(2.0);
+        let mut replications = fixed.unwrap_or(INITIAL_REPLICATIONS);
         loop {
             let found = best.insert(self.roughly(from, stride, replications)?);
             let (Found::Limit(Limit { below: last, .. }) | Found::Fails(last) | Found::Passes(last, _)) = found;
-            let (most, is_certain) = (self.system.replications_max(&last.trial), last.trial.is_certain());
+            let most = self.system.replications_max(&last.trial);
+            let is_certain = last.trial.is_certain();
             from = last.factor;
             if let Found::Limit(limit) = found {
                 // Two replications can agree by chance.
@@ -201,7 +206,8 @@ mod tests {
     #[test]
     fn every_limit_is_located_from_every_start() {
         let grid = Grid::new(0.15, 1_000.0);
-        let (first, last) = (*grid.range.start(), *grid.range.end());
+        let first = *grid.range.start();
+        let last = *grid.range.end();
         for limit in first - 1..=last {
             for start in [(first, 1), (0, 7), (last + 3, 1)] {
                 let expected = match limit {

@@ -59,7 +59,8 @@ impl<'a> Load<'a> {
         let hold = |(name, workload): (&String, &Workload)| {
             let peak = self.peak(workload.rate.as_ref()?);
             let rate = |factor: f64| Rate::per_second(rounded(peak * factor));
-            let (rise, fall) = (SimDuration::ZERO, SimDuration::ZERO);
+            let rise = SimDuration::ZERO;
+            let fall = SimDuration::ZERO;
             let profile = match overload {
                 _ if !self.workloads.iter().any(|(own, _)| *own == name) => Profile::Constant(rate(1.0)),
                 Some((high, at, hold)) => Profile::Spike { base: rate(factor), peak: rate(high), at, rise, hold, fall },

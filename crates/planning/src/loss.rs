@@ -91,7 +91,8 @@ pub(crate) fn can_settle(scenario: &Scenario) -> bool {
 
 /// The overrides that leave the detection of a loss out of the measured time.
 pub(crate) fn settling(scenario: &Scenario) -> Vec<String> {
-    let (warm_up, measured) = (scenario.warm_up.max(SETTLING), scenario.duration - scenario.warm_up);
+    let warm_up = scenario.warm_up.max(SETTLING);
+    let measured = scenario.duration - scenario.warm_up;
     vec![format!("warm_up={warm_up}"), format!("duration={}", warm_up + measured.min(MEASURED_MAX))]
 }
 
@@ -108,7 +109,8 @@ fn one_replica_less(scenario: &Scenario, name: &str, group: Option<usize>) -> Ve
     let fewer = |count: u32| count.saturating_sub(1).max(1);
     match autoscaler.limits() {
         Some(limits) if limits.max > 1 => {
-            let (min, max) = (fewer(limits.min).min(limits.min), limits.max - 1);
+            let min = fewer(limits.min).min(limits.min);
+            let max = limits.max - 1;
             let start = fewer(replicas).clamp(min.max(1), max);
             vec![
                 format!("{owner}.autoscaler.min={min}"),

@@ -40,7 +40,8 @@ pub(crate) fn find(
     limit: &Limit,
     rate: f64,
 ) -> Result<Result<Recovery, String>, Halt> {
-    let (scenario, loss) = (system.scenario(), &limit.below.loss);
+    let scenario = system.scenario();
+    let loss = &limit.below.loss;
     let busiest = limit.below.trial.busiest().first().map_or(1.0, |(_, percent)| percent / 100.0);
     let overload = OVERLOAD_FACTOR * limit.factor() / busiest.clamp(0.25, 1.0);
     let start = scenario.warm_up.max(if loss.is_fault() { SETTLING } else { WINDOW / 2 });

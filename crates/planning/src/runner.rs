@@ -97,7 +97,8 @@ impl<'a> TrialRunner<'a> {
         let mut trials = Vec::new();
         // Only a few scenarios are in memory at once.
         for batch in variants.chunks(32) {
-            let (mut names, mut new) = (Vec::new(), BTreeMap::new());
+            let mut names = Vec::new();
+            let mut new = BTreeMap::new();
             for overrides in batch {
                 self.check_stop()?;
                 names.push(template.load(overrides).map(|mut loaded| {

@@ -47,7 +47,8 @@ impl<'a> Lines<'a> {
 
     /// The value at `span`, which is valid RON.
     fn item(&self, span: Range<usize>, is_in_guess: bool) -> Item {
-        let (text, [first, last]) = (&self.0[span.clone()], [span.start, span.end - 1].map(|offset| self.at(offset)));
+        let text = &self.0[span.clone()];
+        let [first, last] = [span.start, span.end - 1].map(|offset| self.at(offset));
         let mark = self.1[last].1;
         let is_guess = is_in_guess || mark.ends_with(GUESS);
         let mut item =
@@ -76,7 +77,8 @@ impl<'a> Lines<'a> {
 
 /// The comment at the end of a line.
 fn comment(line: &str) -> &str {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     for (at, letter) in line.char_indices() {
         if !is_quoted && line[at..].starts_with("//") {
             return line[at..].trim_end();
@@ -111,7 +113,9 @@ impl Item {
 
     /// The same key and brackets, without members.
     pub(crate) fn emptied(&self) -> Item {
-        let (name, key, opening) = (self.name.clone(), self.key.clone(), self.opening.clone());
+        let name = self.name.clone();
+        let key = self.key.clone();
+        let opening = self.opening.clone();
         Item { name, key, opening, ..Item::default() }
     }
 

@@ -69,7 +69,8 @@ impl Scaling {
 }
 
 fn utilisation(reading: &Reading<'_>, amount: fn(Resources) -> u64) -> Option<f64> {
-    let (mut used, mut requested) = (0, 0);
+    let mut used = 0;
+    let mut requested = 0;
     for pod in reading.pods.iter().filter(|pod| pod.is_ready() && !pod.deleting) {
         if let (Some(sample), Some(requests)) = (pod.sample, pod.requests) {
             used += amount(Resources { cpu: sample.cpu, memory: sample.memory });

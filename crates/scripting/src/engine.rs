@@ -75,7 +75,8 @@ fn add_sorting(engine: &mut Engine) {
     for name in ["sort", "sort_by"] {
         engine.register_fn(name, |context: NativeCallContext<'_>, array: &mut Array, compare: FnPtr| -> Fallible<()> {
             for next in 1..array.len() {
-                let (mut low, mut high) = (0, next);
+                let mut low = 0;
+                let mut high = next;
                 while low < high {
                     let middle = (low + high) / 2;
                     let order = compare.call_within_context(&context, (array[middle].clone(), array[next].clone()))?;
@@ -111,7 +112,9 @@ fn add_mathematics(engine: &mut Engine) {
         Ok(libm::pow(number(&base)?, number(&exponent)?))
     });
     engine.register_fn("clamp", |value: Dynamic, low: Dynamic, high: Dynamic| -> Fallible<Dynamic> {
-        let (own, least, most) = (number(&value)?, number(&low)?, number(&high)?);
+        let own = number(&value)?;
+        let least = number(&low)?;
+        let most = number(&high)?;
         Ok(if own > most {
             high
         } else if own < least {

@@ -123,7 +123,8 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
     let needs_strict_operators = script.role != Role::Balancer
         || analysis.needs_strict_operators()
         || script.params.values().any(|parameter| !constant(parameter).is_float());
-    let (params, called) = (script.params.clone(), analysis.called());
+    let params = script.params.clone();
+    let called = analysis.called();
     Ok(Arc::new(Compiled(Arc::new(Checked { text, params, used, called, needs_strict_operators }))))
 }
 

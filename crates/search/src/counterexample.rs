@@ -312,11 +312,11 @@ impl EffectObserver for RequestTracer<'_> {
 ///
 /// Returns `None` if no single request does, or if `stop` is set.
 pub fn trace_counterexample(subject: &Subject, finding: &Finding, stop: &AtomicBool) -> Option<CounterexampleTrace> {
-    let (broken, baseline) =
-        (subject.load(&finding.text).ok()?, subject.variant(&subject.control(&finding.case)).ok()?.0);
+    let broken = subject.load(&finding.text).ok()?;
+    let baseline = subject.variant(&subject.control(&finding.case)).ok()?.0;
     let expect = subject.check(&finding.goal, &finding.case)?;
-    let (harm, window) =
-        (Violation::from_expect(&expect, &broken.scenario)?, subject.window(&finding.case, expect.during));
+    let harm = Violation::from_expect(&expect, &broken.scenario)?;
+    let window = subject.window(&finding.case, expect.during);
     let victims = |loaded| {
         let (writers, open, found) = Default::default();
         watch(loaded, Victims { harm: harm.clone(), window, writers, open, found }, stop).map(Victims::all)

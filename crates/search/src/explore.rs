@@ -144,7 +144,8 @@ impl FaultSearch<'_> {
     /// Runs the new `jobs` in parallel, as far as the limits allow. Returns their coverage by position.
     fn run(&mut self, jobs: &[Job]) -> BTreeMap<usize, Coverage> {
         let mut new: Vec<usize> = (0..jobs.len()).filter(|at| !self.trials.contains_key(&key(&jobs[*at]))).collect();
-        let (subject, limits) = (&*self.subject, self.limits);
+        let subject = &*self.subject;
+        let limits = self.limits;
         let left = usize::try_from(limits.runs - self.outcome.runs).unwrap_or(usize::MAX);
         self.is_exhausted |= new.len() > left;
         new.truncate(left);
@@ -224,7 +225,8 @@ impl FaultSearch<'_> {
 
     /// A round of schedules that have not been tried.
     fn propose(&mut self) -> Vec<Vec<ScheduledFault>> {
-        let (subject, mut round) = (&*self.subject, Vec::new());
+        let subject = &*self.subject;
+        let mut round = Vec::new();
         let size = self.outcome.tried.values().sum::<u64>().clamp(ROUND.0, ROUND.1) as usize;
         for _ in 0..PROPOSALS_MAX {
             let schedule = self.explorer.propose(&subject.faults);

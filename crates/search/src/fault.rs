@@ -148,7 +148,8 @@ impl ScheduledFault {
 
     /// The fault in RON, as an entry of `faults`, or of `actions` if it [is an action](Self::is_action).
     pub fn written(&self) -> String {
-        let (name, strength) = (self.kind.name(), self.strength);
+        let name = self.kind.name();
+        let strength = self.strength;
         let what = match (self.kind, self.unit()) {
             (_, Strength::Fixed) => name,
             (_, Strength::Factor) => format!("{name}({strength}.0)"),

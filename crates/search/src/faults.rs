@@ -105,7 +105,8 @@ fn drainable(scenario: &Scenario) -> impl Iterator<Item = &String> {
 impl Faults {
     /// The faults within `bounds` that are valid in the `given` scenario.
     pub(crate) fn new(given: &Loaded, bounds: Search, between: (u64, u64), goals: &[Goal]) -> Result<Faults, String> {
-        let (scenario, mut validator) = (&given.scenario, Validator::new(given));
+        let scenario = &given.scenario;
+        let mut validator = Validator::new(given);
         let known = KINDS.map(|(kind, ..)| kind.name());
         if let Some(other) = bounds.faults.iter().find(|kind| !known.contains(kind)) {
             return Err(format!("a search cannot inject {other}; supported faults: {}", known.join(", ")));

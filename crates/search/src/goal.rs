@@ -264,7 +264,8 @@ impl Goal {
         [("p50", "50%"), ("p95", "95%"), ("p99", "99%"), ("p999", "99.9%")].into_iter().find_map(|(quantile, share)| {
             let of = metric.as_ref()?.strip_suffix(quantile)?;
             let subject = if of.is_empty() { of } else { of.strip_suffix("latency.")? };
-            let (metric, above) = (Some(format!("{subject}ok_share")), Some(Bound(share.to_owned())));
+            let metric = Some(format!("{subject}ok_share"));
+            let above = Some(Bound(share.to_owned()));
             Some(Goal::from_expect(Expect { metric, above, during: *during, ..Expect::default() }))
         })
     }
@@ -335,7 +336,8 @@ impl Goal {
     }
 
     pub(crate) fn measured(&self, check: &Check) -> Measured {
-        let (value, unit) = (check.value.unwrap_or(f64::NAN), check.unit.clone());
+        let value = check.value.unwrap_or(f64::NAN);
+        let unit = check.unit.clone();
         let fails = check.verdict == Verdict::Fail;
         Measured { value, used: self.used(value, &unit).max(f64::from(fails)), unit, fails, is_ongoing: false }
     }

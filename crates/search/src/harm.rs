@@ -115,7 +115,8 @@ impl HarmGoal {
         let [cleared, deadline, run_end] = [timing.cleared, deadline, timing.end].map(SimDuration::as_secs_f64);
         let end = self.worst(incidents).map_or(0.0, Incident::end);
         let value = (end.min(run_end) - cleared).max(0.0);
-        let (share, is_ongoing) = (value / (deadline - cleared), end.is_infinite());
+        let share = value / (deadline - cleared);
+        let is_ongoing = end.is_infinite();
         let fails = end > deadline + timing.step.as_secs_f64() / 2.0;
         let used = match (is_ongoing, fails) {
             (true, _) => share.max(CLEARLY),
@@ -133,7 +134,8 @@ mod tests {
     #[test]
     fn recovery_is_counted_from_the_last_fault() {
         let [cleared, end, step, within] = [100, 200, 5, 18].map(SimDuration::from_secs);
-        let (timing, mut goal) = (Timing { cleared, end, step }, HarmGoal::new(Harm::Backlog, Some(within)));
+        let timing = Timing { cleared, end, step };
+        let mut goal = HarmGoal::new(Harm::Backlog, Some(within));
         let until = |to_s| [Incident { harm: Harm::Backlog, subject: String::new(), from_s: None, to_s, size: 9 }];
         let judge = |goal: &HarmGoal, to_s| {
             let measured = goal.measure(&until(to_s), timing);

@@ -99,7 +99,8 @@ fn between(scenario: &Scenario) -> Result<(u64, u64), String> {
     let measured = scenario.duration.saturating_sub(scenario.warm_up);
     let usual = (scenario.warm_up + measured / 10, scenario.warm_up + measured / 4 * 3);
     let (from, until) = scenario.search.as_ref().and_then(|search| search.between).unwrap_or(usual);
-    let (from, until) = (seconds(from), (until.as_secs_f64() as u64).min(seconds(scenario.duration) - 1));
+    let from = seconds(from);
+    let until = (until.as_secs_f64() as u64).min(seconds(scenario.duration) - 1);
     match from < until {
         true => Ok((from, until)),
         false => {
@@ -145,8 +146,10 @@ impl Subject {
             let source = template.source().clone().set_all(&settings)?;
             Template::new(Source::new(source.name(), source.text()), &folder)?
         };
-        let (objectives, duration) = (limits(scenario, &goals), scenario.duration);
-        let (template, own) = (Arc::new(template), OnceLock::new());
+        let objectives = limits(scenario, &goals);
+        let duration = scenario.duration;
+        let template = Arc::new(template);
+        let own = OnceLock::new();
         let mut subject =
             Subject { template, folder, own, given, keeps_faults: false, goals, objectives, duration, faults };
         subject.duration = duration.max(subject.duration_least(subject.faults.between.1));
@@ -282,7 +285,8 @@ impl Subject {
     pub(crate) fn window(&self, case: &Case, during: During) -> (SimDuration, SimDuration) {
         let scenario = &self.given.scenario;
         let first = case.schedule.iter().map(|fault| fault.at).min().unwrap_or(self.faults.between.0);
-        let (first, last) = (SimDuration::from_secs(first), self.timing(case).cleared);
+        let first = SimDuration::from_secs(first);
+        let last = self.timing(case).cleared;
         let (from, until) = match during {
             During::Whole => (scenario.warm_up, case.duration),
             During::BeforeFaults => (SimDuration::ZERO, first),

@@ -23,7 +23,8 @@ impl<'a> Validator<'a> {
         if faults.first().is_none_or(ScheduledFault::is_action) {
             return faults;
         }
-        let (mut samples, mut classes) = (Vec::new(), Vec::new());
+        let mut samples = Vec::new();
+        let mut classes = Vec::new();
         let mut sample_of = |fault: &ScheduledFault| {
             let class = self.class(fault);
             let known = classes.iter().find(|(known, _)| Some(*known) == class).map(|(_, sample)| *sample);
@@ -58,7 +59,8 @@ mod tests {
 
     #[test]
     fn batch_validation_matches_validating_each_fault() {
-        let (mut accepted, mut refused) = (0, 0);
+        let mut accepted = 0;
+        let mut refused = 0;
         for (name, _) in gameday_analysis::built_in::all() {
             let given = gameday_analysis::load(name, &[]).unwrap();
             let is_valid = |fault: &ScheduledFault| {

@@ -104,7 +104,8 @@ impl Record for SearchTrial {
     }
 
     fn parse(text: &str) -> Option<SearchTrial> {
-        let (mut run, mut states) = (CompletedRun::default(), Coverage::default());
+        let mut run = CompletedRun::default();
+        let mut states = Coverage::default();
         let time = |text: &str| if text.is_empty() { Some(None) } else { text.parse::<f64>().ok().map(Some) };
         for line in text.strip_suffix(END)?.lines() {
             match line.split('\t').collect::<Vec<_>>()[..] {

@@ -81,7 +81,8 @@ impl Diagnostic {
     /// Creates a diagnostic at `place`. Only the first line of the span is shown.
     pub(crate) fn at(code: Code, place: Location<'_>, message: impl Into<String>) -> Diagnostic {
         let Location { file, text, span } = place;
-        let (start, end) = (text.floor_char_boundary(span.start), text.ceil_char_boundary(span.end));
+        let start = text.floor_char_boundary(span.start);
+        let end = text.ceil_char_boundary(span.end);
         let line_start = text[..start].rfind('\n').map_or(0, |newline| newline + 1);
         let line = text[line_start..].lines().next().unwrap_or_default();
         let start = (start - line_start).min(line.len());

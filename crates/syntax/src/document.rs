@@ -78,7 +78,8 @@ impl Node {
     /// Adapts this node, which is inside `depth` brackets, to the `text` after `edit`. `None` if that is not valid RON.
     fn update(&mut self, edit: &Edit, text: &str, depth: usize) -> Option<()> {
         let growth = edit.added() as isize - edit.replaced.len() as isize;
-        let (start, end) = (self.span.start, self.span.end.wrapping_add_signed(growth));
+        let start = self.span.start;
+        let end = self.span.end.wrapping_add_signed(growth);
         let is_target = self.span == edit.target;
         match &mut self.kind {
             Kind::Group(group) if !is_target => {

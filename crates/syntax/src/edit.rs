@@ -19,18 +19,22 @@ impl Source {
             Body::List(items) | Body::Tuple(items) => items.last(),
             Body::Struct(entries) | Body::Map(entries) => entries.last().map(|entry| &entry.value),
         };
-        let (end, close) = (last.map_or(group.open + 1, |last| last.span.end), hit.node.span.end - 1);
+        let end = last.map_or(group.open + 1, |last| last.span.end);
+        let close = hit.node.span.end - 1;
         let comma = if last.is_none() || text[end..].trim_start().starts_with(',') { "" } else { "," };
         let line = text[..group.open].rsplit('\n').next()?;
         let indent = &line[..line.len() - line.trim_start().len()];
-        let (before, between, after) = (&text[..end], text[end..close].trim_end(), &text[close..]);
+        let before = &text[..end];
+        let between = text[end..close].trim_end();
+        let after = &text[close..];
         Some(Source::new(self.name(), format!("{before}{comma}{between}\n{indent}    {part},\n{indent}{after}")))
     }
 
     /// This source without the field, entry or element at `path`; `None` if there is none.
     pub fn remove(&self, path: &str) -> Option<Source> {
         let text = self.text();
-        let (outline, path) = (Outline::parse(text).ok()?, Path::parse(path).ok()?);
+        let outline = Outline::parse(text).ok()?;
+        let path = Path::parse(path).ok()?;
         let (hit, []) = outline.follow(&path.0) else { return None };
         let before = text[..hit.key.map_or(hit.node.span.start, |key| key.start)].trim_end_matches(' ');
         let after = &text[hit.node.span.end..];

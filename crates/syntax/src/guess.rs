@@ -44,7 +44,8 @@ impl Source {
     /// For each marked line: its number, and the byte offset and length of the text before the mark.
     fn marked(&self) -> impl Iterator<Item = (usize, usize, usize)> {
         let outline = OnceCell::new();
-        let (mut next, mut has_long_string) = (0, false);
+        let mut next = 0;
+        let mut has_long_string = false;
         let text = if self.text().contains(GUESS) { self.text() } else { "" };
         text.split_inclusive('\n').enumerate().filter_map(move |(index, line)| {
             let begin = next;
@@ -68,7 +69,8 @@ impl Source {
 
 /// Whether a string may continue after `line`, if none is open before it. Most files then need no outline.
 fn can_leave_string_open(line: &str) -> bool {
-    let (mut bytes, mut is_open) = (line.bytes().peekable(), false);
+    let mut bytes = line.bytes().peekable();
+    let mut is_open = false;
     while let Some(byte) = bytes.next() {
         match (byte, bytes.peek()) {
             (b'"', _) => is_open = !is_open,

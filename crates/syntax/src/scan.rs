@@ -257,7 +257,8 @@ impl<'a> Scanner<'a> {
     /// Scans up to the bracket that closes `bracket`. Returns the keys, if any, and the values.
     fn elements(&mut self, bracket: &str) -> Result<(Vec<Node>, Vec<Node>), Problem> {
         let close = closing(bracket);
-        let (mut keys, mut values) = (Vec::new(), Vec::new());
+        let mut keys = Vec::new();
+        let mut values = Vec::new();
         loop {
             self.blank()?;
             if self.byte(0) == close.as_bytes()[0] {

@@ -69,7 +69,8 @@ impl Edit {
         let (Some(slot), Some(value)) = (slot, value) else {
             return Err(argument.path_not_found(outline, &names, hit.node, rest));
         };
-        let (target, replaced) = (slot.parent.clone(), slot.at..slot.at);
+        let target = slot.parent.clone();
+        let replaced = slot.at..slot.at;
         Ok(Edit { target, replaced, parts: slot.around(value, index, argument.path[first].0) })
     }
 
@@ -230,7 +231,8 @@ impl Slot {
             (Segment::Key(name), Kind::Group(group)) => (name, group),
             // A bare variant name, which has no parentheses yet.
             (Segment::Key(name), Kind::Word) if is_identifier(name) && is_identifier(&text[node.span.clone()]) => {
-                let (at, key) = (node.span.end, Some(name.clone()));
+                let at = node.span.end;
+                let key = Some(name.clone());
                 return Some(Slot { parent: node.span.clone(), at, before: "(", key, after: ")", is_field: true });
             }
             (Segment::Index(index), Kind::Group(group)) => {

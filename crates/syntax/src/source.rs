@@ -140,7 +140,8 @@ impl Source {
     pub(crate) fn without(&self, removed: &[Range<usize>]) -> Source {
         let starts = [0].into_iter().chain(removed.iter().map(|span| span.end));
         let ends = removed.iter().map(|span| span.start).chain([self.text.len()]);
-        let (mut text, mut pieces) = (String::new(), Vec::new());
+        let mut text = String::new();
+        let mut pieces = Vec::new();
         for (start, end) in starts.zip(ends) {
             text.push_str(&self.text[start..end]);
             pieces.extend(self.cut(start..end));
@@ -213,7 +214,8 @@ impl Source {
         let mut cut = Vec::new();
         let mut begin = 0;
         for &(len, origin) in &self.pieces {
-            let (from, to) = (span.start.max(begin), span.end.min(begin + len));
+            let from = span.start.max(begin);
+            let to = span.end.min(begin + len);
             if from < to {
                 cut.push((to - from, origin.after(from - begin)));
             }

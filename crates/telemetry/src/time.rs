@@ -36,7 +36,9 @@ pub fn parse_date(text: &str) -> Option<f64> {
         _ => return None,
     };
     let [h0, h1, b':', m0, m1, b':', s0, s1, rest @ ..] = clock else { return None };
-    let (hour, minute, second) = (number(&[*h0, *h1])?, number(&[*m0, *m1])?, number(&[*s0, *s1])?);
+    let hour = number(&[*h0, *h1])?;
+    let minute = number(&[*m0, *m1])?;
+    let second = number(&[*s0, *s1])?;
     let date = Date::new(year as i16, month as i8, day as i8).ok()?;
     if hour > 24 || minute > 59 || second > 60 {
         return None;

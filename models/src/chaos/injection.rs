@@ -203,10 +203,15 @@ impl World {
     /// Creates the next injection of a fault, and selects its victims.
     fn new_injection(&mut self, cx: &mut Cx<'_, World>, id: FaultId) -> Injection {
         let fault = &self.chaos.faults[id];
-        let (hits, target, from) = (fault.hits, fault.target.clone(), fault.from.clone());
+        let hits = fault.hits;
+        let target = fault.target.clone();
+        let from = fault.from.clone();
         let chance = fault.schedule.chance();
         let mut rng = fault.rng.clone();
-        let (mut pods, mut nodes, mut zones, mut members) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let mut pods = Vec::new();
+        let mut nodes = Vec::new();
+        let mut zones = Vec::new();
+        let mut members = Vec::new();
         let mut hosting_zones = Vec::new();
         match hits {
             _ if hits.are_members() || target.component.is_some() => {
@@ -248,7 +253,8 @@ impl World {
             Hits::Zones | Hits::Regions => {
                 let count = target.count.or(target.share.is_none().then_some(1));
                 let among = Target { count, ..target.clone() };
-                let (mut places, hosting) = (self.cluster.places_in(&target), self.hosting_places(&target));
+                let mut places = self.cluster.places_in(&target);
+                let hosting = self.hosting_places(&target);
                 // A place without nodes fails only if there is no other choice, as when the target names it.
                 if places.is_empty() {
                     places.clone_from(&hosting);
@@ -277,7 +283,8 @@ impl World {
         }
         self.chaos.faults[id].rng = rng;
         let id_next = InjectionId(self.chaos.injections);
-        let (pools, effects) = (Vec::new(), Vec::new());
+        let pools = Vec::new();
+        let effects = Vec::new();
         Injection {
             id: id_next,
             fault: id,
@@ -425,7 +432,8 @@ impl World {
             if !injection.affects_new_pods || !self.cluster.is_target_pod(&injection.target, pod) {
                 continue;
             }
-            let (id, effects) = ((injection.fault, injection.id), injection.effects.clone());
+            let id = (injection.fault, injection.id);
+            let effects = injection.effects.clone();
             self.chaos.active[index].pods.push(pod);
             effects.into_iter().for_each(|effect| self.add_effect(cx, pod, id, effect));
         }

@@ -243,7 +243,9 @@ impl World {
     /// Transmits a message under the network rules. `sent` is the time of its first transmission.
     #[cold]
     pub(crate) fn carry(&mut self, cx: &mut Cx<'_, World>, mut message: Message, sent: Time) {
-        let (call, attempt, round_trip) = (message.call, message.attempt, self.network.round_trip(message.route));
+        let call = message.call;
+        let attempt = message.attempt;
+        let round_trip = self.network.round_trip(message.route);
         let lost = Event::Reply { call, attempt, outcome: Outcome::Lost };
         let timeout = self.network.transport_timeout(message.route);
         let Some(travel) = self.network.delay(message.route, &mut message.seed) else {
@@ -289,7 +291,8 @@ impl World {
         let Some(caller) = broker.or_else(|| self.requests.side_of(message.call)) else {
             return Fate::Later(SimDuration::ZERO, false);
         };
-        let (callee, is_request) = (Side::Replica(message.replica), message.response.is_none());
+        let callee = Side::Replica(message.replica);
+        let is_request = message.response.is_none();
         let (from, to) = if is_request { (caller, callee) } else { (callee, caller) };
         // A pool or a channel has already done its handshake, and a broker delivers on the one that its consumer opened.
         let needs_handshake = is_request && broker.is_none() && self.requests.connection_of(message.call).is_none();
@@ -334,7 +337,9 @@ impl Links {
     /// The combined effect of all rules on one transmission.
     pub(crate) fn fate(&mut self, now: Time, message: &Transmission, servers: &Servers, cluster: &Cluster) -> Fate {
         let Transmission { from, to, round_trip, seed, is_request, needs_handshake } = *message;
-        let (mut later, mut twice, mut refused) = (SimDuration::ZERO, false, false);
+        let mut later = SimDuration::ZERO;
+        let mut twice = false;
+        let mut refused = false;
         for index in 0..self.rules.len() {
             let rule = &self.rules[index];
             let there = rule.is_between(from, to, servers, cluster);

@@ -109,7 +109,8 @@ impl World {
         let by_chance = task.rng.chance(error_rate.max(replica.settings.error_rate));
         let by_key = hash_words(&[task.key, KEYS]) as f64 / u64::MAX as f64;
         let fails = by_chance || by_key < defects.bad_keys;
-        let (leaks, replica_id) = (defects.leak.is_some(), task.replica);
+        let leaks = defects.leak.is_some();
+        let replica_id = task.replica;
         if leaks && self.leak(cx, replica_id) {
             return None;
         }

@@ -55,8 +55,11 @@ impl World {
             if record.deleting.is_some() || record.marked {
                 continue;
             }
-            let (replica_set, phase, ready) = (record.replica_set, record.phase, record.ready);
-            let (service, budget) = (self.cluster.replica_sets[replica_set].service, self.cluster.budget(replica_set));
+            let replica_set = record.replica_set;
+            let phase = record.phase;
+            let ready = record.ready;
+            let service = self.cluster.replica_sets[replica_set].service;
+            let budget = self.cluster.budget(replica_set);
             let is_exempt = !ready && self.cluster.evict_unready.contains(&service);
             if let Some(budget) = budget.filter(|budget| !is_exempt && !{ *budget }.evict(phase, ready)) {
                 refused = true;

@@ -117,7 +117,8 @@ impl World {
         let conditions = self.conditions(id);
         let ready = conditions.is_some_and(|conditions| conditions.ready);
         let replica = &mut self.servers[id];
-        let (service, upstream) = (replica.service, replica.upstream);
+        let service = replica.service;
+        let upstream = replica.upstream;
         let was_ready = std::mem::replace(&mut replica.is_ready_endpoint, ready);
         if ready && !was_ready && now > Time::ZERO {
             let backend = replica.backend;
@@ -173,7 +174,8 @@ impl World {
     /// The kubelet's probes bypass the proxies.
     #[inline(never)]
     pub(crate) fn pass_proxies(&mut self, cx: &mut Cx<'_, World>, task: TaskId, after: u8) {
-        let (id, rng) = (self.requests[task].replica, self.requests[task].rng);
+        let id = self.requests[task].replica;
+        let rng = self.requests[task].rng;
         let Replica { pod, reachability, service, .. } = self.servers[id];
         let Some(pod) = pod.filter(|_| reachability != Reachability::Unreachable) else {
             return self.accept(cx, task, reachability);
@@ -189,7 +191,8 @@ impl World {
         };
         let own = &record.containers[proxy];
         if !own.listens() {
-            let (is_stopping, is_starting) = (record.deleting.is_some(), own.state() == Container::Running);
+            let is_stopping = record.deleting.is_some();
+            let is_starting = own.state() == Container::Running;
             self.cluster.containers.count(service, proxy, |stats| {
                 stats.failed_stopping += u64::from(is_stopping);
                 stats.refused_starting += u64::from(is_starting);

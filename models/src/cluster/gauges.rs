@@ -98,7 +98,9 @@ impl World {
     /// Records the replica counts of each replica set, and the cluster-wide gauges.
     pub(crate) fn sample_cluster(&mut self, cx: &mut Cx<'_, World>) {
         for (id, replica_set) in self.cluster.replica_sets.entries() {
-            let (mut desired, mut active, mut ready) = (replica_set.desired, replica_set.active, replica_set.ready);
+            let mut desired = replica_set.desired;
+            let mut active = replica_set.active;
+            let mut ready = replica_set.ready;
             if let Some(deployment) = self.cluster.headed_by(id) {
                 // The initial replica set reports the totals of all versions.
                 let sets = || deployment.sets.iter().map(|set| &self.cluster.replica_sets[*set]);
@@ -217,7 +219,8 @@ impl Cluster {
     /// Records the CPU statistics of a pod's sidecars and init containers. Returns the CPU seconds that they used.
     pub(super) fn sample_containers(&mut self, now: Time, servers: &Servers, pod: PodId) -> f64 {
         let record = &mut self.pods[pod];
-        let (service, mut used) = (self.replica_sets[record.replica_set].service, 0.0);
+        let service = self.replica_sets[record.replica_set].service;
+        let mut used = 0.0;
         for (sidecar, index) in record.containers.sidecars().zip(1..) {
             let usage = sidecar.sample(now, servers);
             self.containers.count(service, index, |stats| stats.cpu = stats.cpu.plus(usage));

@@ -85,7 +85,8 @@ impl World {
         if let Some(count) = replica_set.in_zone(place.zone) {
             *count += 1;
         }
-        let (service, template) = (replica_set.service, &replica_set.template);
+        let service = replica_set.service;
+        let template = &replica_set.template;
         let settings = ReplicaSettings {
             place,
             speed: template.speed,
@@ -94,8 +95,10 @@ impl World {
             down: template.down,
             defects: template.defects,
         };
-        let (subset, version) = (replica_set.subset, replica_set.version);
-        let (weight, share) = (template.weight, Some(template.cpu_share).filter(|share| *share < 1.0));
+        let subset = replica_set.subset;
+        let version = replica_set.version;
+        let weight = template.weight;
+        let share = Some(template.cpu_share).filter(|share| *share < 1.0);
         // A pod's weight on its node is its whole request, so the main container also has that of idle sidecars.
         let busy = self.cluster.containers.others(service).iter().filter(|other| other.uses_cpu());
         let request = template.requests.unwrap_or_default().cpu.as_milli();
@@ -187,7 +190,8 @@ impl World {
     pub(crate) fn begin_running(&mut self, cx: &mut Cx<'_, World>, pod: PodId) {
         let record = &mut self.cluster.pods[pod];
         record.containers.launch_all();
-        let (node, replica_set) = (record.node.expect("a pod that runs has a node"), record.replica_set);
+        let node = record.node.expect("a pod that runs has a node");
+        let replica_set = record.replica_set;
         self.cluster.node(node).images.push(replica_set);
         for container in self.cluster.pods[pod].containers.ids().rev() {
             if self.cluster.pods[pod].containers[container].kind() != ContainerKind::Init {
@@ -398,7 +402,8 @@ impl Cluster {
         let record = &mut self.pods[pod];
         let template = &self.replica_sets[record.replica_set].template;
         let pull = template.pull.as_ref().map_or(SimDuration::ZERO, |pull| pull.draw(&mut record.rng));
-        let (node, replica_set) = (record.node.expect("a pod that is started has a node"), record.replica_set);
+        let node = record.node.expect("a pod that is started has a node");
+        let replica_set = record.replica_set;
         let images = &mut self.node(node).images;
         let is_cached = images.contains(&replica_set);
         if !is_cached {

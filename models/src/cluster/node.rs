@@ -77,7 +77,8 @@ impl World {
         self.drain_done(cx, id);
         let node = self.cluster.node(id);
         if node.pool.is_none() {
-            let (was_disrupted, alive) = (node.was_disrupted, node.alive);
+            let was_disrupted = node.was_disrupted;
+            let alive = node.alive;
             self.cluster.node_recovered(cx, id, alive);
             self.cluster.retire(cx.now, id);
             // Pending events of a fault may still refer to a disrupted node, so only undisrupted nodes are reused.

@@ -150,7 +150,8 @@ impl Cluster {
                 (_, true) => pod.is_container_ready(index),
                 (_, false) => pod.ready,
             };
-            let (cpu, memory) = (usage.map(|(cpu, _)| cpu), usage.map(|(_, memory)| memory).unwrap_or_default());
+            let cpu = usage.map(|(cpu, _)| cpu);
+            let memory = usage.map(|(_, memory)| memory).unwrap_or_default();
             ContainerObject { state, is_ready, restarts: own.restarts(), last_exit: own.last_exit(), cpu, memory }
         };
         PodObject {
@@ -181,7 +182,8 @@ impl Cluster {
             release.phase == Some(ReleasePhase::Stalled)
                 && matches!(release.reason, None | Some(Reason::ProgressDeadline))
         });
-        let (desired, first) = (self.wanted(head), &self.replica_sets[head]);
+        let desired = self.wanted(head);
+        let first = &self.replica_sets[head];
         let (pods, healthy) = sets.iter().fold((0, 0), |(pods, ready), set| (pods + set.active, ready + set.ready));
         WorkloadObject {
             desired,
@@ -197,7 +199,8 @@ impl Cluster {
 
     /// The status of each node. `is_reachable` tells whether monitoring can reach a place.
     pub(super) fn node_objects(&self, is_reachable: &dyn Fn(Place) -> bool) -> Vec<NodeObject> {
-        let (mut numbers, mut objects) = (vec![0; self.pools.len()], Vec::new());
+        let mut numbers = vec![0; self.pools.len()];
+        let mut objects = Vec::new();
         for node in self.nodes.iter() {
             // The nodes of pools are never reused, so they are in the order of their names.
             let pool = node.pool.map(|pool| {

@@ -106,8 +106,8 @@ impl World {
     /// The memory that a running container uses.
     pub(super) fn container_memory(&self, pod: PodId, container: u8, now: Time) -> Bytes {
         let record = &self.cluster.pods[pod];
-        let (replica, own) =
-            (&self.servers[record.replica.expect("a pod that runs has a replica")], &record.containers[container]);
+        let replica = &self.servers[record.replica.expect("a pod that runs has a replica")];
+        let own = &record.containers[container];
         if let Some(sidecar) = &own.sidecar {
             return sidecar.memory(now.since(own.started()), replica.held());
         }

@@ -114,7 +114,8 @@ impl World {
         let record = &mut self.cluster.pods[pod];
         let mut phases = record.rng.branch(PHASES);
         for (probe, probing) in record.probes.iter_mut().enumerate() {
-            let (prober, container) = (&mut probing.prober, &record.containers[probing.container]);
+            let prober = &mut probing.prober;
+            let container = &record.containers[probing.container];
             // A container that failed its liveness or startup probe would not be running.
             prober.set_steady_state(ContainerId(container.restarts()), container.listens() || prober.kind().restarts());
             let phase = prober.settings().period.scale(phases.unit());
@@ -127,8 +128,9 @@ impl World {
         let container = self.cluster.pods[pod].probes[usize::from(probe)].container;
         let view = self.cluster.probed(pod, container);
         let probing = &mut self.cluster.pods[pod].probes[usize::from(probe)];
-        let (tick, check, period) =
-            (probing.prober.tick(cx.now, &view), probing.check, probing.prober.settings().period);
+        let tick = probing.prober.tick(cx.now, &view);
+        let check = probing.check;
+        let period = probing.prober.settings().period;
         probing.timer = (tick != Tick::Stop).then(|| cx.after(period, Event::Probe { pod, probe }));
         match (tick, check) {
             (Tick::Probe, ProbeCheck::Listening) => {
@@ -160,7 +162,8 @@ impl World {
     fn probe_ended(&mut self, cx: &mut Cx<'_, World>, pod: PodId, probe: u8, outcome: ProbeOutcome) {
         let record = &mut self.cluster.pods[pod];
         let Probing { container, ref mut prober, .. } = record.probes[usize::from(probe)];
-        let (kind, replica_set) = (prober.kind(), record.replica_set);
+        let kind = prober.kind();
+        let replica_set = record.replica_set;
         let verdict = prober.outcome(outcome).map(|change| change.to);
         if container == MAIN {
             cx.emit(Fact::Probed { replica_set, kind, ok: outcome == ProbeOutcome::Success });

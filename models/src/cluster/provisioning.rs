@@ -151,7 +151,8 @@ impl World {
     pub(crate) fn deliver_node(&mut self, cx: &mut Cx<'_, World>, pool: PoolId, order: u32) {
         let scaling = self.cluster.node_scaling.as_mut().expect("only the autoscaler asks for nodes");
         let Some(index) = scaling.starting.iter().position(|other| other.number == order) else { return };
-        let (place, places) = (scaling.starting[index].place, &self.cluster.pools[pool].places);
+        let place = scaling.starting[index].place;
+        let places = &self.cluster.pools[pool].places;
         let places = place.map_or(&places[..], |at| &places[at..=at]);
         let no_place = places.iter().all(|(place, _)| self.cluster.lost_zones.contains(&place.zone));
         if no_place || self.cluster.lost_pools.contains(&pool) {

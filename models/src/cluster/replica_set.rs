@@ -232,7 +232,9 @@ impl World {
         }
         let replica_set = &mut self.cluster.replica_sets[id];
         // `create_pod` skips pending creations that are no longer needed.
-        let (have, coming, desired) = (replica_set.staying(), replica_set.creating, replica_set.desired);
+        let have = replica_set.staying();
+        let coming = replica_set.creating;
+        let desired = replica_set.desired;
         if have + coming < desired {
             replica_set.creating = desired - have;
             (have + coming..desired).for_each(|_| self.command(cx, Command::Create { replica_set: id }));

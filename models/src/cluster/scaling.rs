@@ -44,7 +44,8 @@ pub(crate) struct Scaling {
 
 impl Scaling {
     pub(crate) fn new(scale: Box<dyn Scale>, sources: Vec<Source>) -> Scaling {
-        let (counted, integrals) = (vec![0; sources.len()], vec![0; sources.len()]);
+        let counted = vec![0; sources.len()];
+        let integrals = vec![0; sources.len()];
         Scaling { scale, sources, counted, integrals, last_read: Time::ZERO, timer: None }
     }
 
@@ -101,7 +102,8 @@ impl World {
 
     /// Scrapes the pod metrics of all replica sets whose autoscalers use them.
     pub(crate) fn scrape(&mut self, cx: &mut Cx<'_, World>) {
-        let (every, delay) = (self.cluster.settings.metrics.every, self.cluster.settings.metrics.delay);
+        let every = self.cluster.settings.metrics.every;
+        let delay = self.cluster.settings.metrics.delay;
         self.servers.update_cpu_gauges(cx.now);
         for id in self.cluster.replica_sets.ids() {
             let scaling = self.cluster.replica_sets[self.cluster.head_of(id)].scaling.as_ref();
@@ -146,14 +148,17 @@ impl World {
         let sets = || self.cluster.versions(id).map(|set| &self.cluster.replica_sets[set]);
         let pods = sets().filter(|_| scaling.scale.looks_at_pods()).flat_map(|set| set.pods.iter().copied());
         let pods: Vec<PodId> = pods.collect();
-        let (desired, current) = (self.cluster.wanted(id), sets().map(|set| set.active).sum());
+        let desired = self.cluster.wanted(id);
+        let current = sets().map(|set| set.active).sum();
         let reading = Reading { desired, current, pods: &[], signals: &signals };
         let decision = self.cluster.run_autoscaler(cx.now, &mut *scaling.scale, id, &pods, reading);
         if let Some(forecast) = decision.forecast {
             cx.emit(Fact::Forecast { replica_set: id, value: forecast.value, error: forecast.error });
         }
         if decision.replicas != desired {
-            let (from, to, reason) = (desired, decision.replicas, decision.reason);
+            let from = desired;
+            let to = decision.replicas;
+            let reason = decision.reason;
             cx.emit(Fact::Scaled { replica_set: id, from, to, reason });
             self.command(cx, Command::Scale { replica_set: id, replicas: to });
         }
@@ -164,7 +169,8 @@ impl World {
     /// Reads the sources, in thousandths.
     fn read(&self, now: Time, id: ReplicaSetId, scaling: &mut Scaling) -> Vec<Option<i64>> {
         let elapsed = now.since(scaling.last_read);
-        let (seconds, averages) = (elapsed.as_secs_f64(), scaling.scale.averages_backlog());
+        let seconds = elapsed.as_secs_f64();
+        let averages = scaling.scale.averages_backlog();
         scaling.last_read = now;
         let signal = |((source, counted), integral): ((&Source, &mut u64), &mut u128)| {
             let count = match source {
@@ -252,7 +258,8 @@ fn total<'a>(main: PodReading, containers: impl Iterator<Item = &'a PodReading>)
         cpu: Cores::milli(sum.cpu.as_milli().saturating_add(cpu.as_milli())),
         memory: Bytes::new(sum.memory.count().saturating_add(memory.count())),
     };
-    let (mut requested, mut used) = (Resources::default(), Resources::default());
+    let mut requested = Resources::default();
+    let mut used = Resources::default();
     for container in containers {
         let Resources { cpu, memory } = container.requests.unwrap_or_default();
         requested = add(requested, cpu, memory);

@@ -40,7 +40,8 @@ impl Pool {
     /// Creates an empty pool whose nodes are spread over `places` in round-robin order.
     pub fn new(name: &str, node: NodeSpec, places: Vec<(Place, Vec<(String, String)>)>, provision: Provision) -> Pool {
         assert!(!places.is_empty(), "nodes are somewhere");
-        let (name, resized) = (name.to_owned(), Time::ZERO);
+        let name = name.to_owned();
+        let resized = Time::ZERO;
         Pool { node, name, places, provision, made: 0, size: 0, resized, on_demand: 0.0, turn: 0 }
     }
 }

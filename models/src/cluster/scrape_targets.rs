@@ -130,7 +130,8 @@ impl World {
             None => replica.has_free_worker() || replica.room() > 0,
         };
         let links = self.chaos.links();
-        let (watcher, target) = (Side::Watcher(from), Side::Replica(id));
+        let watcher = Side::Watcher(from);
+        let target = Side::Replica(id);
         let is_cut = |from, to| links.are_cut(from, to, &self.servers, &self.cluster);
         replica.pod == Some(pod)
             && replica.reachability == Reachability::Listening

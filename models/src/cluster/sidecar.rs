@@ -80,8 +80,9 @@ impl Sidecar {
         replica: ReplicaId,
         node: Option<(NodeId, Cores)>,
     ) {
-        let (template, owner, background) =
-            (&self.template, (replica, servers[replica].service), self.background_rate());
+        let template = &self.template;
+        let owner = (replica, servers[replica].service);
+        let background = self.background_rate();
         let is_shared = template.work.is_some() && background > 0;
         let request = Cores::milli(template.cpu.unwrap_or_default().as_milli() / (1 + u64::from(is_shared)));
         let spec = CgroupSpec { node, request, phase: self.rng.next_u64(), is_sidecar: true, ..CgroupSpec::default() };
@@ -91,7 +92,8 @@ impl Sidecar {
             self.cgroup = servers.cpus.create(now, owner, CgroupSpec { limit, cores: Some(self.threads()), ..spec });
         }
         if background > 0 {
-            let (limit, cores) = (self.exceeded_limit(), Some(self.background_threads()));
+            let limit = self.exceeded_limit();
+            let cores = Some(self.background_threads());
             self.background = servers.cpus.create(now, owner, CgroupSpec { limit, cores, ..spec });
         }
     }

@@ -47,7 +47,8 @@ impl Cluster {
         container: u8,
     ) -> bool {
         let record = &self.pods[pod];
-        let (own, containers) = (record.replica.expect("a pod that is started has a replica"), &record.containers);
+        let own = record.replica.expect("a pod that is started has a replica");
+        let containers = &record.containers;
         let replica_set = &self.replica_sets[record.replica_set];
         let sidecar = containers[container].sidecar.as_ref();
         let needs = sidecar.map_or(&replica_set.template.needs.services, |sidecar| &sidecar.template().needs);
@@ -95,7 +96,9 @@ impl Cluster {
     fn reaches(&self, servers: &Servers, links: &Links, from: ReplicaId, service: ServiceId) -> bool {
         let is_cut = |from, to| links.are_cut(from, to, servers, self);
         servers[service].all_replicas().any(|id| {
-            let (replica, from, to) = (&servers[id], Side::Replica(from), Side::Replica(id));
+            let replica = &servers[id];
+            let from = Side::Replica(from);
+            let to = Side::Replica(id);
             replica.is_ready_endpoint
                 && replica.reachability == Reachability::Listening
                 && !(is_cut(from, to) || is_cut(to, from))

@@ -49,7 +49,8 @@ pub(super) enum Decision {
 
 impl StatefulSets {
     pub(super) fn add(&mut self, head: ReplicaSetId, settings: StatefulSet, min_ready: SimDuration) {
-        let (controller, claims) = (Controller::new(settings), BTreeMap::new());
+        let controller = Controller::new(settings);
+        let claims = BTreeMap::new();
         self.sets.insert(head, Running { settings, min_ready, controller, claims, is_queued: false, wakes: None });
     }
 
@@ -114,7 +115,8 @@ impl Cluster {
     /// Panics unless the StatefulSet of a replica set is consistent, and its controller has nothing left to decide.
     pub(crate) fn check_stateful_set(&self, id: ReplicaSetId) {
         let head = self.head_of(id);
-        let (pods, (spec, min_ready)) = (self.ordinals(head), self.stateful_spec(head));
+        let pods = self.ordinals(head);
+        let (spec, min_ready) = self.stateful_spec(head);
         let sets = || self.versions(head).map(|set| &self.replica_sets[set]);
         assert_eq!(
             pods.len(),
@@ -160,7 +162,8 @@ impl Cluster {
         pods: &BTreeMap<u32, PodId>,
         min_ready: SimDuration,
     ) -> (BTreeMap<u32, Member>, Option<Time>) {
-        let (mut members, mut next) = (BTreeMap::new(), None);
+        let mut members = BTreeMap::new();
+        let mut next = None;
         for (&ordinal, &pod) in pods {
             let PodRecord { replica_set, ready, ready_changed, deleting, marked, .. } = self.pods[pod];
             let available_at = ready_changed + min_ready;

@@ -24,7 +24,10 @@ impl World {
         if record.deleting.is_some() {
             return false;
         }
-        let (id, ready, counts, node) = (record.replica_set, record.ready, record.is_active(), record.node);
+        let id = record.replica_set;
+        let ready = record.ready;
+        let counts = record.is_active();
+        let node = record.node;
         record.deleting = Some(cx.now);
         let marked = std::mem::take(&mut record.marked);
         let affected = Affected::Pod(id, record.serial);
@@ -114,7 +117,8 @@ impl World {
         }
         let id = record.replica.expect("a pod that runs has a replica");
         let own = &mut record.containers[container];
-        let (kill, is_proxy) = (own.ending().kill, own.is_proxy());
+        let kill = own.ending().kill;
+        let is_proxy = own.is_proxy();
         // A paused process handles the signal when it continues.
         let is_paused = container == MAIN && self.servers[id].is_paused() && kill > cx.now;
         let mut is_done = false;
@@ -212,7 +216,8 @@ impl World {
     /// Ends the process of a container, and fails the requests that depend on that process.
     fn end_process(&mut self, cx: &mut Cx<'_, World>, pod: PodId, container: u8, outcome: Option<Outcome>) {
         let record = &mut self.cluster.pods[pod];
-        let (service, containers) = (self.cluster.replica_sets[record.replica_set].service, &mut record.containers);
+        let service = self.cluster.replica_sets[record.replica_set].service;
+        let containers = &mut record.containers;
         let ran = containers[container].exit(cx);
         if ran && container == MAIN {
             self.servers[service].levels.running.fall(cx.now);
@@ -271,7 +276,9 @@ impl World {
         self.set_ready(cx, pod, false);
         let place = self.place_of(pod);
         let record = &self.cluster.pods[pod];
-        let (id, replica, node) = (record.replica_set, record.replica, record.node);
+        let id = record.replica_set;
+        let replica = record.replica;
+        let node = record.node;
         let replica_set = &mut self.cluster.replica_sets[id];
         replica_set.pods.retain(|&other| other != pod);
         if let Some(count) = place.and_then(|place| replica_set.in_zone(place.zone)) {

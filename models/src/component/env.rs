@@ -136,7 +136,8 @@ impl<'q> Env<'_, 'q> {
             request: user.request,
             ..CallRecord::new(origin, site, from, user.seed, self.now)
         });
-        let (service, number) = (self.requests.target(site).1, user.seed.number());
+        let service = self.requests.target(site).1;
+        let number = user.seed.number();
         self.cx.emit(Fact::Called { site, service, customer: None, call, parent: None, number });
         self.agenda.push_back(Due::Admit(call, 0));
     }
@@ -222,7 +223,8 @@ impl<'q> Env<'_, 'q> {
 
     /// Whether `to` accepts new connections from `from`.
     pub(super) fn accepts_connections(&self, from: ReplicaId, to: ReplicaId) -> bool {
-        let (from, to) = (Side::Replica(from), Side::Replica(to));
+        let from = Side::Replica(from);
+        let to = Side::Replica(to);
         !(self.links.are_disturbed() && self.links.are_refused(from, to, self.servers, self.cluster))
     }
 
@@ -376,7 +378,8 @@ impl<'q> Env<'_, 'q> {
     pub(super) fn point_to(&mut self, replica: ReplicaId) {
         let Replica { service, upstream, backend, .. } = self.servers[replica];
         let service = &mut self.servers[service];
-        let (subsets, first) = (service.subsets(), upstream - upstream % service.subsets());
+        let subsets = service.subsets();
+        let first = upstream - upstream % service.subsets();
         // The previous leader may have run another version.
         for other in first..first + subsets {
             let pool = &mut service.upstreams[usize::from(other)].pool;

@@ -180,7 +180,8 @@ impl Locks {
 
 impl ComponentModel for Locks {
     fn enter(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Admission {
-        let (elapsed, owner) = (env.time_in_transit(), self.owner(user));
+        let elapsed = env.time_in_transit();
+        let owner = self.owner(user);
         let semaphore = self.semaphores.entry(owner).or_default();
         if semaphore.holders < self.settings.holders {
             semaphore.holders += 1;

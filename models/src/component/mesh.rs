@@ -59,7 +59,8 @@ impl Settings for Mesh {
     }
 
     fn build(&self, BuildContext { users, seed, .. }: BuildContext) -> Box<dyn ComponentModel> {
-        let (users, (servers, healthy, failing)) = (users.into_iter().collect(), Default::default());
+        let users = users.into_iter().collect();
+        let (servers, healthy, failing) = Default::default();
         Box::new(Fleet { settings: self.clone(), users, servers, healthy, failing, rng: seed.stream("gossip") })
     }
 }

@@ -222,7 +222,8 @@ impl<J: Copy> Cgroup<J> {
 
     /// The counters at `now`, if the rate has not changed.
     pub(super) fn counters(&self, now: Time) -> Counters {
-        let (mut counters, nanos) = (self.counters, u128::from(now.since(self.updated).as_nanos()));
+        let mut counters = self.counters;
+        let nanos = u128::from(now.since(self.updated).as_nanos());
         counters.used += nanos * u128::from(self.rate);
         let denied = nanos * u128::from(self.full_rate().min(self.max_rate).saturating_sub(self.rate));
         *(if self.is_throttled { &mut counters.throttled } else { &mut counters.starved }) += denied;

@@ -297,7 +297,8 @@ impl Cpus {
 
     /// Whether the threads of a group compete for CPU time, with each other or with those of other groups.
     pub(crate) fn is_scarce(&self, id: CgroupId) -> bool {
-        let (spec, group) = (self.spec(id), self.hosts[id.host as usize].scheduler.group(id.slot));
+        let spec = self.spec(id);
+        let group = self.hosts[id.host as usize].scheduler.group(id.slot);
         spec.cores.is_some() || spec.limit.is_some() || group.rate < group.demand
     }
 

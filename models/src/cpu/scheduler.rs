@@ -76,7 +76,8 @@ impl<J: Copy> Scheduler<J> {
             _ => {}
         }
         group.is_runnable = !group.is_idle();
-        let (was_saturated, earlier) = (self.demand > self.capacity, group.demand);
+        let was_saturated = self.demand > self.capacity;
+        let earlier = group.demand;
         group.update_demand();
         self.demand = self.demand - earlier + group.demand;
         if was_saturated || self.demand > self.capacity {
@@ -108,12 +109,14 @@ impl<J: Copy> Scheduler<J> {
     fn share_by_weight(&mut self, now: Time, changed: Slot, rated: &mut impl FnMut(Slot, &mut Cgroup<J>)) {
         let groups = || self.runnable.iter().map(|slot| &self.groups[*slot as usize]);
         // The fair share is `spare / weights` per unit of weight. It rises as groups that need less drop out.
-        let (mut spare, mut weights) = (self.capacity, groups().map(|group| group.weight).sum::<u64>());
+        let mut spare = self.capacity;
+        let mut weights = groups().map(|group| group.weight).sum::<u64>();
         let needs_more = |group: &Cgroup<J>, spare: u64, weights: u64| {
             u128::from(group.demand) * u128::from(weights) > u128::from(spare) * u128::from(group.weight)
         };
         loop {
-            let (mut next_spare, mut next_weights) = (self.capacity, 0);
+            let mut next_spare = self.capacity;
+            let mut next_weights = 0;
             for group in groups() {
                 match needs_more(group, spare, weights) {
                     true => next_weights += group.weight,

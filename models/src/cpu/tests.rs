@@ -25,7 +25,9 @@ fn simulate(cores: u64, groups: &[Group], jobs: &[Job]) -> (Vec<f64>, Scheduler<
         });
         scheduler.add(Cgroup::new(weight, threads * CORE, quota));
     }
-    let (mut ends, mut started, mut timer) = (vec![f64::NAN; jobs.len()], 0, scheduler.next());
+    let mut ends = vec![f64::NAN; jobs.len()];
+    let mut started = 0;
+    let mut timer = scheduler.next();
     loop {
         let start = jobs.get(started).map(|(start, ..)| at(*start));
         let Some(now) = start.into_iter().chain(timer.map(|(due, _)| due)).min() else { return (ends, scheduler) };
@@ -53,8 +55,11 @@ fn simulate(cores: u64, groups: &[Group], jobs: &[Job]) -> (Vec<f64>, Scheduler<
 fn simulate_naively(cores: u64, groups: &[Group], jobs: &[Job]) -> Vec<f64> {
     const TICKS: u64 = 200;
     let mut left: Vec<u64> = jobs.iter().map(|(.., work)| (work * TICKS as f64) as u64).collect();
-    let (mut ends, mut last_run) = (vec![f64::NAN; jobs.len()], vec![0; jobs.len()]);
-    let (mut spent, mut runtime, mut turns) = (vec![0; groups.len()], vec![0.0; groups.len()], 0);
+    let mut ends = vec![f64::NAN; jobs.len()];
+    let mut last_run = vec![0; jobs.len()];
+    let mut spent = vec![0; groups.len()];
+    let mut runtime = vec![0.0; groups.len()];
+    let mut turns = 0;
     for tick in 0.. {
         if left.iter().all(|left| *left == 0) {
             break;
@@ -64,11 +69,13 @@ fn simulate_naively(cores: u64, groups: &[Group], jobs: &[Job]) -> Vec<f64> {
                 *spent = 0;
             }
         }
-        let (mut running, first_turn) = (vec![0; groups.len()], turns + 1);
+        let mut running = vec![0; groups.len()];
+        let first_turn = turns + 1;
         let mut least = None;
         for _ in 0..cores {
             let can_run = |job: &usize| {
-                let (start, group) = (jobs[*job].0, jobs[*job].1 as usize);
+                let start = jobs[*job].0;
+                let group = jobs[*job].1 as usize;
                 let (_, threads, quota) = groups[group];
                 let has_quota = quota.is_none_or(|(quota, _)| spent[group] < quota * TICKS);
                 let is_waiting = start * TICKS <= tick && left[*job] > 0 && last_run[*job] < first_turn;
@@ -136,7 +143,8 @@ fn completion_time_saturates_instead_of_overflowing() {
 
 #[test]
 fn random_workloads_match_a_naive_scheduler() {
-    let (mut compared, mut different) = (0, Vec::new());
+    let mut compared = 0;
+    let mut different = Vec::new();
     for seed in 0..60 {
         let mut rng = RequestRng::new(seed);
         let mut below = |limit: u64| (rng.unit() * limit as f64) as u64;
@@ -150,7 +158,8 @@ fn random_workloads_match_a_naive_scheduler() {
             (start, below(groups.len() as u64) as u32, (200 + below(3_000)) as f64 / 200.0)
         };
         let jobs: Vec<Job> = (0..12).map(&mut job).collect();
-        let (ends, naive) = (simulate(cores, &groups, &jobs).0, simulate_naively(cores, &groups, &jobs));
+        let ends = simulate(cores, &groups, &jobs).0;
+        let naive = simulate_naively(cores, &groups, &jobs);
         compared += jobs.len();
         let differ = |(end, naive): &(f64, f64)| end.is_nan() || (end - naive).abs() > 0.5;
         different.extend(ends.into_iter().zip(naive).filter(differ).map(|ends| (seed, ends)));

@@ -122,7 +122,8 @@ mod tests {
 
     #[test]
     fn newest_run_replaces_the_pending_run() {
-        let (mut group, settings) = (Group::default(), settings(false, Queue::Single));
+        let mut group = Group::default();
+        let settings = settings(false, Queue::Single);
         let cancelled: Vec<Vec<u32>> = (1..=4).map(|run| group.enter(run, &settings)).collect();
         assert_eq!(cancelled, [vec![], vec![], vec![2], vec![3]]);
         assert_eq!((group.leave(1), group.leave(4)), (Some(4), None));
@@ -130,7 +131,8 @@ mod tests {
 
     #[test]
     fn cancelled_run_blocks_the_group_until_it_ends() {
-        let (mut group, settings) = (Group::default(), settings(true, Queue::Single));
+        let mut group = Group::default();
+        let settings = settings(true, Queue::Single);
         assert_eq!((group.enter(1, &settings), group.enter(2, &settings)), (vec![], vec![1]));
         assert!(!group.is_in_progress(2));
         assert_eq!(group.leave(1), Some(2));
@@ -138,7 +140,8 @@ mod tests {
 
     #[test]
     fn max_queue_holds_at_most_100_runs() {
-        let (mut group, settings) = (Group::default(), settings(false, Queue::Max));
+        let mut group = Group::default();
+        let settings = settings(false, Queue::Max);
         assert!((0..=100).all(|run| group.enter(run, &settings).is_empty()));
         assert_eq!((group.enter(101, &settings), group.leave(0)), (vec![101], Some(1)));
     }

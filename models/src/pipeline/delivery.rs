@@ -274,7 +274,8 @@ impl World {
         }
         pipeline.undelivered.push((number, change.release));
         let release = pipeline.faults.last().copied().unwrap_or(change.release);
-        let (run, jobs) = (pipeline.graph.begin(), vec![Stage::Idle; pipeline.jobs.len()]);
+        let run = pipeline.graph.begin();
+        let jobs = vec![Stage::Idle; pipeline.jobs.len()];
         let faulty = !pipeline.faults.is_empty();
         pipeline.runs.insert(number, ActiveRun { run, release, faulty, begun: false, rng, jobs });
         let concurrency = pipeline.concurrency.clone();
@@ -519,7 +520,8 @@ impl Pipeline {
 
     /// Samples the result of a job that ran to completion.
     fn outcome(&mut self, cx: &mut Cx<'_, World>, id: PipelineId, number: u32, job: JobId) -> Conclusion {
-        let (run, step) = (&self.runs[&number], &self.jobs[usize::from(job.0)]);
+        let run = &self.runs[&number];
+        let step = &self.jobs[usize::from(job.0)];
         let mut rng = run.rng.branch(step.identity).branch(CHANGE);
         let is_flaky = rng.chance(step.settings.flaky.fraction());
         let is_caught = run.faulty && rng.chance(step.settings.catches.fraction());

@@ -62,7 +62,8 @@ impl Graph {
                     format_args!("job {undeclared:?} must be listed in `needs`"),
                 ));
             }
-            let (name, continue_on_error) = (name.clone(), job.continue_on_error);
+            let name = name.clone();
+            let continue_on_error = job.continue_on_error;
             nodes.push(Node { name, condition, continue_on_error, needs, ancestors: Vec::new() });
         }
         // Compute the ancestors in topological order: a job is visited after all the jobs that it needs.

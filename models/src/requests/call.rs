@@ -167,7 +167,8 @@ impl World {
     pub(crate) fn send(&mut self, cx: &mut Cx<'_, World>, id: CallId) {
         let call = &mut self.requests.calls[id];
         let site = &self.requests.plan.sites[call.site];
-        let (service, connects) = (site.service, site.connects);
+        let service = site.service;
+        let connects = site.connects;
         if site.has_egress
             && let Some(pod) = call.caller.checked_sub(1).and_then(|caller| self.servers[ReplicaId(caller)].pod)
             && self.cluster.refuses_egress(pod, service)
@@ -270,7 +271,8 @@ impl World {
 
     #[inline(never)]
     fn dispatch_general(&mut self, cx: &mut Cx<'_, World>, id: CallId, replica: ReplicaId) {
-        let (mut call, to) = (&self.requests.calls[id], self.servers[replica].settings.place);
+        let mut call = &self.requests.calls[id];
+        let to = self.servers[replica].settings.place;
         let route = self.network.route(call.from, to);
         let mut seed = call.start_attempt(cx);
         if call.from.region != to.region {
@@ -346,7 +348,8 @@ impl World {
         }
         let call = &mut self.requests.calls[id];
         let site = &mut self.requests.plan.sites[call.site];
-        let (first, has_failover) = (id.index() * self.requests.depth, site.failover.is_some());
+        let first = id.index() * self.requests.depth;
+        let has_failover = site.failover.is_some();
         while call.open > call.floor {
             let index = usize::from(call.open) - 1;
             let state = &mut self.requests.layers[first + index];

@@ -195,7 +195,8 @@ impl World {
         let task = &self.requests.tasks[id];
         let Some(found) = self.requests.connection_of(task.call) else { return };
         let connection = &self.requests.connections.table[found];
-        let (to, is_limited) = (connection.to.replica, self.servers[connection.service].settings.connections.is_some());
+        let to = connection.to.replica;
+        let is_limited = self.servers[connection.service].settings.connections.is_some();
         if is_limited && connection.has_own_slot() && to == task.replica() {
             self.requests.connections.table.share_slot(found, id);
             self.servers.count_connection(to, false);

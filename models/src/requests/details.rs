@@ -154,7 +154,8 @@ fn cause_of_error(effects: &[(InjectionId, Effect)], own_rate: f64, unit: f64) -
             _ => {}
         }
     }
-    let (drawn, mut left) = (unit * (1.0 - passes), 1.0);
+    let drawn = unit * (1.0 - passes);
+    let mut left = 1.0;
     effects.iter().find_map(|(injection, effect)| {
         let Effect::Errors(rate) = effect else { return None };
         left *= 1.0 - rate;

@@ -31,7 +31,8 @@ impl Failover {
     /// Balances the calls, and makes up to `attempts` of them while they fail with an error in `retry_on`. A final
     /// error in `default_on` results in a default response.
     pub fn balanced(group: ServerGroup, attempts: u32, retry_on: &[ErrorClass], default_on: &[ErrorClass]) -> Failover {
-        let (retry_on, default_on) = (retry_on.to_vec(), default_on.to_vec());
+        let retry_on = retry_on.to_vec();
+        let default_on = default_on.to_vec();
         Failover { group: Some(group), attempts: attempts as usize, retry_on, default_on }
     }
 }
@@ -110,7 +111,8 @@ impl Failovers {
         if self.progress.len() <= task.index() {
             self.progress.resize_with(task.index() + 1, Progress::default);
         }
-        let (progress, Rules { failover, group }) = (&mut self.progress[task.index()], &self.steps[step as usize]);
+        let progress = &mut self.progress[task.index()];
+        let Rules { failover, group } = &self.steps[step as usize];
         if failed == 0 {
             progress.tried.clear();
             progress.skipped = 0;

@@ -141,7 +141,8 @@ impl Requests {
         let status = status(self.details.get(id, outcome));
         let is_lost = status.is_none() && (outcome == Outcome::Lost || self.is_unsent(id, outcome));
         if call.in_flight && !is_lost && !matches!(call.origin, Origin::Probe(..)) {
-            let (viewpoint, endpoint) = (Viewpoint::Attempt(call.site), self.target(call.site).0);
+            let viewpoint = Viewpoint::Attempt(call.site);
+            let endpoint = self.target(call.site).0;
             self.record(MeterKey { process: None, viewpoint, endpoint, outcome, status }, now.since(call.sent));
         }
     }
@@ -149,7 +150,8 @@ impl Requests {
     /// Counts a call that ends now.
     #[cold]
     pub(super) fn meter_call(&mut self, now: Time, id: CallId, outcome: Outcome, detail: Option<ErrorDetail>) {
-        let (call, status) = (&self.calls[id], status(detail));
+        let call = &self.calls[id];
+        let status = status(detail);
         let process = match call.origin {
             Origin::Task(task, _) => self.tasks.get(task).map(|task| task.replica),
             Origin::Workload(_) | Origin::Component { .. } => None,

@@ -412,7 +412,8 @@ impl Plan {
             matches!(by, By::Length) || total > 0.0 && total.is_finite(),
             "a branch has weights, and their sum is a number"
         );
-        let (branch, number) = (self.ops.len(), self.judgements);
+        let branch = self.ops.len();
+        let number = self.judgements;
         self.judgements += 1;
         self.ops.push(Op::End);
         let mut table = Vec::new();

@@ -44,9 +44,11 @@ impl Requests {
     /// Prefetches what the handlers of `events` will read. It changes nothing.
     #[inline(never)]
     pub(crate) fn preload(&self, events: &[Event], queue: &Queue<Event>, servers: &Servers) {
-        let (mut tasks, mut calls) = (Ids::new(TaskId::from_word(0)), Ids::new(CallId::from_word(0)));
+        let mut tasks = Ids::new(TaskId::from_word(0));
+        let mut calls = Ids::new(CallId::from_word(0));
         // The tasks that may use their trails, and the replicas whose CPU timers are due.
-        let (mut continuing, mut timers) = (Ids::new(TaskId::from_word(0)), Ids::new(ReplicaId::default()));
+        let mut continuing = Ids::new(TaskId::from_word(0));
+        let mut timers = Ids::new(ReplicaId::default());
         for event in events {
             match *event {
                 Event::Reach(task) | Event::Step(task) => {

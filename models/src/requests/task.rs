@@ -265,7 +265,9 @@ impl World {
         replica.busy += 1;
         replica.taken += 1;
         service.levels.busy.rise(cx.now);
-        let (service, replica, waited) = (replica.service, task.replica, cx.now.since(task.reached));
+        let service = replica.service;
+        let replica = task.replica;
+        let waited = cx.now.since(task.reached);
         cx.emit(Fact::Started { service, replica, call: task.call, waited });
     }
 

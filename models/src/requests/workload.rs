@@ -292,7 +292,8 @@ impl World {
         if let Some(next) = workload.next_arrival() {
             cx.at(next, Event::Arrive(id));
         }
-        let (seed, number) = (RequestRng::new(workload.requests.next_u64()), workload.next_client());
+        let seed = RequestRng::new(workload.requests.next_u64());
+        let number = workload.next_client();
         if workload.loads.is_empty() || self.apply_load_factor(cx, id, seed) {
             self.start_request(cx, id, number, seed);
         }
@@ -336,7 +337,9 @@ impl World {
     #[inline(never)]
     fn start_request_general(&mut self, cx: &mut Cx<'_, World>, id: WorkloadId, call: CallRecord) {
         let call = if self.requests.workloads[id].clients().is_some() { Clients::with_client_key(call) } else { call };
-        let (site, client, number) = (call.site, Some((id, call.from.region)), call.seed.number());
+        let site = call.site;
+        let client = Some((id, call.from.region));
+        let number = call.seed.number();
         let service = self.requests.plan.sites[site].service;
         let call = self.requests.begin(cx, || call);
         cx.emit(Fact::Called { site, service, customer: client, call, parent: None, number });

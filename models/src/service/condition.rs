@@ -170,7 +170,8 @@ impl Replica {
     /// Recomputes the settings from the base and all effects. Returns false if the replica now holds too many requests.
     fn assess(&mut self, common: &ServiceSettings) -> bool {
         let Some(condition) = &mut self.condition else { return true };
-        let (base, left) = (condition.base, condition.cpu_left());
+        let base = condition.base;
+        let left = condition.cpu_left();
         let slow = condition.product(|effect| if let Effect::Slow(by) = effect { Some(*by) } else { None });
         let success_rate =
             condition.product(|effect| if let Effect::Errors(by) = effect { Some(1.0 - by) } else { None });
@@ -227,7 +228,8 @@ impl World {
         let replica = &mut self.servers[id];
         let Some(condition) = &replica.condition else { return };
         let is_held = condition.effects.iter().any(|(_, effect)| *effect == Effect::Paused);
-        let (was_held, left) = (condition.stopped.is_some(), condition.cpu_left());
+        let was_held = condition.stopped.is_some();
+        let left = condition.cpu_left();
         if is_held && !was_held {
             self.servers.freeze(cx.now, id);
         }
@@ -240,7 +242,8 @@ impl World {
         }
         let (replica, service) = self.servers.with_service(id);
         let speed = replica.settings.speed;
-        let (fits, pod) = (replica.assess(&service.settings), replica.pod);
+        let fits = replica.assess(&service.settings);
+        let pod = replica.pod;
         if was_held != is_held || speed != self.servers[id].settings.speed {
             self.disturb_components(cx);
         }
@@ -253,7 +256,8 @@ impl World {
     fn thaw(&mut self, cx: &mut Cx<'_, World>, id: ReplicaId) {
         let condition = self.servers[id].condition.as_mut().expect("it stood still");
         let (since, at_work) = condition.stopped.take().expect("it stood still");
-        let (held, deferred) = (std::mem::take(&mut condition.held), std::mem::take(&mut condition.deferred));
+        let held = std::mem::take(&mut condition.held);
+        let deferred = std::mem::take(&mut condition.deferred);
         let longer = cx.now.since(since);
         let is_held = |task: &TaskId| held.iter().any(|(other, _)| other == task);
         let under_way =

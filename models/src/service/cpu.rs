@@ -86,7 +86,8 @@ impl Servers {
         let of_share = pod.share.zip(replica.cores()).map(|(share, cores)| (share * f64::from(cores) * 1e3) as u64);
         let limit = service.cpu.limit.or(of_share.map(Cores::milli));
         let PodCpu { node, request, phase, .. } = pod;
-        let (cores, is_event_loop) = (replica.shared_cores, service.cpu.event_loop);
+        let cores = replica.shared_cores;
+        let is_event_loop = service.cpu.event_loop;
         let spec = CgroupSpec { node, request, limit, cores, is_event_loop, phase, is_sidecar: false };
         replica.cgroup = self.cpus.create(now, (id, replica.service), spec);
     }
@@ -159,7 +160,8 @@ impl Servers {
 
     #[inline(always)]
     fn reschedule(&mut self, cx: &mut Cx<'_, World>, cgroup: CgroupId) {
-        let (Servers { services, replicas, cpus }, now) = (self, cx.now);
+        let Servers { services, replicas, cpus } = self;
+        let now = cx.now;
         cpus.reschedule(
             cx,
             cgroup,
@@ -180,7 +182,8 @@ impl Servers {
             replica.warming_since = None;
             return work;
         };
-        let (service, slowed) = (replica.service, work.scale(factor));
+        let service = replica.service;
+        let slowed = work.scale(factor);
         self.cpus.count_warm_up(service, slowed.saturating_sub(work));
         slowed
     }

@@ -137,12 +137,15 @@ mod tests {
     /// The queueing delays of served requests, when requests of 10 ms arrive at twice the capacity of one worker.
     fn waits(shedding: Option<Shedding>) -> Vec<SimDuration> {
         let mut shedder = shedding.map(Shedder::new);
-        let (mut now, mut waits, mut came) = (Time::ZERO, Vec::new(), 0);
+        let mut now = Time::ZERO;
+        let mut waits = Vec::new();
+        let mut came = 0;
         while waits.len() < 2_000 {
             let arrived = Time::ZERO + SimDuration::from_millis(5) * came;
             came += 1;
             now = now.max(arrived);
-            let (waited, is_last) = (now.since(arrived), now < arrived + SimDuration::from_millis(5));
+            let waited = now.since(arrived);
+            let is_last = now < arrived + SimDuration::from_millis(5);
             if !shedder.as_mut().is_some_and(|shedder| shedder.drops(now, waited, is_last)) {
                 waits.push(waited);
                 now = now + SimDuration::from_millis(10);

@@ -83,7 +83,9 @@ impl Fixture {
         let site = plan.site(endpoint, self.policies.iter().map(|policy| policy.build()).collect());
         let mut world =
             World::new(Network::instant(), plan, SECOND).with_cluster(ClusterSettings::default(), Seed::new(1));
-        let (workers, discipline, memory) = (self.workers, self.discipline, self.memory);
+        let workers = self.workers;
+        let discipline = self.discipline;
+        let memory = self.memory;
         let contention = SimDuration::ZERO;
         let settings = ServiceSettings {
             identity: 0,
@@ -121,7 +123,9 @@ fn at(seconds: u64) -> Schedule {
 
 fn names() -> models::chaos::BuildContext {
     let list = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-    let (services, faults, checks) = (list(&["shop"]), list(&["first", "second"]), list(&["good", "enough"]));
+    let services = list(&["shop"]);
+    let faults = list(&["first", "second"]);
+    let checks = list(&["good", "enough"]);
     models::chaos::BuildContext { services, faults, checks, ..Default::default() }
 }
 
@@ -171,7 +175,8 @@ impl Observer<World> for FactLog {
 impl FactLog {
     /// The outcomes and the mean latency, in milliseconds, of requests that ended between `from` and `to` seconds.
     fn between(&self, from: u64, to: u64) -> (Vec<Outcome>, f64) {
-        let (from, to) = (Time::ZERO + SECOND * from, Time::ZERO + SECOND * to);
+        let from = Time::ZERO + SECOND * from;
+        let to = Time::ZERO + SECOND * to;
         let ended: Vec<_> = self.responses.iter().filter(|(end, ..)| (from..to).contains(end)).collect();
         let mean = ended.iter().map(|(.., latency)| latency.as_millis_f64()).sum::<f64>() / ended.len() as f64;
         (ended.iter().map(|(_, outcome, _)| *outcome).collect(), mean)
@@ -499,7 +504,8 @@ fn partitioned_requests_wait_for_the_next_retransmission() {
 fn bandwidth_limit_queues_messages_and_drops_the_overflow() {
     // Ten 10 kB messages are sent per second. At 200 kB/s, each takes 50 ms.
     let link = |per_second: u64| {
-        let (message, buffer) = (Bytes::new(10_000), Bytes::new(100_000));
+        let message = Bytes::new(10_000);
+        let buffer = Bytes::new(100_000);
         Disruption::Bandwidth(Bandwidth { per_second: Bytes::new(per_second), message, buffer, both_ways: false })
     };
     let (_, log) = run(Fixture::default().world(), vec![on_messages(link(200_000), 10, 10)], 30);

@@ -61,7 +61,8 @@ fn sim(members: usize, faults: Vec<Fault>) -> Sim<World, FactLog> {
         ControlPlane::Agreed(Box::new(ConsensusGroupSettings { group, places, distances, checked: false }));
     let settings = ClusterSettings { control_plane, ..ClusterSettings::default() };
     let mut world = World::new(Network::instant(), Plan::default(), SECOND).with_cluster(settings, Seed::new(1));
-    let (discipline, contention) = (Discipline::Fifo, SimDuration::ZERO);
+    let discipline = Discipline::Fifo;
+    let contention = SimDuration::ZERO;
     let service = ServiceSettings {
         identity: 0,
         workers: Some(1),
@@ -178,7 +179,8 @@ fn replacement_member_counts_towards_quorum() {
     let lose = |disk| Disruption::LoseMembers(LoseMembers { disk });
     let replace = at(8, &*OperatorAction::Replace(Replace { boot: SECOND * 5 }));
     // The second loss would break the quorum if the first member had not been replaced.
-    let (first, second) = (at(5, &*lose(Disk::Empty)), at(25, &*lose(Disk::Torn)));
+    let first = at(5, &*lose(Disk::Empty));
+    let second = at(25, &*lose(Disk::Torn));
     let log = run(sim(3, vec![first, replace, second]));
     assert!(longest_wait(&log) <= SECOND * 4);
     assert_eq!(log.leaders.last().map(|(_, leads)| *leads), Some(true));

@@ -28,7 +28,8 @@ fn constant(ms: u64) -> Sampler {
 }
 
 fn settings(workers: u32, queue: u32) -> ServiceSettings {
-    let (workers, contention) = (Some(workers), SimDuration::ZERO);
+    let workers = Some(workers);
+    let contention = SimDuration::ZERO;
     ServiceSettings {
         identity: 0,
         workers,
@@ -414,8 +415,8 @@ fn every_admitted_call_is_settled_exactly_once() {
             assert!(ledgers.iter().all(|ledger| (0..=most).contains(&ledger.open)), "{pair:?}");
             assert!(ledgers[0].admitted >= 12 * 59 && ledgers[0].cancelled == 0, "{pair:?}");
             // A bulkhead admits so few calls that possibly none of them times out.
-            let (may_cancel, has_bulkhead) =
-                (cancels(outer) || cancels(inner), matches!(outer, CallPolicy::Bulkhead(_)));
+            let may_cancel = cancels(outer) || cancels(inner);
+            let has_bulkhead = matches!(outer, CallPolicy::Bulkhead(_));
             assert!(may_cancel || ledgers[2].cancelled == 0, "{pair:?}");
             assert!(!may_cancel || has_bulkhead || ledgers[2].cancelled > 0, "{pair:?}");
         }

@@ -20,8 +20,9 @@ const LOG_OPEN: usize = 12;
 
 /// Writes the section, if the results include a cluster.
 pub(super) fn section(page: &mut String, results: &Results) {
-    let (facts, mut fleets, healed) =
-        (cluster::facts(results), cluster::fleets(results), cluster::healing_outcomes(results));
+    let facts = cluster::facts(results);
+    let mut fleets = cluster::fleets(results);
+    let healed = cluster::healing_outcomes(results);
     // If the table is truncated, services that were scaled come first.
     let is_long = fleets.len() > SUBJECTS_MAX;
     let was_scaled = |fleet: &Fleet<'_>| is_long && cluster::changes(fleet.desired);

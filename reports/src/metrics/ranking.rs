@@ -71,7 +71,9 @@ impl<'a> Ranking<'a> {
         let releases = results.entries("releases", ["release", "service"]).into_iter();
         // In reverse, so that the first of several releases with one name remains.
         let released = releases.rev().map(|[release, service]| (release, service)).collect();
-        let (metrics, involved, positions) = (Index::new(results), Vec::new(), BTreeMap::new());
+        let metrics = Index::new(results);
+        let involved = Vec::new();
+        let positions = BTreeMap::new();
         let mut ranking = Ranking { results, metrics, involved, positions, released };
         let failing_callers = failing_callers(results);
         for incident in &results.troubles {

@@ -39,7 +39,8 @@ impl Axis {
     pub(crate) fn around(min: f64, max: f64, count: usize) -> Axis {
         let (min, max) = (min.min(max), if max > min { max } else { min + 1.0 });
         let step = round_step((max - min) / count as f64);
-        let (first, last) = ((min / step + 1e-9).floor() as i64, (max / step - 1e-9).ceil() as i64);
+        let first = (min / step + 1e-9).floor() as i64;
+        let last = (max / step - 1e-9).ceil() as i64;
         let decimals = (0..9).find(|decimals| is_whole(step * power_of_ten(*decimals))).unwrap_or(9);
         let tick = |at: i64| Tick { at: at as f64 * step, label: format::grouped(at as f64 * step, decimals as usize) };
         let ticks = (first..=last).map(tick).collect();
@@ -64,7 +65,8 @@ impl Axis {
         // With three ticks per decade, this many decades give twice `count` ticks.
         let decades_max = 0.66 * count as f64;
         let parts: &[f64] = if libm::log10(max / min) > decades_max { &[1.0] } else { &[1.0, 2.0, 5.0] };
-        let (first, last) = (libm::log10(min).floor() as i32 - 1, libm::log10(max).ceil() as i32 + 1);
+        let first = libm::log10(min).floor() as i32 - 1;
+        let last = libm::log10(max).ceil() as i32 + 1;
         let round = (first..=last).flat_map(|power| parts.iter().map(move |part| part * power_of_ten(power)));
         let round: Vec<f64> = round.collect();
         let from = round.iter().rev().copied().find(|at| *at <= min * (1.0 + 1e-9)).unwrap_or(min);
@@ -75,7 +77,8 @@ impl Axis {
 
     /// A linear axis, or a logarithmic one if the positive `values` span more than [`WIDE_SPAN`].
     pub(crate) fn fitting(values: impl Iterator<Item = f64>, count: usize, label: fn(f64) -> String) -> Axis {
-        let (mut min, mut max) = (f64::INFINITY, 0.0_f64);
+        let mut min = f64::INFINITY;
+        let mut max = 0.0_f64;
         for value in values.filter(|value| value.is_finite() && *value > 0.0) {
             (min, max) = (min.min(value), max.max(value));
         }
@@ -86,7 +89,8 @@ impl Axis {
     pub(crate) fn time(from: f64, to: f64, count: usize) -> Axis {
         let to = if to > from { to } else { from + 1.0 };
         let step = clock_step((to - from) / count as f64);
-        let (first, last) = ((from / step - 1e-9).ceil() as u64, (to / step + 1e-9).floor() as u64);
+        let first = (from / step - 1e-9).ceil() as u64;
+        let last = (to / step + 1e-9).floor() as u64;
         let tick = |at: u64| Tick { at: at as f64 * step, label: clock_label(at as f64 * step, step) };
         Axis { from, to, logarithmic: false, ticks: (first..=last).map(tick).collect() }
     }
@@ -164,7 +168,9 @@ fn clock_label(at: f64, step: f64) -> String {
     if step >= 86_400.0 {
         return format!("{} d", total / 86_400);
     }
-    let (hours, minutes, seconds) = (total / 3_600, total / 60 % 60, total % 60);
+    let hours = total / 3_600;
+    let minutes = total / 60 % 60;
+    let seconds = total % 60;
     match step < 60.0 {
         true if hours > 0 => format!("{hours}:{minutes:02}:{seconds:02}"),
         true => format!("0:{minutes:02}:{seconds:02}"),

@@ -59,7 +59,8 @@ fn paint_bar(sheet: &Sheet<'_>, bar: &Bar, axis: &Axis, area: Area, middle: f64)
     let end = area.x(axis, bar.value);
     sheet.rectangle(Area { left: area.left, right: end, top: middle - BAR / 2.0, bottom: middle + BAR / 2.0 }, BLUE);
     let Some((low, high)) = bar.interval else { return end };
-    let (low, high) = (area.x(axis, low), area.x(axis, high));
+    let low = area.x(axis, low);
+    let high = area.x(axis, high);
     sheet.whisker((low, high), middle, INK, 1.5);
     end.max(high)
 }

@@ -468,7 +468,8 @@ impl HealthChart {
     fn describe(&self) -> String {
         let describe = |row: &HealthRow, period: &Period| {
             let Period { health, from_s, to_s, evidence } = period;
-            let (from, to) = (format::clock(*from_s), format::clock(*to_s));
+            let from = format::clock(*from_s);
+            let to = format::clock(*to_s);
             format!("{} {} from {from} to {to}: {evidence}.", row.name, health.label())
         };
         let periods = self.rows.iter().flat_map(|row| row.periods.iter().map(move |period| (row, period)));
@@ -480,7 +481,8 @@ impl HealthChart {
 impl ScatterChart {
     fn describe(&self) -> String {
         let describe = |mark: &Mark| {
-            let (x, y) = (format::quantity(mark.x.0, &self.x.unit), format::quantity(mark.y.0, &self.y.unit));
+            let x = format::quantity(mark.x.0, &self.x.unit);
+            let y = format::quantity(mark.y.0, &self.y.unit);
             format!("{}: {x}, {y}.", mark.label)
         };
         let others = self.marks.iter().filter(|mark| !mark.is_highlighted).count();

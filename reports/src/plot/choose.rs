@@ -170,7 +170,9 @@ impl<'a> Chooser<'a> {
         let mut seen = Vec::new();
         let (charts, redundant): (Vec<_>, Vec<_>) =
             candidates(self).into_iter().partition(|chart| has_new_curve(chart, &mut seen));
-        let (mut shown, mut cut, mut promoted) = (Vec::new(), Vec::new(), Vec::new());
+        let mut shown = Vec::new();
+        let mut cut = Vec::new();
+        let mut promoted = Vec::new();
         for (at, chart) in charts.into_iter().enumerate() {
             match at {
                 _ if promoted.len() < OWN_CHARTS && self.is_of_involved_component(&chart) => promoted.push(chart),

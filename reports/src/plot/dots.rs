@@ -92,7 +92,8 @@ impl<'a> Layout<'a> {
     }
 
     fn paint_labels(&self, sheet: &Sheet<'_>, chart: &DotChart) {
-        let (face, area) = (small(self.canvas), self.area);
+        let face = small(self.canvas);
+        let area = self.area;
         let mut free_from = f64::NEG_INFINITY;
         for tick in &chart.axis.ticks {
             let x = self.area.x(&chart.axis, tick.at);
@@ -114,7 +115,8 @@ impl<'a> Layout<'a> {
     }
 
     fn paint_row(&self, sheet: &Sheet<'_>, dot: &Dot, axis: &Axis, top: f64) {
-        let (face, canvas) = (self.face, self.canvas);
+        let face = self.face;
+        let canvas = self.canvas;
         let stacked = self.row > ROW;
         let middle = if stacked { top + 1.15 * ROW } else { top + 0.5 * ROW };
         let baseline = if stacked { top + 0.6 * ROW } else { middle + 0.36 * face.size };

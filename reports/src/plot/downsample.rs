@@ -42,7 +42,8 @@ pub(crate) fn need(points: &[(f64, f64)], stepped: bool) -> usize {
 pub(crate) fn allotted(needs: &[usize], budget: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..needs.len()).collect();
     order.sort_by_key(|line| needs[*line]);
-    let (mut left, mut allotted) = (budget, vec![0; needs.len()]);
+    let mut left = budget;
+    let mut allotted = vec![0; needs.len()];
     for (done, line) in order.into_iter().enumerate() {
         allotted[line] = needs[line].min(left / (needs.len() - done));
         left -= allotted[line];

@@ -145,7 +145,8 @@ impl<'a> Layout<'a> {
         if let (Some(row), Some(area)) = (row, self.panels.first()) {
             let face = Font { color: INK, ..small(self.canvas) };
             let x = name_start(lane, area.right, face);
-            let (left, right) = (x - 2.0, x + face.width(&lane.name) + 2.0);
+            let left = x - 2.0;
+            let right = x + face.width(&lane.name) + 2.0;
             let top = self.lanes_top + row as f64 * 1.35 * face.size;
             let crosses = |edge: f64| (left..=right).contains(&edge);
             let edges = self.lanes.iter().filter(|(other, _)| other.style == LaneLook::Tinted);
@@ -169,7 +170,8 @@ impl<'a> Layout<'a> {
     fn paint_gap_labels(&self, sheet: &Sheet<'_>, panel: &Panel, area: Area) {
         let face = small(self.canvas);
         for (from, to) in latency_gaps(panel) {
-            let (left, right) = (area.x(&self.x_axis, from), area.x(&self.x_axis, to));
+            let left = area.x(&self.x_axis, from);
+            let right = area.x(&self.x_axis, to);
             if face.width(GAP_LABEL) <= right - left {
                 sheet.text(GAP_LABEL, face, Anchor::Middle, (left + right) / 2.0, (area.top + area.bottom) / 2.0);
             }

@@ -143,7 +143,8 @@ impl Plan {
             // Passing edges take little room, so only boxes count. The rows of a layer are filled evenly.
             let boxes = layer.iter().filter(|node| **node < chart.nodes.len()).count().max(1);
             let each = boxes.div_ceil(boxes.div_ceil(abreast));
-            let (mut row, mut count) = (Vec::new(), 0);
+            let mut row = Vec::new();
+            let mut count = 0;
             for node in layer {
                 if node < chart.nodes.len() {
                     if count == each {
@@ -189,7 +190,8 @@ fn downward(chart: &GraphChart) -> Vec<(usize, usize)> {
 }
 
 fn reaches(edges: &[Option<(usize, usize)>], from: usize, to: usize) -> bool {
-    let (mut reached, mut next) = (vec![from], 0);
+    let mut reached = vec![from];
+    let mut next = 0;
     while let Some(&node) = reached.get(next) {
         for &(upper, lower) in edges.iter().flatten() {
             if upper == node && !reached.contains(&lower) {
@@ -209,8 +211,10 @@ fn route(path: &[usize], places: &[Area]) -> Vec<(f64, f64)> {
         let half = (area.right - area.left) / 2.0;
         middle(area) + (middle(towards) - middle(area)).clamp(-half, half) * 0.35
     };
-    let (first, last) = (&places[path[0]], &places[path[path.len() - 1]]);
-    let (second, before) = (&places[path[1]], &places[path[path.len() - 2]]);
+    let first = &places[path[0]];
+    let last = &places[path[path.len() - 1]];
+    let second = &places[path[1]];
+    let before = &places[path[path.len() - 2]];
     let mut points = vec![(lean(first, second), first.bottom)];
     for passed in &path[1..path.len() - 1] {
         let place = &places[*passed];
@@ -225,10 +229,13 @@ fn paint_edge(sheet: &Sheet<'_>, edge: &GraphEdge, route: &[(f64, f64)], most: f
     let color = if edge.failed.is_some_and(|failed| failed >= FAILING) { VERMILION } else { AXIS };
     // The width ranges from 1 to 4 pixels, with the square root of the rate relative to the busiest edge.
     let width = edge.rate.map_or(1.5, |rate| if most > 0.0 { 1.0 + 3.0 * (rate / most).sqrt() } else { 1.0 });
-    let (dx, dy) = (to.0 - from.0, to.1 - from.1);
+    let dx = to.0 - from.0;
+    let dy = to.1 - from.1;
     let length = (dx * dx + dy * dy).sqrt().max(1.0);
-    let (ux, uy) = (dx / length, dy / length);
-    let (size, spread) = (9.0, 4.0);
+    let ux = dx / length;
+    let uy = dy / length;
+    let size = 9.0;
+    let spread = 4.0;
     let neck = (to.0 - size * ux, to.1 - size * uy);
     let mut shaft = route.to_vec();
     shaft.pop();
@@ -240,9 +247,11 @@ fn paint_edge(sheet: &Sheet<'_>, edge: &GraphEdge, route: &[(f64, f64)], most: f
 
 /// A translucent band behind one segment of the path to a root cause.
 fn paint_highlight(sheet: &Sheet<'_>, from: (f64, f64), to: (f64, f64)) {
-    let (dx, dy) = (to.0 - from.0, to.1 - from.1);
+    let dx = to.0 - from.0;
+    let dy = to.1 - from.1;
     let scale = HIGHLIGHT / (dx * dx + dy * dy).sqrt().max(1.0);
-    let (x, y) = (-dy * scale, dx * scale);
+    let x = -dy * scale;
+    let y = dx * scale;
     let outline = [(from.0 + x, from.1 + y), (to.0 + x, to.1 + y), (to.0 - x, to.1 - y), (from.0 - x, from.1 - y)];
     sheet.shape(&outline, VERMILION, 0.25);
 }

@@ -38,7 +38,8 @@ pub(crate) fn svg(chart: &HealthChart, canvas: &Canvas) -> String {
             let baseline = bottom - 0.5 * (ROW - GAP) + 0.36 * face.size;
             sheet.text(&face.fitted(&row.name, names), face, Anchor::End, area.left - 10.0, baseline);
             for period in &row.periods {
-                let (left, right) = (area.x(&axis, period.from_s), area.x(&axis, period.to_s));
+                let left = area.x(&axis, period.from_s);
+                let right = area.x(&axis, period.to_s);
                 let top = bottom - period.health.height() * (ROW - GAP);
                 let right = right.max(left + MIN_WIDTH).min(area.right.max(left));
                 sheet.rectangle(Area { left, right, top, bottom }, period.health.color());

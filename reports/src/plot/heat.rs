@@ -53,7 +53,8 @@ pub(crate) fn svg(chart: &HeatChart, canvas: &Canvas) -> String {
                 let axis =
                     Axis::time(from.max(0.0), ends.last().copied().unwrap_or(1.0), (canvas.width / 100.0) as usize);
                 paint_x_ticks(sheet, &axis, area, canvas);
-                let (face, unit) = (small(canvas), clock_unit(&axis));
+                let face = small(canvas);
+                let unit = clock_unit(&axis);
                 sheet.text(unit, face, Anchor::End, area.right, area.bottom + 6.0 + 2.5 * face.size);
             }
         }
@@ -80,9 +81,11 @@ fn step(scale: &Axis, value: f64) -> usize {
 
 fn paint_cells(sheet: &Sheet<'_>, chart: &HeatChart, scale: &Axis, area: Area, face: Font) {
     let columns = chart.values.first().map_or(1, Vec::len).max(1);
-    let (width, height) = ((area.right - area.left) / columns as f64, ROW);
+    let width = (area.right - area.left) / columns as f64;
+    let height = ROW;
     let cell = |row: usize, column: usize| {
-        let (left, top) = (area.left + width * column as f64, area.top + height * row as f64);
+        let left = area.left + width * column as f64;
+        let top = area.top + height * row as f64;
         Area { left, top, right: left + width, bottom: top + height }
     };
     let text = |row: usize, column: usize| {
@@ -140,7 +143,8 @@ fn paint_time_cells(sheet: &Sheet<'_>, chart: &HeatChart, ends: &[f64], scale: &
         for run in steps.chunk_by(|a, b| a == b) {
             let to = (from + run.len() * together).min(ends.len());
             if let Some(step) = run[0] {
-                let (left, right) = (area.left + width * from as f64, area.left + width * to as f64);
+                let left = area.left + width * from as f64;
+                let right = area.left + width * to as f64;
                 sheet.rectangle(Area { left, right, top, bottom: top + LOW_ROW - 1.0 }, HEAT[step]);
             }
             from = to;
@@ -163,10 +167,13 @@ fn paint_names(sheet: &Sheet<'_>, axis: &Axis, label: &str, area: Area, canvas: 
 /// Paints the colour scale with its minimum and maximum values.
 fn paint_legend(sheet: &Sheet<'_>, scale: &Axis, chart: &HeatChart, place: (f64, f64), canvas: &Canvas) {
     let face = small(canvas);
-    let (from, to) = (format::quantity(scale.from, &chart.unit), format::quantity(scale.to, &chart.unit));
-    let (left, baseline) = (canvas.margin.max(place.0), place.1 + 1.2 * face.size);
+    let from = format::quantity(scale.from, &chart.unit);
+    let to = format::quantity(scale.to, &chart.unit);
+    let left = canvas.margin.max(place.0);
+    let baseline = place.1 + 1.2 * face.size;
     sheet.text(&from, face, Anchor::Start, left, baseline);
-    let (mut x, top) = (left + face.width(&from) + 8.0, place.1 + 0.3 * face.size);
+    let mut x = left + face.width(&from) + 8.0;
+    let top = place.1 + 0.3 * face.size;
     if scale.from >= scale.to {
         sheet.rectangle(Area { left: x, right: x + 14.0, top, bottom: top + face.size }, HEAT[0]);
         return;

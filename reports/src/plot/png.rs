@@ -17,7 +17,8 @@ const ZOOM: f32 = 2.0;
 /// If the SVG of `plot` is not one that [`plots`](super::plots) made and cannot be read.
 pub fn png(plot: &Plot) -> Vec<u8> {
     let tree = tree(&plot.svg);
-    let (width, height) = ((tree.size().width() * ZOOM).round() as u32, (tree.size().height() * ZOOM).round() as u32);
+    let width = (tree.size().width() * ZOOM).round() as u32;
+    let height = (tree.size().height() * ZOOM).round() as u32;
     let mut pixmap = Pixmap::new(width, height).expect("a chart has a size");
     resvg::render(&tree, Transform::from_scale(ZOOM, ZOOM), &mut pixmap.as_mut());
     let mut file = Vec::new();

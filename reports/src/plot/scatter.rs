@@ -73,10 +73,13 @@ fn paint_front(sheet: &Sheet<'_>, highlighted: &[&Mark], spot: &dyn Fn(&Mark) ->
 
 fn paint_whiskers(sheet: &Sheet<'_>, mark: &Mark, chart: &ScatterChart, area: Area) {
     let spot = |x: f64, y: f64| area.spot(&chart.x.axis, &chart.y.axis, (x, y));
-    let ((x, dx), (y, dy)) = (mark.x, mark.y);
+    let (x, dx) = mark.x;
+    let (y, dy) = mark.y;
     let inside = |axis: &Axis, value: f64| value.clamp(axis.from, axis.to);
-    let (left, right) = (inside(&chart.x.axis, x - dx), inside(&chart.x.axis, x + dx));
-    let (low, high) = (inside(&chart.y.axis, y - dy), inside(&chart.y.axis, y + dy));
+    let left = inside(&chart.x.axis, x - dx);
+    let right = inside(&chart.x.axis, x + dx);
+    let low = inside(&chart.y.axis, y - dy);
+    let high = inside(&chart.y.axis, y + dy);
     sheet.line(&[spot(left, y), spot(right, y)], SKY, 1.5);
     sheet.line(&[spot(x, low), spot(x, high)], SKY, 1.5);
 }
@@ -98,7 +101,8 @@ fn paint_labels(
         let (x, y) = spot(mark);
         let label = face.fitted_label(&mark.label, canvas.width * 0.45);
         let width = face.width(&label);
-        let (gap, half) = (DOT + 4.0, 0.62 * face.size);
+        let gap = DOT + 4.0;
+        let half = 0.62 * face.size;
         let corners = [
             (x + gap, y - half - 9.0),
             (x + gap, y - half + 9.0),

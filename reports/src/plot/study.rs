@@ -100,13 +100,15 @@ impl Chooser<'_> {
         let panels =
             Some(overlay::panels(&series, |group| group.subject.clone())).filter(|panels| !panels.is_empty())?;
         let to = series.groups.iter().filter_map(|group| group.t_s.last().copied()).reduce(f64::max)?;
-        let (shown, all) = (series.groups.len(), self.results.points.len());
+        let shown = series.groups.len();
+        let all = self.results.points.len();
         let scope =
             if shown < all { format!("{shown} of {all} configurations") } else { "each configuration".to_owned() };
         let note = format!("first replication of {scope}");
         let caption =
             self.caption("variants", "Throughput, failures and latency by configuration".to_owned(), &[&note]);
-        let (x_axis, warm_up_s) = (XAxis::Time(0.0, to), self.results.warm_up_seconds);
+        let x_axis = XAxis::Time(0.0, to);
+        let warm_up_s = self.results.warm_up_seconds;
         Some(Chart::Lines(LineChart { caption, x_axis, panels, windows: Vec::new(), warm_up_s }))
     }
 

@@ -54,7 +54,8 @@ fn crowded() -> Results {
 #[test]
 fn the_same_results_give_the_same_bytes() {
     let results = faulty(sample::outage());
-    let (first, second) = (plots(&results), plots(&results));
+    let first = plots(&results);
+    let second = plots(&results);
     assert_eq!(first, second);
     for plot in first.iter().take(2) {
         assert_eq!(png(plot), png(plot));
@@ -248,7 +249,8 @@ fn no_fault_runs_through_the_title_of_a_panel() {
     let edges = fault_edges(&plot.svg);
     assert!(edges.len() >= 6, "an edge a panel: {edges:?}");
     for (text, area) in found.iter().filter(|(text, _)| text.contains('(') || text == "pods") {
-        let (top, bottom) = (f64::from(area.top()), f64::from(area.bottom()));
+        let top = f64::from(area.top());
+        let bottom = f64::from(area.bottom());
         assert!(!edges.iter().any(|edge| edge.1 < bottom && edge.2 > top), "{text} at {area:?} in {edges:?}");
     }
 }

@@ -80,7 +80,8 @@ fn alerts(results: &Results) -> Vec<Window> {
     let with = |outcome| -> BTreeSet<&String> {
         rules.iter().filter(|rule| rule.outcome == outcome).map(|rule| &rule.alert).collect()
     };
-    let (by_fault, without_fault) = (with(AlertOutcome::Fired), with(AlertOutcome::FiredWithoutFault));
+    let by_fault = with(AlertOutcome::Fired);
+    let without_fault = with(AlertOutcome::FiredWithoutFault);
     let mut fired = periods(results, "alerts", ["alert", "firing_s", "ended_s"]);
     fired.retain(|alert| by_fault.contains(&alert.name) || !without_fault.contains(&alert.name));
     let mut latest: BTreeMap<String, usize> = BTreeMap::new();

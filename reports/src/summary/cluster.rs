@@ -33,7 +33,8 @@ pub(crate) fn sentences(results: &Results) -> Vec<String> {
 /// "shop: 100 to 1,000 replicas, 338 replica-hours, 14 scale-outs, 18 scale-ins."
 fn size(fleet: &Fleet<'_>, results: &Results) -> String {
     let known = || fleet.desired.iter().copied().filter(|count| count.is_finite());
-    let (least, most) = (known().fold(f64::INFINITY, f64::min), known().fold(0.0, f64::max));
+    let least = known().fold(f64::INFINITY, f64::min);
+    let most = known().fold(0.0, f64::max);
     let mut parts = vec![format!("{} to {} replicas{}", format::count(least), format::count(most), in_first(results))];
     parts.extend(fleet.metric(metric::REPLICA_HOURS).map(|hours| format!("{} replica-hours", cluster::count(hours))));
     let events = |name: &str, noun: &str| fleet.metric(name).map(|times| format::plural(times.value, noun));
@@ -62,7 +63,8 @@ fn operator_actions(results: &Results) -> Option<String> {
 fn gitops(results: &Results) -> Option<String> {
     let reverts = results.entries("gitops", ["t_s", "service", "details"]);
     let [time, service, details] = reverts.first()?;
-    let (count, time) = (format::plural(reverts.len() as f64, "change"), format::clock(time.parse().ok()?));
+    let count = format::plural(reverts.len() as f64, "change");
+    let time = format::clock(time.parse().ok()?);
     let first = if reverts.len() > 1 { ", first" } else { "" };
     Some(format!("GitOps reverted {count}{}{first} at {time} in {service}: it {details}.", in_first(results)))
 }
@@ -114,7 +116,8 @@ fn unschedulable(results: &Results) -> Vec<String> {
     let sentence = |row: &Vec<String>| {
         let [deployment, pods, why] = row.as_slice() else { return None };
         let number: f64 = pods.parse().ok()?;
-        let (pods, verb) = (format::plural(number, "pod"), if number == 1.0 { "is" } else { "are" });
+        let pods = format::plural(number, "pod");
+        let verb = if number == 1.0 { "is" } else { "are" };
         Some(format!("{pods} of {deployment} {verb} unschedulable at the end of the run: {why}"))
     };
     let more = rest(rows.len(), LISTED_MAX, "deployment", "left with unschedulable pods");

@@ -23,7 +23,9 @@ pub(crate) fn has_loss(results: &Results) -> bool {
 /// Data loss: "6,055 acknowledged writes to orders were lost."
 pub(crate) fn lost(results: &Results) -> Vec<String> {
     let sentence = |metric: &MetricValue| {
-        let (count, subject, mean) = (format::count(metric.value), &metric.metric.subject, on_average(results));
+        let count = format::count(metric.value);
+        let subject = &metric.metric.subject;
+        let mean = on_average(results);
         match metric.metric.unit.as_str() {
             "writes" => format!("{count} acknowledged writes to {subject} were lost{mean}."),
             unit => format!("{count} {unit} in {subject} were destroyed{mean}."),
@@ -34,7 +36,8 @@ pub(crate) fn lost(results: &Results) -> Vec<String> {
 
 /// Discarded messages, repeated operations, stale reads and duplicate records.
 pub(crate) fn anomalies(results: &Results) -> Vec<String> {
-    let (mut sentences, mean) = (Vec::new(), on_average(results));
+    let mut sentences = Vec::new();
+    let mean = on_average(results);
     for (harm, outcome) in [(Harm::DeadLetters, "never processed"), (Harm::RepeatedOperations, "repeated")] {
         let total = results.figure("run", "", harm.metric()).filter(|total| !is_described(results, harm, total));
         let sentence = |total: &MetricValue| {

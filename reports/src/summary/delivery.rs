@@ -49,7 +49,8 @@ fn incidents(release: &Release<'_>) -> String {
             .to_owned();
     }
     let describe = |(incident, _): &(&DegradedPeriod, bool)| {
-        let (harm, size) = (incident.harm(), incident.size() as f64);
+        let harm = incident.harm();
+        let size = incident.size() as f64;
         let size = format::plural(size, harm.unit().trim_end_matches('s'));
         format!("{} in {} ({size})", harm.label(), incident.subject)
     };

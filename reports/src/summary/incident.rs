@@ -69,7 +69,8 @@ pub(super) fn sentences(results: &Results) -> Vec<String> {
 
 /// How many replications had an incident, if there were several.
 fn replications(results: &Results) -> Option<String> {
-    let (affected, all) = (results.troubled, results.replications);
+    let affected = results.troubled;
+    let all = results.replications;
     (all > 1).then(|| format!("{affected} of {all} had an incident; one of them is described"))
 }
 
@@ -108,9 +109,11 @@ fn percent(share: f64) -> String {
 }
 
 fn impact(results: &Results, incident: &DegradedPeriod) -> String {
-    let (subject, size) = (&incident.subject, incident.size() as f64);
+    let subject = &incident.subject;
+    let size = incident.size() as f64;
     let count = |noun| format::plural(size, noun);
-    let (was, share) = (if incident.size() == 1 { "was" } else { "were" }, percent(incident.share()));
+    let was = if incident.size() == 1 { "was" } else { "were" };
+    let share = percent(incident.share());
     let root = incident.why.chain.last().map(|cause| cause.kind.as_str());
     match incident.harm() {
         Harm::Requests => impact_on_requests(results, incident),
@@ -143,7 +146,8 @@ fn impact_on_requests(results: &Results, incident: &DegradedPeriod) -> String {
         }
         _ => String::new(),
     };
-    let (share, limit) = (percent(incident.share()), format::duration(incident.limit_s));
+    let share = percent(incident.share());
+    let limit = format::duration(incident.limit_s);
     let mut text = match incident.late as f64 / (incident.failed + incident.late) as f64 {
         late if late < 0.05 => format!("{share} error rate{scope}"),
         late if late > 0.95 => format!("{share} of requests{scope} took over {limit}"),

@@ -37,7 +37,8 @@ pub(super) fn sentence(results: &Results) -> String {
 
 /// "18,026 (60 req/s), 666 failed (3.70%)"
 pub(crate) fn totals(results: &Results) -> String {
-    let (total, replications) = (total(results), results.replications);
+    let total = total(results);
+    let replications = results.replications;
     if total == 0.0 {
         return "none".to_owned();
     }
@@ -85,7 +86,8 @@ pub(crate) fn error_rate(results: &Results) -> Option<f64> {
         let of_name = results.of_kind("workload").filter(|metric| metric.metric.name == name);
         of_name.map(|metric| metric.value).sum::<f64>()
     };
-    let (ok, failed) = (sum(metric::OK), sum(metric::FAILED));
+    let ok = sum(metric::OK);
+    let failed = sum(metric::FAILED);
     (ok + failed > 0.0).then(|| 100.0 * failed / (ok + failed))
 }
 
@@ -127,7 +129,8 @@ pub(crate) fn slow(results: &Results) -> Option<f64> {
 /// The percentage of requests that were still in flight at the end of the run.
 fn unfinished(results: &Results) -> Option<f64> {
     let row = metrics::run(results)?;
-    let (requests, ended) = (row.requests?.value, row.ended?);
+    let requests = row.requests?.value;
+    let ended = row.ended?;
     Some(100.0 * (requests - ended) / requests)
 }
 

@@ -50,7 +50,8 @@ impl Subject<'_> {
 }
 
 fn section(results: &Results, kind: &str, heading: &str, specs: &[ColumnSpec], width: usize, pen: Pen) -> Vec<String> {
-    let (metrics, mut seen) = (&Index::new(results), BTreeSet::new());
+    let metrics = &Index::new(results);
+    let mut seen = BTreeSet::new();
     let subjects = results.of_kind(kind).map(|metric| metric.metric.subject.as_str());
     let names: Vec<&str> = subjects.filter(|name| seen.insert(*name)).collect();
     let column = |ColumnSpec(heading, importance, cell): &ColumnSpec| {

@@ -32,7 +32,8 @@ struct Curve<'a> {
 impl<'a> Curve<'a> {
     fn new(series: &'a Series, group: &'a Group, column: &str, name: String) -> Option<Curve<'a>> {
         let at = series.columns.iter().position(|known| known.name == column)?;
-        let (unit, values) = (series.columns[at].unit.as_str(), group.values.get(at)?.as_slice());
+        let unit = series.columns[at].unit.as_str();
+        let values = group.values.get(at)?.as_slice();
         Some(Curve { name, unit, values, t_s: &group.t_s, alarming: column == "failed" })
     }
 
@@ -72,7 +73,8 @@ pub(super) fn section(results: &Results, width: usize, pen: Pen) -> Vec<String> 
                 .into_iter()
                 .map(|(name, windows)| format!("{:<names$}  {}", cut(name, names), marks(&windows, end, blocks))),
         );
-        let (from, to) = ("0:00:00", format::clock(end));
+        let from = "0:00:00";
+        let to = format::clock(end);
         let between = blocks.saturating_sub(display_width(from) + display_width(&to)).max(1);
         lines.push(pen.paint(DIM, &format!("{:names$}  {from}{:between$}{to}", "", "")));
     }
@@ -138,7 +140,8 @@ fn blocks(values: &[f64], width: usize, peak: f64) -> String {
 /// Marks which of `width` equal intervals up to `end` seconds overlap any of `windows`.
 fn marks(windows: &[Window], end: f64, width: usize) -> String {
     let touched = |at: usize| {
-        let (from, to) = (end * at as f64 / width as f64, end * (at + 1) as f64 / width as f64);
+        let from = end * at as f64 / width as f64;
+        let to = end * (at + 1) as f64 / width as f64;
         let touches = |window: &Window| window.from_s < to && (window.to_s > from || window.from_s >= from);
         windows.iter().any(touches)
     };

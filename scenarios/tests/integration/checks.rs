@@ -54,8 +54,9 @@ fn each_time_window_is_measured_separately() {
 fn a_confidence_interval_that_contains_the_limit_is_inconclusive() {
     let p99 = |below: f64| format!(r#"(metric: "crowd.latency.p99", below: "{below}ms", during: BeforeFaults),"#);
     let first = checks(&p99(1.0), 5);
-    let (value, low, high) =
-        (first[0].value.expect("measured"), first[0].low.expect("five runs"), first[0].high.expect("five runs"));
+    let value = first[0].value.expect("measured");
+    let low = first[0].low.expect("five runs");
+    let high = first[0].high.expect("five runs");
     assert!(low < value && value < high);
     let verdicts = |limits: &[f64]| {
         let expect: String = limits.iter().map(|limit| p99(*limit)).collect();

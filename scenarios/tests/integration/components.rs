@@ -106,7 +106,8 @@ fn write_behind_loses_pending_writes_in_a_crash() {
     assert!(value(&through, "workload", "crowd", "latency.p50") > 50.0);
     let behind = run(r#"Cache(entries: 100, write_behind: "2s")"#, 3, "5/s", write, crashes);
     assert_eq!(value(&behind, "workload", "crowd", "latency.p99"), 0.0, "who writes does not wait");
-    let (answered, lost) = (value(&behind, "workload", "crowd", "ok"), value(&behind, "component", "it", "lost"));
+    let answered = value(&behind, "workload", "crowd", "ok");
+    let lost = value(&behind, "component", "it", "lost");
     assert!((5.0..=200.0).contains(&lost), "{lost} are lost in eleven crashes");
     // Writes to the same key within two seconds are merged.
     let written = value(&behind, "service", "store", "ok");
@@ -129,7 +130,8 @@ fn lock_wait_matches_queueing_theory() {
 fn lock_waiters_time_out_and_crashed_holders_release_the_lock() {
     let hold = r#"Use(of: "it", steps: [Sleep("100ms")])"#;
     let late = run(r#"Lock(timeout: "50ms")"#, 3, "20/s", hold, "");
-    let (gave_up, failed) = (value(&late, "component", "it", "gave_up"), value(&late, "workload", "crowd", "failed"));
+    let gave_up = value(&late, "component", "it", "gave_up");
+    let failed = value(&late, "workload", "crowd", "failed");
     assert!(gave_up > 1_000.0 && (gave_up - failed).abs() < 3.0, "{gave_up} {failed}");
     // At most ten requests per second get the lock, however many are waiting.
     near(value(&late, "workload", "crowd", "ok") / (115.0 * 60.0), 9.0, 0.1);

@@ -30,7 +30,8 @@ fn run(steps: &str, [a, b, c]: [&str; 3], correlation: &str) -> Results {
 
 /// Asserts that the measured accuracy is within 3.5 standard errors of `expected`.
 fn assert_accuracy(results: &Results, kind: &str, subject: &str, expected: f64) {
-    let (found, requests) = (value(results, kind, subject, "accuracy") / 100.0, value(results, kind, subject, "ok"));
+    let found = value(results, kind, subject, "accuracy") / 100.0;
+    let requests = value(results, kind, subject, "ok");
     let error = (expected * (1.0 - expected) / requests).sqrt();
     assert!((found - expected).abs() < 3.5 * error + 1e-3, "{subject}: {found} is not {expected}");
 }
@@ -98,7 +99,9 @@ fn routing_by_difficulty_improves_accuracy_at_the_same_load() {
         run(&format!(r#"ByDifficulty(mistakes: "{mistakes}", {ways})"#), ["70%", "95%", "50%"], "60%")
     };
     let accuracy = |results: &Results| value(results, "workload", "crowd", "accuracy");
-    let (all, some, none) = (route("0%"), route("30%"), route("100%"));
+    let all = route("0%");
+    let some = route("30%");
+    let none = route("100%");
     assert_accuracy(&none, "workload", "crowd", 0.75 * 0.7 + 0.25 * 0.95);
     assert!(accuracy(&all) > accuracy(&some) + 1.0 && accuracy(&some) > accuracy(&none) + 1.0);
     for results in [all, some, none] {

@@ -29,7 +29,8 @@ fn cache_aware_balancing_raises_prefix_cache_hits() {
         let it = |name| value(&results, "component", "it", name);
         (it("cached_tokens") / it("prompt_tokens"), it("time_to_first_token.mean"))
     };
-    let (anywhere, known) = (of("LeastConnections()"), of("CacheAware()"));
+    let anywhere = of("LeastConnections()");
+    let known = of("CacheAware()");
     assert!(anywhere.0 < 0.35, "each server reads all documents: {anywhere:?}");
     assert!(known.0 > 2.0 * anywhere.0, "each reads a quarter: {known:?} after {anywhere:?}");
     assert!(known.1 < 0.7 * anywhere.1, "who need not read answers sooner: {known:?} after {anywhere:?}");

@@ -38,7 +38,8 @@ const POWER_CUT: &str = r#"(what: LoseNodes, target: (count: 12), when: At("1min
 
 /// The seconds from 1 min 30 s to the last failed request, for a web server that needs an API that needs a database.
 fn recovery_seconds(needs: impl Fn(&str) -> String, faults: &str) -> f64 {
-    let (web, api) = (needs("api"), needs("db"));
+    let web = needs("api");
+    let api = needs("db");
     let results = crate::support::run(format!(
         r#"Scenario(
             name: "power", duration: "10min", sample_every: "1s",

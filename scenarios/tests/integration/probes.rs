@@ -72,7 +72,8 @@ fn a_stop_request_interrupts_initial_scheduling() {
         )"#,
     );
     let world = assemble::assemble(&scenario, &inputs, Seed::new(1));
-    let (mut sim, polls) = (Sim::new(world, ()), Cell::new(0));
+    let mut sim = Sim::new(world, ());
+    let polls = Cell::new(0);
     let stopped = || {
         polls.set(polls.get() + 1);
         polls.get() > 20

@@ -152,7 +152,8 @@ fn only_requests_that_fail_after_retries_count_as_harmed() {
 #[test]
 fn failures_caused_by_a_crashing_version_count_as_harm() {
     let results = run("Rolling()", "crash_after: Constant(\"20s\")", "", "");
-    let (harmed, failed) = (value(&results, "shop v2", "harmed"), value(&results, "crowd", "failed"));
+    let harmed = value(&results, "shop v2", "harmed");
+    let failed = value(&results, "crowd", "failed");
     assert!(failed > 5_000.0 && harmed > 0.98 * failed, "{harmed} of {failed}");
 }
 
@@ -200,8 +201,8 @@ fn a_healthy_release_loses_no_requests_despite_endpoint_lag() {
             for lag in ["Constant(\"7s\")", "Exponential(mean: \"4s\")"] {
                 for probes in ["", "readiness: (period: \"3s\")"] {
                     let results = healthy(replicas, rollout, lag, probes);
-                    let (failed, promoted) =
-                        (value(&results, "crowd", "failed"), value(&results, "shop v2", "promoted"));
+                    let failed = value(&results, "crowd", "failed");
+                    let promoted = value(&results, "shop v2", "promoted");
                     assert_eq!((failed, promoted), (0.0, 1.0), "{replicas} {rollout} {lag} {probes}");
                 }
             }

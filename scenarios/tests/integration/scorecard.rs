@@ -65,7 +65,8 @@ fn scores(text: &str) -> Vec<Score> {
 
 #[test]
 fn brittle_and_resilient_systems_differ_on_every_principle() {
-    let (brittle, sturdy) = (scores(BRITTLE), scores(STURDY));
+    let brittle = scores(BRITTLE);
+    let sturdy = scores(STURDY);
     assert_eq!(brittle.len(), 15);
     for (brittle, sturdy) in brittle.iter().zip(&sturdy) {
         assert!(matches!(brittle.mark, Mark::Not | Mark::InPart), "{brittle:?}");

@@ -119,7 +119,8 @@ fn a_resumed_study_reuses_finished_cells() {
 fn merged_shards_equal_an_unsharded_study() {
     let prepared = prepared("shards", SMALL);
     let whole = run_on(&prepared, &Memory::default(), 2);
-    let (store, stop) = (Memory::default(), AtomicBool::new(false));
+    let store = Memory::default();
+    let stop = AtomicBool::new(false);
     for index in [1, 0] {
         let share = Share { index, count: 2 };
         let finished = work(&prepared, &store, &stop, share).run().unwrap();
@@ -136,7 +137,8 @@ fn merged_shards_equal_an_unsharded_study() {
 fn derived_metrics_work_with_cells_that_another_study_stored() {
     let common =
         r#"replications: 3, factors: { "services.web.replicas": [3, 2] }, set: ["services.web.error_rate=20%"],"#;
-    let (store, stop) = (Memory::default(), AtomicBool::new(false));
+    let store = Memory::default();
+    let stop = AtomicBool::new(false);
     let counts = run_on(&prepared("stored", &format!(r#"{common} metrics: ["ok", "failed"]"#)), &store, 1);
     assert!(store.cells.lock().unwrap().values().all(|cell| !cell.contains("replica")));
     let names = r#"metrics: ["error_rate", "crowd.throughput", "replicas", "web.replicas", "availability", "web.cost"],
@@ -228,7 +230,8 @@ fn tuning_finds_the_fastest_mmc_configuration() {
         "two": ["services.web.workers=2", "services.web.endpoints.page=[Work(Exponential(mean: \"13.333ms\"))]"],
     } },"#;
     let prepared = prepared("mmc", more);
-    let (store, stop) = (Memory::default(), AtomicBool::new(false));
+    let store = Memory::default();
+    let stop = AtomicBool::new(false);
     let search = Search { indifference: 0.05, ..Search::default() };
     let tuned = tune(&work(&prepared, &store, &stop, Share::ALL), &search).unwrap().unwrap();
     assert_eq!(tuned.best.map(|best| prepared.plan.points[best].label.as_str()), Some("one"));
@@ -250,7 +253,8 @@ fn tuning_meets_its_limits_with_few_runs() {
     metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 60ms"],
     factors: { "services.web.replicas": "1..32" }, design: LatinHypercube(points: 32),"#;
     let prepared = prepared("limits", more);
-    let (store, stop) = (Memory::default(), AtomicBool::new(false));
+    let store = Memory::default();
+    let stop = AtomicBool::new(false);
     let search = Search { cap: 40, ..Search::default() };
     let tuned = tune(&work(&prepared, &store, &stop, Share::ALL), &search).unwrap().unwrap();
     let best = &tuned.results.points[tuned.best.unwrap()];
@@ -267,7 +271,8 @@ fn limits_that_no_point_meets_are_reported() {
     let more = r#"set: ["duration=2s", "warm_up=0s"], metrics: ["p99"], goal: "max latency.mean", subject_to: ["p99 < 1us"],
     factors: { "services.web.replicas": "1..2:2" }, design: Full,"#;
     let prepared = prepared("in-vain", more);
-    let (store, stop) = (Memory::default(), AtomicBool::new(false));
+    let store = Memory::default();
+    let stop = AtomicBool::new(false);
     let tuned = tune(&work(&prepared, &store, &stop, Share::ALL), &Search::default()).unwrap().unwrap();
     assert_eq!((tuned.best, tuned.results.unmet), (None, vec!["p99 < 1us".to_owned()]));
 }

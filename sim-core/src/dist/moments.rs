@@ -36,7 +36,8 @@ impl Distribution {
         match self {
             Distribution::Constant(span) => spread(span.as_secs_f64(), 0.0),
             Distribution::Uniform { low, high } => {
-                let (low, high) = (low.as_secs_f64(), high.as_secs_f64());
+                let low = low.as_secs_f64();
+                let high = high.as_secs_f64();
                 Moments { mean: (low + high) / 2.0, mean_square: (low * low + low * high + high * high) / 3.0 }
             }
             Distribution::Exponential { mean } => spread(mean.as_secs_f64(), 1.0),

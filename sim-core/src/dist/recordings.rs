@@ -30,7 +30,8 @@ impl Recordings {
             return Err("the recording contains no values".to_owned());
         }
         if let Some(index) = seconds.iter().position(|value| !value.is_finite() || *value < 0.0) {
-            let (value, ordinal) = (seconds[index], index + 1);
+            let value = seconds[index];
+            let ordinal = index + 1;
             return Err(format!("value {ordinal} of the recording is {value}, but must be finite and at least 0"));
         }
         let mut values: Vec<SimDuration> = seconds.iter().map(|value| SimDuration::from_secs_f64(*value)).collect();

@@ -228,7 +228,8 @@ fn gamma(mean: f64, cv: f64) -> Kind {
 /// Samples from Beta(`a`, `b`), where both are at least 1. This is the posterior of an unknown probability after `a` -
 /// 1 successes and `b` - 1 failures.
 pub fn beta(a: f64, b: f64, rng: &mut impl Draw) -> f64 {
-    let (for_it, against) = (Gamma::new(a).draw(rng), Gamma::new(b).draw(rng));
+    let for_it = Gamma::new(a).draw(rng);
+    let against = Gamma::new(b).draw(rng);
     for_it / (for_it + against)
 }
 
@@ -272,7 +273,8 @@ mod tests {
     fn powers_of_two_agree_with_libm() {
         for step in -4_080..=4_080 {
             let x = f64::from(step) * 0.249_937;
-            let (ours, theirs) = (exp2(x), libm::exp2(x));
+            let ours = exp2(x);
+            let theirs = libm::exp2(x);
             assert!((ours - theirs).abs() <= 1e-14 * theirs, "{x}: {ours} is not {theirs}");
         }
         assert_eq!([exp2(0.0), exp2(10.0), exp2(-3.0)], [1.0, 1024.0, 0.125]);

@@ -62,7 +62,8 @@ fn sample_moments_match_the_exact_moments() {
         for (power, exact) in [(1, distribution.mean(&recordings)), (2, distribution.mean_square(&recordings))] {
             let raised = seconds.iter().map(|x| if power == 1 { *x } else { x * x });
             let sample: crate::stats::Welford = raised.collect();
-            let (exact, error) = (exact.unwrap(), sample.standard_error().unwrap());
+            let exact = exact.unwrap();
+            let error = sample.standard_error().unwrap();
             // Rounding can move a constant by half a nanosecond.
             let slack = 4.0 * error + 1e-9;
             assert!((sample.mean() - exact).abs() <= slack, "{text}^{power}: {} is not {exact}", sample.mean());

@@ -81,7 +81,8 @@ impl Calendar {
     /// buckets and of later events that it has looked at.
     #[inline]
     pub(super) fn advance<E>(&mut self, slots: &mut [Slot<E>], near: &mut Near) -> usize {
-        let (first, mask) = ((self.horizon >> self.shift) as usize, self.buckets.len() - 1);
+        let first = (self.horizon >> self.shift) as usize;
+        let mask = self.buckets.len() - 1;
         let count = (self.window() >> self.shift) as usize;
         let horizon = self.horizon.saturating_add(self.window());
         self.horizon = horizon;

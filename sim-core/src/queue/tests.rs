@@ -113,7 +113,8 @@ fn cancelled_events_leave_no_memory_behind() {
 
 #[test]
 fn the_calendar_follows_the_rate_of_events() {
-    let (mut queue, mut now) = (Queue::default(), Time::ZERO);
+    let mut queue = Queue::default();
+    let mut now = Time::ZERO;
     for gap in [1_000, 1_000_000_000, 10, 100_000] {
         let gap = SimDuration::from_nanos(gap);
         (1..=100).for_each(|nth| _ = queue.push(now + gap * nth, ()));

@@ -160,7 +160,8 @@ impl Histogram {
             return 1.0;
         }
         let index = index_of(value);
-        let (slot, (lower, upper)) = (index - self.first, bounds_of(index));
+        let slot = index - self.first;
+        let (lower, upper) = bounds_of(index);
         let share = (upper - value) as f64 / ((upper - lower) as f64 + 1.0);
         let higher: u64 = self.counts[slot + 1..].iter().sum();
         (share * self.counts[slot] as f64 + higher as f64) / self.count as f64
@@ -177,7 +178,8 @@ impl Histogram {
 
     /// The values at the given ascending `ranks`, which are clamped to between 1 and the count.
     fn ranked<const N: usize>(&self, ranks: [u64; N]) -> [u64; N] {
-        let (mut slot, mut counted) = (0, self.counts.first().copied().unwrap_or(0));
+        let mut slot = 0;
+        let mut counted = self.counts.first().copied().unwrap_or(0);
         ranks.map(|rank| {
             while counted < rank.max(1) {
                 slot += 1;

@@ -50,7 +50,8 @@ impl Interval {
     /// If the two are not equally long, or `level` is not strictly between 0 and 1.
     pub fn ratio(a: &[f64], b: &[f64], level: f64) -> Option<Interval> {
         assert_eq!(a.len(), b.len(), "paired samples must have the same length");
-        let (sum_a, sum_b) = (a.iter().sum::<f64>(), b.iter().sum::<f64>());
+        let sum_a = a.iter().sum::<f64>();
+        let sum_b = b.iter().sum::<f64>();
         let n = a.len() as f64;
         let pseudo = |(a, b): (&f64, &f64)| n * sum_a / sum_b - (n - 1.0) * (sum_a - a) / (sum_b - b);
         let values: Vec<f64> = a.iter().zip(b).map(pseudo).collect();
@@ -83,7 +84,8 @@ impl Interval {
         if n == 0 {
             return None;
         }
-        let (all, share) = (n as f64, times as f64 / n as f64);
+        let all = n as f64;
+        let share = times as f64 / n as f64;
         let z = normal_quantile(0.5 + level / 2.0);
         let shrunk = 1.0 + z * z / all;
         let middle = (share + z * z / (2.0 * all)) / shrunk;
@@ -166,7 +168,8 @@ mod tests {
     #[test]
     fn ratio_and_median_intervals_have_their_nominal_coverage() {
         let mut rng = RequestRng::new(2);
-        let (mut ratios, mut medians) = (0, 0);
+        let mut ratios = 0;
+        let mut medians = 0;
         for _ in 0..1_000 {
             let days: Vec<f64> = (0..20).map(|_| 10.0 + normal(&mut rng)).collect();
             let a: Vec<f64> = days.iter().map(|day| 1.2 * day + 0.3 * normal(&mut rng)).collect();

@@ -15,7 +15,8 @@ pub fn mser(values: &[f64]) -> Option<usize> {
         return None;
     }
     // Iterate backwards, so that each tail's mean and variance can be updated from the previous tail's.
-    let (mut mean, mut squares) = (0.0, 0.0);
+    let mut mean = 0.0;
+    let mut squares = 0.0;
     let mut best = (f64::INFINITY, 0);
     for (index, value) in values.iter().enumerate().rev() {
         let count = (n - index) as f64;

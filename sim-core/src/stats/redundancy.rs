@@ -63,7 +63,8 @@ impl Redundancy {
         let lost = self.may_miss as usize + 1;
         let rates: Vec<(f64, f64)> = (0..=self.may_miss).map(|missing| self.rates(missing)).collect();
         let fastest = rates.iter().map(|(fails, repaired)| fails + repaired).fold(0.0, f64::max);
-        let (mut changes, mut doublings) = (fastest, 0);
+        let mut changes = fastest;
+        let mut doublings = 0;
         while changes > 0.5 {
             changes /= 2.0;
             doublings += 1;

@@ -194,7 +194,8 @@ mod tests {
             [0.5, 0.55, 0.6]
                 .map(|load| {
                     let mut rng = rng;
-                    let (mut wait, mut sum) = (0.0_f64, 0.0);
+                    let mut wait = 0.0_f64;
+                    let mut sum = 0.0;
                     for _ in 0..500 {
                         let gap = -libm::log(rng.unit_open()) / load;
                         let work = -libm::log(rng.unit_open());

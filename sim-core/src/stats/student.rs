@@ -220,7 +220,8 @@ mod tests {
     #[test]
     fn binomial_agrees_with_its_sum() {
         for (n, p) in [(1_u64, 0.3), (16, 0.5), (200, 0.99), (1_000, 0.02)] {
-            let (mut sum, mut log_term) = (0.0, n as f64 * libm::log(1.0 - p));
+            let mut sum = 0.0;
+            let mut log_term = n as f64 * libm::log(1.0 - p);
             for k in 0..=n {
                 assert!((binomial_below(k, n, p) - sum).abs() < 1e-10, "{k} of {n}");
                 sum += libm::exp(log_term);

@@ -43,7 +43,8 @@ fn shortcomings(recommendation: &Recommendation) -> Vec<String> {
     let best = recommendation.outcomes.first();
     let outcome = best.unwrap_or(&recommendation.without_change);
     let unmet: Vec<&CheckResult> = outcome.checks.iter().filter(|check| check.verdict != Verdict::Pass).collect();
-    let (count, all) = (unmet.len(), outcome.checks.len());
+    let count = unmet.len();
+    let all = outcome.checks.len();
     let heading = match best {
         _ if unmet.is_empty() => return Vec::new(),
         Some(_) => format!("NOT ENOUGH: even with the top change, {count} of {all} checks {} not met.", are(count)),
@@ -124,7 +125,8 @@ fn harm_of(metric: &Metric) -> Option<Harm> {
 
 /// A value of the goal's metric, as its column shows it.
 fn goal_value(metric: &Metric, value: f64) -> String {
-    let (value, unit) = (if column(metric).1 { 100.0 - value } else { value }, &metric.unit);
+    let value = if column(metric).1 { 100.0 - value } else { value };
+    let unit = &metric.unit;
     format!("{}{}{unit}", digits(value, value), if unit == "%" { "" } else { " " })
 }
 

@@ -29,8 +29,8 @@ pub(super) fn write(
         folder.write(&format!("plots/{}.png", plot.name), reports::png(&plot))?;
         folder.write(&format!("plots/{}.svg", plot.name), plot.svg)?;
     }
-    let (headline, command) =
-        ((summary.headline.as_str(), summary.verdict), shell_command::command(std::slice::from_ref(&args.file)));
+    let headline = (summary.headline.as_str(), summary.verdict);
+    let command = shell_command::command(std::slice::from_ref(&args.file));
     folder.write(
         "report.html",
         reports::html::capacity(&capacity.scenario, headline, &summary.sentences(), &curve, &command),

@@ -26,7 +26,8 @@ pub(super) struct CapacitySummary {
 impl CapacitySummary {
     pub(super) fn new(capacity: &Capacity, caveats: &[String]) -> CapacitySummary {
         let (mut headline, mut verdict) = limit(capacity);
-        let (mut facts, mut options) = (Vec::new(), Vec::new());
+        let mut facts = Vec::new();
+        let mut options = Vec::new();
         if let Some(sizing) = &capacity.sizing {
             facts.extend(
                 sizing
@@ -115,8 +116,10 @@ fn limit(capacity: &Capacity) -> (String, Verdict) {
         [] => String::new(),
         losses => format!("Without {}, the", listed(losses.to_vec()).join(" or ")),
     };
-    let (subject, today) = (if without.is_empty() { "The" } else { &without }, rate(capacity.rate));
-    let (limit, headroom) = (capacity.max_rate.unwrap_or(0.0), capacity.headroom.unwrap_or(0.0));
+    let subject = if without.is_empty() { "The" } else { &without };
+    let today = rate(capacity.rate);
+    let limit = capacity.max_rate.unwrap_or(0.0);
+    let headroom = capacity.headroom.unwrap_or(0.0);
     match capacity.status {
         Status::Limited => {
             let (interval, is_certain) = match (capacity.max_rate_low, capacity.max_rate_high) {

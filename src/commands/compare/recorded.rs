@@ -101,7 +101,8 @@ impl<'a> Recordings<'a> {
             Replications::Auto(precision) => (precision.cap, format!("up to {}", precision.cap)),
         };
         for (index, recording) in std::mem::take(&mut self.folders) {
-            let (file, run) = (&self.args.files[index], &recording.run);
+            let file = &self.args.files[index];
+            let run = &recording.run;
             let shortage = format!("it recorded {} of the {needed} replications needed", run.replications);
             if run.replications < wanted && !recording.can_extend {
                 warn_simulated(file, &shortage, self.console);
@@ -170,8 +171,10 @@ impl<'a> Recordings<'a> {
         prepared: &Study,
         place: Option<&StudyFolder>,
     ) -> anyhow::Result<(Ended, Vec<Observed>)> {
-        let (plan, mut rest) = (&prepared.plan, prepared.clone());
-        let (recorded, mut summaries) = (MemoryCells::default(), Vec::new());
+        let plan = &prepared.plan;
+        let mut rest = prepared.clone();
+        let recorded = MemoryCells::default();
+        let mut summaries = Vec::new();
         for (&index, Recording { run, .. }) in &self.folders {
             for (cell, replication) in run.cells.iter().zip(0..) {
                 let name = CellName { point: plan.points[index].fingerprint, replication };

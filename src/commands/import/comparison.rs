@@ -93,7 +93,8 @@ pub(super) fn json(recordings: &Recordings, calibration: &Calibration) -> Value 
     };
     let rows = |rows: &[Row]| -> Value {
         let row = |row: &Row| {
-            let (measured, simulated) = (metrics(&row.measured), metrics(&row.simulated));
+            let measured = metrics(&row.measured);
+            let simulated = metrics(&row.simulated);
             json!({ "name": row.place, "measured": measured, "simulated": simulated })
         };
         rows.iter().map(row).collect()

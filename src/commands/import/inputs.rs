@@ -48,7 +48,8 @@ fn entries(folder: &Path) -> BTreeSet<PathBuf> {
 
 /// The start of a file that can be telemetry. Links are not followed.
 fn recording_start(path: &Path) -> Option<String> {
-    let (name, mut start) = (path.file_name()?.to_string_lossy(), Vec::new());
+    let name = path.file_name()?.to_string_lossy();
+    let mut start = Vec::new();
     // A rotated log has a number or a date after its extension.
     let stem = name.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.' || letter == '-');
     let has_ending = [".json", ".jsonl", ".ndjson", ".log", ".gz", ".prom"].iter().any(|ending| stem.ends_with(ending));
@@ -68,7 +69,8 @@ fn recorded_files(folder: &Path) -> Option<BTreeSet<PathBuf>> {
 /// Warns of the recordings in a folder of configuration, and in its subfolders, that no argument names.
 fn warn_of_recordings(folder: &Path, arguments: &[PathBuf], console: &Console) {
     let named: BTreeSet<PathBuf> = arguments.iter().filter_map(|path| path.canonicalize().ok()).collect();
-    let (mut pending, mut found) = (VecDeque::from_iter(entries(folder)), Vec::new());
+    let mut pending = VecDeque::from_iter(entries(folder));
+    let mut found = Vec::new();
     for _ in 0..SEARCHED_ENTRIES {
         let Some(path) = pending.pop_front() else { break };
         let is_folder = fs::symlink_metadata(&path).is_ok_and(|metadata| metadata.is_dir());
@@ -142,7 +144,8 @@ struct Counted<'a, R> {
 
 impl<R: Read> Read for Counted<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let (count, before) = (self.input.read(buffer)?, self.read / MEGABYTE);
+        let count = self.input.read(buffer)?;
+        let before = self.read / MEGABYTE;
         self.read += count as u64;
         if self.read / MEGABYTE > before {
             let share = if self.size > 0 { (self.read as f64 / self.size as f64).min(1.0) } else { 0.0 };

@@ -105,7 +105,8 @@ impl Call {
         let subcommand = subcommands(&cli)
             .find(|subcommand| subcommand.get_name() == name)
             .with_context(|| format!("unknown tool `{name}`"))?;
-        let (mut options, mut operands) = (vec![OsString::from(name)], Vec::new());
+        let mut options = vec![OsString::from(name)];
+        let mut operands = Vec::new();
         if let Some(unknown) = given.keys().find(|key| !arguments(subcommand).any(|arg| arg.get_id() == key.as_str())) {
             let known = arguments(subcommand).map(|arg| arg.get_id().as_str()).collect::<Vec<_>>().join(", ");
             bail!("unknown argument `{unknown}` for {name}; expected one of: {known}");

@@ -60,7 +60,8 @@ impl Checkout {
 
     /// The old version of the file of an option. One that Git ignores, such as one with secrets, serves both versions.
     pub(super) fn file(&self, path: &Path) -> anyhow::Result<PathBuf> {
-        let (old, real) = (self.path(path), path.canonicalize()?);
+        let old = self.path(path);
+        let real = path.canonicalize()?;
         let is_shared = || git(&self.root, &["check-ignore", "-q", "--", &real.to_string_lossy()]).is_ok();
         ensure!(
             old.exists() || is_shared(),
@@ -76,7 +77,8 @@ impl Checkout {
         reader.current_dir(&self.root).args(["cat-file", "--batch"]).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut reader = reader.spawn()?;
         let (mut input, output) = reader.stdin.take().zip(reader.stdout.take()).context("git has no pipes")?;
-        let (mut output, mut links) = (BufReader::new(output), Vec::new());
+        let mut output = BufReader::new(output);
+        let mut links = Vec::new();
         for entry in git(&self.root, &["ls-tree", "-r", "-l", "-z", &self.commit])?.split_terminator('\0') {
             let (details, name) = entry.split_once('\t').context("unexpected output of git ls-tree")?;
             let [mode, "blob", id, size] = details.split_whitespace().collect::<Vec<_>>()[..] else { continue };

@@ -56,8 +56,10 @@ fn headline(review: &Review) -> (&'static str, String) {
     let is_worse = |drill: &&DrillName| {
         review.findings.iter().any(|finding| finding.drill == **drill && finding.effect == Effect::Worse)
     };
-    let (worse, drills) = (review.drills.iter().filter(is_worse).count(), count(review.drills.len(), "drill"));
-    let (all, others) = (review.changes.len(), review.changes.iter().filter(|reviewed| !reviewed.is_modelled).count());
+    let worse = review.drills.iter().filter(is_worse).count();
+    let drills = count(review.drills.len(), "drill");
+    let all = review.changes.len();
+    let others = review.changes.iter().filter(|reviewed| !reviewed.is_modelled).count();
     let limit =
         if others == 0 { String::new() } else { format!(" Not modelled: {others} of {}.", count(all, "change")) };
     match (review.verdict, review.mistakes.len()) {
@@ -123,7 +125,8 @@ fn result(finding: &Finding) -> String {
 
 /// The findings with an effect, by the change that is responsible. The first of each has its command.
 fn findings(review: &Review, commands: &[String], effect: Effect) -> Vec<Entry> {
-    let (mut entries, mut positions) = (Vec::<Entry>::new(), BTreeMap::new());
+    let mut entries = Vec::<Entry>::new();
+    let mut positions = BTreeMap::new();
     for (finding, command) in review.findings.iter().zip(commands).filter(|(candidate, _)| candidate.effect == effect) {
         let alone =
             if finding.confirmed_by == Some(Confirmation::Applying) { "  Confirmed by applying it alone." } else { "" };

@@ -82,7 +82,8 @@ fn side(
 }
 
 fn ensure_configuration(path: &Path) -> anyhow::Result<()> {
-    let (name, mut start) = (path.to_string_lossy(), Vec::new());
+    let name = path.to_string_lossy();
+    let mut start = Vec::new();
     if path.is_file() {
         let read = fs::File::open(path).and_then(|file| file.take(SNIFFED_BYTES).read_to_end(&mut start));
         read.with_context(|| format!("cannot read {name}"))?;

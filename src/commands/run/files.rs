@@ -52,7 +52,8 @@ pub(super) fn write(
     Finished { loaded, data, run, seconds }: &Finished,
     stop: &'static AtomicBool,
 ) -> anyhow::Result<Written> {
-    let (results, scenario) = (&run.results, loaded.scenario.written());
+    let results = &run.results;
+    let scenario = loaded.scenario.written();
     let mut folder = if run.interrupted { folder.for_unfinished()? } else { folder };
     let is_large = loaded.scenario.services.len() + loaded.scenario.components.len() > QUICK_PARTS_MAX;
     let has_report = !(args.no_report || is_large && interrupt::is_requested());

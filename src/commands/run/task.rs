@@ -33,7 +33,8 @@ pub(super) fn judge(loaded: Loaded, args: &RunArgs, console: &Console) -> anyhow
         }
         scores.push(attempt.score(&run.results));
     }
-    let (task, is_fixed) = (&attempt.task, scores.iter().all(Score::is_fixed));
+    let task = &attempt.task;
+    let is_fixed = scores.iter().all(Score::is_fixed);
     console.result(&match args.format {
         Format::Json => {
             let task = json!({ "of": task.of, "good_share": task.good.fraction(), "servers": task.servers });

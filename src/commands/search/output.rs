@@ -248,7 +248,8 @@ impl SearchReport<'_> {
     }
 
     pub(super) fn data(&self) -> Value {
-        let (outcome, analysis) = (self.outcome, &self.analysis);
+        let outcome = self.outcome;
+        let analysis = &self.analysis;
         let faults = |schedule: &[ScheduledFault]| schedule.iter().map(ScheduledFault::written).collect::<Vec<_>>();
         let step = |(at, depth, what): &(Time, usize, String)| json!({ "t_s": at.as_secs_f64(), "depth": depth, "what": what });
         let finding = |finding: &Finding| {

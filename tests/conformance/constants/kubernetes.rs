@@ -40,8 +40,9 @@ const REDUCED_BACKOFF_INITIAL: SimDuration = SimDuration::from_secs(1);
 const REDUCED_BACKOFF_MAX: SimDuration = SimDuration::from_secs(60);
 
 pub(super) fn table() -> Vec<Constant> {
-    let (node, probe, crash_loop) =
-        (LifecycleSettings::default(), ProbeSettings::default(), CrashLoopSettings::default());
+    let node = LifecycleSettings::default();
+    let probe = ProbeSettings::default();
+    let crash_loop = CrashLoopSettings::default();
     vec![
         span(&["node.monitorGracePeriod", "node.nodeMonitorGracePeriod"], node.monitor_grace_period),
         span(&["node.startupGracePeriod", "node.nodeStartupGracePeriod"], node.startup_grace_period),

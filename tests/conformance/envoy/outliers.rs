@@ -52,7 +52,8 @@ pub(crate) fn outliers(file: &str) -> Vec<Case> {
 /// Returns the number of hosts and the settings that `config` describes.
 fn configured(config: &str) -> Result<(u32, Outliers), String> {
     let config = config.replace("outlier_detection {} (all defaults)", "").replace("all defaults", "");
-    let (mut text, default) = (Settings::new(&config), Outliers::default());
+    let mut text = Settings::new(&config);
+    let default = Outliers::default();
     let hosts = text.number("hosts")?.ok_or("the number of hosts is missing")?;
     let percent: Option<f64> = text.number("max_ejection_percent")?;
     let outliers = Outliers {
@@ -117,7 +118,8 @@ fn timeline(case: &Timeline) -> Result<(), String> {
 /// Sends requests until the failing host has missed a turn and is back. Returns the seconds until that gap began, and
 /// its length.
 fn next_gap(bench: &mut Bench, hosts: u32, spacing: SimDuration, limit_s: f64) -> Result<(f64, f64), String> {
-    let (began, mut last) = (bench.now, bench.now);
+    let began = bench.now;
+    let mut last = bench.now;
     while bench.now.since(began).as_secs_f64() < limit_s {
         bench.now = bench.now + spacing;
         if fails(bench)? {

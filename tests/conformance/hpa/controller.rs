@@ -132,7 +132,9 @@ impl MetricCase {
         // An unknown metric type or a missing target must always fail.
         let never = Measure::Value(Shared { kind, signal: usize::MAX }, 1);
         let usage = PodMetric::Usage(resource);
-        let (utilization, average, value) = (self.target_utilization, self.target_average_value, self.target_value);
+        let utilization = self.target_utilization;
+        let average = self.target_average_value;
+        let value = self.target_value;
         match self.r#type.as_str() {
             "Resource" | "ContainerResource" => utilization
                 .map(|percent| Measure::Utilization(resource, percent))

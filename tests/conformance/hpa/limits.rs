@@ -55,7 +55,8 @@ fn recent(ups: &Option<Vec<EventCase>>, downs: &Option<Vec<EventCase>>) -> Recen
 
 fn rate_limit(case: RateLimit, expected: &Value) -> Result<(), String> {
     let bounds = Bounds { min: case.min_replicas.unwrap_or(1), max: case.max_replicas };
-    let (current, proposed) = (case.current_replicas, case.prenormalized_desired);
+    let current = case.current_replicas;
+    let proposed = case.prenormalized_desired;
     let (desired, reason) = match &case.behavior {
         Some(behavior) => {
             let rules = behavior_settings(behavior)?.filled(defaults().downscale_stabilization);

@@ -69,7 +69,8 @@ impl Input {
 
     fn basic(&self) -> Counts {
         let none = Amount::Count(0);
-        let (surge, unavailable) = (self.max_surge.unwrap_or(none), self.max_unavailable.unwrap_or(none));
+        let surge = self.max_surge.unwrap_or(none);
+        let unavailable = self.max_unavailable.unwrap_or(none);
         let (surge, _) = sync::fenceposts(surge, unavailable, self.replicas);
         let unavailable =
             sync::unavailable_max(self.max_surge.unwrap_or(none), self.max_unavailable.unwrap_or(none), self.replicas);

@@ -47,7 +47,8 @@ impl Input {
     }
 
     fn settings(&self) -> Result<Rolling, String> {
-        let (max_surge, max_unavailable) = (amount(&self.max_surge)?, amount(&self.max_unavailable)?);
+        let max_surge = amount(&self.max_surge)?;
+        let max_unavailable = amount(&self.max_unavailable)?;
         let pod_replacement = match self.pod_replacement_policy.as_deref() {
             Some("TerminationComplete") => PodReplacement::TerminationComplete,
             Some("TerminationStarted" | "") | None => PodReplacement::TerminationStarted,
@@ -201,7 +202,8 @@ fn progress(rule: &str, value: &Value, expected: &Value) -> Result<(), String> {
             expect(expected, "complete", status.is_complete(input.desired))
         }
         "progressing" => {
-            let (before, after): (Status, Status) = (input.before.into(), input.after.into());
+            let before: Status = input.before.into();
+            let after: Status = input.after.into();
             expect(expected, "progressing", after.is_progress(&before))
         }
         _ => {

@@ -41,7 +41,9 @@ enum Visit {
 }
 
 pub(crate) fn mm1(horizon_s: f64) -> Tally {
-    let (mut chance, mut pending, mut present) = (Chance::new(), Pending::new(), VecDeque::new());
+    let mut chance = Chance::new();
+    let mut pending = Pending::new();
+    let mut present = VecDeque::new();
     let mut tally = Tally::default();
     pending.push(0, Visit::Arrival);
     while let Some((now, event)) = pending.pop_until(nanos(horizon_s)) {
@@ -65,7 +67,8 @@ pub(crate) fn mm1(horizon_s: f64) -> Tally {
 }
 
 pub(crate) fn phold(objects: u32, horizon_s: f64) -> Tally {
-    let (mut chance, mut pending) = (Chance::new(), Pending::new());
+    let mut chance = Chance::new();
+    let mut pending = Pending::new();
     let mut visits = vec![0; objects as usize];
     let mut units = 0;
     (0..objects).for_each(|object| pending.push(0, object));
@@ -87,7 +90,8 @@ struct Ending {
 }
 
 pub(crate) fn cancel(horizon_s: f64) -> Tally {
-    let (mut chance, mut pending) = (Chance::new(), Pending::new());
+    let mut chance = Chance::new();
+    let mut pending = Pending::new();
     let mut current = vec![0; CLIENTS as usize];
     let mut tally = Tally::default();
     let mut request = |pending: &mut Pending<Ending>, now, client, request| {

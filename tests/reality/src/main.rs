@@ -141,7 +141,8 @@ fn load(system: &str, repetition: u32, plan: &Path, to: SocketAddr, patience: Pa
     let (ended, answers) = channel();
     for line in text.lines().skip(1) {
         let (at, work) = line.split_once(',').ok_or("a plan has two columns, t_us and work_us")?;
-        let (at, work): (u64, u64) = (at.parse()?, work.parse()?);
+        let at: u64 = at.parse()?;
+        let work: u64 = work.parse()?;
         let due = start + Duration::from_micros(at);
         thread::sleep(due.saturating_duration_since(Instant::now()));
         let ended = ended.clone();
@@ -207,7 +208,8 @@ fn print_row(system: &str, repetition: u32, plan: &Path, answers: &[Answer]) {
     let mean = answered.iter().sum::<f64>() / answered.len().max(1) as f64;
     let quantile = |share: f64| answered.get((share * answered.len() as f64) as usize).copied().unwrap_or_default();
     let [p50, p95, p99] = [0.5, 0.95, 0.99].map(quantile);
-    let (requests, attempts) = (answers.len(), answers.iter().map(|answer| answer.attempts).sum::<u32>());
+    let requests = answers.len();
+    let attempts = answers.iter().map(|answer| answer.attempts).sum::<u32>();
     let plan = plan.file_name().unwrap_or_default().to_string_lossy();
     println!(
         "{{ \"system\": {system:?}, \"rep\": {repetition}, \"plan\": {plan:?}, \"requests\": {requests}, \

@@ -171,7 +171,8 @@ fn requests_with_a_wrong_token_host_or_origin_are_rejected() {
     };
     assert!(host.starts_with("127.0.0.1:"));
     let save = |token: &str, named: &str, origin: &str| {
-        let (mut stream, mut response) = (TcpStream::connect(host).unwrap(), String::new());
+        let mut stream = TcpStream::connect(host).unwrap();
+        let mut response = String::new();
         let origin = if origin.is_empty() { String::new() } else { format!("Origin: http://{origin}\r\n") };
         let head = format!("POST /{token}/session HTTP/1.0\r\nHost: {named}\r\n{origin}Content-Length: 18\r\n\r\n");
         stream.write_all((head + r#"{"command":"save"}"#).as_bytes()).unwrap();
@@ -179,7 +180,8 @@ fn requests_with_a_wrong_token_host_or_origin_are_rejected() {
         assert!(response.contains("frame-ancestors 'none'"), "{response}");
         (response.contains("403 Forbidden"), scratch.0.join("shop-played-1.ron").exists())
     };
-    let (guess, rebound) = ("0".repeat(token.len()), "localhost.evil.example");
+    let guess = "0".repeat(token.len());
+    let rebound = "localhost.evil.example";
     for token in ["", &token[..31], &guess] {
         assert_eq!(save(token, host, host), (true, false), "{token}");
     }

@@ -72,9 +72,11 @@ fn a_loop_of_queries_keeps_its_spread() {
 
 /// Up to two attempts of 150 ms each. a returns 503 to 10% of them.
 fn retried(trace: &mut Traces, start: f64) {
-    let (mut at, mut is_ok) = (start, false);
+    let mut at = start;
+    let mut is_ok = false;
     for _ in 0..2 {
-        let (length, status) = (trace.log_normal(70.0, 0.5), if trace.uniform() < 0.1 { 503 } else { 200 });
+        let length = trace.log_normal(70.0, 0.5);
+        let status = if trace.uniform() < 0.1 { 503 } else { 200 };
         let end = at + length.min(150.0);
         let client = span("front", "GET", CLIENT, at, end).tag("server.address", "a");
         let client =
@@ -107,7 +109,8 @@ fn errors_belong_to_the_route_that_has_them() {
     let mut number = 0;
     let recording = traces(10, 60, |trace, start| {
         number += 1;
-        let (route, end) = (["GET /flaky", "GET /solid"][number % 2], start + trace.about(20.0));
+        let route = ["GET /flaky", "GET /solid"][number % 2];
+        let end = start + trace.about(20.0);
         trace.route(route, start, end, if number % 10 == 0 { 500 } else { 200 });
     });
     let calibrated = calibrate(EMPTY, &[&recording]);

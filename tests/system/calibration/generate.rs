@@ -100,7 +100,9 @@ impl Traces {
         let Span { service, name, kind, period, parent, tags, is_error } = span;
         let (id, parent) = if parent == 0 { (ROOT, String::new()) } else { (self.draw(), format!("{parent:016x}")) };
         let [start, end] = [period.0, period.1].map(|time| EPOCH * 1_000_000_000 + (time * 1e6) as u64);
-        let ((high, low), tags, code) = (self.id, tags.join(","), 2 * u8::from(is_error));
+        let (high, low) = self.id;
+        let tags = tags.join(",");
+        let code = 2 * u8::from(is_error);
         writeln!(
             self.text,
             "{{\"resourceSpans\":[{{\"resource\":{{\"attributes\":[{{\"key\":\"service.name\",\"value\":\

@@ -98,7 +98,8 @@ fn envoy_reports_milliseconds() {
 #[test]
 fn a_native_histogram_gives_the_latency() {
     let sample = |at: u64| {
-        let (count, sum) = ((100 * (600 + at)).to_string(), (2 * (600 + at)).to_string());
+        let count = (100 * (600 + at)).to_string();
+        let sum = (2 * (600 + at)).to_string();
         json!([EPOCH + at, { "count": count, "sum": sum, "buckets": [[0, "0.015625", "0.03125", count]] }])
     };
     let metric = json!({ "__name__": "http_request_duration_seconds", "job": "shop" });

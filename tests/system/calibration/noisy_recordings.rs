@@ -46,7 +46,8 @@ fn a_request_that_gets_no_server_or_no_response_fails_at_its_backend() {
     assert_eq!(calibrated.services(), ["in"]);
     near(calibrated.run(10).error_rate(), 0.1, 0.15);
     let alb = log(1, 60, |_, time| {
-        let (end, start) = (format!("2026-01-05T{}Z", time.replacen(":00:", ":01:", 1)), format!("2026-01-05T{time}Z"));
+        let end = format!("2026-01-05T{}Z", time.replacen(":00:", ":01:", 1));
+        let start = format!("2026-01-05T{time}Z");
         let rest = format!(r#""curl" - - - "-" "-" "-" 0 {start}"#);
         format!(r#"http {end} app/lb/1 192.0.2.1:4 10.0.0.1:80 -1 -1 -1 504 - 9 9 "GET / HTTP/1.1" {rest}"#)
     });
@@ -73,7 +74,8 @@ fn a_log_of_iis_is_read() {
 #[test]
 fn a_very_low_rate_is_simulated_for_long_enough() {
     let line = |number: u32| {
-        let (day, time) = (format!("[{:02}/Jan", 1 + number / 24), format!("{:02}:00:00", number % 24));
+        let day = format!("[{:02}/Jan", 1 + number / 24);
+        let time = format!("{:02}:00:00", number % 24);
         combined(&time, "GET /", if number.is_multiple_of(10) { 500 } else { 200 }, "0.020\n").replace("[05/Jan", &day)
     };
     let result = calibrate(EMPTY, &[&(0..480).map(line).collect::<String>()]).result;

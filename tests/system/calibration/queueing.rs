@@ -11,7 +11,8 @@ fn front(settings: &str) -> String {
 
 #[test]
 fn a_single_thread_that_queues_inside_its_spans_keeps_its_latency_and_its_limit() {
-    let (mut thread, mut latencies) = (Servers(vec![0.0]), Vec::new());
+    let mut thread = Servers(vec![0.0]);
+    let mut latencies = Vec::new();
     let recording = traces(40, 120, |trace, start| {
         let (_, end) = thread.serve(start, trace.about(15.0));
         latencies.push(end - start);
@@ -31,12 +32,13 @@ fn a_single_thread_that_queues_inside_its_spans_keeps_its_latency_and_its_limit(
 #[test]
 fn threads_that_share_a_core_get_no_lock() {
     // The start, the remaining work and the trace of each request in progress.
-    let (mut running, mut now) = (Vec::<(f64, f64, (u64, u64))>::new(), 0.0);
+    let mut running = Vec::<(f64, f64, (u64, u64))>::new();
+    let mut now = 0.0;
     let recording = traces(30, 120, |trace: &mut Traces, start| {
         let id = trace.id;
         while now < start {
-            let (count, least) =
-                (running.len() as f64, running.iter().map(|request| request.1).fold(f64::MAX, f64::min));
+            let count = running.len() as f64;
+            let least = running.iter().map(|request| request.1).fold(f64::MAX, f64::min);
             let step = if running.is_empty() { start - now } else { (least * count).min(start - now) };
             now += step.max(1e-9);
             running.iter_mut().for_each(|request| request.1 -= step / count);
@@ -65,7 +67,8 @@ fn a_slight_slowdown_under_overlap_is_not_a_lock() {
 #[test]
 fn a_queue_that_the_scenario_lacks_prevents_a_match() {
     let recording = traces(10, 60, |trace, start| {
-        let (gap, length) = (1.0 - 40.0 * libm::log(trace.uniform()), trace.about(80.0));
+        let gap = 1.0 - 40.0 * libm::log(trace.uniform());
+        let length = trace.about(80.0);
         let end = trace.delayed_call("a", start, gap, length);
         trace.root(start, end);
     });

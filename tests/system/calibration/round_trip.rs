@@ -58,7 +58,9 @@ const GUESSED: &str = r#"Scenario(
 /// The access log, the traces of a tenth of the requests, and the metrics.
 static EXPORTS: LazyLock<[String; 3]> = LazyLock::new(|| {
     let loaded = load(&Source::new("known.ron", KNOWN), &[]);
-    let (scenario, inputs, stop) = (&loaded.scenario, &loaded.inputs, AtomicBool::new(false));
+    let scenario = &loaded.scenario;
+    let inputs = &loaded.inputs;
+    let stop = AtomicBool::new(false);
     let requests = observe(scenario, inputs, AccessLogObserver::new(scenario), &stop).unwrap().finish();
     let spans = observe(scenario, inputs, Spans::new(scenario, 10), &stop).unwrap().finish();
     let counters = observe(scenario, inputs, Count::new(scenario), &stop).unwrap().finish(scenario);

@@ -64,7 +64,8 @@ fn a_query_that_two_libraries_trace_counts_once() {
 #[test]
 fn a_client_span_with_only_a_url_is_a_call() {
     let recording = traces(10, 60, |trace, start| {
-        let (middle, end) = (start + trace.about(100.0), start + 200.0);
+        let middle = start + trace.about(100.0);
+        let end = start + 200.0;
         trace.add(span("front", "GET", CLIENT, start, middle).tag("http.url", "http://a:8000/item"));
         trace.add(span("front", "GET", CLIENT, middle, end).tag("url.full", "https://b/item?id=1"));
         trace.root(start, end);

@@ -74,7 +74,8 @@ fn bottleneck(run: &CalibratedRun) -> String {
 fn misses(source: &Source, system: &Value, measured: &Value) -> BTreeMap<String, String> {
     let mut misses = BTreeMap::new();
     for period in system["periods"].as_array().unwrap() {
-        let (name, number) = (period["name"].as_str().unwrap(), |key: &str| period[key].as_f64().unwrap());
+        let name = period["name"].as_str().unwrap();
+        let number = |key: &str| period[key].as_f64().unwrap();
         let Some(real) = measured.get(name) else { continue };
         let overrides: Vec<&str> = strings(&period["set"]).chain([REPLICATIONS]).collect();
         let run = CalibratedRun::new(source, number("rate"), number("seconds"), &overrides);
@@ -97,7 +98,8 @@ fn misses(source: &Source, system: &Value, measured: &Value) -> BTreeMap<String,
 #[test]
 fn baseline_recordings_predict_the_measured_incidents() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/reality/systems");
-    let (mut replayed, mut differences) = (0, Vec::new());
+    let mut replayed = 0;
+    let mut differences = Vec::new();
     for folder in fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()) {
         let has_bad_days = |measured: &Value| measured.as_object().unwrap().len() > 1;
         let Some(measured) = read(folder.join("measured.json")).filter(has_bad_days) else { continue };

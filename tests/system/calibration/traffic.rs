@@ -78,7 +78,8 @@ fn an_unknown_sampling_ratio_is_reported() {
 fn a_sample_that_favours_errors_or_slow_requests_is_reported() {
     // Of all requests, 1% fail and 1% are slow.
     let requests = log(50, 60, |number, time| {
-        let (status, seconds) = (if number % 100 == 0 { 500 } else { 200 }, if number % 100 == 1 { 0.5 } else { 0.02 });
+        let status = if number % 100 == 0 { 500 } else { 200 };
+        let seconds = if number % 100 == 1 { 0.5 } else { 0.02 };
         combined(time, "GET /page", status, &format!("{seconds:.3}"))
     });
     for (status, length) in [(500, 18.0), (200, 498.0)] {

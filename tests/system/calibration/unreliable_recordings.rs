@@ -27,7 +27,8 @@ fn erratic() -> Vec<serde_json::Value> {
 
 #[test]
 fn an_erratic_counter_does_not_replace_a_log() {
-    let (metrics, requests) = (reply(&[erratic()]), log(50, 120, |_, time| combined(time, "GET /page", 200, "")));
+    let metrics = reply(&[erratic()]);
+    let requests = log(50, 120, |_, time| combined(time, "GET /page", 200, ""));
     let recording = traces(5, 120, |trace, start| trace.root(start, start + 17.0));
     near(calibrate(EMPTY, &[&requests, &recording, &metrics]).rate(), 50.0, 0.02);
     assert_doubt(EMPTY, &[&recording, &metrics], "the request counters cannot be used");
@@ -107,7 +108,8 @@ fn a_busy_route_that_is_never_simulated_is_a_mismatch() {
 fn a_load_balancers_redirects_are_not_its_targets_latency() {
     let alb = log(10, 60, |number, time| {
         let outcome = if number % 5 < 3 { "- -1 -1 -1 301 -" } else { "10.0.0.1:80 0.000 0.100 0.000 200 200" };
-        let (time, request) = (format!("2026-01-05T{time}Z"), r#""GET / HTTP/1.1" "curl" - - - "-" "-" "-" 0"#);
+        let time = format!("2026-01-05T{time}Z");
+        let request = r#""GET / HTTP/1.1" "curl" - - - "-" "-" "-" 0"#;
         format!("http {time} app/lb/1 192.0.2.1:4 {outcome} 9 9 {request} {time}")
     });
     let calibrated = calibrate(EMPTY, &[&alb]);

@@ -298,7 +298,8 @@ fn causes_among_many_faults_are_found_within_the_budget() {
     let mut list: Vec<String> = (0..60).map(|index| fault(&index.to_string(), "Slow(2.0)", "mail", 120)).collect();
     list.extend([fault("a", "Errors(\"100%\")", "store", 120), fault("b", "ExpiredCertificate", "shop", 121)]);
     let loaded = shop(&faults(&list));
-    let (mut results, counter) = (simulate(&loaded), Counter::up_to(RUNS_MAX));
+    let mut results = simulate(&loaded);
+    let counter = Counter::up_to(RUNS_MAX);
     assert!(confirm(&loaded.scenario, &loaded.inputs, &mut results, &counter, &counter.stop));
     assert_causes(&results, Status::Either, &["fault a", "fault b"], "more, individually");
 }
@@ -326,7 +327,8 @@ fn an_interruption_leaves_the_inferred_triggers() {
     let loaded = shop(&faults(&[fault("a", "Errors(\"50%\")", "store", 60)]));
     let inferred = simulate(&loaded);
     for limit in [0, 1, 2] {
-        let (mut results, counter) = (inferred.clone(), Counter::up_to(limit));
+        let mut results = inferred.clone();
+        let counter = Counter::up_to(limit);
         assert!(!confirm(&loaded.scenario, &loaded.inputs, &mut results, &counter, &counter.stop), "{limit}");
         assert_eq!(results.triggers(), inferred.triggers());
     }
@@ -381,7 +383,8 @@ fn decoy(case: &Case) -> String {
 fn the_decoy_of_a_generated_system_is_never_confirmed() {
     let is_blamed = |seed: &u64| {
         let case = Case::generate(*seed);
-        let (decoy, all) = (decoy(&case), confirmed(&case.load(&case.harmed)).triggers());
+        let decoy = decoy(&case);
+        let all = confirmed(&case.load(&case.harmed)).triggers();
         eprintln!("seed {seed}: {}: {:?}", case.change, all.iter().map(|found| found.status).collect::<Vec<_>>());
         let blames = |found: &&Attribution| found.blamed().any(|event| event.path == decoy);
         all.iter().find(blames).inspect(|found| eprintln!("{found:?}")).is_some()

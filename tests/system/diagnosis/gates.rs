@@ -141,7 +141,8 @@ fn harm_that_an_earlier_release_did_not_record_is_not_zero() {
     let outage = r#"faults=[(what: Errors("100%"), when: At("10s"), lasts: "5s")]"#;
     for format in 1..=3 {
         let folder = format!("{}/tests/fixtures/format-{format}", env!("CARGO_MANIFEST_DIR"));
-        let (recorded, file) = (format!("{folder}/run"), format!("{folder}/../inputs/shop.ron"));
+        let recorded = format!("{folder}/run");
+        let file = format!("{folder}/../inputs/shop.ron");
         let loaded = gameday_analysis::load(&file, &[outage.to_owned()]).unwrap();
         assert!(gate(&scratch, &[&recorded, &file])["harm"].is_null(), "format {format}");
         let (_, output) = scratch.code_and_output(&["compare", &recorded, &file]);

@@ -81,7 +81,8 @@ fn an_incident_at_low_traffic_has_the_period_of_its_failures() {
     let results = run("primary-crash", &[]);
     assert!(results.troubles.iter().any(|incident| incident.subject == "exports"));
     for incident in results.troubles.iter().filter(|incident| incident.kind == "workload") {
-        let (from, to) = (incident.from_s.unwrap(), incident.to_s.unwrap());
+        let from = incident.from_s.unwrap();
+        let to = incident.to_s.unwrap();
         assert!((180.0..=186.0).contains(&from) && (204.0..=214.0).contains(&to), "{incident:?}");
     }
 }

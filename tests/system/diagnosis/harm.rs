@@ -188,7 +188,9 @@ fn a_rollout_is_blocked_only_if_it_makes_no_progress() {
         let rollout = "rollout: Rolling(max_surge: 1, max_unavailable: 0)";
         format!(r#"releases=[(service: "db", when: At("1min"), {rollout}, version: (name: "v2", {version}))]"#)
     };
-    let (base, crashing, healthy) = (["actions=[]", "duration=6min"], release(r#"crash_after: "5s""#), release(""));
+    let base = ["actions=[]", "duration=6min"];
+    let crashing = release(r#"crash_after: "5s""#);
+    let healthy = release("");
     let blocked = incident("blocked-drain", &[base[0], base[1], &crashing], Harm::BlockedRollout);
     assert_eq!((blocked.subject.as_str(), blocked.from_s, blocked.to_s), ("db v2", Some(60.0), None));
     assert_root(&blocked, "db", "keep restarting");

@@ -31,7 +31,8 @@ impl Queue {
         let waits = blocked / (1.0 - self.load * (1.0 - blocked));
         let drain = f64::from(self.workers) * SERVICE_RATE - self.rate();
         let tail = |t: f64| {
-            let (service, wait) = ((-SERVICE_RATE * t).exp(), (-drain * t).exp());
+            let service = (-SERVICE_RATE * t).exp();
+            let wait = (-drain * t).exp();
             (1.0 - waits) * service + waits * (SERVICE_RATE * wait - drain * service) / (SERVICE_RATE - drain)
         };
         let quantile = |q: f64| {

@@ -21,7 +21,8 @@ struct Search {
 
 impl Search {
     fn new(test: &str, name: &str, arguments: &[&str]) -> Search {
-        let (scratch, file) = (Scratch::new(&format!("search-{test}"), "unused", ""), path(&format!("{name}.ron")));
+        let scratch = Scratch::new(&format!("search-{test}"), "unused", "");
+        let file = path(&format!("{name}.ron"));
         let (code, text) = scratch.code_and_output(&[&["search", &file, "--out", "out"], arguments].concat());
         assert_ne!(code, 3, "{text}");
         let data = serde_json::from_str(&scratch.read("out/search.json")).unwrap();

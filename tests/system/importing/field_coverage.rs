@@ -73,7 +73,8 @@ fn changing_or_adding_one_field_changes_the_scenario_or_the_omissions() {
             for choice in 0..picks.len() {
                 picks[choice] ^= true;
                 if outcome(&template.import(&picks)) == before {
-                    let (line, both) = (template.line_of(choice), template.choices[choice].1);
+                    let line = template.line_of(choice);
+                    let both = template.choices[choice].1;
                     silent.push(format!("{}:{line}: {both:?} in round {round}", template.name));
                 }
                 picks[choice] ^= true;

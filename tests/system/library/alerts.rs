@@ -36,7 +36,8 @@ fn pyrra_burn_rate_rules_page_later_than_the_workbook_rules() {
         pages.sort_by(|a, b| a.0.total_cmp(&b.0));
         pages.into_iter().map(|(_, after)| after).collect::<Vec<_>>()
     };
-    let (workbook, pyrra) = (page_delays(&[]), page_delays(&["monitoring.slos.shop.alerts=Pyrra"]));
+    let workbook = page_delays(&[]);
+    let pyrra = page_delays(&["monitoring.slos.shop.alerts=Pyrra"]);
     assert_eq!(workbook, [60.0, 360.0, 660.0]);
     assert!(pyrra.iter().zip(&workbook).all(|(late, soon)| *late > 2.0 * soon), "{pyrra:?}");
 }

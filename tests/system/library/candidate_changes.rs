@@ -113,10 +113,12 @@ fn shortfall(&(name, broken, metric, fix, set): &KnownFix) -> Option<String> {
     if !candidates.iter().any(|candidate| format!("{}={}", candidate.path, candidate.value) == set) {
         return Some(format!("{name}: {set} is not offered"));
     }
-    let (with_fix, with_candidate) = ([broken, &[fix]].concat(), [broken, &[set]].concat());
+    let with_fix = [broken, &[fix]].concat();
+    let with_candidate = [broken, &[set]].concat();
     let (subject, metric) = metric.split_once('.').expect("whose, and what");
     let run = |overrides: &[&str]| value(&support::run(name, overrides), subject, metric);
-    let (before, after) = (run(broken), run(&with_candidate));
+    let before = run(broken);
+    let after = run(&with_candidate);
     let is_the_fix = support::load(name, &with_fix).scenario == support::load(name, &with_candidate).scenario;
     let fixed = if is_the_fix { after } else { run(&with_fix) };
     let more_is_better = matches!(metric, "good_share" | "traced_of_failed");

@@ -164,7 +164,8 @@ fn a_primary_that_cannot_renew_its_lease_steps_down_before_there_is_another() {
     let run = |experiment: &[&str]| support::run("primary-failover", experiment);
     let cut_off = r#"faults[0]=(what: Partition, from: (service: "database", pod: 0), target: (component: "consensus"), when: At("2min"), lasts: "2min")"#;
     let results = run(&[cut_off]);
-    let (down, elected) = (journal_entries(&results, "stepped down"), journal_entries(&results, "elected"));
+    let down = journal_entries(&results, "stepped down");
+    let elected = journal_entries(&results, "elected");
     assert_eq!((down.len(), down[0].0.as_str(), elected[1].0.as_str()), (1, "database-0", "database-1"));
     assert_between(down[0].1, 130.0, 140.0);
     assert_between(elected[1].1 - down[0].1, 10.0, 10.1);

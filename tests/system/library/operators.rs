@@ -27,7 +27,8 @@ fn a_slower_operator_response_fails_more_requests() {
     assert_eq!([at(&ready, 610.0), at(&ready, 660.0), at(&ready, 1_830.0)], [20.0, 150.0, 20.0]);
     let journal = rows(&results, "journal");
     let when = |what: &str| journal.iter().find(|row| row[1] == what).map(|row| row[0].parse::<f64>().expect("a time"));
-    let (broken, acted) = (when("broken").expect("a check breaks"), when("action").expect("somebody acts"));
+    let broken = when("broken").expect("a check breaks");
+    let acted = when("action").expect("somebody acts");
     assert_eq!(acted - broken, 300.0);
 
     let minute = failed(&run(&["actions[0].takes=1min"]));
@@ -58,7 +59,8 @@ fn a_running_system_applies_new_settings() {
 
     // With a queue size of zero, no request waits, whether the setting is applied at once or in stages.
     let waiting = |results: &Results, from, to| mean_between(&points(results, "queue", "shop", "waiting"), from, to);
-    let (before, [from, to]) = (waiting(&run(&[]), 430.0, 600.0), [430.0, 600.0]);
+    let before = waiting(&run(&[]), 430.0, 600.0);
+    let [from, to] = [430.0, 600.0];
     let none = run_with_action(r#"Set(values: ["services.shop.queue=0"])"#, "");
     assert!(before > 100.0 && waiting(&none, from, to) < 1.0);
     let staged = run_with_action(r#"Set(values: ["services.shop.queue=0"], stages: ["50%"], every: "2min")"#, "");
@@ -71,7 +73,8 @@ fn a_running_system_applies_new_settings() {
     // Without retries, each request makes one attempt.
     let attempts = |results: &Results| value(results, "shop", "attempts");
     let set = |more: &str| format!(r#"Set(values: ["workloads.crowd.policies[0].attempts=1"]{more})"#);
-    let (thrice, once) = (attempts(&run(&[])), attempts(&run_with_action(&set(""), "")));
+    let thrice = attempts(&run(&[]));
+    let once = attempts(&run_with_action(&set(""), ""));
     let half = attempts(&run_with_action(&set(r#", stages: ["50%"], every: "1h""#), ""));
     assert!(thrice > 1.2 * once);
     assert_between((half - once) / (thrice - once), 0.4, 0.6);

@@ -104,7 +104,8 @@ fn a_breaking_migration_makes_a_rollback_fail_requests() {
 fn canary_analysis_detects_a_bad_release_before_the_on_call_operator() {
     let run = |more: &[&str]| support::run("friday-deploy", more);
     let canary = r#"services.shop.rollout=Canary(steps: [SetWeight(10), Analysis(checks: [ErrorRate(max: "2%")], interval: "2min", count: 2)])"#;
-    let (rolling, canary) = (run(&[]), run(&[canary]));
+    let rolling = run(&[]);
+    let canary = run(&[canary]);
     // The defect is found after 45 minutes, and then returns, because another pipeline run already contained it.
     assert_between(value(&rolling, "shop", "harmed"), 8_000.0, 12_000.0);
     assert_between(value(&rolling, "shop", "restore"), 45.0 * 60.0, 60.0 * 60.0);

@@ -113,7 +113,8 @@ fn the_plotted_replication_shows_the_described_retry_storm() {
         let points = points(&support::run(name, &["replications=1"]), "traffic", "clients", "ok");
         (mean_between(&points, 5.0, 20.0), mean_between(&points, 50.0, 80.0))
     };
-    let ((before, after), (calm, recovered)) = (served("retry-storm"), served("retry-storm-survives"));
+    let (before, after) = served("retry-storm");
+    let (calm, recovered) = served("retry-storm-survives");
     assert_between(before, 36.0, 44.0);
     assert_eq!((before, after), (calm, 0.0));
     assert_between(recovered, 37.0, 46.0);

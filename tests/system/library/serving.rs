@@ -33,7 +33,8 @@ fn a_popular_prompt_overloads_the_server_that_caches_it() {
         let results = support::run("cache-aware-hotspot", &[&format!("services.chat.balancer={balancer}")]);
         (value(&results, "fans", "latency.p50"), value(&results, "llama", "cached_tokens"))
     };
-    let (usual, anywhere) = (run("CacheAware()"), run("LeastConnections"));
+    let usual = run("CacheAware()");
+    let anywhere = run("LeastConnections");
     let sooner = run("CacheAware(balance_abs_threshold: 8)");
     assert!(usual.0 > 1.5 * anywhere.0, "{usual:?} and {anywhere:?}");
     assert!(sooner.0 < anywhere.0 && sooner.1 > 1.2 * anywhere.1, "{sooner:?} and {anywhere:?}");

@@ -85,11 +85,13 @@ fn contradictory_limits_are_reported() {
 
 /// Sends a request per millisecond for 4 s to two replicas, and counts those that reach the failing one.
 fn requests_to_failing_replica(merge_window: Option<SimDuration>) -> u32 {
-    let (interval, ejection) = (SimDuration::from_millis(100), SimDuration::from_secs(2));
+    let interval = SimDuration::from_millis(100);
+    let ejection = SimDuration::from_secs(2);
     let outliers = Outliers { interval, ejection, share_max: Ratio::new(0.5), merge_window, ..Outliers::default() };
     let mut pool = Pool::new(RoundRobin::default().build(&BuildContext::default()), None).with_outliers(Some(outliers));
     (0..2).for_each(|identity| _ = pool.add(1, Place::default(), identity));
-    let (mut rng, mut failed) = (RequestRng::new(1), 0);
+    let mut rng = RequestRng::new(1);
+    let mut failed = 0;
     for millis in 0..4_000 {
         let now = Time::ZERO + SimDuration::from_millis(millis);
         let picked = pool.pick(now, &mut Choice::new(0, RegionId(0), &[], &mut rng)).expect("one replica is healthy");
@@ -111,7 +113,8 @@ fn the_merge_window_delays_an_ejection_that_follows_a_return() {
 
 #[test]
 fn hbase_splits_at_the_maximum_size_beyond_100_regions() {
-    let (split, max_size) = (Split::IncreasingToUpperBound { flush_size: Bytes::new(1) }, Bytes::new(1 << 30));
+    let split = Split::IncreasingToUpperBound { flush_size: Bytes::new(1) };
+    let max_size = Bytes::new(1 << 30);
     assert_eq!(split.threshold(max_size, 100), Some(Bytes::new(2_000_000)));
     assert_eq!(split.threshold(max_size, 101), Some(max_size));
 }

@@ -56,7 +56,8 @@ fn a_manual_rollback_is_undone_and_a_committed_one_is_not() {
         let rollback = format!(r#"actions=[(do: Release("shop v1"), when: At("4min"), via: {via})]"#);
         run(&[r#"services.shop.gitops.self_heal=Every("5min")"#, V2, &rollback])
     };
-    let (direct, committed) = (with("Direct"), with("Commit"));
+    let direct = with("Direct");
+    let committed = with("Commit");
     assert_eq!((reverts(&direct), reverts(&committed).len()), (vec!["300 version".to_owned()], 0));
     // At 10 failures per second, v2 serves for about eleven minutes or for three.
     assert!((6_000.0..7_200.0).contains(&failed(&direct)), "{}", failed(&direct));
@@ -120,7 +121,8 @@ fn a_release_that_the_controller_cannot_apply_is_blocked() {
         let commit = r#", (do: Release("shop v2"), when: At("2min"), via: Commit)]"#;
         action("5s", via).replace(']', commit)
     };
-    let (unscheduled, raft) = ("releases[0].when=None", "cluster.control_plane=Raft(members: 3)");
+    let unscheduled = "releases[0].when=None";
+    let raft = "cluster.control_plane=Raft(members: 3)";
     assert_eq!(root(&[unscheduled, &by_operator("Suspend")]), Some((Some(180.0), "gitops suspended".to_owned())));
     assert_eq!(root(&[unscheduled, &by_operator("Commit"), raft, lost]), behind);
 

@@ -117,7 +117,8 @@ fn the_called_port_decides_the_protocol() {
 fn the_mesh_membership_of_the_caller_decides_the_layer() {
     let namespace =
         "---\n{ apiVersion: v1, kind: Namespace, metadata: { name: a, labels: { istio-injection: enabled } } }\n";
-    let (opted_out, rule) = (INJECTED.replace("true", "false"), rule(""));
+    let opted_out = INJECTED.replace("true", "false");
+    let rule = rule("");
     for (metadata, more, layer, is_guessed) in [
         ("annotations: { linkerd.io/inject: enabled }", "", BalancingLayer::L7, false),
         ("", namespace, BalancingLayer::L7, false),
@@ -170,7 +171,8 @@ fn a_destination_rule_is_imported_or_reported() {
         outlierDetection: { consecutiveGatewayErrors: 3, baseEjectionTime: 10m, minHealthPercent: 30 }",
     );
     let text = manifests(&[&web(INJECTED), &api(&format!("sessionAffinity: ClientIP, {GRPC}")), &rule]);
-    let (scenario, seconds) = (load(&text, &[]).scenario, SimDuration::from_secs);
+    let scenario = load(&text, &[]).scenario;
+    let seconds = SimDuration::from_secs;
     let client = scenario.services["web"].upstreams["api"];
     assert_eq!((client.connect_timeout, client.idle_timeout), (Some(seconds(1)), Some(seconds(30))));
     let outliers = scenario.services["api"].outliers.as_ref().unwrap();
@@ -195,7 +197,8 @@ fn nginx_keeps_its_connection_settings() {
           server {{ location / {{ proxy_pass http://api; proxy_connect_timeout 2s; {reuse} }} }} }}"
     );
     let nginx = |conf: &str| import(&[("nginx.conf", conf)]);
-    let (text, seconds) = (nginx(&conf), SimDuration::from_secs);
+    let text = nginx(&conf);
+    let seconds = SimDuration::from_secs;
     let client = upstream(&text, "nginx").unwrap();
     assert_eq!((client.balancing, client.keepalive, client.max_requests), (BalancingLayer::L7, Some(64), Some(1_000)));
     assert_eq!((client.idle_timeout, client.connect_timeout), (Some(seconds(30)), Some(seconds(2))));

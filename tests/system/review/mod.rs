@@ -219,7 +219,8 @@ fn replicas_that_are_no_longer_restarted_are_a_regression() {
 
 #[test]
 fn a_renamed_service_is_compared_with_its_predecessor() {
-    let (scratch, renamed) = (scratch(), SHOP.replace("orders", "sales"));
+    let scratch = scratch();
+    let renamed = SHOP.replace("orders", "sales");
     let (code, found) = review(&scratch, SHOP, &edited(&renamed, "replicas: 3", "replicas: 1"), "");
     let blamed = &found["changes"][found["findings"][0]["changes"][0].as_u64().unwrap() as usize];
     assert_eq!((code, &blamed["field"], &blamed["line"]), (4, &"spec.replicas".into(), &44.into()), "{found:#}");
@@ -298,7 +299,8 @@ const COMPOSE: &str = r#"services:
 
 #[test]
 fn a_renamed_compose_service_is_compared_field_by_field() {
-    let (scratch, renamed) = (scratch(), edited(COMPOSE, "  web:", "  site:"));
+    let scratch = scratch();
+    let renamed = edited(COMPOSE, "  web:", "  site:");
     assert_eq!(review(&scratch, COMPOSE, &renamed, "").1["verdict"], "no_regression");
     let (code, found) = review(&scratch, COMPOSE, &edited(&renamed, "    restart: always\n", ""), "");
     let blamed = &found["changes"][found["findings"][0]["changes"][0].as_u64().unwrap() as usize];

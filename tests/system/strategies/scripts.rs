@@ -29,7 +29,8 @@ fn a_script_that_restates_an_autoscaler_makes_the_same_decisions() {
     let scratch = scratch();
     scratch.write("rule.rhai", THRESHOLD);
     let run = |autoscaler: &str| web(&scratch).set("services.web.autoscaler", autoscaler).run().unwrap();
-    let (scripted, built_in) = (run(SCRIPTED), run(r#"Threshold(min: 2, max: 9, step: Pods(2), cooldown_in: "30s")"#));
+    let scripted = run(SCRIPTED);
+    let built_in = run(r#"Threshold(min: 2, max: 9, step: Pods(2), cooldown_in: "30s")"#);
     assert_eq!(scripted.snapshot(), built_in.snapshot());
     assert!(value(&scripted, "web.scaled.out") >= 2.0 && value(&scripted, "web.scaled.in") >= 2.0, "{scripted}");
 }
@@ -176,7 +177,8 @@ fn a_scripted_balancer_sees_the_calls_in_flight() {
         |balancer: &str| value(&busy.clone().set("services.web.balancer", balancer).run().unwrap(), "latency.mean");
     let scripted =
         mean(r#"Script(code: "let a = sample(); let b = sample(a); if in_flight(b) < in_flight(a) { b } else { a }")"#);
-    let (built_in, random) = (mean("PowerOfChoices"), mean("Random"));
+    let built_in = mean("PowerOfChoices");
+    let random = mean("Random");
     assert!((scripted / built_in - 1.0).abs() < 0.1 && scripted < 0.7 * random, "{scripted} {built_in} {random}");
     let error = busy.set("services.web.balancer", r#"Script(code: "7")"#).run().unwrap_err();
     assert!(error.to_string().contains("must be a replica from sample() or candidates(), found 7"), "{error}");

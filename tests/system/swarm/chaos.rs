@@ -239,8 +239,8 @@ impl Cluster {
         let messages = matches!(scope, FaultScope::Messages | FaultScope::Calls);
         let earlier = number.checked_sub(1).map(|last| format!("f{last}"));
         if !self.released.is_empty() && self.generator.rng.chance(0.2) {
-            let (release, phase) =
-                (self.pick_release(), self.pick(&["Progressing", "Paused", "Promoted", "RolledBack"]));
+            let release = self.pick_release();
+            let phase = self.pick(&["Progressing", "Paused", "Promoted", "RolledBack"]);
             let fact = match self.below(2) {
                 0 => format!("Share(\"{release}\", \"{}\")", self.pick(&["1%", "50%", "100%"])),
                 _ => format!("Phase(\"{release}\", {phase})"),

@@ -55,7 +55,9 @@ impl Cluster {
         generator.components &= guarantee == Guarantee::None;
         generator.maybe_add_database();
         let mut has = |chance| generator.rng.chance(chance) && guarantee == Guarantee::None;
-        let (autoscalers, probes, memory) = (has(0.7), has(0.6), has(0.3));
+        let autoscalers = has(0.7);
+        let probes = has(0.6);
+        let memory = has(0.3);
         let slow_starts = generator.rng.chance(0.6);
         let nodes = generator.rng.chance(0.5);
         let (uniform, released, deployed, changes) = Default::default();
@@ -158,7 +160,8 @@ impl Cluster {
             return "\"p0\": (count: 30, cpu: \"8\", memory: \"64GiB\", scale: (min: 20, max: 60), provision: \"10s\"), ".to_owned();
         }
         let pool = |this: &mut Cluster, index: usize| {
-            let (count, cpu) = (this.below(5) + usize::from(index == 0), this.pick(&["4", "8", "16"]));
+            let count = this.below(5) + usize::from(index == 0);
+            let cpu = this.pick(&["4", "8", "16"]);
             let pods = this.maybe(0.2, |this| format!("pods: {}, ", 1 + this.below(4)));
             let scale = this.maybe(0.6, |this| {
                 let capacity = this.maybe(0.3, |this| format!("capacity: {}, ", (count + this.below(4)).max(2)));
@@ -227,8 +230,10 @@ impl Cluster {
         match self.below(if self.guarantee == Guarantee::RespectsBudgets { 2 } else { 3 }) {
             0 => format!("replicas: {}, autoscaler: {}", 1 + self.below(8), self.autoscaler()),
             1 => {
-                let (first, second) = (self.autoscaler(), self.autoscaler());
-                let (few, many) = (1 + self.below(2), 1 + self.below(4));
+                let first = self.autoscaler();
+                let second = self.autoscaler();
+                let few = 1 + self.below(2);
+                let many = 1 + self.below(4);
                 format!(
                     "groups: [(replicas: {few}, speed: 0.5, autoscaler: {first}), (replicas: {many}, weight: 3, autoscaler: {second})]"
                 )
@@ -257,7 +262,8 @@ impl Cluster {
             return "None".to_owned();
         }
         let period = self.pick(&["5s", "15s", "40s"]);
-        let (min, max) = (1 + self.below(3), 3 + self.below(12));
+        let min = 1 + self.below(3);
+        let max = 3 + self.below(12);
         let hpa = format!(
             "max: {max}, sync_period: \"{period}\", downscale_stabilization: \"30s\", cpu_initialization: \"20s\""
         );
@@ -398,7 +404,8 @@ impl Cluster {
         let release = |this: &mut Cluster, number: usize| {
             let index = this.below(this.uniform.len());
             let service = this.uniform[index];
-            let (rollout, version) = (this.rollout(this.generator.hosts_database(service)), this.version());
+            let rollout = this.rollout(this.generator.hosts_database(service));
+            let version = this.version();
             // Names of migrations start with `m`, so that pipelines do not repeat them.
             let kind = if version.starts_with("migration") { "m" } else { "n" };
             let name = format!("s{service} {kind}{number}");

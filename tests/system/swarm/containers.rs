@@ -63,7 +63,9 @@ pub(super) fn extend(seed: u64, text: &str) -> String {
     assert!(!pods.is_empty(), "the generator writes a pod template for each service");
     for index in 0..4 {
         edit(&mut text, &mut |rng, text| {
-            let (what, service, at) = (pick(rng, FAULTS), pick(rng, &["s0", "s1"]), (rng.unit() * 90.0) as u32);
+            let what = pick(rng, FAULTS);
+            let service = pick(rng, &["s0", "s1"]);
+            let at = (rng.unit() * 90.0) as u32;
             let target = format!(r#"(service: "{service}", container: "{}")"#, pick(rng, &["c0", "c1"]));
             let fault = format!(r#"(name: "c{index}", what: {what}, target: {target}, when: At("{at}s"))"#);
             text.replacen("faults: [", &format!("faults: [{fault}, "), 1)

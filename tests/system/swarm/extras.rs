@@ -60,7 +60,8 @@ pub(super) fn extend(seed: u64, text: &str) -> String {
         faults.extend(FAULTS.iter().map(|what| (what, name)));
     }
     for (what, name) in faults {
-        let (index, at) = ((rng.unit() * 3.0) as usize, scenario.duration.scale(rng.unit()).as_nanos() / 1_000_000);
+        let index = (rng.unit() * 3.0) as usize;
+        let at = scenario.duration.scale(rng.unit()).as_nanos() / 1_000_000;
         let fault = format!(r#"(what: {what}, target: (component: "{name}"), when: At("{at}ms"), lasts: "5s")"#);
         overrides.push(if scenario.faults.is_empty() {
             format!("faults=[{fault}]")

@@ -81,7 +81,8 @@ fn mutants_run_or_are_rejected_with_a_location() {
     if let Some((number, text)) = failed {
         panic!("mutant {number} fails:\n{text}");
     }
-    let (ran, all) = (ran.into_inner(), range.len() as u64);
+    let ran = ran.into_inner();
+    let all = range.len() as u64;
     assert!(ran * 10 > all, "too strange to show anything: {ran} of {all} mutants are accepted");
 }
 

@@ -33,7 +33,8 @@ const PREDICT: &str = "Predict(accuracy: \"80%\")";
 impl Generator {
     pub(crate) fn new(seed: u64) -> Generator {
         let mut rng = Seed::new(seed).stream("swarm");
-        let (services, regions) = (1 + rng.below(5), rng.below(4));
+        let services = 1 + rng.below(5);
+        let regions = rng.below(4);
         let components = rng.chance(0.4);
         Generator { rng, services, regions, slow: false, components, store_is_replicated: false, database: None }
     }
@@ -279,7 +280,8 @@ impl Generator {
     /// Generates a service's endpoints. The database service reads in `e0` and writes in `e1`.
     pub(crate) fn endpoints(&mut self, index: usize, depths: &[u32]) -> String {
         if self.hosts_database(index) {
-            let (read, write) = (self.distribution(), self.distribution());
+            let read = self.distribution();
+            let write = self.distribution();
             return format!(
                 "\"e0\": [Work({read}), Use(of: \"rows\"), {PREDICT}], \"e1\": [Use(of: \"rows\", to: \"write\"), Work({write}), {PREDICT}]"
             );
@@ -321,7 +323,8 @@ impl Generator {
     fn step(&mut self, index: usize, depth: u32) -> String {
         let kinds = if depth == 0 { 3 } else { 11 };
         if depth > 0 && self.database.as_ref().is_some_and(|data| data.has_transactions) && self.rng.chance(0.1) {
-            let (first, second) = (self.database_call(), self.database_call());
+            let first = self.database_call();
+            let second = self.database_call();
             return format!(
                 "Use(of: \"rows\", to: \"transaction\", steps: [Call{first}, {}Call{second}])",
                 self.steps(index, depth - 1)
@@ -358,7 +361,8 @@ impl Generator {
                 self.pick(&["Predict(accuracy: \"80%\")", "Predict(accuracy: \"60%\", correlation: \"0%\")"]).to_owned()
             }
             3..=5 => {
-                let (first, second) = (self.steps(index, depth - 1), self.steps(index, depth - 1));
+                let first = self.steps(index, depth - 1);
+                let second = self.steps(index, depth - 1);
                 match self.rng.below(3) {
                     0 => format!(
                         "Branch([(weight: 1, steps: [{first}]), (weight: 3, steps: [{second}]), (weight: 0.5)])"
@@ -466,7 +470,8 @@ impl Generator {
         let keys = self.keys();
         let from =
             if self.regions > 0 { format!("from: \"r{}\", ", self.rng.below(self.regions)) } else { String::new() };
-        let (priority, policies) = (self.rng.below(3), self.policies());
+        let priority = self.rng.below(3);
+        let policies = self.policies();
         let tokens = self.pick(&["", "prompt: (mean: 200, cv: 1), output: (mean: 30), ", "output: (mean: 9, cv: 1), "]);
         format!(
             "\"w{index}\": (to: \"s0/e0\", {arrivals}, {from}{keys}{tokens}priority: {priority}, policies: [{policies}]),\n"

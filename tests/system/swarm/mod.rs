@@ -148,7 +148,8 @@ fn seeds(first: u64) -> Vec<u64> {
 /// Generates and checks one scenario per seed.
 fn check_seeds(seeds: u64, generate: impl Fn(u64) -> (String, Guarantee) + Sync) {
     let range = self::seeds(seeds);
-    let (seeds, is_chosen) = (range.len() as u64, std::env::var_os("GAMEDAY_SEEDS").is_some());
+    let seeds = range.len() as u64;
+    let is_chosen = std::env::var_os("GAMEDAY_SEEDS").is_some();
     let events = AtomicU64::new(0);
     let failed = range.into_par_iter().find_map_first(|seed| {
         let (text, guarantee) = generate(seed);

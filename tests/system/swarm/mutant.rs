@@ -107,7 +107,8 @@ impl Tokens {
 
     /// The token ranges of all comma-separated elements, at any depth.
     fn elements(&self) -> Vec<Range<usize>> {
-        let (mut begins, mut found) = (Vec::new(), Vec::new());
+        let mut begins = Vec::new();
+        let mut found = Vec::new();
         for (index, token) in self.0.iter().enumerate() {
             match token.as_str() {
                 "(" | "[" | "{" => begins.push(index + 1),

@@ -90,7 +90,8 @@ impl Settings for Adaptive {
     fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
         let sample = self.choices.map(|choices| Sample::new(choices, Sampling::Distinct));
         let all = vec![Recent::default(); context.regions.len().max(1)];
-        let (own, distances) = (RegionalStats::new(context), Distances::new(context));
+        let own = RegionalStats::new(context);
+        let distances = Distances::new(context);
         Box::new(Scoring { settings: self.clone(), sample, own, all, distances, regions: Vec::new() })
     }
 }
@@ -178,7 +179,8 @@ struct Scores<'a> {
 
 impl Scores<'_> {
     fn score(&self, id: BackendId, backends: &Backends) -> f64 {
-        let (settings, index) = (self.settings, id.index());
+        let settings = self.settings;
+        let index = id.index();
         let own = self.own.get(id, self.from).decayed(self.now, settings.tau);
         let latency = (own.nanos + self.latency_of_all) / (own.timed + 1.0);
         let connections = f64::from(backends.connections[index] + 1) / f64::from(backends.weights[index]);

@@ -86,7 +86,8 @@ impl Router {
 
     /// The length of the longest prefix of `text` that was already sent to the backend.
     fn matched_prefix(&self, text: &[Part], to: BackendId) -> u32 {
-        let (mut before, mut known) = (0, 0);
+        let mut before = 0;
+        let mut known = 0;
         for &(document, length) in text {
             let sent = self.sent.get(&(before, document, to)).map_or(0, |sent| length.min(*sent));
             known += sent;

@@ -84,7 +84,8 @@ impl Settings for Geographic {
 
 /// Builds a two-tier balancer: `root` chooses the region, and `inner` chooses a backend within it.
 pub(super) fn above_regions(root: Box<dyn Balance>, inner: &Balancer, context: &BuildContext) -> Box<dyn Balance> {
-    let (inner, context) = (inner.clone(), context.clone());
+    let inner = inner.clone();
+    let context = context.clone();
     Box::new(Tree::new(vec![Split::Region, Split::Backends], move |tier| {
         if tier == 0 { root.clone() } else { inner.build(&context) }
     }))

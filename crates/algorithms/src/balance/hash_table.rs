@@ -49,7 +49,8 @@ impl HashTable {
             return next;
         }
         let last = self.points.len() - 1;
-        let (before, after) = (if next == 0 { last } else { next - 1 }, if next > last { 0 } else { next });
+        let before = if next == 0 { last } else { next - 1 };
+        let after = if next > last { 0 } else { next };
         // Distances are measured around the ring, so subtraction wraps.
         let to_before = hash.wrapping_sub(self.points[before].0);
         let to_after = self.points[after].0.wrapping_sub(hash);
@@ -86,7 +87,8 @@ impl HashTable {
         }
         self.counts.resize(counts.len(), 0);
         let old = std::mem::replace(&mut self.counts, counts);
-        let (counts, known) = (&self.counts, &self.identities);
+        let counts = &self.counts;
+        let known = &self.identities;
         let stays = |index: usize| {
             old[index] == counts[index] && known.get(index).is_none_or(|identity| *identity == identities[index])
         };
@@ -122,7 +124,8 @@ fn shared_counts(points_min: u32, weights: &[u32]) -> Vec<u64> {
     let total: u64 = weights.iter().map(|&weight| u64::from(weight)).sum();
     let lightest = weights.iter().filter(|&&weight| weight > 0).min().map_or(1, |&weight| u64::from(weight));
     let points_of_lightest = (u64::from(points_min) * lightest).div_ceil(total.max(1));
-    let (mut sum, mut placed) = (0, 0);
+    let mut sum = 0;
+    let mut placed = 0;
     weights
         .iter()
         .map(|&weight| {

@@ -124,7 +124,8 @@ impl HealthRecords {
         if now <= self.due {
             return;
         }
-        let (records, timeout) = (&self.records, self.settings.fail_timeout);
+        let records = &self.records;
+        let timeout = self.settings.fail_timeout;
         let mut due = Time::MAX;
         self.ejected.retain(|&id| {
             let until = records[id.index()].checked_at + timeout;

@@ -125,7 +125,8 @@ impl LocalityRouter {
     /// The percentage of a caller's calls for each of its [levels](Scope::levels). All are 0 if it has no preference.
     fn loads(&self, region: RegionId, zone: ZoneId) -> [u32; 3] {
         let count = |counts: &[Count], index: u16| counts.get(usize::from(index)).copied().unwrap_or_default();
-        let (zone, region) = (count(&self.by_zone, zone.0), count(&self.by_region, region.0));
+        let zone = count(&self.by_zone, zone.0);
+        let region = count(&self.by_region, region.0);
         if self.locality == Locality::PreferClose {
             return [if zone.open > 0 { 100 } else { 0 }, 0, 0];
         }
@@ -226,7 +227,8 @@ impl Balance for LocalityRouter {
         self.total = Count::default();
         for id in (0..backends.len() as u32).map(BackendId).filter(|id| backends.is_in_service(*id)) {
             let place = backends.place(id);
-            let (zone, region) = (entry(&mut self.by_zone, place.zone.0), entry(&mut self.by_region, place.region.0));
+            let zone = entry(&mut self.by_zone, place.zone.0);
+            let region = entry(&mut self.by_region, place.region.0);
             for count in [zone, region, &mut self.total] {
                 count.open += u32::from(backends.is_open(id));
                 count.in_service += 1;

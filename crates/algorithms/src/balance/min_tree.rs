@@ -63,7 +63,8 @@ impl<K: Copy + Ord> MinTree<K> {
     }
 
     fn play(&mut self, node: usize) {
-        let (left, right) = (self.winners[2 * node], self.winners[2 * node + 1]);
+        let left = self.winners[2 * node];
+        let right = self.winners[2 * node + 1];
         let wins = |a: Option<K>, b: Option<K>| match (a, b) {
             (Some(a), Some(b)) => a <= b,
             (a, b) => a.is_some() || b.is_none(),

@@ -87,9 +87,12 @@ impl Cost {
 
 impl Balance for PeakEwmaBalancer {
     fn pick(&mut self, now: Time, choice: &mut Choice<'_>, backends: &Backends) -> Option<BackendId> {
-        let (costs, tau, from) = (&self.costs, self.tau, choice.region);
+        let costs = &self.costs;
+        let tau = self.tau;
+        let from = choice.region;
         self.sample.least(choice, backends, |id| {
-            let (cost, calls) = (costs.get(id, from).at(now, tau), f64::from(backends.connections[id.index()]));
+            let cost = costs.get(id, from).at(now, tau);
+            let calls = f64::from(backends.connections[id.index()]);
             if cost == 0.0 && calls > 0.0 { PENALTY + calls } else { cost * (calls + 1.0) }
         })
     }

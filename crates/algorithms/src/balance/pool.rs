@@ -250,7 +250,8 @@ impl Pool {
         let mut choice = Choice { tried: avoided, draws: &mut *choice.draws, ..*choice };
         let picked = balancer.pick(now, &mut choice, backends);
         *waits_for = picked.filter(|_| when_full == WhenFull::WaitForIt);
-        let (backend, via) = (picked.filter(|id| !is_full(*id))?, choice.via);
+        let backend = picked.filter(|id| !is_full(*id))?;
+        let via = choice.via;
         Some(self.send(now, Picked { backend, via }))
     }
 
@@ -321,7 +322,8 @@ impl Pool {
     #[inline(always)]
     fn catch_up(&mut self, now: Time) {
         if let Some(health) = &mut self.health {
-            let (backends, changed) = (&mut self.backends, &mut self.changed);
+            let backends = &mut self.backends;
+            let changed = &mut self.changed;
             health.release(now, |id| *changed |= backends.reopen(id, false));
         }
         if self.outliers.as_mut().is_some_and(|outliers| outliers.judge(now)) {

@@ -130,7 +130,8 @@ impl Ring {
     fn nearest(&self, hash: u32) -> BackendId {
         let count = self.points.len();
         let after = self.points.partition_point(|(point, _)| *point < hash);
-        let (before, after) = (self.points[(after + count - 1) % count], self.points[after % count]);
+        let before = self.points[(after + count - 1) % count];
+        let after = self.points[after % count];
         if hash.wrapping_sub(before.0) <= after.0.wrapping_sub(hash) { before.1 } else { after.1 }
     }
 }
@@ -151,7 +152,8 @@ impl Balance for Ring {
             let mut best = self.nearest((choice.draws.next_u64() >> 32) as u32);
             for _ in 1..self.choices {
                 let next = self.nearest((choice.draws.next_u64() >> 32) as u32);
-                let ((busy, weight), (best_busy, best_weight)) = (load(next), load(best));
+                let (busy, weight) = load(next);
+                let (best_busy, best_weight) = load(best);
                 // On a tie, the backend drawn last wins.
                 if busy * best_weight <= best_busy * weight {
                     best = next;
@@ -167,8 +169,8 @@ impl Balance for Ring {
     fn changed(&mut self, _: Time, backends: &Backends) {
         self.points.clear();
         for &id in backends.open_ids() {
-            let (points, first) =
-                (backends.weights[id.index()].saturating_mul(SCALE).min(RANGE), (id.0 + 1).wrapping_mul(RANGE));
+            let points = backends.weights[id.index()].saturating_mul(SCALE).min(RANGE);
+            let first = (id.0 + 1).wrapping_mul(RANGE);
             self.points.extend((0..points).map(|point| (jenkins(first.wrapping_add(point)), id)));
         }
         self.points.sort_unstable();
@@ -223,7 +225,8 @@ impl Sample {
                 }
                 Sampling::Repetition | Sampling::Ring => choice.draws.below(open.len()),
             };
-            let (first, second) = (open[first], open[second]);
+            let first = open[first];
+            let second = open[second];
             return Some(if cost(second) < cost(first) { second } else { first });
         }
         self.least_of_any_number(choice, backends, cost)

@@ -76,7 +76,8 @@ impl Settings for Priorities {
     }
 
     fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
-        let (settings, context) = (self.clone(), context.clone());
+        let settings = self.clone();
+        let context = context.clone();
         Box::new(Tree::new(vec![Split::Region, Split::Backends], move |tier| match tier {
             0 => Box::new(Levels::new(&settings, &context.regions)),
             _ => settings.inner.build(&context),
@@ -155,7 +156,8 @@ impl Balance for Levels {
         let count = self.levels.len();
         let mut members = vec![(0_u32, 0_u32); count];
         for at in 0..backends.len() {
-            let (level, (healthy, all)) = (self.region(backends, at).0, backends.members[at]);
+            let level = self.region(backends, at).0;
+            let (healthy, all) = backends.members[at];
             members[level] = (members[level].0 + healthy, members[level].1 + all);
         }
         let spare = (100.0 * self.settings.spare).round() as u32;

@@ -79,7 +79,8 @@ impl Credits {
         let mut best: Option<(i64, BackendId)> = None;
         let mut total = 0;
         for id in candidates {
-            let (effective, current) = (&mut self.effective[id.index()], &mut self.current[id.index()]);
+            let effective = &mut self.effective[id.index()];
+            let current = &mut self.current[id.index()];
             *current += *effective;
             total += *effective;
             if *effective < i64::from(backends.weights[id.index()]) {

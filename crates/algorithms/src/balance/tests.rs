@@ -164,8 +164,10 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 /// Runs the steps, checks the contract at each one, and returns the backend picked for each call.
 fn run(balancer: &Balancer, weights: &[u32], steps: &[Step]) -> Vec<Option<BackendId>> {
     let mut pool = pool(balancer, weights);
-    let (mut now, mut rng) = (Time::ZERO, RequestRng::new(7));
-    let (mut in_flight, mut transcript) = (Vec::new(), Vec::new());
+    let mut now = Time::ZERO;
+    let mut rng = RequestRng::new(7);
+    let mut in_flight = Vec::new();
+    let mut transcript = Vec::new();
     for step in steps {
         let len = pool.backends().len();
         let id = |index: usize| BackendId((index % len) as u32);
@@ -260,7 +262,8 @@ fn ok(_: usize) -> Settled {
 
 /// Whether `count` is within four standard deviations of the binomial mean.
 fn near(count: usize, probability: f64, trials: usize) -> bool {
-    let (mean, trials) = (probability * trials as f64, trials as f64);
+    let mean = probability * trials as f64;
+    let trials = trials as f64;
     (count as f64 - mean).abs() <= 4.0 * (trials * probability * (1.0 - probability)).sqrt()
 }
 

@@ -106,7 +106,8 @@ impl Settings for Tiers {
 
     fn build(&self, context: &BuildContext) -> Box<dyn Balance> {
         let splits: Vec<Split> = self.0.iter().map(|tier| tier.split).collect();
-        let (tiers, context) = (self.0.clone(), context.clone());
+        let tiers = self.0.clone();
+        let context = context.clone();
         Box::new(Tree::new(splits, move |tier| {
             // Passive health checks apply only to the last tier: a failed call does not count against its region.
             let health = if tier + 1 == tiers.len() { context.health.clone() } else { None };

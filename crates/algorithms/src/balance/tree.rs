@@ -83,7 +83,8 @@ impl Tree {
 
     /// Returns the child node for a part of `node`, creating it if the part is new.
     fn child(&mut self, node: usize, part: usize, place: Place) -> usize {
-        let (tier, made) = (self.nodes[node].tier + 1, self.nodes.len());
+        let tier = self.nodes[node].tier + 1;
+        let made = self.nodes.len();
         let parent = &mut self.nodes[node];
         if let Some(&Content::Node(child)) = parent.contents.get(part) {
             return child;
@@ -207,7 +208,8 @@ impl Tree {
             count => open.iter().map(|id| readings[id.index()]).sum::<f64>() / count as f64,
         };
         let weight = if is_copy { 1 } else { u32::try_from(parts.open_weight()).unwrap_or(u32::MAX) };
-        let (cpu, memory) = (mean(&parts.cpu), mean(&parts.memory));
+        let cpu = mean(&parts.cpu);
+        let memory = mean(&parts.memory);
         let all_reached = || (0..parts.len() as u32).map(|id| parts.reached(BackendId(id)));
         let mut kinds = [Reachability::Listening, Reachability::Unreachable].into_iter();
         let reached = kinds.find(|kind| all_reached().any(|reachability| reachability == *kind));
@@ -239,7 +241,10 @@ fn single_part(found: Option<usize>, len: usize) -> (usize, usize) {
 
 impl Node {
     fn new(tier: usize, above: Option<(usize, BackendId)>, balancer: Box<dyn Balance>) -> Node {
-        let (parts, contents, part_of, tried) = (Backends::default(), Vec::new(), Vec::new(), Vec::new());
+        let parts = Backends::default();
+        let contents = Vec::new();
+        let part_of = Vec::new();
+        let tried = Vec::new();
         let follows = balancer.follows();
         Node { tier, above, balancer, parts, contents, part_of, tried, follows }
     }

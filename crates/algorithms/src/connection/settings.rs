@@ -219,7 +219,8 @@ impl ClientConnections {
     /// A new connection for each request, opened in no time. It stands for a caller without connection settings where
     /// connections must be counted.
     pub fn per_request() -> ClientConnections {
-        let (balancing, keepalive) = (BalancingLayer::L7, Some(0));
+        let balancing = BalancingLayer::L7;
+        let keepalive = Some(0);
         ClientConnections { balancing, keepalive, clients: Some(1), round_trips: 0, ..ClientConnections::default() }
     }
 

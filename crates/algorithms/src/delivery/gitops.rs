@@ -160,7 +160,8 @@ mod tests {
 
     #[test]
     fn argo_cd_backs_off_from_its_previous_sync() {
-        let (mut backoff, mut now) = (Backoff::default(), at(100));
+        let mut backoff = Backoff::default();
+        let mut now = at(100);
         let mut waits = Vec::new();
         for _ in 0..8 {
             let due = backoff.due(now, SelfHeal::Watch).unwrap();

@@ -294,7 +294,8 @@ impl ApiServers {
         self.now = now;
         let capacities: [f64; LEVELS] = std::array::from_fn(|queue| self.capacity(queue));
         for (queue, capacity) in self.queues.iter_mut().zip(capacities) {
-            let (new, before) = (queue.load.seats * seconds, queue.backlog);
+            let new = queue.load.seats * seconds;
+            let before = queue.backlog;
             let most = capacity * self.settings.patience.as_secs_f64();
             let left = (before + new - capacity * seconds).max(0.0);
             let rejected_work = (left - most).max(0.0);
@@ -311,7 +312,8 @@ impl ApiServers {
     /// Submits an individual request that costs `cost` seat-seconds.
     pub fn ask(&mut self, now: Time, level: Level, cost: f64, rng: &mut impl Draw) -> Answer {
         self.work_until(now);
-        let (wait, queue) = (self.wait(level), self.queue(level));
+        let wait = self.wait(level);
+        let queue = self.queue(level);
         let timeout = self.settings.patience;
         self.reading.wait = self.reading.wait.max(wait.min(timeout));
         let is_admitted = match self.queues[queue].admitted {
@@ -344,7 +346,8 @@ impl ApiServers {
 fn divide(seats: f64, demands: [f64; LEVELS]) -> [f64; LEVELS] {
     let all: f64 = SHARES.iter().sum();
     let kept = |level: usize| seats * SHARES[level] / all * (1.0 - LENDABLE[level]);
-    let (mut given, mut left) = ([0.0; LEVELS], seats);
+    let mut given = [0.0; LEVELS];
+    let mut left = seats;
     let mut open = [true; LEVELS];
     loop {
         let shares: f64 = (0..LEVELS).filter(|&level| open[level]).map(|level| SHARES[level]).sum();

@@ -182,7 +182,8 @@ const MICROS_PER_KM: f64 = 10.0;
 
 /// The latency between two rows of the table in microseconds. `None` if either is missing or they are the same.
 fn measured(first: Option<usize>, second: Option<usize>) -> Option<u64> {
-    let (first, second) = (first?, second?);
+    let first = first?;
+    let second = second?;
     ONE_WAY_MICROS[first.max(second)].get(first.min(second)).copied()
 }
 
@@ -255,7 +256,8 @@ mod tests {
         for (from, via) in City::all().flat_map(|from| City::all().map(move |via| (from, via))) {
             for to in City::all() {
                 let [from_index, via_index, to_index] = [from, via, to].map(|city| usize::from(city.0));
-                let (direct, there) = (latencies[from_index][to_index], latencies[from_index][via_index]);
+                let direct = latencies[from_index][to_index];
+                let there = latencies[from_index][via_index];
                 let onward = latencies[via_index][to_index];
                 assert!(there + onward >= direct * 0.5, "{from} to {to} over {via}: {there} + {onward}, not {direct}");
             }

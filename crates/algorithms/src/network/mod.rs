@@ -91,7 +91,8 @@ impl Network {
                 paths.push(Path::new(&between(settings, from, to), settings, recordings));
             }
         }
-        let (jitter, loss) = (settings.jitter.fraction(), settings.loss.fraction());
+        let jitter = settings.jitter.fraction();
+        let loss = settings.loss.fraction();
         let identities = regions.iter().map(|(name, _)| hash_name(name)).collect();
         Network { paths, regions: regions.len() as u32, identities, jitter, loss }
     }

@@ -114,7 +114,8 @@ impl NetworkSettings {
     /// The latency that a link gives two regions; the last such link counts.
     pub(super) fn between(&self, from: &str, to: &str) -> Option<&Distribution> {
         let joins = |link: &&Link| {
-            let (first, second) = (link.between.0.as_str(), link.between.1.as_str());
+            let first = link.between.0.as_str();
+            let second = link.between.1.as_str();
             (first, second) == (from, to) || (first, second) == (to, from)
         };
         self.wan.iter().rev().find(joins).map(|link| &link.latency)

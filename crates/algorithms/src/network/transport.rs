@@ -81,7 +81,8 @@ mod tests {
     #[test]
     fn the_mean_delay_matches_exponential_backoff() {
         // k losses in a row have probability p^k (1 - p) and cost (2^k - 1) pauses.
-        let (loss, pause) = (0.1_f64, 0.3);
+        let loss = 0.1_f64;
+        let pause = 0.3;
         let expected: f64 = (1..8)
             .map(|k| libm::pow(loss, f64::from(k)) * (1.0 - loss) * (libm::exp2(f64::from(k)) - 1.0) * pause)
             .sum();

@@ -124,7 +124,8 @@ mod tests {
     /// The timeout after `batches` batches of calls that each need `millis` milliseconds.
     fn limit_after(batches: u32, millis: u64, settings: AdaptiveTimeout) -> SimDuration {
         let mut policy = settings.build();
-        let (mut now, mut limit) = (Time::ZERO, SimDuration::ZERO);
+        let mut now = Time::ZERO;
+        let mut limit = SimDuration::ZERO;
         for number in 0..=batches * settings.calls {
             let mut call = TestCall::new(number.into());
             let Admit::PassThenWake(after) = policy.admit(now, &mut call.context()) else { panic!("it is not woken") };

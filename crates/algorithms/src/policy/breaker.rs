@@ -354,7 +354,8 @@ impl Policy for Breaker {
     fn admit(&mut self, now: Time, call: &mut CallContext<'_>) -> Admit {
         // The only per-call state is the start time.
         call.memo.span = now.since(Time::ZERO);
-        let (before, permits) = (self.state, self.permits(now));
+        let before = self.state;
+        let permits = self.permits(now);
         self.emit_transition(before, call);
         match permits {
             true => Admit::Pass,

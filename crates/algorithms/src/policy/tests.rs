@@ -22,7 +22,9 @@ pub(super) struct TestCall {
 impl TestCall {
     pub(super) fn new(number: u64) -> TestCall {
         let id = CallId::from_word(number);
-        let (deadline, rng, memo) = (Time::MAX, RequestRng::new(number), CallState::default());
+        let deadline = Time::MAX;
+        let rng = RequestRng::new(number);
+        let memo = CallState::default();
         TestCall { id, priority: 0, deadline, rng, memo, effects: Vec::new() }
     }
 

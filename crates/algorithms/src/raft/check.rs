@@ -134,7 +134,8 @@ impl Checks {
 
     /// Checks election safety and leader completeness when a member becomes leader.
     fn elected(&mut self, now: Time, member: &Member) {
-        let (id, term) = (member.id(), member.term());
+        let id = member.id();
+        let term = member.term();
         let first = *self.leaders.entry(term).or_insert(id);
         if first != id {
             self.report(now, Rule::ElectionSafety, || format!("{first} and {id} lead in term {term}"));
@@ -299,7 +300,9 @@ impl Watch for Checks {
     }
 
     fn crashed(&mut self, _now: Time, member: &Member, _loss: Loss) {
-        let (commit, applied, last) = (member.commit(), member.applied(), member.log().last_index());
+        let commit = member.commit();
+        let applied = member.applied();
+        let last = member.log().last_index();
         let seen = Seen {
             term: member.term(),
             commit,

@@ -621,7 +621,8 @@ impl Member {
 
     /// Starts the undo record of this step's write. Must be called before any persistent state changes.
     fn begin_write(&mut self) -> &mut Undo {
-        let (ballot, kept) = (self.ballot, self.log.last_index());
+        let ballot = self.ballot;
+        let kept = self.log.last_index();
         self.undo.get_or_insert_with(|| Undo { ballot, kept, removed: Vec::new(), replaced: None })
     }
 
@@ -841,7 +842,8 @@ impl Member {
 
     /// Sends the new commit index immediately, because no further append would carry it.
     fn broadcast_commit(&mut self, cx: &mut Cx<'_>) {
-        let (previous, commit) = (self.log.last(), self.commit);
+        let previous = self.log.last();
+        let commit = self.commit;
         for to in self.configuration().members().without(self.id).iter() {
             let peer = &self.peers[to.index()];
             if peer.flow == Flow::Stream && peer.next > previous.index {

@@ -48,7 +48,9 @@ impl Watch for Transcript {
     fn after(&mut self, now: Time, hosts: &[Host], id: MemberId, outputs: &[Output]) {
         let member = hosts[id.index()].member();
         self.known.resize(hosts.len(), None);
-        let (role, term, configuration) = (member.role(), member.term(), *member.configuration());
+        let role = member.role();
+        let term = member.term();
+        let configuration = *member.configuration();
         let known = self.known[id.index()].replace((role, term, configuration));
         if known.is_none_or(|known| (known.0, known.1) != (role, term)) {
             self.line(now, id, format_args!("is {role:?} in term {term}"));

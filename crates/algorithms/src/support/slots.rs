@@ -105,7 +105,8 @@ impl<T, Tag> Slots<T, Tag> {
         if self.is_full() {
             return self.insert_in_new_slot(make());
         }
-        let (index, slot) = (self.free, &mut self.slots[self.free as usize]);
+        let index = self.free;
+        let slot = &mut self.slots[self.free as usize];
         let generation = slot.generation.wrapping_add(1);
         (self.free, slot.generation) = (slot.next_free, generation);
         slot.value = make();

@@ -71,7 +71,8 @@ impl Density {
             let share = neighbour as f64 / count as f64;
             ((1.0 + share) * 0.5).min(2.0 * share).min(2.0)
         };
-        let (left, right) = (edge(before), edge(after));
+        let left = edge(before);
+        let right = edge(after);
         let middle = 2.0 - (left + right) * 0.5;
         let half = length * 0.5;
         let slope = |begin: f64, end: f64| Slope::new(half, begin / length, end / length);

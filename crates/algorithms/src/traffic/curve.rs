@@ -118,7 +118,8 @@ fn line_at(knots: &[Knot], now: u64) -> OneSidedLimits {
 
 /// Nanoseconds since the last peak.
 fn wave_phase(now: u64, period: u64, peak_at: u64) -> u64 {
-    let (now, peak) = (now % period, peak_at % period);
+    let now = now % period;
+    let peak = peak_at % period;
     if now >= peak { now - peak } else { now + (period - peak) }
 }
 
@@ -183,7 +184,8 @@ impl Curve {
 
     /// The area under the rate, that is the expected number of arrivals, from `begin` to `end`.
     pub(super) fn area(&self, begin: Time, end: Time) -> f64 {
-        let (mut now, end) = (begin.as_nanos(), end.as_nanos());
+        let mut now = begin.as_nanos();
+        let end = end.as_nanos();
         let mut area = 0.0;
         while now < end {
             let segment = self.segment(now, end);

@@ -285,7 +285,8 @@ fn check_points<T>(points: &[(SimDuration, T)]) -> Result<(), SettingsError> {
     refuse!(points.is_empty(), "[0]", "at least one point is required");
     let unordered = points.windows(2).position(|pair| pair[1].0 <= pair[0].0);
     unordered.map_or(Ok(()), |index| {
-        let (before, after) = (points[index].0, points[index + 1].0);
+        let before = points[index].0;
+        let after = points[index + 1].0;
         Err(SettingsError::at(
             &format!("[{}]", index + 1),
             format_args!("{after} must be later than the previous point ({before})"),

@@ -61,7 +61,8 @@ fn busy_rate(t: f64) -> f64 {
 /// The integral of [`busy_rate`] at each of `times`, which rise.
 fn busy_areas(times: &[f64]) -> Vec<f64> {
     const STEP: f64 = 1e-4;
-    let (mut area, mut steps) = (0.0, 0u32);
+    let mut area = 0.0;
+    let mut steps = 0u32;
     let integral = |&time: &f64| {
         while f64::from(steps + 1) * STEP <= time {
             area += busy_rate((f64::from(steps) + 0.5) * STEP) * STEP;
@@ -89,14 +90,16 @@ fn kolmogorov_smirnov(mut values: Vec<f64>, cumulative: impl Fn(f64) -> f64) -> 
 fn stretched_profile_reaches_the_same_rates_later() {
     let steps = Profile::Steps(vec![(SimDuration::ZERO, rate(5.0)), (span("7s"), rate(9.0))]);
     let wave = Profile::Wave { mean: rate(8.0), amplitude: percent(50.0), period: span("60s"), peak_at: span("9s") };
-    let (base, peak) = (rate(1.0), rate(7.0));
+    let base = rate(1.0);
+    let peak = rate(7.0);
     let spike = Profile::Spike { base, peak, at: span("20s"), rise: span("3s"), hold: span("9s"), fall: span("5s") };
     let profile = Profile::Sum(vec![busy(), steps, wave, spike]);
     let mut slower = profile.clone();
     slower.stretch(2.5);
     for second in (0..100).map(f64::from) {
         let at = |second| Time::ZERO + SimDuration::from_secs_f64(second);
-        let (then, now) = (profile.rate_at(at(second)), slower.rate_at(at(second * 2.5)));
+        let then = profile.rate_at(at(second));
+        let now = slower.rate_at(at(second * 2.5));
         assert!((then - now).abs() < 1e-6, "{second}: {then} and {now}");
     }
 }
@@ -123,8 +126,10 @@ fn deterministic_arrivals_occur_when_the_rate_integral_reaches_an_integer() {
 #[test]
 fn profile_rate_and_mean_match_an_independent_formula() {
     for tenth in 0..1200 {
-        let (now, t) = (Time::from_nanos(tenth * 100_000_000), tenth as f64 / 10.0);
-        let (got, expected) = (busy().rate_at(now), busy_rate(t));
+        let now = Time::from_nanos(tenth * 100_000_000);
+        let t = tenth as f64 / 10.0;
+        let got = busy().rate_at(now);
+        let expected = busy_rate(t);
         assert!((got - expected).abs() < 1e-9 * expected, "at {t}: {got}, not {expected}");
     }
     let mean = busy().rate_mean(Time::ZERO + span("25s"), Time::ZERO + span("60s"));
@@ -177,7 +182,10 @@ fn bursty_arrivals_have_the_theoretical_mean_and_dispersion() {
     // Index of dispersion (Heffes and Lucantoni): 1 + 2 (a - b)^2 p q / ((p + q)^2 (a q + b p)), for phases with
     // arrival rates a, b and exit rates p, q. A 10 s window is 133 times the correlation time 1 / (p + q), which lowers
     // the result by 1/133.
-    let (a, b, p, q) = (40.0 * 0.5 / 1.375, 40.0 * 4.0 / 1.375, 1.0 / 0.3, 1.0 / 0.1);
+    let a = 40.0 * 0.5 / 1.375;
+    let b = 40.0 * 4.0 / 1.375;
+    let p = 1.0 / 0.3;
+    let q = 1.0 / 0.1;
     let dispersion = 1.0 + 2.0 * (a - b) * (a - b) * p * q / ((p + q) * (p + q) * (a * q + b * p));
     let got = variance / mean;
     assert!((got - dispersion).abs() < 0.08 * dispersion, "{got}, not {dispersion}");
@@ -249,7 +257,9 @@ fn profiles_parse_as_documented() {
 fn arrival_settings_parse_with_defaults() {
     let read = |text: &str| crate::test_settings::read::<Arrivals>(text).unwrap();
     assert_eq!(read("Poisson()"), Arrivals::default());
-    let (file, column, from) = ("log.csv".to_owned(), "requests".to_owned(), span("7h"));
+    let file = "log.csv".to_owned();
+    let column = "requests".to_owned();
+    let from = span("7h");
     let counts = Counts { file, column, scale: percent(100.0), from };
     assert_eq!(read(r#"Counts(file: "log.csv", from: "7h")"#), Arrivals::Counts(counts));
     let phases = vec![phase(20.0, "40s"), phase(500.0, "10s")];

@@ -126,7 +126,8 @@ pub(super) fn actions(layout: &Layout<'_>, replication: &Replication) -> Table {
 
 /// The chronological log of faults, operator actions and the system's reactions.
 pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
-    let (chaos, cluster) = (&measure.chaos, &measure.cluster);
+    let chaos = &measure.chaos;
+    let cluster = &measure.cluster;
     let check =
         |index: u16| layout.scenario.steady_state.get_index(usize::from(index)).map_or("", |(name, _)| name.as_str());
     // The second field orders simultaneous entries, so that an injection precedes its consequences.

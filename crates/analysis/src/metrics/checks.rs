@@ -97,8 +97,11 @@ fn check(
     (metrics, names): (&[Vec<MetricValue>], &OnceCell<Catalogue>),
     replications: &[Replication],
 ) -> Option<Check> {
-    let (scenario, during) = (layout.scenario, expect.during);
-    let (mut label, mut is_latency, mut occurrences) = (name(expect), false, 0);
+    let scenario = layout.scenario;
+    let during = expect.during;
+    let mut label = name(expect);
+    let mut is_latency = false;
+    let mut occurrences = 0;
     let mut objection = None;
     // Nothing fails in an empty window, but that must not pass a check.
     let measured = |values: &mut dyn Iterator<Item = f64>| -> Vec<f64> {
@@ -114,7 +117,8 @@ fn check(
             (Bounds::for_objective(expect)?, intervals::from_values(&values, &seen.first()?.1, replications.len(), "%"))
         }
         None => {
-            let (text, first) = (expect.metric.as_deref()?, metrics.first()?);
+            let text = expect.metric.as_deref()?;
+            let first = metrics.first()?;
             let at = names.get_or_init(|| catalogue_of(scenario, first)).position(text).ok()?;
             let found = &metrics[0][at];
             is_latency = found.metric.unit == "ms";
@@ -274,7 +278,8 @@ fn window_metrics(
     during: During,
     subjects: &[Subject],
 ) -> Vec<MetricValue> {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
+    let scenario = layout.scenario;
+    let measure = &replication.measure;
     let Some(covered) = measure.windows.covered(during) else { return super::metrics(layout, replication) };
     let mut list = Vec::new();
     for &subject in subjects {
@@ -365,7 +370,8 @@ impl Bounds {
     /// The bounds of an SLO check.
     fn for_objective(expect: &Expect) -> Option<Bounds> {
         let good = expect.good?;
-        let (at_least, demand) = (Some(100.0 * good.fraction()), format!("at least {good}"));
+        let at_least = Some(100.0 * good.fraction());
+        let demand = format!("at least {good}");
         Some(Bounds { below: None, above: None, at_least, unit: "%".to_owned(), demand })
     }
 
@@ -376,7 +382,8 @@ impl Bounds {
         let texts =
             texts.iter().filter_map(|(side, limit)| limit.as_ref().map(|limit| format!("{side} {}", limit.0.trim())));
         let demand = texts.collect::<Vec<_>>().join(", ");
-        let (below, above) = (read(&expect.below)?, read(&expect.above)?);
+        let below = read(&expect.below)?;
+        let above = read(&expect.above)?;
         Some(Bounds { below, above, at_least: None, unit: unit.to_owned(), demand })
     }
 

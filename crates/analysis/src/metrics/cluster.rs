@@ -173,7 +173,8 @@ pub(super) fn leaders(
 pub(super) fn members(layout: &Layout<'_>, replication: &Replication) -> Option<Table> {
     let row = |&(time, group, member, status): &(Time, ConsensusGroupId, MemberId, Status)| {
         let Status { role, term, commit } = status;
-        let (member, role) = (layout.member(group, member), role.map_or("down", Role::label).to_owned());
+        let member = layout.member(group, member);
+        let role = role.map_or("down", Role::label).to_owned();
         vec![time.as_secs_f64().to_string(), member, role, term.to_string(), commit.to_string()]
     };
     let rows: Vec<Vec<String>> = replication.measure.cluster.members.rows.iter().map(row).collect();
@@ -295,7 +296,8 @@ pub(super) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Tabl
     let seconds = |time: Time| time.as_secs_f64().to_string();
     let recoveries = cluster.recoveries.0.iter().map(|(time, (recovery, end))| {
         let what = chaos::affected(layout, recovery.incident.affected);
-        let (why, action) = (recovery.incident.cause.label(), recovery.incident.action.label());
+        let why = recovery.incident.cause.label();
+        let action = recovery.incident.action.label();
         let success = match end {
             RecoveryEnd::Succeeded => "yes",
             RecoveryEnd::Failed => "no",

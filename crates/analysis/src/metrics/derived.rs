@@ -29,7 +29,8 @@ type Running = (f64, Vec<(Time, f64)>);
 
 impl Totals {
     pub(super) fn new(layout: &Layout<'_>, replication: &Replication) -> Totals {
-        let (mut total, mut steps) = (0.0, Vec::new());
+        let mut total = 0.0;
+        let mut steps = Vec::new();
         for running in replication.measure.services.iter().map(|meter| &meter.gauges[Gauge::Running as usize]) {
             total += running.mean();
             steps.resize(running.steps.len(), (Time::ZERO, 0.0));
@@ -46,14 +47,16 @@ pub(super) fn metrics(
     during: During,
     subjects: &[Subject],
 ) -> Vec<MetricValue> {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
+    let scenario = layout.scenario;
+    let measure = &replication.measure;
     let window = measure.windows.covered(during);
     let seconds = window.map_or(measure.measured(replication.end), |window| window.span).as_secs_f64();
     let part = Part { measure, during, window, seconds };
     let hours = |kind: &str, subject: &str, count: f64| {
         MetricValue::new(kind, subject, metric::REPLICA_HOURS, "h", count * (seconds / 3_600.0)).lower()
     };
-    let (mut list, has_hours) = (Vec::new(), window.is_none() && !scenario.has_cluster());
+    let mut list = Vec::new();
+    let has_hours = window.is_none() && !scenario.has_cluster();
     for &subject in subjects {
         let (kind, name) = subject.label(scenario);
         list.extend(part.requests(subject, (kind, name)));
@@ -123,7 +126,8 @@ fn incidents(layout: &Layout<'_>, replication: &Replication, window: &Covered) -
     // Rounding must not let an incident that only touches the window overlap it.
     let margin = 1e-6 * step;
     let overlapping = detect_incidents(layout, replication).iter().filter(|incident| {
-        let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY));
+        let from = incident.from_s.unwrap_or(0.0);
+        let to = incident.to_s.unwrap_or(f64::INFINITY);
         let first = window.ends.partition_point(|end| from >= end.as_secs_f64() - margin);
         window.ends.get(first).is_some_and(|end| to > end.as_secs_f64() - step + margin)
     });

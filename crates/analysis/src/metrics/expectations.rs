@@ -13,7 +13,8 @@ use super::{Catalogue, NameError, catalogue};
 pub fn expectations(scenario: &Scenario, inputs: &Inputs) -> Vec<Problem> {
     let layout = Layout::of(scenario);
     // All windows have the same metrics.
-    let (of_run, of_window) = (OnceCell::new(), OnceCell::new());
+    let of_run = OnceCell::new();
+    let of_window = OnceCell::new();
     let known = |during: During| {
         (if during == During::Whole { &of_run } else { &of_window }).get_or_init(|| catalogue(&layout, inputs, during))
     };

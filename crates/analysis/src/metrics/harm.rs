@@ -14,7 +14,9 @@ pub const SUBJECT_KIND: &str = "incident";
 /// The number of incidents, the number that did not end, and the size of each kind of harm in total.
 pub(super) fn metrics<'a>(incidents: impl IntoIterator<Item = &'a DegradedPeriod>) -> Vec<MetricValue> {
     let count = |name, unit, value: u64| MetricValue::new("run", "", name, unit, value as f64).counted().lower().rare();
-    let (mut sizes, mut all, mut unrecovered) = (BTreeMap::<Harm, u64>::new(), 0, 0);
+    let mut sizes = BTreeMap::<Harm, u64>::new();
+    let mut all = 0;
+    let mut unrecovered = 0;
     for incident in incidents {
         *sizes.entry(incident.harm()).or_default() += incident.size();
         all += 1;

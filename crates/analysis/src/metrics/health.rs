@@ -78,7 +78,8 @@ type Track = Vec<Option<Finding>>;
 
 /// The periods in which each part had one state, with the evidence of their worst step.
 pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
+    let scenario = layout.scenario;
+    let measure = &replication.measure;
     let steps = &measure.run.steps;
     let mut timeline = Timeline { steps, rows: Vec::new() };
     let incidents = Incidents::new(layout, replication);
@@ -237,7 +238,9 @@ fn missing(what: &str, (wanted, ready): (u32, u32), enough: f64) -> Option<Findi
 
 /// A finding if a reading of a component is far from its baseline.
 fn unusual(meter: &ReadingMeter, value: f64, baseline: f64) -> Option<Finding> {
-    let (name, kind, better) = (meter.reading.name, meter.reading.kind, meter.reading.better);
+    let name = meter.reading.name;
+    let kind = meter.reading.kind;
+    let better = meter.reading.better;
     let unit = match kind {
         Kind::Count(unit) | Kind::Loss(unit) => format!(" {unit}/s"),
         Kind::Level(unit) => format!(" {unit}"),

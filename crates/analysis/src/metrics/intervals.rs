@@ -146,7 +146,8 @@ impl SamplingError {
     /// The differences between replications are unbiased, but a few of them say little. Batches are many, but may be
     /// correlated. The larger of the two estimates counts.
     fn from_residuals(mut rows: Vec<Vec<f64>>) -> SamplingError {
-        let (count, batches) = (rows.len() as f64, rows[0].len());
+        let count = rows.len() as f64;
+        let batches = rows[0].len();
         let squares = |rows: &[Vec<f64>]| {
             rows.iter().flatten().map(|residual| residual * residual).sum::<f64>()
                 * variance_factor(autocorrelation(rows))
@@ -169,7 +170,8 @@ impl SamplingError {
         let within = (squares(&rows) * count / freedom).min(most);
         let variance = between.max(within);
         // Student's t for one batch fewer than a replication has also covers the error of the correlation.
-        let (t_between, t_within) = (student(freedom, LEVEL), student(freedom.max(batches as f64 - 1.0), LEVEL));
+        let t_between = student(freedom, LEVEL);
+        let t_within = student(freedom.max(batches as f64 - 1.0), LEVEL);
         let t = if variance > 0.0 { t_within.max(t_between * (between / variance).sqrt()) } else { t_within };
         SamplingError { variance, t }
     }

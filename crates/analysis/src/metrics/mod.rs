@@ -128,9 +128,12 @@ pub(crate) fn requests_in_system(layout: &Layout<'_>, replication: &Replication)
 /// The metrics of one replication, without confidence intervals. Every replication has the same metrics in the same
 /// order, with NaN for undefined ones.
 pub(crate) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
-    let (span, predicts) = (measure.measured(replication.end), scenario.predicts());
-    let (mut list, has_cluster) = (Vec::new(), scenario.has_cluster());
+    let scenario = layout.scenario;
+    let measure = &replication.measure;
+    let span = measure.measured(replication.end);
+    let predicts = scenario.predicts();
+    let mut list = Vec::new();
+    let has_cluster = scenario.has_cluster();
     let stream = |kind, subject: &str, meter: &Meter| {
         let total = meter.total();
         let unfinished = (total.begun - total.ended()) as f64;
@@ -296,7 +299,8 @@ pub(crate) fn tables(layout: &Layout<'_>, replication: &Replication) -> Vec<Tabl
 
 /// The series of one replication.
 pub(crate) fn series(layout: &Layout<'_>, replication: &Replication) -> Vec<Series> {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
+    let scenario = layout.scenario;
+    let measure = &replication.measure;
     let workloads: Vec<_> = scenario.workloads.keys().zip(&measure.workloads).collect();
     let calls = measure.services.iter().map(|service| &service.calls);
     let calls: Vec<_> = scenario.services.keys().zip(calls).collect();

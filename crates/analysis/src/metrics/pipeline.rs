@@ -50,7 +50,8 @@ fn pipeline_metrics(
         changes.entry(rework.original).and_modify(|(_, first)| *first = first.or(delivered));
     }
     let mut leads: Vec<f64> = changes.values().filter_map(|(at, delivered)| seconds(Some(*at), *delivered)).collect();
-    let (reworks, undelivered) = (pushes.len() - changes.len(), changes.len() - leads.len());
+    let reworks = pushes.len() - changes.len();
+    let undelivered = changes.len() - leads.len();
     leads.order_by(f64::total_cmp);
     let days = replication.end.as_secs_f64() / 86_400.0;
     let changes = pipeline.teams.values().flat_map(Team::releases);

@@ -109,12 +109,14 @@ pub(super) fn series(layout: &Layout<'_>, replication: &Replication) -> Option<S
 fn group(subject: String, counts: &[VersionCount], all: &[u64]) -> Group {
     let mut values = vec![Vec::new(); 4];
     for (at, pair) in counts.windows(2).enumerate() {
-        let (requests, errors) = (pair[1].requests - pair[0].requests, pair[1].errors - pair[0].errors);
+        let requests = pair[1].requests - pair[0].requests;
+        let errors = pair[1].errors - pair[0].errors;
         let share = 100.0 * requests as f64 / (all[at + 1] - all[at]) as f64;
         values[0].push(share);
         values[1].push(100.0 * errors as f64 / requests as f64);
         values[2].push(f64::from(pair[1].ready));
-        let (wrong, responses) = (pair[1].wrong - pair[0].wrong, requests - errors);
+        let wrong = pair[1].wrong - pair[0].wrong;
+        let responses = requests - errors;
         values[3].push(100.0 - 100.0 * wrong as f64 / responses as f64);
     }
     Group { subject, t_s: counts.iter().skip(1).map(|count| count.at.as_secs_f64()).collect(), values }

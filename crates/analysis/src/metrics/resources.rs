@@ -11,7 +11,9 @@ use super::cpu::{starved_share, throttled_share};
 
 /// The series that have at least one subject.
 pub(super) fn series(scenario: &Scenario, measure: &Measure) -> Vec<Series> {
-    let (mut cpu, mut sidecars, mut connections) = (Vec::new(), Vec::new(), Vec::new());
+    let mut cpu = Vec::new();
+    let mut sidecars = Vec::new();
+    let mut connections = Vec::new();
     for ((name, service), index) in scenario.services.iter().zip(0..) {
         let id = ServiceId(index);
         let ends: Vec<Time> =

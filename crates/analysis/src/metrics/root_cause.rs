@@ -82,7 +82,8 @@ pub fn explain(
     if incidents.is_empty() {
         return incidents;
     }
-    let (topology, places) = (Topology::new(layout), call_graph::site_places(layout));
+    let topology = Topology::new(layout);
+    let places = call_graph::site_places(layout);
     let mut kinds = BTreeSet::new();
     for (rank, incident) in incidents.iter_mut().enumerate() {
         let is_first_of_kind = kinds.insert((incident.harm(), incident.to_s.is_none()));

@@ -10,7 +10,8 @@ use super::Replication;
 /// The metrics of traces and logs, if the scenario has any.
 pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<MetricValue> {
     let Some(monitoring) = &layout.scenario.monitoring else { return Vec::new() };
-    let (counts, seconds) = (&replication.telemetry, replication.measure.measured(replication.end).as_secs_f64());
+    let counts = &replication.telemetry;
+    let seconds = replication.measure.measured(replication.end).as_secs_f64();
     let share = |some: u64, all: u64| 100.0 * some as f64 / all as f64;
     let mut list = Vec::new();
     if monitoring.tracing.is_some() {
@@ -30,7 +31,8 @@ pub(super) fn metrics(layout: &Layout<'_>, replication: &Replication) -> Vec<Met
     if let Some(logs) = &monitoring.logs {
         let metric = |name: &str, unit, value| MetricValue::new("telemetry", "logs", name, unit, value);
         let [ok, failed] = counts.lines;
-        let (some, all) = (ok.some + failed.some, ok.all + failed.all);
+        let some = ok.some + failed.some;
+        let all = ok.all + failed.all;
         list.push(metric("lines", "1/s", all as f64 / seconds));
         list.push(metric("volume", "MB/s", (all * logs.line.count()) as f64 / 1e6 / seconds));
         list.push(metric("lost", "%", share(all - some, all)).lower());

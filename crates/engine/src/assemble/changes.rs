@@ -17,8 +17,8 @@ impl Assembly<'_> {
         let change = |spec: InjectionSpec<'_>| {
             let Named::Values(set) = spec.what.names() else { return None };
             let after = self.inputs.changed(&set.values).expect("new values have been checked");
-            let (new, old) =
-                (self.between(self.scenario, after, distances), self.between(after, self.scenario, distances));
+            let new = self.between(self.scenario, after, distances);
+            let old = self.between(after, self.scenario, distances);
             Some((set.values.clone(), new.into_iter().zip(old).map(|(new, old)| [new, old]).collect()))
         };
         self.scenario.injections().filter_map(change).collect()

@@ -179,7 +179,8 @@ impl Assembly<'_> {
         autoscaler.limits()?;
         let context = ScaleContext { traces: self.inputs.traces.clone() };
         let sources = autoscaler.signals().iter().map(|signal| self.source(signal, service)).collect();
-        let (mut scale, name) = (autoscaler.build(&context), self.layout.caller(Caller::Service(service)));
+        let mut scale = autoscaler.build(&context);
+        let name = self.layout.caller(Caller::Service(service));
         scale.seed(RequestRng::new(self.seed.stream(&format!("autoscaler of {name}")).next_u64()));
         Some((scale, sources))
     }

@@ -23,7 +23,9 @@ impl Assembly<'_> {
 
     /// Adds all components. `sites` has the call sites of each.
     pub(super) fn add_components(&self, world: &mut World, sites: Vec<Vec<SiteId>>, distances: &[Vec<SimDuration>]) {
-        let (scenario, mut electorates, mut guests) = (self.scenario, self.electorates(), self.guests());
+        let scenario = self.scenario;
+        let mut electorates = self.electorates();
+        let mut guests = self.guests();
         for ((id, (name, component)), sites) in (0..).map(ComponentId).zip(&scenario.components).zip(sites) {
             let keeper = component.server().map(|server| self.layout.service(server)).or_else(|| self.keeper(id));
             let context = BuildContext {
@@ -81,7 +83,8 @@ impl Assembly<'_> {
         let mut guests: BTreeMap<&str, BTreeMap<&str, Guest>> = BTreeMap::new();
         for (id, (name, component)) in (0..).map(ComponentId).zip(&self.scenario.components) {
             let Some(host) = component.on() else { continue };
-            let (readings, footprint) = (component.readings().len() as u8, component.footprint().unwrap_or_default());
+            let readings = component.readings().len() as u8;
+            let footprint = component.footprint().unwrap_or_default();
             guests.entry(host).or_default().insert(name, Guest { id, readings, footprint });
         }
         guests

@@ -179,7 +179,8 @@ impl Assembly<'_> {
         let targets = Shares::new(entries).expect(weighted);
         let built = workload::Workload::new(source, requests, origins, targets);
 
-        let (prompt, output) = (workload.prompt.unwrap_or(Tokens::PROMPT), workload.output.unwrap_or(Tokens::OUTPUT));
+        let prompt = workload.prompt.unwrap_or(Tokens::PROMPT);
+        let output = workload.output.unwrap_or(Tokens::OUTPUT);
         let built = built.with_priority(workload.priority).with_works(works).with_lengths(Lengths::new(prompt, output));
         let built = match &workload.visit {
             Some(visit) => built.with_visits(1.0 - 1.0 / visit.requests, visit.think.sampler(&self.inputs.recordings)),

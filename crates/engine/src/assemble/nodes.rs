@@ -23,7 +23,8 @@ const GPU: &str = "nvidia.com/gpu";
 impl Assembly<'_> {
     /// Adds the scheduler and the node pools, if the scenario declares any.
     pub(super) fn with_pools(&self, world: World) -> World {
-        let (scenario, seed) = (self.scenario, self.seed);
+        let scenario = self.scenario;
+        let seed = self.seed;
         if scenario.nodes.is_empty() {
             return world;
         }
@@ -148,7 +149,8 @@ fn terms(neighbours: &[Neighbour]) -> (Vec<PodTerm>, Vec<(i64, PodTerm)>) {
 }
 
 fn least_common_multiple(first: usize, second: usize) -> usize {
-    let (mut a, mut b) = (first, second);
+    let mut a = first;
+    let mut b = second;
     while b > 0 {
         (a, b) = (b, a % b);
     }

@@ -14,7 +14,8 @@ impl Assembly<'_> {
         for (name, pipeline) in &self.scenario.pipelines {
             let teams = pipeline.teams.iter().map(|(team, settings)| self.team(&format!("{name}/{team}"), settings));
             let sampler = |distribution: &sim_core::Distribution| distribution.sampler(&self.inputs.recordings);
-            let (concurrency, runners) = (pipeline.concurrency.clone(), pipeline.runners);
+            let concurrency = pipeline.concurrency.clone();
+            let runners = pipeline.runners;
             let mut built = Pipeline::new(&pipeline.jobs, &sampler, concurrency, runners, teams.collect());
             for (index, (team, settings)) in (0..).zip(&pipeline.teams) {
                 if let Some(rework) = &settings.rework {

@@ -151,7 +151,8 @@ impl Assembly<'_> {
                 let uses = self.scenario.components[of].uses();
                 let operation =
                     to.as_ref().and_then(|to| uses.iter().position(|candidate| candidate.name == to)).unwrap_or(0);
-                let (component, mut steps) = (self.layout.component(of), self.steps(plan, steps));
+                let component = self.layout.component(of);
+                let mut steps = self.steps(plan, steps);
                 steps.extend(uses[operation].ends_with.map(|operation| Compiled::Use {
                     component,
                     does: operation,

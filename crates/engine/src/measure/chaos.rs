@@ -183,7 +183,9 @@ impl ChaosMeter {
                 self.injection_count += 1;
                 if self.injections.len() < RECORDED_INJECTIONS_MAX {
                     let ended = at_once.then_some(now);
-                    let (hit, detected, recovered) = (Vec::new(), None, None);
+                    let hit = Vec::new();
+                    let detected = None;
+                    let recovered = None;
                     let record =
                         InjectionRecord { fault, injection, begun: now, ended, victims, hit, detected, recovered };
                     self.injections.push(record);

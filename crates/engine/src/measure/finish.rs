@@ -20,7 +20,8 @@ impl Measure {
     /// Describes a request of `log` that has waited for `latency`, which is more than its threshold.
     fn slow(&self, log: &SlowLog, now: Time, latency: SimDuration, ending: Ending) -> Slow {
         let passed = Time::from_nanos(now.as_nanos() - (latency - log.objective.threshold).as_nanos());
-        let (ended, doublings) = (self.run.steps.len(), log.doublings(latency));
+        let ended = self.run.steps.len();
+        let doublings = log.doublings(latency);
         Slow { ended, passed: self.step_at(passed), doublings, ending, client: None }
     }
 
@@ -75,8 +76,10 @@ impl Measure {
         let counted_from = self.counted_from;
         let open = world.open_requests().zip(world.open_request_causes(now));
         for ((id, origin, began), cause) in open.filter(|((.., began), _)| *began >= counted_from) {
-            let (workload, waited) = (usize::from(id.0), now.since(began));
-            let (limit, section) = (self.limits[workload], self.section(self.measured_from.unwrap_or(began), began));
+            let workload = usize::from(id.0);
+            let waited = now.since(began);
+            let limit = self.limits[workload];
+            let section = self.section(self.measured_from.unwrap_or(began), began);
             for meter in [&mut self.run, &mut self.workloads[workload], &mut self.regions[usize::from(origin.0)]] {
                 meter.sections.get_mut(section).into_iter().for_each(|tally| tally.wait(waited, limit));
             }
@@ -96,7 +99,8 @@ impl Measure {
         let slowest: Vec<u64> = self.services.iter().map(|service| slowest(&service.calls)).collect();
         let counted_from = self.counted_from;
         for (_, service, began) in world.open_calls().filter(|(.., began)| *began >= counted_from) {
-            let (service, waited) = (usize::from(service.0), now.since(began));
+            let service = usize::from(service.0);
+            let waited = now.since(began);
             let section = self.section(self.measured_from.unwrap_or(began), began);
             let meter = &mut self.services[service];
             let limit = meter.slow.objective.threshold;

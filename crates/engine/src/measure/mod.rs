@@ -411,7 +411,8 @@ fn clients(workload: &Workload) -> Vec<ReadingMeter> {
 
 /// Creates a meter for each policy that reports metrics, named after the call that the policy wraps.
 fn policies(layout: &Layout<'_>) -> BTreeMap<PolicyId, PolicyMeter> {
-    let (mut meters, mut site) = (BTreeMap::<PolicyId, PolicyMeter>::new(), 0);
+    let mut meters = BTreeMap::<PolicyId, PolicyMeter>::new();
+    let mut site = 0;
     let mut names = BTreeMap::<String, usize>::new();
     each_call(layout.scenario, &mut |caller, to, policies| {
         let reporting = policies.iter().zip(0..).filter(|(policy, _)| !policy.readings().is_empty());
@@ -436,7 +437,8 @@ impl Measure {
     pub fn new(layout: &Layout<'_>) -> Measure {
         let scenario = layout.scenario;
         let Scenario { warm_up, duration, .. } = *scenario;
-        let (workloads, regions) = (scenario.workloads.len(), scenario.regions.len().max(1));
+        let workloads = scenario.workloads.len();
+        let regions = scenario.regions.len().max(1);
         let objectives = Objective::of_workloads(scenario);
         Measure {
             slow: objectives.iter().copied().map(SlowLog::new).collect(),
@@ -656,7 +658,8 @@ impl Measure {
         client: Option<(WorkloadId, RegionId)>,
         (outcome, latency): (Outcome, SimDuration),
     ) {
-        let (service, began) = (usize::from(service.0), Time::from_nanos(now.as_nanos() - latency.as_nanos()));
+        let service = usize::from(service.0);
+        let began = Time::from_nanos(now.as_nanos() - latency.as_nanos());
         let request = |limit| Request { began, until: now, outcome: Some(outcome), limit };
         if let Some((workload, region)) = client {
             self.windows.end(Stream::clients(workload, region), request(self.limits[usize::from(workload.0)]));

@@ -32,7 +32,8 @@ pub struct Push {
 /// Records a pipeline event.
 pub(crate) fn record(pushes: &mut Pushes, now: Time, pipeline: PipelineId, run: u32, event: PipelineEvent) {
     if let PipelineEvent::Pushed(team, release) = event {
-        let (ended, stopped_by) = (None, None);
+        let ended = None;
+        let stopped_by = None;
         let [deploying, deployed, failed, restored, delivered] = [None; 5];
         let push = Push { at: now, team, release, ended, stopped_by, deploying, deployed, failed, restored, delivered };
         pushes.insert((pipeline, run), push);

@@ -173,7 +173,8 @@ impl SlowLog {
 
     /// How often the threshold must be doubled until the stream usually meets it.
     fn usual_doublings(&self, steps: &[StepMetrics]) -> u32 {
-        let (last, quarter) = (steps.len() - 1, steps.len() / 4);
+        let last = steps.len() - 1;
+        let quarter = steps.len() / 4;
         let step_of = |slow: &Slow| slow.passed.min(last);
         let spans = |is_in: &dyn Fn(usize) -> bool| self.groups.keys().any(|slow| is_in(step_of(slow)));
         let total = |of: fn(&StepMetrics) -> u64| steps.iter().map(of).sum::<u64>() as f64;
@@ -219,9 +220,11 @@ fn is_usually_met(slow: &[u64], all: &[u64]) -> bool {
     for (at, (slow, all)) in slow.iter().zip(all).enumerate() {
         sums.push((sums[at].0 + *slow as f64, sums[at].1 + *all as f64));
     }
-    let (steps, (total_slow, total)) = (slow.len(), sums[slow.len()]);
+    let steps = slow.len();
+    let (total_slow, total) = sums[slow.len()];
     let is_quiet = |from: usize, to: usize| {
-        let (slow, all) = (sums[to].0 - sums[from].0, sums[to].1 - sums[from].1);
+        let slow = sums[to].0 - sums[from].0;
+        let all = sums[to].1 - sums[from].1;
         slow < USUALLY_SLOW_MAX / 2.0 * all && all * total_slow / total >= EXPECTED_MIN
     };
     total_slow <= USUALLY_SLOW_MAX * total

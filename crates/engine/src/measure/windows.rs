@@ -113,7 +113,8 @@ struct Window {
 impl Windows {
     /// The windows of the checks of `scenario`.
     pub(super) fn new(scenario: &Scenario) -> Windows {
-        let (start, step) = (crate::event_loop::measured_from(scenario), scenario.step());
+        let start = crate::event_loop::measured_from(scenario);
+        let step = scenario.step();
         let mut named: Vec<(During, BTreeSet<Subject>)> = Vec::new();
         for check in scenario.expect.iter().filter(|check| check.during != During::Whole) {
             let at = named.iter().position(|(during, _)| *during == check.during).unwrap_or_else(|| {
@@ -123,7 +124,8 @@ impl Windows {
             named[at].1.extend(Subject::named_by(scenario, check));
         }
         let regions = scenario.regions.len().max(1);
-        let (mut windows, mut by_subject) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut windows = Vec::new();
+        let mut by_subject = BTreeMap::<_, Vec<_>>::new();
         for (during, subjects) in named {
             for (position, subject) in subjects.iter().enumerate() {
                 by_subject.entry(*subject).or_default().push((windows.len(), position));
@@ -305,7 +307,8 @@ impl Window {
     }
 
     fn end(&mut self, subject: usize, stream: usize, Request { began, until, outcome, limit }: Request) {
-        let (latency, is_served) = (until.since(began), outcome.is_some_and(Outcome::is_served));
+        let latency = until.since(began);
+        let is_served = outcome.is_some_and(Outcome::is_served);
         if is_served && self.overlapping(until, until).is_some() {
             self.requests[subject].responses += 1;
         }
@@ -320,7 +323,8 @@ impl Window {
             self.slowest[stream] = self.slowest[stream].max(latency);
         }
         let Some(span) = span else { return };
-        let (hang_threshold, is_cut_off) = (self.slowest[stream].max(limit), self.during == During::BeforeFaults);
+        let hang_threshold = self.slowest[stream].max(limit);
+        let is_cut_off = self.during == During::BeforeFaults;
         let batch = self.batch(subject, span, from.max(span.from));
         match (outcome, outlasted) {
             (_, Some(waited)) if is_cut_off => batch.wait(waited, limit),
@@ -339,8 +343,8 @@ impl Window {
         while position / self.batch_length.as_nanos() >= BATCHES_MAX as u64 {
             self.join();
         }
-        let (index, tallies) =
-            ((position / self.batch_length.as_nanos()) as usize, &mut self.requests[subject].tallies);
+        let index = (position / self.batch_length.as_nanos()) as usize;
+        let tallies = &mut self.requests[subject].tallies;
         if tallies.len() <= index {
             tallies.resize_with(index + 1, Tally::default);
         }
@@ -386,7 +390,8 @@ mod tests {
 
     #[test]
     fn windows_follow_injections_exactly() {
-        let (fault, injection) = (FaultId(0), InjectionId(0));
+        let fault = FaultId(0);
+        let injection = InjectionId(0);
         let injected = Fact::Injected { fault, injection, victims: 1, at_once: false };
         let reverted = Fact::Reverted { fault, injection };
         let instant = [(25, Fact::Injected { fault, injection, victims: 1, at_once: true })];

@@ -39,14 +39,16 @@ pub fn record_series(
     monitor: Option<Box<Monitor>>,
     stop: &AtomicBool,
 ) -> Option<Vec<ScrapedSeries>> {
-    let (layout, seed) = (Layout::of(scenario), Seed::new(scenario.seed).replication(0));
+    let layout = Layout::of(scenario);
+    let seed = Seed::new(scenario.seed).replication(0);
     let settings = scenario.monitoring.clone().unwrap_or_default();
     let mut monitor = monitor.unwrap_or_else(|| {
         let config = "{ route: { receiver: none }, receivers: [{ name: none }] }".parse().expect("it is valid");
         let watch = Watch::new(Settings::default(), Vec::new(), Vec::new(), config);
         Box::new(Monitor::new(&layout, watch, &settings, seed, Time::ZERO))
     });
-    let (mut world, demand) = (assemble(scenario, inputs, seed), Arc::new(demand(scenario, monitor.watch(), true)));
+    let mut world = assemble(scenario, inputs, seed);
+    let demand = Arc::new(demand(scenario, monitor.watch(), true));
     requests::instrument(&mut world, &demand, &settings);
     monitor.exporters = Exporters::new(&layout, &settings, Arc::clone(&demand), seed);
     monitor.server_mut().scrape = Scrape::new(demand);

@@ -57,8 +57,8 @@ impl Nodes {
         let mut nodes = Vec::new();
         nodes.resize_with(objects.iter().map(|object| object.place.node.0 as usize + 1).max().unwrap_or(0), || None);
         for object in objects {
-            let (id, pool) =
-                (object.place.node.0 as usize, object.pool.map(|(pool, _)| &*self.0[usize::from(pool.0)].0));
+            let id = object.place.node.0 as usize;
+            let pool = object.pool.map(|(pool, _)| &*self.0[usize::from(pool.0)].0);
             let mut node = Node { responds: object.responds, object, pool, name: OnceCell::new() };
             node.responds &= losses.are_none() || losses.responds(&format!("kubelet/{}", node.name()));
             nodes[id] = Some(node);
@@ -68,7 +68,8 @@ impl Nodes {
 
     /// Exports the series of kube-state-metrics.
     pub(super) fn scrape_state(&self, scrape: &mut Scrape, node: &Node<'_>) {
-        let (object, fields) = (&node.object, [("node", node.name())]);
+        let object = &node.object;
+        let fields = [("node", node.name())];
         let subject = Subject::new(Source::State, None, &fields);
         scrape.sample(subject, "kube_node_info", &[], 1.0);
         scrape.sample(subject, "kube_node_spec_unschedulable", &[], flag(object.is_cordoned));

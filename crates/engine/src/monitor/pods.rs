@@ -45,7 +45,8 @@ impl Pod<'_> {
     }
 
     fn own_names(&self) -> &(String, String) {
-        let (set, serial) = (usize::from(self.object.replica_set.0), self.object.serial);
+        let set = usize::from(self.object.replica_set.0);
+        let serial = self.object.serial;
         self.own_names.get_or_init(|| (self.names.target(set, serial), self.names.pod(set, serial)))
     }
 
@@ -155,13 +156,15 @@ impl Pods {
     /// Exports cAdvisor's series, if the pod's kubelet responds.
     pub(super) fn scrape_containers(&self, scrape: &mut Scrape, pod: &Pod<'_>) {
         let Some(replica) = pod.object.replica else { return };
-        let (names, service) = (pod.names, Some(pod.service));
+        let names = pod.names;
+        let service = Some(pod.service);
         if !pod.node.is_some_and(|node| node.responds) {
             return;
         }
         for (index, container) in pod.object.containers.iter().enumerate() {
             let Some(cpu) = container.cpu else { continue };
-            let (spec, name) = (self.specs[pod.service][index], &names.containers[index]);
+            let spec = self.specs[pod.service][index];
+            let name = &names.containers[index];
             let before = self.used_before.get(&replica).filter(|_| index == 0).copied().unwrap_or(0.0);
             let throttling = |value: f64| (cpu.periods > 0).then_some(value);
             let memory = Some(container.memory.count() as f64).filter(|bytes| *bytes > 0.0);
@@ -190,7 +193,8 @@ impl Pods {
 
     /// Exports the series of kube-state-metrics.
     pub(super) fn scrape_state(&self, scrape: &mut Scrape, pod: &Pod<'_>) {
-        let (names, object) = (pod.names, &pod.object);
+        let names = pod.names;
+        let object = &pod.object;
         let fields = pod.fields();
         let subject = Subject::new(Source::State, Some(pod.service), &fields);
         for family in ["kube_pod_info", "kube_pod_labels", "kube_pod_owner"] {

@@ -47,7 +47,8 @@ impl Evaluator {
         if self.groups.len() <= number {
             self.groups.resize(registry.len(), None);
         }
-        let (store, group) = (&mut self.watch.store, &mut self.groups[number]);
+        let store = &mut self.watch.store;
+        let group = &mut self.groups[number];
         let Some(values) = values else { return group.iter().for_each(|group| store.end_group(group, at)) };
         let group = group.get_or_insert_with(|| {
             let Names { metric, labels, bounds } = registry.names(number);

@@ -58,7 +58,8 @@ impl Proxy {
         if self.answered.len() <= number {
             self.answered.resize(number + 1, Vec::new());
         }
-        let (counters, bounds) = (&mut self.answered[number], self.unanswered.bounds());
+        let counters = &mut self.answered[number];
+        let bounds = self.unanswered.bounds();
         let at = counters.binary_search_by(|(known, _)| known.cmp(&key)).unwrap_or_else(|at| {
             let mut counts = LatencyCounts::default();
             counts.buckets.resize(bounds.len() + 1, 0);

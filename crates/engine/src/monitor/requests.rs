@@ -164,9 +164,12 @@ impl RequestScrape<'_> {
 
     #[cold]
     fn new_response(&self, scrape: &mut Scrape, source: Source, pod: Option<&Pod<'_>>, key: &MeterKey) -> Targets {
-        let ((service, endpoint), code) = (self.callee(key), status(key));
-        let (route, span) = (format!("/{endpoint}"), format!("GET /{endpoint}"));
-        let (is_error, (grpc_code, grpc_number)) = (code.starts_with('5'), grpc_status(&code));
+        let (service, endpoint) = self.callee(key);
+        let code = status(key);
+        let route = format!("/{endpoint}");
+        let span = format!("GET /{endpoint}");
+        let is_error = code.starts_with('5');
+        let (grpc_code, grpc_number) = grpc_status(&code);
         let fields = [
             ("endpoint", endpoint),
             ("route", &route),
@@ -189,7 +192,8 @@ impl RequestScrape<'_> {
         if let Some(targets) = scrape.known(&own) {
             return targets;
         }
-        let ((callee, endpoint), code) = (self.callee(key), status(key));
+        let (callee, endpoint) = self.callee(key);
+        let code = status(key);
         let has_response = key.status.is_some() || key.outcome.is_served() || key.outcome == Outcome::Throttled;
         let error_type = match &*code {
             code if has_response => Some(code).filter(|code| code.starts_with('5')).unwrap_or_default(),
@@ -211,8 +215,8 @@ impl RequestScrape<'_> {
 
     /// The series of a counter as the caller's or the callee's Envoy reports it.
     fn mesh(&self, scrape: &mut Scrape, site: u16, key: &MeterKey) -> Option<Targets> {
-        let (mut own, is_source) =
-            (scrape_key(Source::Mesh, None, key), !matches!(key.viewpoint, Viewpoint::Attempt(_)));
+        let mut own = scrape_key(Source::Mesh, None, key);
+        let is_source = !matches!(key.viewpoint, Viewpoint::Attempt(_));
         own.site = Some((site, is_source));
         if let Some(targets) = scrape.known(&own) {
             return Some(targets);
@@ -272,7 +276,8 @@ impl Cuts {
     /// Exports a counter of the meter.
     fn observe(&self, scrape: &mut Scrape, targets: Targets, counts: &LatencyCounts, is_proxy: bool) {
         // The bounds of an output ascend, so each sum continues the one before.
-        let (mut summed, mut sum) = (0, 0);
+        let mut summed = 0;
+        let mut sum = 0;
         let within = |output: usize, bucket: usize| {
             let cut = self.0[output][bucket];
             if cut < summed {
@@ -284,7 +289,8 @@ impl Cuts {
             }
             sum
         };
-        let (count, sum_s) = (counts.buckets.iter().sum(), counts.sum_nanos as f64 / 1e9);
+        let count = counts.buckets.iter().sum();
+        let sum_s = counts.sum_nanos as f64 / 1e9;
         scrape.observe(targets, Observations { within, count, sum_s, is_proxy });
     }
 }

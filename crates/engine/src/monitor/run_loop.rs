@@ -25,7 +25,8 @@ pub(crate) fn run_watched<O: Observer<World>>(
 ) -> bool {
     loop {
         let Some(monitor) = &mut sim.look().1.1 else { return run_until(sim, end, stop, report) };
-        let (pause, mut server) = (monitor.next(), monitor.server.take().expect("it is put back below"));
+        let pause = monitor.next();
+        let mut server = monitor.server.take().expect("it is put back below");
         // Rules that are due at the time of the pause must wait for that scrape.
         let limit = |now: Time| pause.min(now + SimDuration::from_nanos(1));
         let mut is_reached = false;

@@ -77,7 +77,8 @@ impl Collector {
 
     /// Ends the scrape.
     pub(super) fn finish(&mut self) -> Samples {
-        let (entries, values) = (self.samples.entries.len(), self.samples.values.len());
+        let entries = self.samples.entries.len();
+        let values = self.samples.values.len();
         let next =
             Samples { ended: Vec::new(), entries: Vec::with_capacity(entries), values: Vec::with_capacity(values) };
         let mut samples = std::mem::replace(&mut self.samples, next);

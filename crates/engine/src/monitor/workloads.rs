@@ -65,7 +65,8 @@ impl Workloads {
         let owner = |workload: &WorkloadObject| self.owners[usize::from(workload.sets[0].id.0)];
         for groups in workloads.chunk_by(|left, right| owner(left) == owner(right)) {
             let service = owner(&groups[0]);
-            let (names, subject) = (&names[service], Subject::new(Source::State, Some(service), &[]));
+            let names = &names[service];
+            let subject = Subject::new(Source::State, Some(service), &[]);
             match names.kind {
                 ControllerKind::Deployment => deployment(scrape, subject, groups, &self.rollouts[service]),
                 ControllerKind::DaemonSet => daemon_set(scrape, subject, &Replicas::from_workloads(groups)),
@@ -197,7 +198,8 @@ fn autoscaler(scrape: &mut Scrape, subject: Subject<'_>, workload: &WorkloadObje
         ("ScalingActive", conditions.active.map(|reason| reason == Reason::ValidMetricFound)),
         ("ScalingLimited", conditions.limited.map(|reason| reason != Reason::DesiredWithinRange)),
     ] {
-        let (family, fields) = ("kube_horizontalpodautoscaler_status_condition", [("condition", condition)]);
+        let family = "kube_horizontalpodautoscaler_status_condition";
+        let fields = [("condition", condition)];
         holds
             .into_iter()
             .for_each(|holds| scrape.one_of(subject, family, &fields, ("status", STATUSES), status(holds)));

@@ -66,7 +66,8 @@ pub(super) fn timings(scenario: &Scenario, replication: &Replication) -> Timings
 
 /// The removable events that occurred in `replication`, each with the time of its first occurrence.
 pub(super) fn occurred(layout: &Layout<'_>, replication: &Replication) -> Vec<Removable> {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
+    let scenario = layout.scenario;
+    let measure = &replication.measure;
     let mut events = Vec::new();
     let mut add = |event, removal| events.push(Removable { event, removal });
     // The log of injections is bounded. A fault that is missing from a full log may have begun after its last entry.

@@ -129,9 +129,11 @@ impl Search<'_, '_> {
     ///
     /// Each round finds the shortest prefix of the candidates that completes the set. Its last event is a member.
     fn minimal_set(&mut self, target: f64) -> Option<Vec<usize>> {
-        let (mut set, mut rest) = (Vec::new(), self.candidates.clone());
+        let mut set = Vec::new();
+        let mut rest = self.candidates.clone();
         while set.is_empty() || !self.suffices(&set, target)? {
-            let (mut too_few, mut enough) = (0, rest.len());
+            let mut too_few = 0;
+            let mut enough = rest.len();
             while enough - too_few > 1 {
                 let middle = too_few + (enough - too_few) / 2;
                 match self.suffices(&[&set, &rest[..middle]].concat(), target)? {

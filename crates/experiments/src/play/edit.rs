@@ -55,7 +55,8 @@ pub(super) fn act(branch: &Branch, list: List, name: &str, fields: &str, at: Tim
         List::Actions => ("actions", name.as_str()),
         List::Releases => ("releases", ""),
     };
-    let (source, entry) = (&branch.source, format!("({name}{fields}, when: At(\"{}\"))", at.since(Time::ZERO)));
+    let source = &branch.source;
+    let entry = format!("({name}{fields}, when: At(\"{}\"))", at.since(Time::ZERO));
     let in_new_list = || source.push("", &format!("{list}: []"))?.push(list, &entry);
     source.push(list, &entry).or_else(in_new_list).ok_or_else(|| missing(source, list))
 }

@@ -19,7 +19,8 @@ impl Session {
     ///
     /// Each has its causal chain, root cause first. A `path` identifies a part of the system, as in [`Session::view`].
     pub fn incidents(&self) -> Value {
-        let (sim, end) = (&self.shown.sim, self.shown.now());
+        let sim = &self.shown.sim;
+        let end = self.shown.now();
         // A session also measures the warm-up. Incidents that end within it are dropped, as a run does not see them.
         let scenario = Scenario { warm_up: SimDuration::ZERO, ..self.branch().loaded.scenario.clone() };
         let layout = Layout::of(&scenario);

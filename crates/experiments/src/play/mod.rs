@@ -99,10 +99,11 @@ impl Session {
     ///
     /// As [`load`](gameday_analysis::load).
     pub fn open(path: &str, overrides: &[String]) -> Result<Session, Diagnostics> {
-        let (source, folder) =
-            (gameday_analysis::built_in::read(path)?.set_all(overrides)?, gameday_analysis::folder_of(path).to_owned());
+        let source = gameday_analysis::built_in::read(path)?.set_all(overrides)?;
+        let folder = gameday_analysis::folder_of(path).to_owned();
         let loaded = gameday_analysis::parse(&source, &folder)?;
-        let (files, shown) = (loaded.inputs.files.clone(), Replay::new(0, &loaded));
+        let files = loaded.inputs.files.clone();
+        let shown = Replay::new(0, &loaded);
         let branches = vec![Branch::new("original scenario".to_owned(), source, loaded)];
         Ok(Session { folder, files, branches, shown, compared: None, present: Time::ZERO, revision: 0 })
     }

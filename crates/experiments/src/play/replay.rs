@@ -47,7 +47,8 @@ pub(super) struct Replay {
 
 impl Replay {
     pub(super) fn new(branch: usize, Loaded { scenario, inputs, .. }: &Loaded) -> Replay {
-        let (seed, layout) = (Seed::new(scenario.seed).replication(0), Layout::of(scenario));
+        let seed = Seed::new(scenario.seed).replication(0);
+        let layout = Layout::of(scenario);
         // An interactive session also shows the warm-up.
         let measure = Measure::new(&Layout::of(&Scenario { warm_up: SimDuration::ZERO, ..scenario.clone() }));
         let live_metrics = LiveMetrics::new(&layout, &measure);
@@ -69,7 +70,8 @@ impl Replay {
         if !(nearest.now()..=to).contains(&self.now()) {
             self.sim = nearest.clone();
         }
-        let (scenario, stop) = (&branch.loaded.scenario, AtomicBool::new(false));
+        let scenario = &branch.loaded.scenario;
+        let stop = AtomicBool::new(false);
         let checkpoints = (CLONED_SERVICES / scenario.services.len().max(1)).clamp(CHECKPOINTS.0, CHECKPOINTS.1) as u64;
         let is_reached = loop {
             // Stopping at the end of each step makes the samples and thresholds independent of earlier seeks.

@@ -26,7 +26,8 @@ impl Session {
     /// The session state for the page. `seen` is the `stamps` value of an earlier view; an unchanged plan or charts are
     /// omitted. During a seek, only the progress (`replayed` and `of`) is returned.
     pub fn view(&self, seen: &Value) -> Value {
-        let (branch, present) = (self.branch(), self.present.as_secs_f64());
+        let branch = self.branch();
+        let present = self.present.as_secs_f64();
         if self.shown.now() != self.present {
             return json!({ "replayed": self.shown.now().as_secs_f64(), "of": present });
         }
@@ -61,7 +62,8 @@ impl Session {
     }
 
     fn current_state(&self, layout: &Layout<'_>) -> Value {
-        let (sim, scenario) = (&self.shown.sim, layout.scenario);
+        let sim = &self.shown.sim;
+        let scenario = layout.scenario;
         let (measure, monitor, live_metrics) = sim.observer();
         let (recent, length) = live_metrics.recent(sim.world(), self.present);
         let rate = |count: u64| count as f64 / length.max(super::TIME_RESOLUTION).as_secs_f64();
@@ -151,7 +153,8 @@ fn steps(name: &str, service: &Service) -> Vec<Value> {
 
 /// Describes the faults, operator actions and releases.
 fn script(branch: &Branch, layout: &Layout<'_>) -> Value {
-    let (scenario, text) = (layout.scenario, branch.source.text());
+    let scenario = layout.scenario;
+    let text = branch.source.text();
     let outline = Outline::parse(text).ok();
     let faults = scenario.faults.iter().map(|fault| json!(fault));
     let settings =
@@ -192,7 +195,8 @@ fn pods(layout: &Layout<'_>, world: &World) -> Value {
     let is_first: Vec<bool> = is_first.collect();
     let mut rows = BTreeMap::<_, String>::new();
     for (set, _, zone, state) in all {
-        let (set, letter) = (usize::from(set.0), char::from(state.label().as_bytes()[0]));
+        let set = usize::from(set.0);
+        let letter = char::from(state.label().as_bytes()[0]);
         let row = rows.entry((layout.pods[set].service, zone.map(|zone| zone.0))).or_default();
         row.push(if is_first[set] { letter } else { letter.to_ascii_uppercase() });
     }

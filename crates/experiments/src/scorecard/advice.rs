@@ -77,7 +77,8 @@ pub(super) fn retries(scenario: &Scenario, service: usize, setting: &str) -> Str
 
 /// Suggests a way to detect a hung pod of `service`: a readiness probe, or else passive health checks.
 pub(super) fn health(scenario: &Scenario, service: usize) -> String {
-    let (path, settings) = (format!("services.{}", key(name(scenario, service))), &scenario.services[service]);
+    let path = format!("services.{}", key(name(scenario, service)));
+    let settings = &scenario.services[service];
     let is_alone = |steps: &[Step]| steps.iter().all(|step| step.calls().is_empty() && !matches!(step, Step::Use(_)));
     let endpoint = settings.endpoints.iter().find(|(_, steps)| is_alone(steps)).map(|(name, _)| name);
     match endpoint.filter(|_| settings.probes.readiness.is_none()) {

@@ -65,7 +65,8 @@ impl Trials<'_> {
 
     /// All services that a call at `site` can reach, directly or indirectly.
     pub(super) fn needed(&self, site: usize) -> BTreeSet<usize> {
-        let (mut open, mut visited) = (vec![self.sites[site].1.as_str()], BTreeSet::new());
+        let mut open = vec![self.sites[site].1.as_str()];
+        let mut visited = BTreeSet::new();
         while let Some(to) = open.pop() {
             let Some((service, endpoint)) = self.scenario.resolve(to).filter(|place| visited.insert(*place)) else {
                 continue;

@@ -141,7 +141,8 @@ fn single_point(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
         let most = percent(worst.share);
         return PrincipleResult::new(Mark::Kept, format!("the worst single failure reduces goodput by {most}"), "");
     }
-    let (what, client) = (worst.fault.describe(trials.scenario), trials.client_label(worst.site));
+    let what = worst.fault.describe(trials.scenario);
+    let client = trials.client_label(worst.site);
     let advice = match *worst.fault {
         TrialFault::Paused(service) => advice::set(&format!("services.{}.replicas=2", key(trials.name(service)))),
         TrialFault::Down(service) => format!("a Fallback on calls to {}", trials.name(service)),
@@ -180,7 +181,8 @@ fn fail_fast(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
 
 /// The mean latency in seconds of failed and slow requests during the fault.
 fn mean_wait(stats: &TrialStats, site: usize) -> f64 {
-    let (mut waited, mut bad) = (0.0, 0);
+    let mut waited = 0.0;
+    let mut bad = 0;
     for calls in [TrialPhase::Early, TrialPhase::Late].map(|phase| stats.calls_at(site, phase)) {
         // A request still in flight at the end of the trial has waited for more than a minute.
         waited += calls.waited.as_secs_f64() + 60.0 * calls.begun.saturating_sub(calls.ended) as f64;
@@ -308,10 +310,12 @@ fn backoff(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
 }
 
 fn timeouts(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
-    let (mut all, mut hung) = (BTreeSet::new(), BTreeSet::new());
+    let mut all = BTreeSet::new();
+    let mut hung = BTreeSet::new();
     for (service, _, stats) in trials.select(paused_service) {
         for site in (0..trials.sites.len()).filter(|site| trials.called(*site) == service) {
-            let (caller, calls) = (trials.sites[site].0, stats.calls_at(site, TrialPhase::Early));
+            let caller = trials.sites[site].0;
+            let calls = stats.calls_at(site, TrialPhase::Early);
             let baseline = trials.baseline.calls_at(site, TrialPhase::Early);
             if calls.begun == 0 || !matches!(caller, Caller::Service(_) | Caller::Workload(_)) {
                 continue;
@@ -363,7 +367,8 @@ fn health_checks(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
 
 fn idempotency(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
     let sum = |of: &dyn Fn(&TrialStats) -> u64| trials.others.iter().map(|(_, stats)| of(stats)).sum::<u64>();
-    let (again, avoided) = (sum(&|stats| stats.done_again), sum(&|stats| stats.avoided));
+    let again = sum(&|stats| stats.done_again);
+    let avoided = sum(&|stats| stats.avoided);
     let non_idempotent = trials.scenario.components.iter().find(|(_, component)| {
         component.readings().iter().any(|reading| reading.name == metric::DONE_AGAIN) && !component.levers().is_empty()
     });
@@ -422,10 +427,12 @@ fn retry_budget(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
 }
 
 fn fallback(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
-    let (mut covered, mut uncovered) = (0, Vec::new());
+    let mut covered = 0;
+    let mut uncovered = Vec::new();
     for (service, fault, stats) in trials.select(down_service) {
         let dependent = trials.client_sites().filter(|site| is_dependency(trials, fault, *site));
-        let (mut degraded, mut failed) = (0.0_f64, 0.0_f64);
+        let mut degraded = 0.0_f64;
+        let mut failed = 0.0_f64;
         for site in dependent {
             let [now, baseline] = [stats, &trials.baseline].map(|stats| *stats.calls_at(site, TrialPhase::Late));
             degraded = degraded.max(share(now.degraded, now.begun) - share(baseline.degraded, baseline.begun));
@@ -509,7 +516,8 @@ fn observability(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
     let broken =
         trials.select(|fault| (*fault != TrialFault::Overload).then_some(())).filter(|(.., stats)| is_harmful(stats));
     let noticed: Vec<Option<SimDuration>> = broken.map(|(.., stats)| stats.detected_after).collect();
-    let (all, detected) = (noticed.len(), noticed.iter().flatten().count());
+    let all = noticed.len();
+    let detected = noticed.iter().flatten().count();
     if all == 0 {
         return PrincipleResult::not_applicable("no injected fault affected requests");
     }
@@ -536,7 +544,8 @@ fn recovery(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
             "",
         );
     }
-    let (what, client) = (worst.fault.describe(trials.scenario), trials.client_label(worst.site));
+    let what = worst.fault.describe(trials.scenario);
+    let client = trials.client_label(worst.site);
     let finding = format!(
         "after 1 min {what} and 30 s of recovery, goodput of {client} is still down by {}",
         percent(worst.share)

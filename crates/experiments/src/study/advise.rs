@@ -75,7 +75,8 @@ impl Request {
     ///
     /// If the store cannot be written.
     pub fn advise(&self, prepared: Prepared, work: &Work<'_>, runs: &dyn Fn(u64) -> u64) -> io::Result<Option<Advice>> {
-        let (candidates, budget) = (Candidates::new(prepared.into(), self), OnceCell::new());
+        let candidates = Candidates::new(prepared.into(), self);
+        let budget = OnceCell::new();
         Ok(self
             .recommend(candidates, work, &|default, _| *budget.get_or_init(|| runs(default)))?
             .map(|recommendation| recommendation.advice))

@@ -145,7 +145,8 @@ pub fn across_metrics(
         let direction = same.map(|known| known.better).find(|better| *better != Better::Neither);
         metric.better = direction.unwrap_or(Better::Neither);
     }
-    let (mut points, mut pairs) = (Vec::new(), Vec::new());
+    let mut points = Vec::new();
+    let mut pairs = Vec::new();
     // In reverse, so that the first of two equal labels wins.
     let baselines: BTreeMap<_, _> =
         base.points.iter().enumerate().rev().map(|(at, point)| (&point.label, at)).collect();
@@ -296,7 +297,8 @@ impl Comparator<'_> {
             })
         };
         let shares: Vec<usize> = [metric::GOOD_SHARE, metric::OK_SHARE].into_iter().filter_map(of_run).collect();
-        let (first, slowest) = (*shares.first()?, of_run(metric::LATENCY_ALL_P99));
+        let first = *shares.first()?;
+        let slowest = of_run(metric::LATENCY_ALL_P99);
         let deciding = shares.into_iter().find(|share| differs(*share));
         Some(deciding.map(|share| (share, false)).or(slowest.map(|slowest| (slowest, true))).unwrap_or((first, false)))
     }
@@ -400,7 +402,8 @@ mod tests {
 
     /// Twenty samples: noise that all points share, multiplied by `factor`, plus independent noise of width `scatter`.
     fn paired_samples(factor: f64, scatter: f64, seed: u64) -> Vec<f64> {
-        let (mut shared, mut own) = (RequestRng::new(1), RequestRng::new(seed));
+        let mut shared = RequestRng::new(1);
+        let mut own = RequestRng::new(seed);
         (0..20).map(|_| factor * (10.0 + 5.0 * shared.unit()) + scatter * (own.unit() - 0.5)).collect()
     }
 

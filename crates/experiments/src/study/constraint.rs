@@ -58,7 +58,8 @@ impl Constraint {
                 _ => {}
             }
         }
-        let (left, right) = (self.left.amount(point)?, self.right.amount(point)?);
+        let left = self.left.amount(point)?;
+        let right = self.right.amount(point)?;
         // 3 * 0.1 is meant to equal 0.3.
         let close = (left - right).abs() <= 1e-9 * left.abs().max(right.abs());
         Ok(match self.sign {

@@ -85,7 +85,8 @@ impl Record for Vec<Sample> {
     fn parse(text: &str) -> Option<Vec<Sample>> {
         let sample = |line: &str| {
             let mut words = line.split(' ');
-            let (digest, events) = (u64::from_str_radix(words.next()?, 16).ok()?, words.next()?.parse().ok()?);
+            let digest = u64::from_str_radix(words.next()?, 16).ok()?;
+            let events = words.next()?.parse().ok()?;
             Some(Sample { values: words.map(|word| word.parse().ok()).collect::<Option<_>>()?, digest, events })
         };
         strip_checksum(text)?.lines().map(sample).collect()
@@ -187,7 +188,8 @@ impl Work<'_> {
     ) -> io::Result<ClaimResult<Vec<Sample>>> {
         let name =
             |&(point, replication): &(usize, u32)| CellName { point: self.plan.points[point].fingerprint, replication };
-        let (shared, is_reused) = ((self.store, self.stop), std::cell::Cell::new(false));
+        let shared = (self.store, self.stop);
+        let is_reused = std::cell::Cell::new(false);
         let reused = || {
             is_reused.set(true);
             self.progress.advanced(cells.len() as f64, 0);

@@ -80,7 +80,8 @@ impl Factor {
         let (path, values) = argument
             .split_once('=')
             .ok_or_else(|| format!("invalid parameter `{argument}`: write path=a,b,c or path=1..5:3"))?;
-        let (path, values) = (path.trim(), values.trim());
+        let path = path.trim();
+        let values = values.trim();
         if path.is_empty() || values.is_empty() {
             return Err(format!("invalid parameter `{argument}`: write path=a,b,c or path=1..5:3"));
         }
@@ -157,7 +158,10 @@ pub(super) fn find(factors: &[Factor], name: &str) -> Result<usize, String> {
 
 /// `text` cut at each `separator` that is not within quotes or brackets.
 pub fn split_outside(text: &str, separator: char) -> Vec<&str> {
-    let (mut pieces, mut begin, mut depth, mut quoted) = (Vec::new(), 0, 0_i32, false);
+    let mut pieces = Vec::new();
+    let mut begin = 0;
+    let mut depth = 0_i32;
+    let mut quoted = false;
     for (at, c) in text.char_indices() {
         match c {
             '"' => quoted = !quoted,

@@ -133,7 +133,8 @@ impl Observed {
             Ok(Some((cell, has_checks.then_some(run.replication))))
         };
         let all: Vec<io::Result<Option<_>>> = (0..replications).into_par_iter().map(replicate).collect();
-        let (mut cells, mut kept) = (Vec::new(), Vec::new());
+        let mut cells = Vec::new();
+        let mut kept = Vec::new();
         for result in all {
             let Some((cell, replication)) = result? else { return Ok(None) };
             cells.push(cell);

@@ -175,7 +175,8 @@ impl Request {
         let known = catalogue(&Layout::of(&first.scenario), &first.inputs, During::Whole);
         let scenario = first.scenario.name.clone();
         let mut metrics = self.resolved_metrics(&known)?;
-        let (goal, limits) = (self.resolved_goal(&known)?, self.resolved_limits(&known)?);
+        let goal = self.resolved_goal(&known)?;
+        let limits = self.resolved_limits(&known)?;
         let description = self.describe(&infos, &mut metrics);
         let repeat = self.repeat(&metrics, &known)?;
         let Some((warm_up, unsettled)) = self.warm_up(&mut configurations, &infos, stops)? else { return Ok(None) };

@@ -53,7 +53,8 @@ impl Range {
             Some((high, steps)) => (high, Some(steps.trim().parse::<usize>().map_err(|_| form())?)),
             None => (rest, None),
         };
-        let (low, high) = (split(low.trim()).ok_or_else(form)?, split(high.trim()).ok_or_else(form)?);
+        let low = split(low.trim()).ok_or_else(form)?;
+        let high = split(high.trim()).ok_or_else(form)?;
         let range =
             Range::between(low, high).ok_or_else(|| format!("the bounds of `{text}` have incompatible units"))?;
         if range.low >= range.high {

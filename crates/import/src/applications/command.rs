@@ -74,8 +74,11 @@ pub(super) fn append(arguments: &mut Vec<Word>, more: &[Sourced<String>]) {
 
 /// Splits shell text into commands and words. A substitution such as `$(nproc)` stays within its word.
 pub(super) fn split(script: &str, origin: &Origin) -> Vec<Command> {
-    let (mut commands, mut command, mut text) = (Vec::new(), Vec::new(), String::new());
-    let (mut quote, mut depth) = (None, 0_u32);
+    let mut commands = Vec::new();
+    let mut command = Vec::new();
+    let mut text = String::new();
+    let mut quote = None;
+    let mut depth = 0_u32;
     let mut characters = script.chars().chain(['\n']);
     let mut words = 0;
     while let Some(mut character) = characters.next() {

@@ -28,7 +28,8 @@ pub(super) fn read(text: &str, origin: &Origin) -> Stage {
     for (number, line) in instructions(text) {
         let origin = &part(origin, number, 0);
         let Some((instruction, rest)) = line.split_once(char::is_whitespace) else { continue };
-        let (instruction, rest) = (instruction.to_ascii_uppercase(), rest.trim());
+        let instruction = instruction.to_ascii_uppercase();
+        let rest = rest.trim();
         if instruction == "FROM" {
             stages.push(from(rest, &stages, &build_arguments));
         }

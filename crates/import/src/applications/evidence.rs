@@ -148,7 +148,8 @@ pub(super) fn product_for_name(name: &str) -> Option<&'static Product> {
     let words = name.split(['-', '_', '.']).map(|word| word.trim_end_matches(|c: char| c.is_ascii_digit()));
     let named = |word: &str| candidates("names", &[word]).first().copied();
     let mut words = words.rev().filter(|word| !word.is_empty()).skip_while(|word| QUALIFIERS.contains(word));
-    let (last, before) = (words.next()?, words.next());
+    let last = words.next()?;
+    let before = words.next();
     let specific =
         before.filter(|_| GENERIC.contains(&last)).and_then(named).filter(|product| product.engine().is_some());
     // `worker-mail` is as common as `mail-worker`.
@@ -159,7 +160,9 @@ pub(super) fn product_for_name(name: &str) -> Option<&'static Product> {
 
 /// The evidence for the workload's role, and that for its runtime.
 pub(super) fn identify(workload: &Workload, launch: &Launch<'_>) -> (Option<Match>, Option<Match>) {
-    let (commands, images, variables) = (launch.by_command(), launch.by_image(), launch.by_variables());
+    let commands = launch.by_command();
+    let images = launch.by_image();
+    let variables = launch.by_variables();
     let is_application = commands.iter().chain(&images).any(|found| found.product.has("threads"));
     let port = launch.first_port().map(|port| port.to_string());
     let port = port.and_then(|port| products().iter().find(|product| product.matches("ports", &port)));

@@ -87,7 +87,9 @@ pub(super) fn variables(launch: &Launch<'_>) -> Vec<Input> {
         inputs.push(Input::new(Kind::Variable, name, &word.text, &word.origin));
     }
     for variable in launch.program.all_variables() {
-        let (name, text, origin) = (&variable.name, &variable.value.value, &variable.value.origin);
+        let name = &variable.name;
+        let text = &variable.value.value;
+        let origin = &variable.value.origin;
         let value = variable.secret.is_none().then(|| text.clone());
         inputs.push(Input { value, ..Input::new(Kind::Variable, name, "", origin) });
         // Only the reference to a Secret is in the text, so the parameters beside it are not secret.
@@ -95,7 +97,8 @@ pub(super) fn variables(launch: &Launch<'_>) -> Vec<Input> {
         let pairs = query.map(|(_, query)| query).or((text.contains(';') && !text.contains("://")).then_some(text));
         let pairs = pairs.unwrap_or_default().split(['&', ';']).filter_map(|pair| pair.split_once('='));
         for (index, (key, value)) in (1..).zip(pairs) {
-            let (key, kind) = (key.replace(' ', ""), Kind::Parameter(name.clone()));
+            let key = key.replace(' ', "");
+            let kind = Kind::Parameter(name.clone());
             inputs.extend(is_name(&key).then(|| Input::new(kind, &key, value.trim(), &part(origin, 0, index))));
         }
     }

@@ -37,7 +37,8 @@ pub(crate) fn recognise(system: &mut System) {
     let jobs: BTreeSet<String> = awaited.map(|dependency| dependency.service.clone()).collect();
     let mut report = Report::default();
     for workload in &mut system.workloads {
-        let (is_job, has_routes) = (jobs.contains(&workload.name), system.proxies.get(&workload.name).is_some());
+        let is_job = jobs.contains(&workload.name);
+        let has_routes = system.proxies.get(&workload.name).is_some();
         workload.application = application(workload, is_job, has_routes, &mut report);
     }
     report.enter(&mut system.ledger);

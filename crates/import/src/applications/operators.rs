@@ -46,7 +46,8 @@ volumeMounts: [{name: configuration, mountPath: /etc/operator}]
 /// among `objects`, as in the output of `kubectl get`, are left out.
 pub(crate) fn operator_objects(objects: &[&Node]) -> Vec<(usize, Node)> {
     let parse = |text| yaml::documents("operators.yaml", text).expect("the built-in text is valid");
-    let (table, templates) = (parse(include_str!("operators.yaml")), parse(OBJECTS));
+    let table = parse(include_str!("operators.yaml"));
+    let templates = parse(OBJECTS);
     let identity = |object: &Node| {
         ["kind", "metadata.namespace", "metadata.name"]
             .map(|path| object.at(path).peek().unwrap_or_default().to_owned())

@@ -159,8 +159,11 @@ fn parse(text: &'static str) -> Vec<Product> {
 
 /// Whether `text` matches `pattern`, in which `*` stands for any characters and `?` for one digit.
 pub(super) fn glob(pattern: &str, text: &str) -> bool {
-    let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
-    let (mut at, mut position, mut star) = (0, 0, None);
+    let pattern = pattern.as_bytes();
+    let text = text.as_bytes();
+    let mut at = 0;
+    let mut position = 0;
+    let mut star = None;
     while position < text.len() {
         match pattern.get(at) {
             Some(b'*') => (star, at) = (Some((at, position)), at + 1),

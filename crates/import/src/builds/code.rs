@@ -41,7 +41,9 @@ pub(super) fn is_skipped(folder: &str, files: &dyn FileSystem) -> bool {
 }
 
 pub(super) fn read(folder: &str, files: &dyn FileSystem) -> Code {
-    let (mut paths, mut folders, mut notes) = (Vec::new(), 0, Vec::new());
+    let mut paths = Vec::new();
+    let mut folders = 0;
+    let mut notes = Vec::new();
     collect(folder, 0, files, &mut paths, &mut folders);
     let shown = if folder.is_empty() { "." } else { folder };
     if paths.len() > FILES_MAX {
@@ -51,7 +53,8 @@ pub(super) fn read(folder: &str, files: &dyn FileSystem) -> Code {
     }
     let mut lines = Vec::new();
     for path in paths.iter().take(FILES_MAX) {
-        let (text, start) = (read_bounded(files, path, &mut notes).unwrap_or_default(), Location::new(path, 1, 1));
+        let text = read_bounded(files, path, &mut notes).unwrap_or_default();
+        let start = Location::new(path, 1, 1);
         let found = (1..).zip(text.lines().map(str::trim)).filter(|(_, line)| can_have_address(line));
         lines.extend(found.map(|(number, line)| Sourced::new(line.to_owned(), Origin::File(start.at(number, 1)))));
     }

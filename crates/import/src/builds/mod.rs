@@ -31,7 +31,8 @@ pub(crate) fn attach(reading: &mut Reading<'_>) {
     let builds = search::builds(&images, has_builds, &reading.options.repositories, reading.files, &mut limits);
     limits.into_iter().for_each(|text| reading.system.note("", text));
 
-    let (mut code, mut notes) = (CodeCache::new(), Vec::new());
+    let mut code = CodeCache::new();
+    let mut notes = Vec::new();
     for workload in &mut reading.system.workloads {
         for program in workload.process.containers.iter_mut().filter(|program| !program.is_init) {
             let build = builds.get(search::repository(&program.image)).filter(|_| program.dockerfile.is_none());

@@ -30,14 +30,17 @@ fn is_in_name(letter: char) -> bool {
 /// The addresses in `text`, which is the value of `key`.
 pub(super) fn find<'a>(key: &'a str, text: &'a str) -> Vec<Address<'a>> {
     let mut found = Vec::new();
-    let (mut key, mut scheme, mut previous) = (key, "", "");
+    let mut key = key;
+    let mut scheme = "";
+    let mut previous = "";
     // Whether the next name is in the position of `key`'s value, or of a list item in that value.
     let mut is_value = true;
     let mut end = 0;
     while let Some(start) = text[end..].find(is_in_name).map(|offset| end + offset) {
         let gap = &text[end..start];
         end = text[start..].find(|letter| !is_in_name(letter)).map_or(text.len(), |length| start + length);
-        let (name, after) = (&text[start..end], &text[end..]);
+        let name = &text[start..end];
+        let after = &text[end..];
         let separator = gap.trim_matches([' ', '\t', '"', '\'', '[']);
         match separator {
             "=" | ":" if gap != ":" => (key, scheme, is_value) = (previous, "", true),
@@ -128,7 +131,8 @@ pub(super) fn in_code(line: &str, is_settings: bool) -> Vec<Address<'_>> {
         let placeholders = line.split("${").skip(1).filter_map(|rest| rest.split('}').next()?.split_once(':'));
         return find("", line).into_iter().chain(placeholders.flat_map(|(key, value)| find(key, value))).collect();
     }
-    let (mut found, mut key) = (Vec::new(), "");
+    let mut found = Vec::new();
+    let mut key = "";
     for (index, part) in line.split(['"', '\'', '`']).enumerate() {
         let is_string = index % 2 == 1;
         if is_string && !part.contains(' ') {

@@ -9,7 +9,8 @@ use crate::system::{Arrival, Role};
 
 /// The workloads that get traffic, each with the reason: the entry points, and the roots of the graph.
 pub(super) fn traffic(survey: &Survey<'_>, nodes: &[Node], clues: &[Vec<Clue>]) -> Vec<(usize, Arrival)> {
-    let (mut called, mut proxied) = (BTreeSet::new(), BTreeSet::new());
+    let mut called = BTreeSet::new();
+    let mut proxied = BTreeSet::new();
     for node in nodes {
         for link in &node.links {
             // A version that a route gives no traffic is behind the same Service, and needs none of its own.

@@ -215,7 +215,8 @@ impl Resolver<'_> {
     fn variable(self, variable: &Variable) -> Vec<Mention> {
         let Variable { name: by, value, secret } = variable;
         let hidden = secret.as_ref().and_then(|secret| secret.expose());
-        let (shown, hidden) = (addresses::find(by, &value.value), hidden.map(|text| addresses::find(by, text)));
+        let shown = addresses::find(by, &value.value);
+        let hidden = hidden.map(|text| addresses::find(by, text));
         if shown.is_empty() && secret.is_none() {
             return Vec::new();
         }
@@ -235,7 +236,8 @@ impl Resolver<'_> {
     }
 
     fn arguments(self, program: &Program) -> Vec<Mention> {
-        let (mut found, mut flag) = (Vec::new(), "");
+        let mut found = Vec::new();
+        let mut flag = "";
         for argument in program.arguments() {
             for address in addresses::find(flag, &argument.value) {
                 // A URL in a script is more often a download than a dependency.
@@ -320,7 +322,8 @@ impl Resolver<'_> {
                 if !is_certain || !(is_store || (is_dependency && !is_link)) {
                     return None;
                 }
-                let (name, scheme) = (address.host.to_ascii_lowercase(), address.scheme.to_owned());
+                let name = address.host.to_ascii_lowercase();
+                let scheme = address.scheme.to_owned();
                 (Target::Outside { host: name, scheme, is_internal: host == Host::Missing }, None)
             }
         };

@@ -74,7 +74,8 @@ impl Link {
 pub(super) fn nodes(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<Node> {
     let mut nodes = vec![Node::default(); clues.len()];
     for index in survey.serving() {
-        let (workload, mut sinks) = (survey.workload(index), Vec::new());
+        let workload = survey.workload(index);
+        let mut sinks = Vec::new();
         let mut own: Vec<Clue> = clues[index].iter().cloned().chain(clues_from_jobs(survey, clues, index)).collect();
         own.sort_by_key(|clue| clue.strength);
         let mut builder = Builder { survey, index, node: Node::default(), seen: BTreeSet::new(), sinks: &mut sinks };
@@ -143,7 +144,8 @@ impl Builder<'_> {
     }
 
     fn outside(&mut self, host: &str, is_internal: bool, clue: &Clue) -> Option<Callee> {
-        let (by, own) = (&clue.mention.by, &self.survey.names[self.index]);
+        let by = &clue.mention.by;
+        let own = &self.survey.names[self.index];
         let is_own_domain = !is_internal && host.split('.').next() == Some(&self.survey.workload(self.index).name);
         let is_own_address = (Name::new(by).is_about(own) || is_own_domain) && Name::new(by).engines().is_empty();
         if is_own_address || clue.strength == Strength::Startup || !self.seen.insert(Err(clue.mention.target.clone())) {
@@ -160,8 +162,10 @@ impl Builder<'_> {
     }
 
     fn service(&mut self, host: &str, clue: &Clue) -> Option<Callee> {
-        let (survey, by) = (self.survey, &clue.mention.by);
-        let (system, caller) = (survey.system, survey.workload(self.index));
+        let survey = self.survey;
+        let by = &clue.mention.by;
+        let system = survey.system;
+        let caller = survey.workload(self.index);
         let backends: Vec<usize> = survey.backends(host).collect();
         let key = if backends.is_empty() { Err(clue.mention.target.clone()) } else { Ok(backends.clone()) };
         // A worker waits for the server with the same image only because that runs the migrations.

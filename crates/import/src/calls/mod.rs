@@ -125,7 +125,9 @@ fn list_calls(system: &mut System, clues: &[Vec<Clue>]) {
                 system.called_ports.entry((from.clone(), to.to_owned())).or_default().push(port.to_string());
             }
             if !mention.is_telemetry && mention.doubt.is_none() {
-                let (caller, service, by) = (from.clone(), to.to_owned(), mention.by.clone());
+                let caller = from.clone();
+                let service = to.to_owned();
+                let by = mention.by.clone();
                 let origin = mention.origin.clone();
                 let is_guess = mention.is_in_code || (*strength == Strength::Startup && container.is_none());
                 system.used_addresses.push(UsedAddress { caller, service, port: mention.port, by, origin, is_guess });

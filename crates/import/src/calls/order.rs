@@ -46,7 +46,8 @@ fn visit(graph: &Successors, start: usize, seen: &mut [bool], order: &mut Vec<us
 
 /// All nodes, each before its successors unless they are in one cycle.
 pub(super) fn topological(graph: &Successors) -> Vec<usize> {
-    let (mut seen, mut order) = (vec![false; graph.len()], Vec::new());
+    let mut seen = vec![false; graph.len()];
+    let mut order = Vec::new();
     (0..graph.len()).for_each(|node| visit(graph, node, &mut seen, &mut order));
     order.reverse();
     order
@@ -58,7 +59,8 @@ pub(super) fn components(graph: &Successors) -> Vec<usize> {
     for (node, successors) in graph.iter().enumerate() {
         successors.iter().for_each(|successor| reversed[*successor].push(node));
     }
-    let (mut seen, mut components) = (vec![false; graph.len()], vec![0; graph.len()]);
+    let mut seen = vec![false; graph.len()];
+    let mut components = vec![0; graph.len()];
     for root in topological(graph) {
         let mut members = Vec::new();
         visit(&reversed, root, &mut seen, &mut members);
@@ -69,7 +71,8 @@ pub(super) fn components(graph: &Successors) -> Vec<usize> {
 
 /// All nodes in breadth-first order from `entries`. The rest follow, from the nodes that have no predecessor.
 pub(super) fn breadth_first(graph: &Successors, entries: &[usize]) -> Vec<usize> {
-    let (mut seen, mut order) = (vec![false; graph.len()], Vec::new());
+    let mut seen = vec![false; graph.len()];
+    let mut order = Vec::new();
     let starts = std::iter::once(entries.to_vec()).chain(topological(graph).into_iter().map(|node| vec![node]));
     for mut queue in starts.map(VecDeque::from) {
         while let Some(node) = queue.pop_front() {
@@ -84,7 +87,8 @@ pub(super) fn breadth_first(graph: &Successors, entries: &[usize]) -> Vec<usize>
 
 /// Whether there is a path from one of `starts` to `goal`.
 pub(super) fn reaches(graph: &Successors, starts: &[usize], goal: usize) -> bool {
-    let (mut seen, mut open) = (Nodes::default(), starts.to_vec());
+    let mut seen = Nodes::default();
+    let mut open = starts.to_vec();
     while let Some(node) = open.pop() {
         if node == goal {
             return true;

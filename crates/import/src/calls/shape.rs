@@ -31,7 +31,8 @@ pub(super) fn break_cycles(nodes: &mut [Node], entries: &[usize]) {
         Strength::Listed | Strength::Mounted => Strength::Own,
         other => *other,
     });
-    let (mut kept, mut dropped) = (vec![Vec::new(); nodes.len()], vec![Nodes::default(); nodes.len()]);
+    let mut kept = vec![Vec::new(); nodes.len()];
+    let mut dropped = vec![Nodes::default(); nodes.len()];
     for (_, from, at, inside) in cyclic {
         if order::reaches(&kept, &inside, from) {
             dropped[from].insert(at);
@@ -86,14 +87,16 @@ fn remove(node: &mut Node, is_removed: impl Fn(usize, &Link) -> bool) -> Vec<Str
 
 /// Returns N for each workload, where one request in N makes its calls. N is 1 unless fan-out exceeds `VISITS_MAX`.
 pub(super) fn sampling(survey: &Survey<'_>, nodes: &[Node], roots: &[usize]) -> Vec<u32> {
-    let (mut visits, mut sources) = (vec![0.0; nodes.len()], vec![Nodes::default(); nodes.len()]);
+    let mut visits = vec![0.0; nodes.len()];
+    let mut sources = vec![Nodes::default(); nodes.len()];
     for (number, root) in roots.iter().enumerate() {
         visits[*root] = 1.0;
         sources[*root].insert(number);
     }
     let mut periods = vec![1; nodes.len()];
     for from in order::topological(&successors(nodes)) {
-        let (node, own) = (&nodes[from], sources[from].clone());
+        let node = &nodes[from];
+        let own = sources[from].clone();
         let per_request = visits[from] / f64::from(own.count().max(1));
         let calls = node.links.iter().filter(|link| matches!(link.callee, Callee::Workloads(..))).count();
         if per_request > VISITS_MAX && calls > 0 && !survey.system.is_proxy(&survey.workload(from).name) {

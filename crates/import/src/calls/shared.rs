@@ -131,7 +131,8 @@ pub(super) fn prune(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> 
     let mut callers: BTreeMap<&Target, (Rank, BTreeSet<&str>)> = BTreeMap::new();
     let mut kept = vec![BTreeSet::new(); clues.len()];
     for index in holders {
-        let ((rank, is_outsider), holder) = (ranks[index], survey.front(index));
+        let (rank, is_outsider) = ranks[index];
+        let holder = survey.front(index);
         for target in &lists[index] {
             let (best, chosen) = callers.entry(target).or_insert((rank, BTreeSet::new()));
             let max_callers = if matches!(rank, Rank::Entry | Rank::Uncalled) { CALLERS_MAX } else { 1 };
@@ -154,7 +155,9 @@ pub(super) fn prune(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> 
 
 /// The rank of each workload, and whether it is outside all shared lists.
 fn ranks(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<(Rank, bool)> {
-    let (mut members, mut called, mut fronted) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let mut members = BTreeSet::new();
+    let mut called = BTreeSet::new();
+    let mut fronted = BTreeSet::new();
     for index in survey.serving() {
         let services = |is_shared: bool| {
             let own = clues[index].iter().filter(move |clue| (clue.strength == Strength::Shared) == is_shared);
@@ -174,7 +177,8 @@ fn ranks(survey: &Survey<'_>, clues: &[Vec<Clue>]) -> Vec<(Rank, bool)> {
     }
     let members: BTreeSet<usize> = members.into_iter().flat_map(|service| survey.backends(service)).collect();
     let rank = |index| {
-        let (is_member, is_called) = (members.contains(&index), called.contains(&index));
+        let is_member = members.contains(&index);
+        let is_called = called.contains(&index);
         let rank = match survey.exposure[index] {
             Exposure::Public if is_member => Rank::ExposedMember,
             Exposure::Public => Rank::Entry,

@@ -36,7 +36,8 @@ pub(super) fn secret_stores(survey: &Survey<'_>, nodes: &mut [Node]) {
         for link in Vec::into_iter(secret) {
             let engines = Name::new(&link.mention.by).engines();
             let fits = |store: &usize| engine(survey.workload(*store)).is_some_and(|engine| engines.contains(&engine));
-            let (own, namespace) = (survey.names[index].stem(), &survey.workload(index).namespace);
+            let own = survey.names[index].stem();
+            let namespace = &survey.workload(index).namespace;
             let distance =
                 |store: &usize| (survey.workload(*store).namespace != *namespace, survey.names[*store].stem() != own);
             if !uses(survey, node, engines) {

@@ -21,7 +21,8 @@ pub(super) fn changes(old: (&str, &str), new: (&str, &str)) -> Vec<(Change, Edit
     let hunks = operations.iter().map(|operation| operation.as_tag_tuple()).filter(|(tag, ..)| *tag != DiffTag::Equal);
     let mut found = Vec::new();
     for (from, to) in hunks.flat_map(|(_, from, to)| split(&before, &after, from, to)) {
-        let (was, is) = (first_setting(&before, &from), first_setting(&after, &to));
+        let was = first_setting(&before, &from);
+        let is = first_setting(&after, &to);
         let Some((name, at, last)) = is.map(|at| (new.0, at, to.end)).or(was.map(|at| (old.0, at, from.end))) else {
             continue;
         };
@@ -49,12 +50,16 @@ fn split(old: &[&str], new: &[&str], from: Range<usize>, to: Range<usize>) -> Ve
     if !old[from.clone()].iter().chain(&new[to.clone()]).all(is_balanced) {
         return vec![(from, to)];
     }
-    let (mut pieces, mut next_old, mut next_new) = (Vec::new(), from.start, to.start);
+    let mut pieces = Vec::new();
+    let mut next_old = from.start;
+    let mut next_new = to.start;
     while next_old < from.end || next_new < to.end {
         let name = |lines: &[&str], at: usize| words(lines[at]).0.to_owned();
-        let (has_old, has_new) = (next_old < from.end, next_new < to.end);
+        let has_old = next_old < from.end;
+        let has_new = next_new < to.end;
         // Pair lines that have the same setting. Otherwise, advance the side that has more lines left.
-        let (left_old, left_new) = (from.end - next_old, to.end - next_new);
+        let left_old = from.end - next_old;
+        let left_new = to.end - next_new;
         let is_pair = has_old && has_new && (left_old == left_new || name(old, next_old) == name(new, next_new));
         let [of_old, of_new] =
             [left_old > left_new, left_new > left_old].map(|is_more| usize::from(is_pair || is_more));

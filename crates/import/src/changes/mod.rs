@@ -163,7 +163,8 @@ fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
     }
     let mut found = Vec::new();
     for (class, (old, new)) in old.iter().zip(&new).enumerate() {
-        let (is_input, is_opened) = (class == 0, class == 2);
+        let is_input = class == 0;
+        let is_opened = class == 2;
         for (key, file) in new {
             match old.get(key) {
                 Some(before) => found.extend(lines::changes(*before, *file)),

@@ -53,7 +53,8 @@ fn pair(base: &Documents, head: &Documents) -> Vec<Option<usize>> {
         },
         |[kind, name, _]| [kind, if kind.is_empty() { "" } else { name }, ""],
     ];
-    let (mut pairs, mut is_taken) = (vec![None; head.0.len()], vec![false; base.0.len()]);
+    let mut pairs = vec![None; head.0.len()];
+    let mut is_taken = vec![false; base.0.len()];
     for key in keys {
         let mut open: BTreeMap<[&str; 3], Vec<usize>> = BTreeMap::new();
         for (index, (_, node)) in base.0.iter().enumerate().rev().filter(|(index, _)| !is_taken[*index]) {
@@ -98,7 +99,8 @@ fn scalars(node: &Node) -> usize {
 }
 
 pub(super) fn changes(base: &Documents, head: &Documents) -> Vec<(Change, Edit)> {
-    let (mut found, mut is_paired) = (Vec::new(), vec![false; base.0.len()]);
+    let mut found = Vec::new();
+    let mut is_paired = vec![false; base.0.len()];
     for (document, ((_, new), pair)) in head.0.iter().zip(pair(base, head)).enumerate() {
         pair.iter().for_each(|index| is_paired[*index] = true);
         for difference in fields::differences(pair.map(|index| &base.0[index].1), Some(new)) {

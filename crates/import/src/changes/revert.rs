@@ -34,7 +34,8 @@ pub(super) enum Edit {
 
 pub(super) fn read(comparison: &Comparison<'_>, edits: &[&Edit]) -> Result<System, ImportError> {
     let head = comparison.head;
-    let (mut files, mut documents) = (head.files.clone(), comparison.documents.0.clone());
+    let mut files = head.files.clone();
+    let mut documents = comparison.documents.0.clone();
     let mut removed = Vec::new();
     for edit in edits {
         match edit {

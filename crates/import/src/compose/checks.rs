@@ -134,7 +134,8 @@ fn tool(root: &Node) -> Tool {
 }
 
 fn own_settings(service: &Started<'_>) -> Vec<Omission> {
-    let (node, mut found) = (service.node, Vec::new());
+    let node = service.node;
+    let mut found = Vec::new();
     if node.key("image").peek().is_none_or(str::is_empty)
         && node.key("build").is_null()
         && node.key("provider").is_null()
@@ -225,7 +226,8 @@ fn missing_health_checks<'a>(
 }
 
 fn container_names(services: &[Started<'_>]) -> Vec<Omission> {
-    let (mut owners, mut found) = (BTreeMap::new(), Vec::new());
+    let mut owners = BTreeMap::new();
+    let mut found = Vec::new();
     for service in services.iter().filter(|service| service.replicas > 0) {
         let node = service.node.key("container_name");
         let Some(name) = node.peek().filter(|name| !name.is_empty()) else { continue };
@@ -241,7 +243,9 @@ fn container_names(services: &[Started<'_>]) -> Vec<Omission> {
 
 /// The dependencies that close a cycle, found by a depth-first search.
 fn cycles(services: &BTreeMap<&str, &Started<'_>>) -> Vec<Omission> {
-    let (mut seen, mut open, mut found) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut open = BTreeSet::new();
+    let mut found = Vec::new();
     for first in services.values() {
         let mut path = Vec::new();
         if seen.insert(first.name) {

@@ -79,7 +79,8 @@ fn nest(node: &mut Node, key: &str) {
 /// Turns a list such as `["A=1", "B"]` into a map. The last of several entries with one name applies.
 fn by_name(list: &mut Node) {
     let Value::List(items) = &list.value else { return };
-    let (mut entries, mut names) = (Vec::new(), BTreeSet::new());
+    let mut entries = Vec::new();
+    let mut names = BTreeSet::new();
     for item in items.iter().rev() {
         let Some(text) = item.peek() else { return };
         let (name, value) = match text.split_once('=') {

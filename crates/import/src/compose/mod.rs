@@ -53,7 +53,8 @@ pub(crate) fn read(documents: &[(&str, &Node)], env_files: &[&File], reading: &m
         chosen => chosen.iter().map(String::as_str).collect(),
     };
     let services = project.root.key("services").entries().unwrap_or_default();
-    let (known, empty) = (host_names(services, &reading.known), System::default());
+    let known = host_names(services, &reading.known);
+    let empty = System::default();
     let private = PrivateHosts::new(Hosts::new(&known, &empty), &project.templates);
     let mut shared = process::Shared { lists: Default::default(), private };
     for (name, node) in services {

@@ -32,7 +32,8 @@ impl<'a> Mapping<'a> {
         let (address, outer, inner, protocol) = match node.peek() {
             Some(short) => {
                 let mut parts = short.rsplitn(3, ':');
-                let (inner, outer) = (parts.next(), parts.next());
+                let inner = parts.next();
+                let outer = parts.next();
                 (parts.next(), outer, inner, short.split('/').nth(1))
             }
             None => {
@@ -66,7 +67,8 @@ impl<'a> Mapping<'a> {
 
 /// The mappings whose host port is taken. In Swarm, the replicas of a service share its ports.
 pub(super) fn conflicts(services: &[Started<'_>]) -> Vec<Omission> {
-    let (mut taken, mut found) = (BTreeMap::<u16, Vec<(&str, Mapping<'_>)>>::new(), Vec::new());
+    let mut taken = BTreeMap::<u16, Vec<(&str, Mapping<'_>)>>::new();
+    let mut found = Vec::new();
     for service in services
         .iter()
         .filter(|service| service.replicas > 0 && service.node.key("network_mode").peek() != Some("host"))

@@ -32,7 +32,8 @@ impl<'a> PrivateHosts<'a> {
     }
 
     fn replace(&mut self, key: &str, text: &str, found: Vec<(&str, &str)>) -> String {
-        let (mut result, mut end) = (String::new(), 0);
+        let mut result = String::new();
+        let mut end = 0;
         for (scheme, host) in found {
             let is_public = match self.hosts.resolve(host, "") {
                 Host::Service(_) | Host::Local => true,

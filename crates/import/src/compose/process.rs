@@ -129,7 +129,8 @@ fn variables_of(
 
 /// The elements of a command. A string stays one element.
 fn arguments(node: &Node, private: &mut PrivateHosts<'_>) -> Result<Vec<Sourced<String>>, ParseError> {
-    let (mut words, mut option) = (Vec::new(), "");
+    let mut words = Vec::new();
+    let mut option = "";
     for word in one_or_more(node)? {
         let Some(text) = word.peek() else { continue };
         words.push(word.sourced(if word.is_interpolated { private.conceal(option, text) } else { text.to_owned() }));

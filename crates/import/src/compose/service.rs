@@ -93,7 +93,8 @@ fn resources(node: &Node, origins: &mut Origins) -> Result<(Resources, Resources
     let bytes = |node: &Node| node.setting("a size, such as 300M", docker_bytes);
     let number = |text: &str| text.parse::<f64>().ok().filter(|number| number.is_finite() && *number >= 0.0);
     let millis = |node: &Node| node.setting("a number of CPUs", |text| Some((number(text)? * 1e3).round()));
-    let (reserved, limited) = (node.at("deploy.resources.reservations"), node.at("deploy.resources.limits"));
+    let reserved = node.at("deploy.resources.reservations");
+    let limited = node.at("deploy.resources.limits");
     let mut cpu_limit = first([limited.key("cpus"), node.key("cpus")], millis)?;
     if cpu_limit.is_none()
         && let Some(quota) = first([node.key("cpu_quota")], |node| node.setting("microseconds", number))?

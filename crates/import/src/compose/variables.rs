@@ -56,7 +56,8 @@ pub(super) fn define(path: &str, text: &str, variables: &mut Variables, ledger: 
 /// The line, name and value of each variable of a `.env` file. Values can refer to earlier lines and to `outer`.
 /// The lines that Compose would refuse are reported.
 pub(super) fn parse(path: &str, text: &str, outer: &Variables, ledger: &mut Ledger) -> Vec<(u32, String, String)> {
-    let (mut all, mut known) = (Vec::new(), Scope::new(outer));
+    let mut all = Vec::new();
+    let mut known = Scope::new(outer);
     let mut lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
     while let Some((number, line)) = lines.next() {
         let line = line.trim_start();

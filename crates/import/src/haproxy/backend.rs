@@ -71,7 +71,8 @@ impl Section<'_> {
     pub(super) fn pool(&self) -> ServerPool {
         let mut defaults: Vec<&Directive> =
             self.defaults.iter().rev().flat_map(|section| section.all("default-server")).collect();
-        let (mut servers, mut has_backup) = (Vec::new(), false);
+        let mut servers = Vec::new();
+        let mut has_backup = false;
         for line in self.block.inner() {
             let address = match line.name() {
                 "default-server" => {

@@ -100,7 +100,9 @@ impl Runner<'_> {
 
 /// Reads the configuration that the workloads mount, and the `inputs`. All workloads and services must be known.
 pub(crate) fn read(inputs: &[&File], reading: &mut Reading<'_>) {
-    let (mut configurations, mut used, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let mut configurations = Vec::new();
+    let mut used = Vec::new();
+    let mut seen = BTreeSet::new();
     let runs_haproxy = |image: &str| image::name_and_tag(image).0.starts_with("haproxy");
     let mut free = Vec::new();
     for workload in &reading.system.workloads {
@@ -174,7 +176,9 @@ fn add(host: Runner<'_>, sections: &[Directive], mut proxy: Proxy, resolver: &mu
 
 /// The frontends and backends, each with its defaults.
 fn proxy_sections(sections: &[Directive]) -> Vec<Section<'_>> {
-    let (mut named, mut latest, mut all) = (BTreeMap::<&str, Vec<&Directive>>::new(), Vec::new(), Vec::new());
+    let mut named = BTreeMap::<&str, Vec<&Directive>>::new();
+    let mut latest = Vec::new();
+    let mut all = Vec::new();
     for block in sections {
         let parent = block.words().skip_while(|word| *word != "from").nth(1).and_then(|name| named.get(name)).cloned();
         match block.name() {
@@ -257,7 +261,8 @@ fn audit(sections: &[Directive], recorder: &mut Recorder<'_>) {
             recorder.record(&section.head, section.name(), "");
         }
         for line in section.inner().iter().filter(|_| is_read) {
-            let (name, is_unread) = (printable(line.name()), line.head.usage() == Usage::Unread);
+            let name = printable(line.name());
+            let is_unread = line.head.usage() == Usage::Unread;
             if !is_unread || !is_in(INHERITED, name) {
                 recorder.record(&line.head, name, if line.arguments.len() == 1 { line.first() } else { "" });
             }

@@ -50,7 +50,9 @@ pub(super) fn parse(
 
 /// The words of a line, each with its column.
 fn words(line: &str) -> Vec<(u32, String)> {
-    let (mut words, mut word, mut quote) = (Vec::new(), None::<(u32, String)>, None);
+    let mut words = Vec::new();
+    let mut word = None::<(u32, String)>;
+    let mut quote = None;
     let mut chars = line.chars().zip(1..);
     while let Some((c, column)) = chars.next() {
         match (quote, c) {

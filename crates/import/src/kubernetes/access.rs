@@ -60,7 +60,8 @@ fn protocol(node: &Node, port: &Port, service: &Service, system: &System) -> Pro
 
 /// Reports the settings that are not modelled, unless they have their default.
 fn report(object: &Object<'_>) {
-    let (spec, annotations) = (object.node.key("spec"), object.node.at("metadata.annotations"));
+    let spec = object.node.key("spec");
+    let annotations = object.node.at("metadata.annotations");
     let local = "calls reach pods on any node, although the cluster uses only those on the same node";
     let hints = "`routing: (locality: PreferClose)` approximates topology-aware hints";
     for (node, default, reason) in [

@@ -82,7 +82,8 @@ fn metric(node: &Node) -> Result<Metric, ParseError> {
     let provider = node.key("provider");
     provider.accept();
     let query = provider.entries()?.iter().find_map(|(_, provider)| provider.key("query").peek());
-    let (success, failure) = (node.key("successCondition"), node.key("failureCondition"));
+    let success = node.key("successCondition");
+    let failure = node.key("failureCondition");
     if !failure.is_null() {
         unmodelled(success, "a measurement passes unless it meets failureCondition");
     }

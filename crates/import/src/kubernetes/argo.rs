@@ -18,7 +18,8 @@ pub(crate) const MATCH_TRAFFIC: &str = "setCanaryScale";
 
 /// Reads the strategy in the `spec` of a Rollout.
 pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<(), ParseError> {
-    let (blue_green, canary) = (spec.at("strategy.blueGreen"), spec.at("strategy.canary"));
+    let blue_green = spec.at("strategy.blueGreen");
+    let canary = spec.at("strategy.canary");
     let node = if blue_green.is_null() { canary } else { blue_green };
     workload.origins.keep("strategy", Sourced::new((), node.origin_or(ARGO)));
     workload.release.aborts_at_deadline = spec.key("progressDeadlineAbort").flag_setting()?;

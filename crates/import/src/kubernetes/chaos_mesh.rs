@@ -27,7 +27,8 @@ struct Reader<'a, 'b> {
 
 pub(super) fn experiment(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let mut reader = Reader { reading, namespace: object.namespace(), injections: Vec::new(), steps: 0 };
-    let (spec, mut every_seconds) = (object.node.key("spec"), None);
+    let spec = object.node.key("spec");
+    let mut every_seconds = None;
     match object.kind() {
         "Workflow" => _ = reader.step(spec, spec.key("entry"), 0.0)?,
         "Schedule" => {
@@ -43,7 +44,8 @@ pub(super) fn experiment(object: &Object<'_>, reading: &mut Reading<'_>) -> Resu
         }
         kind => _ = reader.chaos(kind, spec, 0.0, None)?,
     }
-    let (injections, name) = (reader.injections, object.name(reading));
+    let injections = reader.injections;
+    let name = object.name(reading);
     reading.system.experiments.push(Experiment { name, origin: object.node.place(), every_seconds, injections });
     Ok(())
 }
@@ -66,7 +68,8 @@ impl Reader<'_, '_> {
                 message: format!("the workflow has more than {STEPS_MAX} steps"),
             });
         }
-        let (kind, deadline) = (template.key("templateType"), seconds(template.key("deadline"))?);
+        let kind = template.key("templateType");
+        let deadline = seconds(template.key("deadline"))?;
         let mut length: f64 = 0.0;
         match kind.text() {
             Some("Suspend") => length = deadline.unwrap_or(0.0),
@@ -125,7 +128,8 @@ impl Reader<'_, '_> {
     /// The workloads that the `selector` and the `mode` in `node` select.
     fn selection(&self, node: &Node) -> Result<Vec<Selection>, ParseError> {
         const MODES: [&str; 5] = ["one", "all", "fixed", "fixed-percent", "random-max-percent"];
-        let (selector, mode) = (node.key("selector"), choice(node.key("mode"), &MODES)?);
+        let selector = node.key("selector");
+        let mode = choice(node.key("mode"), &MODES)?;
         let mode = mode.ok_or_else(|| node.error("an experiment with a mode"))?.value;
         node.key("mode").accept();
         let mut requirements = equal(&labels(selector.key("labelSelectors"))?);

@@ -146,7 +146,8 @@ pub(super) fn members(
     reading: &mut Reading<'_>,
 ) -> Result<Vec<Member>, ParseError> {
     let pod = template.key("spec");
-    let (init, regular) = (pod.key("initContainers").items()?, pod.key("containers").items()?);
+    let init = pod.key("initContainers").items()?;
+    let regular = pod.key("containers").items()?;
     let mut members: Vec<Member> = Vec::new();
     for (index, node) in init.iter().chain(regular).enumerate() {
         let mut member = member(node, index < init.len(), workload, reading)?;
@@ -186,7 +187,8 @@ fn member(node: &Node, is_init: bool, workload: &Workload, reading: &mut Reading
     };
     let name = node.key("name").text_or("");
     let (requests, limits) = resources::read(node.key("resources"), &workload.namespace, &mut origins, reading)?;
-    let (mut container, mut details) = (Container { name, requests, limits, ..Container::default() }, BTreeMap::new());
+    let mut container = Container { name, requests, limits, ..Container::default() };
+    let mut details = BTreeMap::new();
     for (kind, (probe, more)) in probes(node, &mut origins)? {
         if probe.how == "exec" {
             reading
@@ -220,7 +222,8 @@ fn member(node: &Node, is_init: bool, workload: &Workload, reading: &mut Reading
 fn find_main(template: &Node, workload: &str, members: &[Member], nodes: &[Node]) -> Option<usize> {
     let default = template.at("metadata.annotations").key("kubectl.kubernetes.io/default-container").text();
     let rank = |index: &usize| {
-        let (member, node) = (&members[*index], &nodes[*index]);
+        let member = &members[*index];
+        let node = &nodes[*index];
         let name = member.container.name.as_str();
         let is_mesh = member.is_istio() || name == "linkerd-proxy";
         (

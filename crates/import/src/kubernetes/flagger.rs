@@ -55,7 +55,8 @@ pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
     }
     unmodelled(analysis.key("match"), "the percentage of requests that match is a guess");
     for webhook in analysis.key("webhooks").items()? {
-        let (webhook_name, kind) = (webhook.key("name").text_or("unnamed"), webhook.key("type").text_or("rollout"));
+        let webhook_name = webhook.key("name").text_or("unnamed");
+        let kind = webhook.key("type").text_or("rollout");
         reading.system.note(&target, format!("the Flagger webhook {webhook_name} ({kind}) is not modelled"));
         webhook.omit("webhooks always succeed at once, and send no traffic");
     }
@@ -92,7 +93,8 @@ fn service(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> R
     if reading.system.service(&name).is_none() {
         let namespace = object.namespace();
         reading.known.push(Known { host, namespace, service: name.clone() });
-        let (kind, ports) = ("ClusterIP".to_owned(), Vec::from_iter(port));
+        let kind = "ClusterIP".to_owned();
+        let ports = Vec::from_iter(port);
         reading.system.add_service(Service { name, kind, workloads, ports, ..Service::default() });
     }
     Ok(())
@@ -114,8 +116,8 @@ fn progressive(analysis: &Node, origins: &mut Origins) -> Result<Strategy, Parse
     let mut positive = |key: &str, field: &str, max: f64| {
         Ok(count(analysis.key(key), 0.0..=max)?.map(|count| origins.keep(field, count)).filter(|count| *count > 0))
     };
-    let (step_weight, max_weight) =
-        (positive("stepWeight", "step_weight", 100.0)?, positive("maxWeight", "max_weight", 100.0)?);
+    let step_weight = positive("stepWeight", "step_weight", 100.0)?;
+    let max_weight = positive("maxWeight", "max_weight", 100.0)?;
     let threshold = positive("threshold", "threshold", f64::INFINITY)?.unwrap_or(1);
     let iterations = positive("iterations", "iterations", f64::INFINITY)?.unwrap_or(0);
     if step_weight.is_some() {
@@ -148,7 +150,8 @@ fn threshold(node: &Node, origins: &mut Origins, index: usize) -> Result<Thresho
         Ok(bound.map(|bound| if is_used { origins.keep(&format!("metrics[{index}]"), bound) } else { bound.value }))
     };
     // The older `threshold` is a minimum for the success rate, and otherwise a maximum.
-    let (min, max) = (bound("thresholdRange.min", is_minimum)?, bound("thresholdRange.max", !is_minimum)?);
+    let min = bound("thresholdRange.min", is_minimum)?;
+    let max = bound("thresholdRange.max", !is_minimum)?;
     let threshold = bound("threshold", true)?;
     Ok(Threshold {
         name,

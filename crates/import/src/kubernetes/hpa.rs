@@ -185,7 +185,8 @@ impl Default for Behavior {
 }
 
 fn rules(node: &Node, name: &str, defaults: Rules, origins: &mut Origins) -> Result<Rules, ParseError> {
-    let (field, mut policies) = (format!("{name}.policies"), Vec::new());
+    let field = format!("{name}.policies");
+    let mut policies = Vec::new();
     for policy in node.key("policies").items()? {
         let kind = choice(policy.key("type"), &["Pods", "Percent"])?.or_default_of(KUBERNETES, "Pods");
         let period = seconds(policy.key("periodSeconds"), 1.0..=1_800.0)?.or_default_of(KUBERNETES, 15.0);

@@ -46,7 +46,8 @@ pub(super) fn scaled_object(object: &Object<'_>, reading: &mut Reading<'_>) -> R
         activations: Vec::new(),
     };
     let mut details = ScalerDetails::default();
-    let (mut metrics, mut types) = (Vec::new(), Vec::new());
+    let mut metrics = Vec::new();
+    let mut types = Vec::new();
     for node in spec.key("triggers").items()? {
         metrics.push(trigger(node, metrics.len(), &mut keda, &mut details)?);
         types.push(node.key("type").text_or(""));
@@ -75,7 +76,8 @@ pub(super) fn scaled_object(object: &Object<'_>, reading: &mut Reading<'_>) -> R
 }
 
 fn trigger(node: &Node, index: usize, keda: &mut Keda, details: &mut ScalerDetails) -> Result<Metric, ParseError> {
-    let (kind, metadata) = (node.key("type").text().unwrap_or_default(), node.key("metadata"));
+    let kind = node.key("type").text().unwrap_or_default();
+    let metadata = node.key("metadata");
     let field = format!("metrics[{index}]");
     details.origins.keep(&field, node.sourced(()));
     let target = if node.key("metricType").is_null() && is_resource(kind) {
@@ -140,8 +142,8 @@ fn is_length(mode: &Node) -> bool {
 fn measured(query: &str) -> Option<&'static str> {
     let query: String = query.split_whitespace().collect();
     let parts: Vec<&str> = query.split(['{', '}']).collect();
-    let (outside, matchers): (String, String) =
-        (parts.iter().step_by(2).copied().collect(), parts.iter().skip(1).step_by(2).copied().collect());
+    let outside: String = parts.iter().step_by(2).copied().collect();
+    let matchers: String = parts.iter().skip(1).step_by(2).copied().collect();
     let is_derived = outside.contains(['/', '*', '>', '<'])
         || ["quantile", "increase(", "avg"].iter().any(|name| outside.contains(name));
     if is_derived || matchers.contains("\"5") {

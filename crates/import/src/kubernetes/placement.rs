@@ -173,7 +173,8 @@ fn spread(node: &Node) -> Result<Option<Spread>, ParseError> {
     only(node.key("minDomains"), "1", "only the domains that have nodes count");
     only(node.key("nodeAffinityPolicy"), "Honor", "only the nodes that the pod selects count");
     only(node.key("nodeTaintsPolicy"), "Ignore", "tainted nodes, such as lost ones, count too");
-    let (skew, otherwise) = (node.key("maxSkew"), node.key("whenUnsatisfiable"));
+    let skew = node.key("maxSkew");
+    let otherwise = node.key("whenUnsatisfiable");
     let max_skew = count(skew, from(1.0))?.inspect(|_| skew.accept()).map_or(1, |skew| skew.value);
     let policy = choice(otherwise, &["DoNotSchedule", "ScheduleAnyway"])?.inspect(|_| otherwise.accept());
     let is_required = policy.is_none_or(|policy| policy.value == "DoNotSchedule");
@@ -185,7 +186,8 @@ fn toleration(node: &Node, placement: &mut Placement) -> Result<(), ParseError> 
     let effect = choice(node.key("effect"), EFFECTS)?.map(|effect| effect.value);
     let is_any = choice(node.key("operator"), &["Equal", "Exists"])?.is_some_and(|operator| operator.value == "Exists");
     let value = node.key("value").text_or("");
-    let (operator, seconds) = (node.key("operator"), node.key("tolerationSeconds").seconds_setting()?);
+    let operator = node.key("operator");
+    let seconds = node.key("tolerationSeconds").seconds_setting()?;
     let is_for_lost_nodes = effect.is_none_or(|effect| effect == "NoExecute")
         && key.is_none_or(|key| matches!(key, UNREACHABLE | NOT_READY));
     node.key("effect").accept();
@@ -210,8 +212,8 @@ pub(super) fn resolve(reading: &mut Reading<'_>) {
     let mut sets = Sets::default();
     for position in 0..reading.system.workloads.len() {
         let placement = &mut reading.system.workloads[position].placement;
-        let (mut spread, mut rules) =
-            (std::mem::take(&mut placement.spread), std::mem::take(&mut placement.neighbours));
+        let mut spread = std::mem::take(&mut placement.spread);
+        let mut rules = std::mem::take(&mut placement.neighbours);
         let namespace = [reading.system.workloads[position].namespace.clone()];
         spread.retain(|constraint| {
             let selected = sets.find(&namespace, &constraint.value.selector, reading);

@@ -87,7 +87,8 @@ struct Pod<'a> {
 
 impl Pod<'_> {
     fn program(&self, node: &Node, is_init: bool) -> Result<Program, ParseError> {
-        let (name, image) = (node.key("name").text_or(""), node.key("image").text_or(""));
+        let name = node.key("name").text_or("");
+        let image = node.key("image").text_or("");
         let mut program = Program { name, image, is_init, ..Program::default() };
         for source in node.key("envFrom").items()? {
             program.lists.extend(self.list(source));
@@ -141,10 +142,12 @@ impl Pod<'_> {
     /// An entry of `env`, which can refer to the variables that `program` has so far; `None` if its value is unknown.
     fn variable(&self, entry: &Node, program: &Program) -> Option<Variable> {
         let name = entry.key("name").text_or("");
-        let (literal, from) = (entry.key("value"), entry.key("valueFrom"));
+        let literal = entry.key("value");
+        let from = entry.key("valueFrom");
         if from.is_null() {
             let text = literal.peek().unwrap_or_default();
-            let (shown, whole) = (expand(text, program, public), expand(text, program, exposed));
+            let shown = expand(text, program, public);
+            let whole = expand(text, program, exposed);
             let secret = (shown != whole).then(|| Secret::new(Some(&whole)));
             return Some(Variable {
                 name,
@@ -162,7 +165,8 @@ impl Pod<'_> {
             let variables = &self.data(kind, reference)?.variables;
             variables.binary_search_by(|variable| variable.name.as_str().cmp(key)).ok().map(|at| variables[at].clone())
         };
-        let (shared, secret) = (from.key("configMapKeyRef"), from.key("secretKeyRef"));
+        let shared = from.key("configMapKeyRef");
+        let secret = from.key("secretKeyRef");
         if !secret.is_null() {
             let found = find(Kind::Secret, secret).and_then(|variable| variable.secret).unwrap_or(Secret::new(None));
             return Some(Variable { name, value: value(secret, String::new()), secret: Some(found) });
@@ -203,7 +207,8 @@ impl Pod<'_> {
         let files = self.data(kind, reference).map_or(&[][..], |data| &data.files);
         let items = reference.key("items").items()?;
         let chosen = |item: &Node| {
-            let (key, path) = (item.key("key").text()?, item.key("path").text()?);
+            let key = item.key("key").text()?;
+            let path = item.key("path").text()?;
             Some(MountedFile { path: path.to_owned(), ..files.iter().find(|file| file.path == key)?.clone() })
         };
         Ok(if items.is_empty() { files.to_vec() } else { items.iter().filter_map(chosen).collect() })
@@ -228,7 +233,8 @@ fn exposed(variable: &Variable) -> Option<&str> {
 
 /// Replaces each `$(NAME)` that `value` can resolve, and replaces `$$` with `$`.
 fn expand(text: &str, program: &Program, value: fn(&Variable) -> Option<&str>) -> String {
-    let (mut expanded, mut rest) = (String::new(), text);
+    let mut expanded = String::new();
+    let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {
         expanded.push_str(before);
         let reference = after.strip_prefix('(').and_then(|inner| inner.split_once(')'));
@@ -246,7 +252,9 @@ fn expand(text: &str, program: &Program, value: fn(&Variable) -> Option<&str>) -
 /// Decodes base64; `None` unless the result is text.
 fn base64(text: &str) -> Option<String> {
     const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let (mut bytes, mut buffer, mut bits) = (Vec::new(), 0_usize, 0);
+    let mut bytes = Vec::new();
+    let mut buffer = 0_usize;
+    let mut bits = 0;
     for byte in text.bytes().filter(|byte| !byte.is_ascii_whitespace() && *byte != b'=') {
         buffer = ((buffer & 0xff) << 6) | DIGITS.iter().position(|digit| *digit == byte)?;
         bits += 6;

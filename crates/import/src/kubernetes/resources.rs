@@ -60,7 +60,8 @@ pub(super) fn limit_range(object: &Object<'_>, reading: &mut Reading<'_>) -> Res
                 let node = item.key(key).key(name);
                 Ok(node.read(expected, quantity)?.map(|value| Sourced::new(value, node.place())))
             };
-            let (min, max): (Option<Sourced<f64>>, _) = (read("min")?, read("max")?);
+            let min: Option<Sourced<f64>> = read("min")?;
+            let max = read("max")?;
             let limit = read("default")?.or_else(|| max.clone());
             let request = read("defaultRequest")?.or_else(|| limit.clone()).or_else(|| min.clone());
             bounds.limit = bounds.limit.take().or(limit);
@@ -80,11 +81,13 @@ pub(super) fn read(
     reading: &mut Reading<'_>,
 ) -> Result<(Resources, Resources), ParseError> {
     let ranges = reading.kubernetes.limit_ranges.for_namespace(namespace).cloned().unwrap_or_default();
-    let (mut requests, mut limits) = ([None; 2], [None; 2]);
+    let mut requests = [None; 2];
+    let mut limits = [None; 2];
     for (index, ((name, expected), bounds)) in RESOURCES.into_iter().zip(ranges).enumerate() {
         let limit = node.key("limits").key(name).setting(expected, quantity)?;
         let request = node.key("requests").key(name).setting(expected, quantity)?.or_else(|| limit.clone());
-        let (mut request, mut limit) = (request.or(bounds.request), limit.or(bounds.limit));
+        let mut request = request.or(bounds.request);
+        let mut limit = limit.or(bounds.limit);
         for setting in request.iter().chain(&limit) {
             if bounds.min.is_some_and(|min| setting.value < min) || bounds.max.is_some_and(|max| setting.value > max) {
                 let reason = "it is outside the LimitRange, so Kubernetes creates no pod; the scenario runs it";

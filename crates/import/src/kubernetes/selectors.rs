@@ -107,7 +107,8 @@ impl Reading<'_> {
     /// The names of the StatefulSets in `namespace` with a pod that `labels` single out by its name or index.
     pub(super) fn select_by_ordinal(&self, namespace: &str, labels: &BTreeMap<String, String>) -> Vec<String> {
         let mut others = labels.clone();
-        let (name, index) = (others.remove(POD_NAME), others.remove(POD_INDEX));
+        let name = others.remove(POD_NAME);
+        let index = others.remove(POD_INDEX);
         if name.is_none() && index.is_none() {
             return Vec::new();
         }

@@ -10,7 +10,8 @@ use crate::yaml::ParseError;
 const NAMES_MAX: usize = 10;
 
 pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
-    let (name, namespace) = (object.name(reading), object.namespace());
+    let name = object.name(reading);
+    let namespace = object.namespace();
     let spec = object.node.key("spec");
     let selector = labels(spec.key("selector"))?;
     let mut ports = Vec::new();

@@ -84,7 +84,8 @@ fn reach_by_name(name: &str) -> Option<Reach> {
 pub(super) fn storage_class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let node = object.node;
     let is_replicated = node.key("parameters").entries()?.iter().any(|(key, value)| {
-        let (key, value) = (key.to_lowercase(), value.text_or("").to_lowercase());
+        let key = key.to_lowercase();
+        let value = value.text_or("").to_lowercase();
         matches!((key.as_str(), value.as_str()), ("replication-type", "regional-pd"))
             || key == "type" && value.ends_with("high-availability")
             || matches!(key.as_str(), "skuname" | "storageaccounttype") && value.ends_with("_zrs")

@@ -26,7 +26,8 @@ pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'
     let deadline = seconds(deadline.unwrap_or(spec.key("progressDeadlineSeconds")), from(earliest))?;
     let deadline = deadline.or_default_of(KUBERNETES, if earliest > 600.0 { earliest + 599.0 } else { 600.0 });
     workload.progress_deadline_seconds = origins.keep("progress_deadline_seconds", deadline);
-    let (strategy, update) = (spec.key("strategy"), spec.key("updateStrategy"));
+    let strategy = spec.key("strategy");
+    let update = spec.key("updateStrategy");
     let rolling = update.key("rollingUpdate");
     workload.strategy = Some(match workload.kind.as_str() {
         "Rollout" => return super::argo::read(spec, workload, reading),
@@ -89,7 +90,8 @@ pub(super) fn bounds(
     product: &'static str,
     origins: &mut Origins,
 ) -> Result<[String; 2], ParseError> {
-    let (surge, unavailable) = (node.key("maxSurge"), node.key("maxUnavailable"));
+    let surge = node.key("maxSurge");
+    let unavailable = node.key("maxUnavailable");
     let max_surge = amount(surge, u32::MAX)?.or_default_of(product, defaults[0].to_owned());
     let max_unavailable = amount(unavailable, 100)?.or_default_of(product, defaults[1].to_owned());
     if is_zero(&max_surge.value) && is_zero(&max_unavailable.value) {

@@ -116,7 +116,8 @@ pub(super) fn projects(files: &[&Found], disk: &Disk) -> Vec<Project> {
 
 /// `layers`, and the files that they include or extend, directly or not.
 fn with_included<'a>(layers: &[&'a Summary<'a>], by_path: &BTreeMap<PathBuf, &'a Summary<'a>>) -> Vec<&'a Summary<'a>> {
-    let (mut all, mut next) = (layers.to_vec(), 0);
+    let mut all = layers.to_vec();
+    let mut next = 0;
     while let Some(file) = all.get(next).copied() {
         for used in file.uses.iter().filter_map(|path| by_path.get(path).copied()) {
             if all.iter().all(|known| !std::ptr::eq(*known, used)) {

@@ -95,7 +95,8 @@ impl Disk {
 
     /// Every file below `folder`, following symbolic links as Helm does.
     pub(super) fn tree(&self, folder: &Path) -> Result<Vec<PathBuf>, String> {
-        let (mut files, mut folders) = (Vec::new(), vec![(folder.to_owned(), Vec::new())]);
+        let mut files = Vec::new();
+        let mut folders = vec![(folder.to_owned(), Vec::new())];
         while let Some((folder, mut ancestors)) = folders.pop() {
             let identity = real(&folder);
             if ancestors.contains(&identity) {

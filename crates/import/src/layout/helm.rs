@@ -51,7 +51,8 @@ impl Chart {
         let text = |documents: &[yaml::Node], key| {
             documents.first().map(|chart| chart.key(key).text_or("")).unwrap_or_default()
         };
-        let (chart, requirements) = (parse(folder, CHART), parse(folder, "requirements.yaml"));
+        let chart = parse(folder, CHART);
+        let requirements = parse(folder, "requirements.yaml");
         let present = disk.entries(&folder.join("charts")).unwrap_or_default();
         let names: Vec<String> = present.iter().map(|path| text(&parse(path, CHART), "name")).collect();
         let mut dependencies = Vec::new();
@@ -93,7 +94,8 @@ impl Chart {
 
     /// The names of its workloads, estimated for ranking from the paths of its templates and from its subcharts.
     fn workloads(&self, disk: &Disk) -> Vec<String> {
-        let (templates, mut names) = (join(&self.folder, "templates"), Vec::new());
+        let templates = join(&self.folder, "templates");
+        let mut names = Vec::new();
         for path in disk.tree(&templates).unwrap_or_default().iter().filter(|path| !parent(path).ends_with("tests")) {
             let objects = Outline::from_text(&disk.text(path).unwrap_or_default()).objects;
             let name = shown(path.strip_prefix(&templates).unwrap_or(path));
@@ -200,7 +202,8 @@ pub(super) fn chart_of(file: &Path) -> Option<PathBuf> {
 
 /// The names of the dependencies that need downloading, and whether a local dependency is missing from `charts`.
 fn missing(chart: &Chart, disk: &Disk, depth: usize) -> (Vec<String>, bool) {
-    let (mut remote, mut has_local) = (Vec::new(), false);
+    let mut remote = Vec::new();
+    let mut has_local = false;
     for dependency in chart.dependencies.iter().filter(|dependency| !dependency.is_present) {
         match dependency.folder.as_deref().filter(|_| depth < MAX_DEPTH) {
             Some(folder) => {

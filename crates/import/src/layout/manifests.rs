@@ -27,7 +27,8 @@ pub(super) fn projects(files: &[&Found], root: &Path) -> Vec<Project> {
     for (folder, files) in siblings {
         pending.insert((depth(folder), folder.to_owned()), single_files(&files));
     }
-    let (mut finished, mut divided) = (Vec::new(), BTreeSet::new());
+    let mut finished = Vec::new();
+    let mut divided = BTreeSet::new();
     while let Some(((level, folder), members)) = pending.pop_last() {
         let mut combined = combine(members.clone());
         let environments: BTreeSet<_> = combined.iter().map(|project| &project.environment).collect();
@@ -111,7 +112,8 @@ fn combine(mut members: Vec<Project>) -> Vec<Project> {
     // Without a production environment, the shared files alone are the nearest thing to it.
     let shared =
         members.iter().position(|member| member.environment.is_none() && member.workloads > 0 && !has_production);
-    let (mut combined, mut is_used) = (Vec::new(), vec![false; members.len()]);
+    let mut combined = Vec::new();
+    let mut is_used = vec![false; members.len()];
     for (first, seed) in members.iter().enumerate() {
         if is_used[first] && shared != Some(first) {
             continue;

@@ -99,7 +99,8 @@ impl Vocabulary {
             None => text.to_owned(),
         };
         let dump = ["{", "map[", "config: `", "apiVersion:"].iter().filter_map(|start| text.find(start)).min();
-        let (mut parts, mut previous) = (Vec::<String>::new(), "");
+        let mut parts = Vec::<String>::new();
+        let mut previous = "";
         for part in text[..dump.unwrap_or(text.len())].split_whitespace() {
             let quoted = self.part(part, previous);
             if quoted != HIDDEN || parts.last().is_none_or(|last| last != HIDDEN) {

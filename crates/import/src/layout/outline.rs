@@ -21,8 +21,10 @@ pub(super) struct Key<'a, 'p> {
 
 /// Calls `visit` with each key of `text`, in order.
 pub(super) fn scan<'a>(text: &'a str, visit: &mut dyn FnMut(Key<'a, '_>)) {
-    let (mut path, mut indents) = (Vec::new(), Vec::<usize>::new());
-    let (mut document, mut block_scalar) = (0, None);
+    let mut path = Vec::new();
+    let mut indents = Vec::<usize>::new();
+    let mut document = 0;
+    let mut block_scalar = None;
     for (line, whole) in (1..).zip(text.lines()) {
         let mut rest = whole.trim_start_matches(' ');
         if rest.is_empty() || block_scalar.is_some_and(|indent| whole.len() - rest.len() > indent) {

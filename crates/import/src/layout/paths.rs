@@ -14,7 +14,8 @@ pub(super) fn parent(path: &Path) -> &Path {
 /// `folder/relative` without `.` and `..`, unless a symbolic link makes that another file.
 pub(super) fn join(folder: &Path, relative: impl AsRef<Path>) -> PathBuf {
     let joined = folder.join(relative);
-    let (mut short, mut climbs) = (PathBuf::new(), false);
+    let mut short = PathBuf::new();
+    let mut climbs = false;
     for part in joined.components() {
         match part {
             Component::CurDir => {}

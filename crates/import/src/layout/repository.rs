@@ -116,7 +116,8 @@ impl Repository {
     /// Whether `best` is clearly a better choice than the `others`, which follow it in the ranking.
     pub(super) fn is_clear(&self, best: &Project, others: &[Project]) -> bool {
         let Some(next) = others.first() else { return true };
-        let (own, theirs) = (best.applications.count, next.applications.count);
+        let own = best.applications.count;
+        let theirs = next.applications.count;
         // Compose files often differ only in the stores and tools that they add.
         let has_more = own > theirs || best.kind != Kind::Compose && best.workloads > next.workloads;
         let is_superset = has_more && best.definitions.has_workloads_of(&next.definitions);
@@ -287,7 +288,8 @@ fn plain_manifests<'a>(
     let overlays = found.iter().filter(|file| matches!(file.format, Format::Kustomization));
     let overlay_folders: BTreeSet<&Path> = overlays.map(|file| parent(&file.path)).collect();
     let outer_patches = kustomize::patches_near(root, disk);
-    let (mut plain, mut rendered) = (Vec::new(), BTreeSet::new());
+    let mut plain = Vec::new();
+    let mut rendered = BTreeSet::new();
     for file in
         found.iter().filter(|file| matches!(file.format, Format::Manifests(_) | Format::Rules | Format::Misspelt(_)))
     {
@@ -330,7 +332,8 @@ fn folders<'a>(path: &'a Path, root: &'a Path) -> impl Iterator<Item = &'a Path>
 /// Folders with the same name and environment, such as `*/overlays/prod`, are merged. Siblings such as `charts/*` are
 /// offered as an uncertain group.
 fn with_groups(projects: Vec<Project>) -> Vec<Project> {
-    let (mut same_name, mut single) = (BTreeMap::<_, Vec<Project>>::new(), Vec::new());
+    let mut same_name = BTreeMap::<_, Vec<Project>>::new();
+    let mut single = Vec::new();
     for project in projects {
         let name = super::paths::environment_name(file_name(project.path()));
         same_name.entry((project.kind, project.role, project.environment.clone(), name)).or_default().push(project);

@@ -130,7 +130,9 @@ impl Rendered {
         text: String,
         template: &dyn Fn(&str) -> Option<(String, String)>,
     ) -> Rendered {
-        let (mut map, mut texts, mut indices) = (SourceMap::default(), Vec::new(), BTreeMap::new());
+        let mut map = SourceMap::default();
+        let mut texts = Vec::new();
+        let mut indices = BTreeMap::new();
         for (line, source) in
             (1..).zip(text.lines()).filter_map(|(line, text)| Some((line, text.strip_prefix("# Source: ")?)))
         {

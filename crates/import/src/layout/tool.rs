@@ -54,7 +54,8 @@ impl Tool {
             .stderr(Stdio::piped())
             .spawn()
             .map_err(|error| format!("{} could not be started: {error}", self.name))?;
-        let (output, errors) = (child.stdout.take().map(collect), child.stderr.take().map(collect));
+        let output = child.stdout.take().map(collect);
+        let errors = child.stderr.take().map(collect);
         let finished = |stream: Option<mpsc::Receiver<Vec<u8>>>| stream?.recv_timeout(timeout).ok();
         let streams = finished(output).and_then(|output| Some((output, finished(errors)?)));
         let Some((output, errors)) = streams else {

@@ -72,7 +72,9 @@ impl Classes {
 
 /// Whether `pattern` matches `path`, or the path of a block that contains it.
 fn covers(pattern: &[u8], path: &[u8]) -> bool {
-    let (mut at, mut position, mut star) = (0, 0, None);
+    let mut at = 0;
+    let mut position = 0;
+    let mut star = None;
     loop {
         match (pattern.get(at), path.get(position)) {
             (None, None | Some(b'.' | b'[')) => return true,

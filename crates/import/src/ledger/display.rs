@@ -32,7 +32,9 @@ const KEYWORDS: &str = "true false on off yes no none auto always never enabled 
 
 /// The value at `path` in flow style; `None` if nothing of it can be shown.
 pub(crate) fn node(node: &Node, path: &str) -> Option<String> {
-    let (mut text, mut shown, mut left) = (String::new(), false, VALUES_MAX);
+    let mut text = String::new();
+    let mut shown = false;
+    let mut left = VALUES_MAX;
     write(node, path, &mut text, &mut shown, &mut left)?;
     shown.then_some(text)
 }

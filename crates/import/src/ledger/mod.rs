@@ -43,7 +43,9 @@ pub struct Omission {
 impl Omission {
     /// A field of the object `name` of `kind`.
     pub(crate) fn new(location: Location, kind: &str, name: &str, field: &str) -> Omission {
-        let (kind, name, field) = (kind.to_owned(), name.to_owned(), field.to_owned());
+        let kind = kind.to_owned();
+        let name = name.to_owned();
+        let field = field.to_owned();
         Omission { location, kind, name, field, value: None, reason: None, affects_traffic: true, is_mistake: false }
     }
 
@@ -160,7 +162,8 @@ impl Ledger {
     }
 
     fn visit(&mut self, object: (&str, &str), path: &mut String, node: &Node) -> Found {
-        let (used, first) = (node.used(), self.omissions.len());
+        let used = node.used();
+        let first = self.omissions.len();
         let touched = Found { is_touched: true, is_classified: false };
         match used {
             Use::Accepted => return touched,

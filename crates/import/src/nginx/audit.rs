@@ -30,7 +30,8 @@ pub(super) fn block(block: &Directive, recorder: &mut Recorder<'_>) {
 }
 
 fn record(directive: &Directive, recorder: &mut Recorder<'_>) {
-    let (name, head) = (printable(directive.name()), &directive.head);
+    let name = printable(directive.name());
+    let head = &directive.head;
     let is_swallowed = |word: &Word| word.location.line() > head.location.line() && is_pass(&word.text);
     if directive.arguments.iter().any(is_swallowed) {
         head.mark(Usage::Invalid("missing semicolon at the end of the directive"));

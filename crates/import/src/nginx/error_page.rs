@@ -31,7 +31,8 @@ impl<'a> Context<'a, '_> {
     pub(super) fn recovery(&mut self, site: &Site<'a>, scope: &Scope<'a>, family: &str) -> Option<Recovery> {
         let intercepts = scope.is_on(&format!("{family}_intercept_errors"));
         let has_limits = ["limit_req", "limit_conn"].iter().any(|name| !scope.list(name).is_empty());
-        let (mut recovery, mut seen) = (None::<Recovery>, Vec::new());
+        let mut recovery = None::<Recovery>;
+        let mut seen = Vec::new();
         for page in scope.list("error_page") {
             // The first page for a status applies.
             let own: Vec<u16> = statuses(page).filter(|status| !seen.contains(status)).collect();

@@ -104,7 +104,8 @@ impl<'a> Loader<'a> {
 
     fn include(&mut self, include: &Directive, depth: usize) -> Vec<Directive> {
         include.accept();
-        let (pattern, mut directives) = (include.first(), Vec::new());
+        let pattern = include.first();
+        let mut directives = Vec::new();
         if PACKAGED.split(' ').any(|name| name == file_name(pattern)) && !self.has(pattern) {
             return directives;
         }
@@ -216,7 +217,9 @@ fn is_glob(pattern: &str) -> bool {
 
 /// Converts a pattern of glob(3). A wildcard matches neither `/` nor the dot that starts a name.
 fn glob(pattern: &str) -> Option<Regex> {
-    let (mut regex, mut previous, mut is_class) = ("^".to_owned(), '/', false);
+    let mut regex = "^".to_owned();
+    let mut previous = '/';
+    let mut is_class = false;
     for c in pattern.chars() {
         match c {
             '!' if previous == '[' => regex.push('^'),

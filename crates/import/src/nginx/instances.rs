@@ -54,7 +54,8 @@ fn content(source: &Source) -> Content {
 
 /// Finds all instances: first those of containers, and then those of the remaining `inputs`.
 pub(super) fn find(inputs: &[&File], reading: &mut Reading<'_>) -> Vec<Instance> {
-    let (mut instances, mut used) = (Vec::new(), BTreeSet::new());
+    let mut instances = Vec::new();
+    let mut used = BTreeSet::new();
     let workloads = reading.system.workloads.iter().enumerate();
     let hosts = workloads
         .flat_map(|(at, workload)| (0..workload.process.containers.len()).map(move |container| (at, container)));
@@ -62,7 +63,8 @@ pub(super) fn find(inputs: &[&File], reading: &mut Reading<'_>) -> Vec<Instance>
         program(&reading.system, Some(*host)).is_some_and(|container| is_nginx_image(&container.image))
     };
     let (stock, others): (Vec<_>, Vec<_>) = hosts.partition(is_stock);
-    let (mut taken, mut stock_files) = (BTreeSet::new(), BTreeSet::new());
+    let mut taken = BTreeSet::new();
+    let mut stock_files = BTreeSet::new();
     for (hosts, is_stock) in [(stock, true), (others, false)] {
         for host in hosts {
             // Other programs, such as Certbot, can mount the files of nginx too.

@@ -17,7 +17,8 @@ pub(super) fn ports(root: &Directive, program: &Program) -> Option<Sourced<BTree
     if scripts.any(|text| text.contains("sed ") && text.contains("listen")) {
         return None;
     }
-    let (mut ports, mut first) = (BTreeSet::<u16>::new(), None);
+    let mut ports = BTreeSet::<u16>::new();
+    let mut first = None;
     let blocks = root.inner().iter().filter(|block| matches!(block.name(), "http" | "stream"));
     for server in blocks.flat_map(|block| block.all("server")) {
         if server.all("listen").next().is_none() {

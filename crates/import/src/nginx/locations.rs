@@ -120,7 +120,8 @@ impl<'a> Context<'a, '_> {
         }
         if self.is_stream() {
             let name = port(server).map_or_else(|| "request".to_owned(), |port| format!("port-{port}"));
-            let (forwards, limits) = (self.forwards(&site.server), self.limits(&site.server));
+            let forwards = self.forwards(&site.server);
+            let limits = self.limits(&site.server);
             let endpoint = ProxyEndpoint { name, forwards, limits, ..ProxyEndpoint::default() };
             return Vec::from_iter((!endpoint.forwards.is_empty()).then_some(endpoint));
         }
@@ -130,7 +131,8 @@ impl<'a> Context<'a, '_> {
     fn endpoint(&mut self, site: &Site<'a>, location: &Scope<'a>) -> Option<ProxyEndpoint> {
         let block = location.block();
         mark_conditions(block);
-        let (path, own_pass) = (pattern(block).1, pass(block).map(|(pass, _)| pass));
+        let path = pattern(block).1;
+        let own_pass = pass(block).map(|(pass, _)| pass);
         if path.starts_with('@') || location.find("internal").is_some() {
             own_pass.inspect(|pass| pass.head.mark(Usage::Unreached("no imported location leads to it")));
             return None;

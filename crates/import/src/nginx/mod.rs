@@ -121,7 +121,8 @@ fn add(instance: &Instance, (mut proxy, ports): (Proxy, BTreeSet<u32>), resolver
 /// Describes a configuration, and returns the ports on which it listens.
 fn describe(root: &Directive, version: Version, system: &mut System) -> (Proxy, BTreeSet<u32>) {
     let (processes, connections) = workers(root);
-    let (mut proxy, mut ports) = (Proxy { processes, connections, ..Proxy::default() }, BTreeSet::new());
+    let mut proxy = Proxy { processes, connections, ..Proxy::default() };
+    let mut ports = BTreeSet::new();
     for block in root.inner().iter().filter(|block| matches!(block.name(), "http" | "stream")) {
         let first = proxy.pools.len();
         let mut context = Context::new(block, version, &mut proxy.pools);
@@ -166,7 +167,9 @@ fn workers(root: &Directive) -> (Sourced<u32>, Sourced<u32>) {
 
 /// Notes what is likely a mistake: commercial directives, and caches that no location uses.
 fn note_mistakes(root: &Directive, name: &str, system: &mut System) {
-    let (mut names, mut declared, mut used) = (BTreeSet::new(), Vec::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
+    let mut declared = Vec::new();
+    let mut used = BTreeSet::new();
     root.walk(&mut |directive| {
         if matches!(directive.name(), "upstream" | "server" | "location") {
             names.extend(directive.inner().iter().map(Directive::name));

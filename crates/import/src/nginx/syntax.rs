@@ -93,7 +93,8 @@ impl Parser<'_> {
 
     fn token(&mut self) -> Result<Option<(Location, Token)>, ParseError> {
         while let Some(first) = self.next() {
-            let (line, column) = (self.line, self.column);
+            let line = self.line;
+            let column = self.column;
             let token = match first {
                 _ if first.is_whitespace() => continue,
                 '#' => {
@@ -126,7 +127,8 @@ impl Parser<'_> {
 
     /// Reads a word without quotes. As in nginx, `}` and `#` do not end it.
     fn bare(&mut self, first: char) -> String {
-        let (mut word, mut next) = (String::new(), Some(first));
+        let mut word = String::new();
+        let mut next = Some(first);
         while let Some(c) = next {
             if c == '\\' {
                 self.escape(&mut word);

@@ -42,7 +42,9 @@ pub(super) fn implicit(address: &str, is_variable: bool) -> ServerPool {
 
 impl PoolServer {
     fn new(address: Sourced<String>) -> PoolServer {
-        let (weight, max_fails, max_conns) = (default(1), default(1), default(0));
+        let weight = default(1);
+        let max_fails = default(1);
+        let max_conns = default(0);
         PoolServer {
             address,
             weight,
@@ -108,7 +110,8 @@ fn method(block: &Directive) -> Sourced<Method> {
 
 fn keepalive(block: &Directive, caches_by_default: bool) -> Option<Keepalive> {
     let given = block.find("keepalive").and_then(|directive| directive.head.parse(directive.first(), &COUNT));
-    let (timeout, requests) = (block.find("keepalive_timeout"), block.find("keepalive_requests"));
+    let timeout = block.find("keepalive_timeout");
+    let requests = block.find("keepalive_requests");
     timeout.iter().chain(&requests).for_each(|directive| directive.accept());
     Some(Keepalive {
         idle: given.or(caches_by_default.then(|| default(KEEPALIVE_DEFAULT)))?,

@@ -36,7 +36,8 @@ impl<'a> Variables<'a> {
     /// The values of `text` in `scope`. A variable is expanded only while `is_needed` holds for the text before it.
     pub(super) fn expand(&self, text: &str, scope: &Scope<'a>, is_needed: fn(&str) -> bool) -> Vec<Value> {
         let whole = Value { text: text.to_owned(), share: 1.0, origins: Vec::new() };
-        let (mut open, mut done) = (vec![(whole.clone(), 0)], Vec::<Value>::new());
+        let mut open = vec![(whole.clone(), 0)];
+        let mut done = Vec::<Value>::new();
         for _ in 0..STEPS_MAX {
             let Some((value, from)) = open.pop() else { return done };
             let start = value.text[from..].find('$').map(|at| from + at).filter(|at| is_needed(&value.text[..*at]));
@@ -109,6 +110,7 @@ fn distinct<'a>(rows: impl Iterator<Item = &'a Directive>) -> Vec<Value> {
     texts.sort_unstable();
     texts.dedup();
     let guess = Origin::guess("the share of requests for each value of the nginx map is not in the files");
-    let (share, origins) = (1.0 / texts.len() as f64, Vec::from_iter((texts.len() > 1).then_some(guess)));
+    let share = 1.0 / texts.len() as f64;
+    let origins = Vec::from_iter((texts.len() > 1).then_some(guess));
     texts.into_iter().map(|text| Value { text: text.to_owned(), share, origins: origins.clone() }).collect()
 }

@@ -196,7 +196,8 @@ impl Recorder<'_> {
                 self.system.ledger.report(omission.reason(reason));
             }
             (Usage::Invalid(message), _) => {
-                let (file, line) = (word.location.file().to_owned(), word.location.line().into());
+                let file = word.location.file().to_owned();
+                let line = word.location.line().into();
                 self.system.errors.push(ImportError { file, line, message: format!("{field}: {message}") });
             }
         }

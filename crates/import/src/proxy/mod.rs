@@ -17,7 +17,8 @@ pub(crate) fn add_workload(file: &str, proxy: &Proxy, system: &mut System) -> St
         system
             .note(&name, format!("no workload in the files mounts {file}, so it is imported as a service of its own"));
     }
-    let (kind, exposed) = ("Proxy".to_owned(), vec![product.to_owned()]);
+    let kind = "Proxy".to_owned();
+    let exposed = vec![product.to_owned()];
     let mut workload = Workload { name: name.clone(), kind, replicas: 1, exposed, ..Workload::default() };
     workload.origins.keep("", Sourced::new((), Origin::File(Location::new(file, 0, 0))));
     system.add_workload(workload);

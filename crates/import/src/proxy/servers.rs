@@ -95,7 +95,8 @@ impl Resolver {
         reading: &Reading<'_>,
         proxies: impl Iterator<Item = (Option<&'a str>, &'a Proxy)>,
     ) -> Resolver {
-        let (hosts, mut addresses) = (Hosts::new(&reading.known, &reading.system), BTreeMap::new());
+        let hosts = Hosts::new(&reading.known, &reading.system);
+        let mut addresses = BTreeMap::new();
         for (workload, proxy) in proxies {
             let namespace =
                 workload.and_then(|name| reading.system.workload(name)).map_or("", |workload| &workload.namespace);
@@ -164,7 +165,8 @@ impl Resolver {
         let namespace = system.workload(proxy).map_or_else(String::new, |workload| workload.namespace.clone());
         let mut targets = Vec::new();
         for is_backup in [false, true] {
-            let (mut unknown, mut replicas) = (Vec::new(), BTreeMap::<String, Vec<usize>>::new());
+            let mut unknown = Vec::new();
+            let mut replicas = BTreeMap::<String, Vec<usize>>::new();
             let is_used =
                 |(_, server): &(usize, &PoolServer)| server.down.is_none() && server.backup.is_some() == is_backup;
             for (index, server) in pool.servers.iter().enumerate().filter(is_used) {
@@ -275,7 +277,8 @@ fn service_targets(system: &System, name: &str, index: usize, server: &PoolServe
 
 /// Whether requests to `from` can arrive at `goal` through the proxies that are known so far.
 fn reaches(system: &System, from: &str, goal: &str) -> bool {
-    let (mut open, mut seen) = (vec![from], BTreeSet::new());
+    let mut open = vec![from];
+    let mut seen = BTreeSet::new();
     while let Some(name) = open.pop() {
         if let Some(proxy) = system.proxies.get(name).filter(|_| !seen.contains(name)) {
             open.extend(proxy.pools.iter().flat_map(|pool| &pool.targets).map(|target| target.workload.as_str()));
@@ -336,7 +339,8 @@ fn name_endpoints(proxy: &mut Proxy) {
     if let Some(root) = proxy.endpoints.iter().position(|endpoint| endpoint.name == "request") {
         proxy.endpoints[..=root].rotate_right(1);
     }
-    let (mut taken, mut counts) = (BTreeSet::new(), BTreeMap::<String, u32>::new());
+    let mut taken = BTreeSet::new();
+    let mut counts = BTreeMap::<String, u32>::new();
     for endpoint in &mut proxy.endpoints {
         let count = counts.entry(endpoint.name.clone()).and_modify(|count| *count += 1).or_insert(1);
         let wanted = if *count == 1 { endpoint.name.clone() } else { format!("{}-{count}", endpoint.name) };

@@ -31,7 +31,8 @@ struct Objective {
 }
 
 pub(super) fn is_specification(document: &Node) -> bool {
-    let (version, kind) = (document.key("apiVersion").peek().unwrap_or_default(), document.key("kind").peek());
+    let version = document.key("apiVersion").peek().unwrap_or_default();
+    let kind = document.key("kind").peek();
     (document.key("version").peek() == Some("prometheus/v1") && !document.key("slos").is_null())
         || (version.starts_with("sloth.slok.dev/") && kind == Some("PrometheusServiceLevel"))
         || (version.starts_with("openslo/") && kind == Some("SLO"))
@@ -77,7 +78,8 @@ fn sloth(specification: &Node, slo: &Node) -> Result<Option<Objective>, ParseErr
         slo.omit("its indicator needs a plug-in; import the rules that `sloth generate` writes");
         return Ok(None);
     };
-    let (service, name) = (specification.key("service").text_or(""), slo.key("name").text_or(""));
+    let service = specification.key("service").text_or("");
+    let name = slo.key("name").text_or("");
     let alerting = slo.key("alerting");
     let alerts = [("page", "page_alert", "pageAlert"), ("ticket", "ticket_alert", "ticketAlert")];
     let labels = alerts.map(|(severity, snake, camel)| {
@@ -128,7 +130,8 @@ fn open_slo(specification: &Node, objective: &Node, name: &str, index: usize) ->
         windows.accept();
     }
     let labels = ["page", "ticket"].map(|severity| Some(vec![("severity".to_owned(), severity.to_owned())]));
-    let (id, alert) = (("openslo_id", format!("{name}-{index}")), name.to_owned());
+    let id = ("openslo_id", format!("{name}-{index}"));
+    let alert = name.to_owned();
     Ok(Some(Objective { id, error_ratio, target, period_seconds: period.unwrap_or(THIRTY_DAYS), alert, labels }))
 }
 
@@ -149,7 +152,8 @@ fn rate(metric: &Node) -> Option<String> {
 impl Objective {
     /// The recording and alerting rules, as a rule file.
     fn rules(&self) -> String {
-        let (label, id) = (self.id.0, quoted(&self.id.1));
+        let label = self.id.0;
+        let id = quoted(&self.id.1);
         let ratio = self.error_ratio.replace("{{ .window", "{{.window").replace(".window }}", ".window}}");
         let mut rules: Vec<String> = Vec::new();
         for window in WINDOWS {
@@ -167,7 +171,8 @@ impl Objective {
                 format!("({} and {})", burns(short), burns(long))
             });
             let labels: Vec<String> = labels.iter().map(|(name, value)| quoted(name) + ": " + &quoted(value)).collect();
-            let (alert, query) = (quoted(&self.alert), quoted(&conditions.join(" or ")));
+            let alert = quoted(&self.alert);
+            let query = quoted(&conditions.join(" or "));
             rules.push(format!("{{alert: {alert}, expr: {query}, labels: {{{}}}}}", labels.join(", ")));
         }
         format!("{{groups: [{{name: {id}, rules: [{}]}}]}}", rules.join(", "))

@@ -70,7 +70,8 @@ impl System {
 
     /// The fields `balancer`, `health`, `outliers` and `routing`. `is_zonal` says that calls prefer their own zone.
     pub(super) fn balancing(&self, workload: &Workload, is_zonal: bool, comments: &mut Vec<String>) -> Vec<Entry> {
-        let (name, has_several) = (&workload.name, self.has_several(workload));
+        let name = &workload.name;
+        let has_several = self.has_several(workload);
         if has_several && !is_zonal && self.services_of(name).any(|service| service.access.prefers_zone.is_some()) {
             comments.push("Same-zone routing is not imported, because no service in the files calls this one.".into());
         }
@@ -82,7 +83,8 @@ impl System {
 
     pub(super) fn balancing_fields(&self, name: &str, has_several: bool, is_zonal: bool) -> Vec<Entry> {
         let clusters = self.balancers(name);
-        let (mut all, mut routing) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut routing = Vec::new();
         match self.locality(name, clusters.first()) {
             Some(locality) if is_zonal => routing.push(locality),
             // With one pod there is nothing to prefer.

@@ -12,7 +12,8 @@ use crate::system::{Neighbours, Pool, REGION, Requirement, Spread, Strategy, Sys
 impl System {
     /// The fields `regions`, `nodes` and `cluster`, where needed. `needs_zones` is true if any routing is zone-aware.
     pub(super) fn cluster_entries(&self, needs_zones: bool) -> Vec<Entry> {
-        let (zones, pools) = (&self.cluster.zones, &self.cluster.pools);
+        let zones = &self.cluster.zones;
+        let pools = &self.cluster.pools;
         let mut all = Vec::new();
         if !pools.is_empty() {
             let named = zones.value.iter().enumerate().filter(|(_, name)| !name.is_empty());

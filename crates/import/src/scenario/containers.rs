@@ -73,7 +73,8 @@ fn container(member: &Member, callees: Callees<'_>) -> Entry {
 }
 
 fn resources(member: &Member) -> Vec<Entry> {
-    let (requests, limits) = (member.container.requests, member.container.effective_limits());
+    let requests = member.container.requests;
+    let limits = member.container.effective_limits();
     let settings = [
         ("cpu", "requests.cpu", requests.cpu_millis.map(cores)),
         ("cpu_limit", "limits.cpu", limits.cpu_millis.map(cores)),

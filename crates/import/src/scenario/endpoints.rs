@@ -51,7 +51,8 @@ impl System {
             return vec![field("endpoints", map(endpoints))];
         }
         let seconds = self.workload_position(&workload.name).map_or(WORK_SECONDS, |at| plan.baseline.work_seconds[at]);
-        let (mut steps, mut upstreams) = (vec![work(seconds)], BTreeMap::new());
+        let mut steps = vec![work(seconds)];
+        let mut upstreams = BTreeMap::new();
         steps.extend(plan.stores.steps(workload));
         steps.extend(outgoing.into_iter().flat_map(|outgoing| self.call_steps(workload, outgoing, &mut upstreams)));
         vec![

@@ -15,7 +15,8 @@ const DURATION_SECONDS: (f64, f64) = (600.0, 86_400.0);
 impl System {
     /// The fields `duration` and `faults`.
     pub(super) fn timeline(&self) -> (Entry, Entry) {
-        let (mut start, mut faults) = (PAUSE_SECONDS, Vec::new());
+        let mut start = PAUSE_SECONDS;
+        let mut faults = Vec::new();
         for experiment in self.experiments.iter().filter(|experiment| !experiment.injections.is_empty()) {
             let numbered = experiment.injections.iter().enumerate();
             faults.extend(numbered.map(|(index, injection)| self.fault(experiment, index, injection, start)));
@@ -80,7 +81,8 @@ fn disruption(injection: &Injection, workload: Option<&Workload>) -> Entry {
         Disruption::Delete => plain("DeletePods"),
         Disruption::Pause => plain("Pause"),
         Disruption::Cpu { workers, load } => {
-            let (workers, cores) = (f64::from(workers), limits.cpu_millis.map_or(1.0, |millis| millis / 1e3));
+            let workers = f64::from(workers);
+            let cores = limits.cpu_millis.map_or(1.0, |millis| millis / 1e3);
             let share = (workers * load / cores).min(workers / (workers + 1.0)).clamp(0.01, 0.99);
             let stress = field("what", variant("CpuStress", percent((share * 100.0).round() / 100.0)));
             return stress.guessed("the stressors compete with one busy thread of the application");

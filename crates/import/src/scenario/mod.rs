@@ -61,7 +61,8 @@ impl System {
     fn entries(&self, name: &str) -> Vec<Entry> {
         let plan = Plan::new(self);
         let mut services = Vec::new();
-        let (zonal, mut comments) = (self.zonal(), self.comments());
+        let zonal = self.zonal();
+        let mut comments = self.comments();
         let metadata = monitoring::Metadata::new(self);
         for workload in &self.workloads {
             let notes = comments.remove(workload.name.as_str()).unwrap_or_default();

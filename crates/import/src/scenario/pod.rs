@@ -51,7 +51,9 @@ impl System {
 
     /// The services that a Compose service waits for.
     fn dependencies(&self, workload: &Workload, comments: &mut Vec<String>) -> Vec<Entry> {
-        let (mut needs, mut after, mut all) = (Vec::new(), Vec::new(), Vec::new());
+        let mut needs = Vec::new();
+        let mut after = Vec::new();
+        let mut all = Vec::new();
         for dependency in &workload.depends_on {
             let key = format!("depends_on.{}", dependency.service);
             if dependency.condition != "service_healthy" {

@@ -28,7 +28,8 @@ impl System {
         let Some((scaler, details)) = self.first_autoscaler(&workload.name) else { return Vec::new() };
         let none = ScalerDetails::default();
         let details = details.unwrap_or(&none);
-        let (mut all, mut goals) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut goals = Vec::new();
         for (index, (metric, container)) in self.metrics(workload).enumerate() {
             let origins: Vec<Origin> = details.origins.of(&format!("metrics[{index}]")).cloned().collect();
             match (workload.unusable(metric, container), metric.measure()) {
@@ -98,7 +99,8 @@ fn bounds(min: u32, scaler: &Autoscaler, origins: &Origins) -> Vec<Entry> {
 
 fn hpa(scaler: &Autoscaler, details: &ScalerDetails, goals: &[Goal<'_>]) -> Vec<Entry> {
     let mut all = bounds(scaler.min_replicas.max(1), scaler, &details.origins);
-    let (mut listed, mut short) = (Vec::new(), Vec::new());
+    let mut listed = Vec::new();
+    let mut short = Vec::new();
     for goal in goals {
         match goal.metric.target.average_utilization.filter(|percent| *percent > 0 && goal.metric.kind == "Resource") {
             Some(share) if !short.contains(&goal.measure) => {
@@ -159,7 +161,8 @@ fn metric(goal: &Goal<'_>) -> Entry {
 }
 
 fn resource(goal: &Goal<'_>) -> Entry {
-    let (target, is_cpu) = (&goal.metric.target, goal.measure == Measure::Cpu);
+    let target = &goal.metric.target;
+    let is_cpu = goal.measure == Measure::Cpu;
     let level = match (target.average_utilization.filter(|percent| *percent > 0), target.average().unwrap_or(1.0)) {
         (Some(share), _) => field("utilization", text(format!("{share}%"))),
         (None, value) if is_cpu => field("average", cores((value * 1e6).round().max(1.0) / 1e3)),

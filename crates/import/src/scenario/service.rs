@@ -30,7 +30,8 @@ impl System {
     }
 
     fn replicas_entry(&self, workload: &Workload, comments: &mut Vec<String>) -> Entry {
-        let (given, replicas) = (workload.replicas, self.replicas(workload));
+        let given = workload.replicas;
+        let replicas = self.replicas(workload);
         let mut entry = field("replicas", plain(replicas)).origins(workload.origins.of("replicas"));
         if given != replicas {
             let details = self.first_autoscaler(&workload.name).and_then(|(_, details)| details);

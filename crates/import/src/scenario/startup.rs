@@ -50,7 +50,8 @@ pub(crate) fn check_startups(system: &mut System) {
     let mut notes = Vec::new();
     for workload in &system.workloads {
         let Some((kind, probe)) = fatal_probe(workload) else { continue };
-        let (left, (typical, runtime)) = (deadline(probe), typical(&workload.application));
+        let left = deadline(probe);
+        let (typical, runtime) = typical(&workload.application);
         if left >= typical {
             continue;
         }

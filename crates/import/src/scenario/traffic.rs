@@ -36,7 +36,8 @@ impl Stream {
 
     /// A stream that calls services directly, each equally often.
     fn direct(front: &str, comment: &str, targets: Entry, reached: Vec<(f64, String)>) -> Stream {
-        let (front, fields) = (front.to_owned(), vec![targets]);
+        let front = front.to_owned();
+        let fields = vec![targets];
         let inbound = Inbound { front, reached, covered: Vec::new(), fields, needs_keys: false, proxy: None };
         Stream::new("callers", comment.to_owned(), inbound)
     }
@@ -65,7 +66,8 @@ impl Stream {
 
 impl System {
     pub(super) fn streams(&self, stores: &Stores<'_>) -> Vec<Stream> {
-        let (mut covered, mut streams) = (BTreeSet::new(), Vec::new());
+        let mut covered = BTreeSet::new();
+        let mut streams = Vec::new();
         // An entry point goes first, because its routes can lead to services that seem to have no caller.
         let (exposed, others): (Vec<_>, Vec<_>) =
             self.graph.traffic.iter().partition(|entry_point| entry_point.arrival == Arrival::Exposed);
@@ -129,7 +131,8 @@ impl System {
 
     /// The entries of `workloads`, and the checks: the SLO of each, and that each consumer keeps up.
     pub(super) fn traffic_entries(&self, plan: &Plan<'_>) -> (Vec<Entry>, Vec<Entry>) {
-        let (mut names, has_cache) = (BTreeSet::new(), plan.stores.has_cache());
+        let mut names = BTreeSet::new();
+        let has_cache = plan.stores.has_cache();
         let write = |(stream, guess): (&Stream, &StreamGuess)| {
             let mut name = format!("{}-{}", stream.inbound.front, stream.kind);
             if plan.streams.len() == 1 {

@@ -91,7 +91,8 @@ fn plain(entry: &Entry) -> Option<&str> {
 
 /// Collects the services that the `to` and `mix` fields below `entry` name, and whether every mention of each is a guess.
 fn targets<'a>(entry: &'a Entry, is_guess: bool, is_target: bool, found: &mut BTreeMap<&'a str, bool>) {
-    let (is_guess, is_target) = (is_guess || entry.has_guess(), is_target || matches!(entry.key(), "to: " | "mix: "));
+    let is_guess = is_guess || entry.has_guess();
+    let is_target = is_target || matches!(entry.key(), "to: " | "mix: ");
     // A weighted list of targets is a map from their names to numbers.
     let quoted = [Some(name(entry)).filter(|_| entry.key().starts_with('"')), plain(entry)];
     if let Some(target) = quoted.into_iter().flatten().next().filter(|_| is_target) {

@@ -168,7 +168,8 @@ impl Summary {
         // Guesses are similar if they are the same kind of value, in any service.
         let kind = |(value, _): &(&super::Value, &str)| {
             let mut parts = value.path.split(['.', '[']).filter(|part| !part.ends_with(']'));
-            let (section, field) = (parts.next().unwrap_or_default(), parts.nth(1).unwrap_or_default());
+            let section = parts.next().unwrap_or_default();
+            let field = parts.nth(1).unwrap_or_default();
             let last = if field == "endpoints" { value.value.split('(').next() } else { parts.next_back() };
             format!("{section} {field} {}", last.unwrap_or_default())
         };

@@ -303,7 +303,8 @@ impl System {
 impl Workload {
     /// Why a metric of an autoscaler cannot be imported, if it cannot. `container` is that of a `ContainerResource`.
     pub(crate) fn unusable(&self, metric: &Metric, container: Option<&str>) -> Option<String> {
-        let (what, target) = (metric.metric.as_str(), &metric.target);
+        let what = metric.metric.as_str();
+        let target = &metric.target;
         let is_utilization = target.average_utilization.is_some_and(|percent| percent > 0);
         match metric.measure() {
             None => return Some(format!("uses the metric {what}, which needs a source; the files define none")),

@@ -19,7 +19,8 @@ const DISCARDED: [&str; 3] = ["managedFields", "openAPIV3Schema", "kubectl.kuber
 /// Parses the documents of `file`, without empty ones.
 pub(crate) fn documents(file: &str, text: &str) -> Result<Vec<Node>, ParseError> {
     let text = text.trim_start_matches('\u{feff}');
-    let (parser, start) = (Events::new(text), Location::new(file, 0, 0));
+    let parser = Events::new(text);
+    let start = Location::new(file, 0, 0);
     let mut builder = Builder { parser, start, anchors: BTreeMap::new(), expanded: 0, values: 0 };
     builder.documents().map_err(|error| explained(error, text))
 }
@@ -84,7 +85,8 @@ impl<'a> Builder<'a> {
         if self.values > VALUES_MAX {
             return Err(error_at(span.start, &format!("the file has more than {VALUES_MAX} values; split it")));
         }
-        let (anchor, tag) = (event.anchor_id(), event.tag().map_or(Tag::None, tag));
+        let anchor = event.anchor_id();
+        let tag = event.tag().map_or(Tag::None, tag);
         let is_bare = matches!(event, Event::Scalar { style: ScalarStyle::Plain { .. }, .. }) && event.tag().is_none();
         let value = match event {
             Event::Alias { anchor_id, .. } => return self.alias(anchor_id, span.start, depth),
@@ -137,7 +139,8 @@ impl<'a> Builder<'a> {
     }
 
     fn map(&mut self, depth: usize) -> Result<Vec<(String, Node)>, ParseError> {
-        let (mut entries, mut merged) = (Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut merged = Vec::new();
         loop {
             let (event, span) = self.next()?;
             if matches!(event, Event::MappingEnd { .. }) {

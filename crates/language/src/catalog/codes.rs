@@ -37,7 +37,8 @@ pub fn diagnostics() -> Vec<(Code, String)> {
 
 /// The number and doc comment of each enum variant of the form `Name = 1,` in Rust source text.
 pub fn documented(source: &str) -> Vec<(u8, String)> {
-    let (mut variants, mut comment) = (Vec::new(), Vec::new());
+    let mut variants = Vec::new();
+    let mut comment = Vec::new();
     for line in source.lines().map(str::trim).filter(|line| !line.starts_with("#[")) {
         if let Some(text) = line.strip_prefix("///") {
             comment.push(text.trim());

@@ -10,7 +10,8 @@ pub(super) fn add_to(schema: &mut Value) {
 }
 
 fn add(strategy: &Registration, types: &mut Value) {
-    let (mut root, name) = (strategy.schema().to_value(), strategy.name);
+    let mut root = strategy.schema().to_value();
+    let name = strategy.name;
     let mut own: Map<String, Value> = serde_json::from_value(root["$defs"].take()).unwrap_or_default();
     // Quantities are the same type in both schemas. Any other name could belong to a built-in type.
     own.retain(|key, schema| types.get(key) != Some(schema));

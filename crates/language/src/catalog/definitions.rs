@@ -192,7 +192,8 @@ impl<'a> Reader<'a> {
             variant.fields.iter().for_each(|field| note(&variant.name, &field.name, &field.value));
         }
         let title = name[..1].to_uppercase() + &name[1..];
-        let (key, name) = (key.to_owned(), name.to_owned());
+        let key = key.to_owned();
+        let name = name.to_owned();
         found.push((Definition { key, name, title, topic, description, fields, variants }, place.to_owned()));
         for (key, place) in used {
             if !is_root(&key) && !found.iter().any(|(definition, _)| definition.key == key) {

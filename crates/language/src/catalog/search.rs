@@ -143,7 +143,8 @@ fn by_member(definitions: &[Definition], is_match: &dyn Fn(&str) -> bool) -> Vec
             let settings: Vec<Setting> =
                 fields.iter().filter(|field| is_whole || matches(field)).map(setting).collect();
             if is_whole || !settings.is_empty() {
-                let (family, name) = (base_name(&definition.key).to_owned(), name.to_owned());
+                let family = base_name(&definition.key).to_owned();
+                let name = name.to_owned();
                 choices.push(Choice { family, name, about: sentence(description), settings, example: String::new() });
             }
         };

@@ -83,7 +83,8 @@ const QUANTITIES: &[Quantity] = &[
 /// The doc comment of a type, variant or field, on one line and without rustdoc links.
 pub(super) fn about(schema: &Value) -> String {
     let text = schema["description"].as_str().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
-    let (mut plain, mut rest) = (String::new(), text.as_str());
+    let mut plain = String::new();
+    let mut rest = text.as_str();
     while let Some((before, after)) = rest.split_once('[') {
         plain.push_str(before);
         let is_in_code = plain.matches('`').count() % 2 == 1;
@@ -153,7 +154,8 @@ impl<'a> Types<'a> {
 
     /// The struct that `schema` describes, or `None` if it is not a struct.
     pub(super) fn part(&self, schema: &'a Value, name: &str) -> Option<Choice> {
-        let (name, about) = (name.to_owned(), about(schema));
+        let name = name.to_owned();
+        let about = about(schema);
         let part =
             || Choice { family: name.clone(), name, about, settings: self.settings(schema), example: String::new() };
         self.fields(schema).is_some().then(part)

@@ -55,7 +55,8 @@ pub(super) fn describe(entry: &str, problems: &[Problem]) -> String {
 ///
 /// Hidden entries and links to folders are skipped. A file that cannot be read is included, so that it is reported.
 pub fn rule_files(folder: &Path) -> Vec<PathBuf> {
-    let (mut found, mut folders) = (Vec::new(), vec![folder.to_owned()]);
+    let mut found = Vec::new();
+    let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
         let Ok(entries) = std::fs::read_dir(&folder) else { continue };
         for entry in entries.flatten().filter(|entry| !entry.file_name().to_string_lossy().starts_with('.')) {

@@ -78,7 +78,8 @@ impl Scenario {
     }
 
     fn offer_service_changes(&self, offer: &mut impl FnMut(&str, &str, Vec<CandidateChange>)) {
-        let (has_cluster, peak_period) = (self.has_cluster(), self.peak_period());
+        let has_cluster = self.has_cluster();
+        let peak_period = self.peak_period();
         for (name, service) in &self.services {
             let path = format!("services.{}", key(name));
             let below = |field: &str| format!("{path}.{field}");
@@ -158,9 +159,11 @@ impl Scenario {
         let profiles = || self.workloads.values().filter_map(|workload| workload.rate.as_ref());
         let rate = |at: u64| profiles().map(|profile| profile.rate_at(Time::ZERO + step * at)).sum::<f64>();
         let rates: Vec<f64> = (0..self.duration.as_nanos() / step.as_nanos().max(1)).map(rate).collect();
-        let (min, max) = (rates.iter().copied().fold(f64::MAX, f64::min), rates.iter().copied().fold(0.0, f64::max));
+        let min = rates.iter().copied().fold(f64::MAX, f64::min);
+        let max = rates.iter().copied().fold(0.0, f64::max);
         let busy = |rate: &f64| *rate > min + (max - min) / 20.0;
-        let (first, last) = (rates.iter().position(busy)?, rates.iter().rposition(busy)?);
+        let first = rates.iter().position(busy)?;
+        let last = rates.iter().rposition(busy)?;
         let from = (step * first as u64).saturating_sub(SimDuration::from_secs(60));
         (from > SimDuration::ZERO).then(|| (from, step * (last as u64 + 1)))
     }
@@ -168,7 +171,8 @@ impl Scenario {
 
 /// The candidate changes to the probes of `service`. Those for a slow start come first, so that they win a tie.
 fn probe_changes(service: &Service) -> Vec<CandidateChange> {
-    let (probes, mut changes) = (&service.probes, service.probes.candidate_changes());
+    let probes = &service.probes;
+    let mut changes = service.probes.candidate_changes();
     if service.pod.startup.is_none() {
         return changes;
     }

@@ -174,7 +174,8 @@ impl Pod {
 
     /// What the whole pod requests of its node, if it requests anything.
     pub fn requests(&self) -> Option<Resources> {
-        let (cpu, memory) = (self.effective_cpu(), self.effective_memory());
+        let cpu = self.effective_cpu();
+        let memory = self.effective_memory();
         (cpu.is_some() || memory.is_some())
             .then(|| Resources { cpu: cpu.unwrap_or_default(), memory: memory.unwrap_or_default() })
     }
@@ -231,7 +232,8 @@ impl Service {
         let own = hpa.behavior.as_ref().and_then(|behavior| behavior.scale_up.as_ref()?.tolerance);
         let threshold = target.reduce(f64::min)? * (1.0 + own.unwrap_or(hpa.tolerance).fraction());
         let cores = |amount: Cores| amount.as_milli() as f64 / 1e3;
-        let (mut usable, mut requested) = (self.usable_cores()?, cores(self.filled_pod().cpu?));
+        let mut usable = self.usable_cores()?;
+        let mut requested = cores(self.filled_pod().cpu?);
         let alone = usable / requested;
         for (_, sidecar) in self.pod.sidecars() {
             usable += cores(sidecar.usage.cpu) + if sidecar.work.is_some() { sidecar.usable_cores() } else { 0.0 };

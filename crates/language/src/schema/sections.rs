@@ -80,7 +80,8 @@ impl Scenario {
     ///
     /// The message for the first invalid path, or for the first value of the wrong type.
     pub(super) fn with(&self, values: &[String]) -> Result<Scenario, String> {
-        let (sections, mut excerpt) = (Sections::from_overrides(values), self.clone());
+        let sections = Sections::from_overrides(values);
+        let mut excerpt = self.clone();
         // Unlike the original file, the serialised text includes all defaults, so an override can address any field.
         excerpt.services.retain(|name, _| sections.contains("services", name));
         let source = Source::new("settings", excerpt.written()).set_all(values);

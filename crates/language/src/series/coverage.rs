@@ -142,7 +142,8 @@ impl Exports {
         let mut closest = (0, NoSeries::Scenario(need.unmet_message().to_owned()));
         for service in subjects {
             let labels = self.labels(metric, service);
-            let (mut rank, mut reason) = (1, None);
+            let mut rank = 1;
+            let mut reason = None;
             for matcher in selector.labels() {
                 let label = labels.iter().find(|label| label.name == matcher.label);
                 let is_bound = part == Part::Buckets && matcher.label == "le";

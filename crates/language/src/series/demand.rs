@@ -63,7 +63,8 @@ impl Demand {
                     selectors = vec![Selector::new(Vec::new())];
                 }
                 if !selectors.is_empty() {
-                    let (family, per_second) = (metric.family.name, metric.per_second());
+                    let family = metric.family.name;
+                    let per_second = metric.per_second();
                     let metric = index;
                     outputs.push(Output {
                         name,
@@ -110,7 +111,8 @@ impl Demand {
 
     /// The labels of `output` for the service with this index. `None` if no rule asks for such a series.
     pub fn labeller(&self, output: &Output, service: Option<usize>) -> Option<Labeller> {
-        let (metric, service) = (&self.exports.metrics[output.metric], service.map(|at| &self.exports.services[at]));
+        let metric = &self.exports.metrics[output.metric];
+        let service = service.map(|at| &self.exports.services[at]);
         if service.is_some_and(|service| !metric.applies_to(service)) {
             return None;
         }
@@ -190,7 +192,8 @@ fn named_bounds(matcher: &Matcher) -> Vec<(f64, String)> {
 fn bounds(metric: &Metric, selectors: &[Selector]) -> (Vec<(f64, String)>, Vec<String>) {
     let is_bound = |matcher: &&Matcher| matcher.label == "le";
     let reads_all = selectors.iter().any(|selector| !selector.labels().any(|matcher| is_bound(&matcher)));
-    let (mut bounds, mut conflicts) = (Vec::<(f64, String)>::new(), Vec::new());
+    let mut bounds = Vec::<(f64, String)>::new();
+    let mut conflicts = Vec::new();
     let mut matchers: Vec<&Matcher> = selectors.iter().flat_map(Selector::labels).filter(is_bound).collect();
     // A regular expression may accept the spelling that another rule needs.
     matchers.order_by_key(|matcher| matcher.comparison != Comparison::Equal);

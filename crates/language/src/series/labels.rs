@@ -41,7 +41,8 @@ impl<'a> Label<'a> {
 
     fn parse(entry: &'a str) -> Label<'a> {
         let Some(at) = entry.find(['<', '=', ':']) else { return Label::new(entry, Value::Field(entry)) };
-        let (name, rest) = (&entry[..at], &entry[at + 1..]);
+        let name = &entry[..at];
+        let rest = &entry[at + 1..];
         match &entry[at..=at] {
             "<" => Label::new(name, Value::Field(rest)),
             "=" => Label::new(name, Value::Constant(rest)),

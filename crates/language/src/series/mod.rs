@@ -69,8 +69,8 @@ impl Exports {
     pub fn of(scenario: &Scenario) -> Exports {
         let mappings = scenario.monitoring.as_ref().map(|monitoring| monitoring.mappings.clone()).unwrap_or_default();
         let services = ServiceNames::all(&Layout::of(scenario));
-        let (services_by_name, cluster) =
-            (coverage::services_by_name(&services), coverage::ClusterNames::new(scenario));
+        let services_by_name = coverage::services_by_name(&services);
+        let cluster = coverage::ClusterNames::new(scenario);
         Exports { services, services_by_name, cluster, metrics: metrics(&mappings), mappings }
     }
 
@@ -92,7 +92,8 @@ impl Exports {
 
     /// The names of the metrics and labels that the mapping with this index can refer to.
     pub(crate) fn mappable(&self, index: usize) -> (Vec<String>, Vec<String>) {
-        let (mut names, mut labels) = (Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut labels = Vec::new();
         for metric in metrics(&self.mappings[..index]).into_iter().filter(Metric::is_mappable) {
             if self.mappings[index].metric.as_ref().is_none_or(|name| *name == metric.name) {
                 let services = self.services.iter().filter(|_| metric.group.is_per_service).map(Some);

@@ -157,7 +157,8 @@ fn variant_help(typed: Reader<'_>, repairs: &Repairs<'_>, failure: &Failure) -> 
         Some((Segment::Variant(_), before)) => before,
         _ => &failure.path[..],
     };
-    let (node, original) = (repairs.outline.follow(path).0.node, repairs.source.text());
+    let node = repairs.outline.follow(path).0.node;
+    let original = repairs.source.text();
     let content = match &node.kind {
         Kind::Group(Group { name, open, body: Body::Tuple(_) }) if !name.is_empty() => {
             original[*open..node.span.end].to_owned()

@@ -107,7 +107,8 @@ fn time_of_day(text: &str) -> Option<i128> {
     let (clock, zone) =
         text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != ':' && c != '.').unwrap_or(text.len()));
     let mut parts = clock.splitn(3, ':');
-    let (hours, minutes): (i128, i128) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+    let hours: i128 = parts.next()?.parse().ok()?;
+    let minutes: i128 = parts.next()?.parse().ok()?;
     let seconds: f64 = parts.next().map_or(Ok(0.0), str::parse).ok()?;
     if hours > 23 || minutes > 59 || seconds >= 61.0 {
         return None;

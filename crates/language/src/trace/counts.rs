@@ -52,7 +52,8 @@ pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Re
 
 /// The time between two rows, which must be the same throughout.
 fn interval(rows: &mut Rows, start: &mut dyn FnMut(&Rows) -> Result<Time, String>) -> Result<SimDuration, String> {
-    let (mut interval, mut last) = (None, None);
+    let mut interval = None;
+    let mut last = None;
     rows.rewind();
     while rows.advance()? {
         let begin = start(rows)?;
@@ -102,7 +103,8 @@ fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, String> {
 /// The period of a column's rates, in seconds. `None` if the values are counts per interval.
 fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>, String> {
     let name = rows.header[index].to_ascii_lowercase();
-    let (mut period, mut is_whole) = (cells::period(&name), true);
+    let mut period = cells::period(&name);
+    let mut is_whole = true;
     if !has_dates {
         return Ok(period);
     }
@@ -135,7 +137,9 @@ fn value(rows: &Rows, index: usize) -> Result<(f64, Option<f64>), String> {
 fn counts(rows: &mut Rows, index: usize, period: Option<f64>, interval: SimDuration) -> Result<Vec<u64>, String> {
     // Prometheus extrapolates `increase`, so that it has fractions.
     let is_exact = period.is_none() && !rows.header[index].contains("increase(");
-    let (mut counts, mut total, mut carried) = (Vec::new(), 0_u64, 0.0);
+    let mut counts = Vec::new();
+    let mut total = 0_u64;
+    let mut carried = 0.0;
     rows.rewind();
     while rows.advance()? {
         let requests = if is_exact {

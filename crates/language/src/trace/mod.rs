@@ -93,7 +93,8 @@ pub(crate) fn read_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bo
 }
 
 fn decode_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), String> {
-    let (opened, may_quote) = (open(folder, file)?, folder.may_quote(file));
+    let opened = open(folder, file)?;
+    let may_quote = folder.may_quote(file);
     let file = folder.path(file).display().to_string();
     let unreadable = |cause| file_error(&file, None, &format!("cannot be read: {cause}"));
     let mut bytes = Vec::new();

@@ -35,7 +35,8 @@ pub(super) struct Rows {
 impl Rows {
     /// Opens a file whose header is the first row with a name for which `is_wanted` holds, or else its first row.
     pub(super) fn open(folder: DataFiles<'_>, file: &str, is_wanted: &dyn Fn(&str) -> bool) -> Result<Rows, String> {
-        let (opened, may_quote) = (open(folder, file)?, folder.may_quote(file));
+        let opened = open(folder, file)?;
+        let may_quote = folder.may_quote(file);
         let file = folder.path(file).display().to_string();
         let unreadable = |cause| file_error(&file, None, &format!("cannot be read: {cause}"));
         let mut bytes = Vec::new();
@@ -48,7 +49,8 @@ impl Rows {
             ));
         }
         let text: Arc<[u8]> = sim_core::text::decode(bytes).map_err(unreadable)?.into_bytes().into();
-        let (header, row) = (StringRecord::new(), StringRecord::new());
+        let header = StringRecord::new();
+        let row = StringRecord::new();
         let reader = reader(&text, b',');
         let mut rows = Rows {
             file,
@@ -110,7 +112,8 @@ impl Rows {
                 continue;
             }
             let filled = |row: &StringRecord| row.len() - row.iter().rev().take_while(|cell| cell.is_empty()).count();
-            let (found, expected) = (self.row.len(), filled(&self.header));
+            let found = self.row.len();
+            let expected = filled(&self.header);
             if found < expected || filled(&self.row) > self.header.len() {
                 return Err(self.row_error(format!("found {found} columns, but the header has {expected}")));
             }
@@ -166,7 +169,8 @@ impl Rows {
 
     /// As [`Rows::number`], with the unit that follows it.
     pub(super) fn quantity(&self, index: usize, what: &str) -> Result<(f64, &str), String> {
-        let (cell, text) = (self.cell(index), self.quote(self.cell(index)));
+        let cell = self.cell(index);
+        let text = self.quote(self.cell(index));
         let plain = cell.parse().ok().filter(|number: &f64| number.is_finite() && self.decimal == Decimal::Point);
         match plain.map_or_else(|| cells::number(cell, self.decimal), |number| Ok((number, ""))) {
             Ok((number, _)) if number < 0.0 => Err(self.row_error(format!("the {what} {text} is negative"))),
@@ -180,7 +184,8 @@ impl Rows {
     }
 
     pub(super) fn not_a_number(&self, index: usize) -> String {
-        let (text, column) = (self.quote(self.cell(index)), self.quote(&self.header[index]));
+        let text = self.quote(self.cell(index));
+        let column = self.quote(&self.header[index]);
         self.row_error(format!("{text:?} in column {column:?} is not a number"))
     }
 

@@ -75,7 +75,8 @@ fn warning(name: &str, service: &Service, begin: SimDuration, load: Load) -> Pro
     let grain = if begin < SimDuration::from_secs(60) { 1 } else { 1_000_000_000 };
     let shown = SimDuration::from_nanos(begin.as_nanos() / grain * grain);
     let when = if begin == SimDuration::ZERO { String::new() } else { format!(" at {shown}") };
-    let (rate, capacity) = (rounded(load.offered), rounded(load.offered / load.utilisation));
+    let rate = rounded(load.offered);
+    let capacity = rounded(load.offered / load.utilisation);
     let message = format!("{name} is saturated{when}: load {rate} req/s, capacity {capacity} req/s");
     let replicas = f64::from(replicas_max(service));
     // Allow for floating-point error, which can put the result just above a whole number.
@@ -174,10 +175,12 @@ impl<'a> Traffic<'a> {
             }
         }
         let mut needed = vec![(0.0, Visit::default()); self.share.len()];
-        let (mut polling, consumers) = (vec![0.0; self.share.len()], poll_loops::consumers(self.scenario));
+        let mut polling = vec![0.0; self.share.len()];
+        let consumers = poll_loops::consumers(self.scenario);
         for at in self.order.iter().rev() {
             let Some(&rate) = offered.get(at) else { continue };
-            let (visit, (requests, all)) = (&visits[at], &mut needed[at.0]);
+            let visit = &visits[at];
+            let (requests, all) = &mut needed[at.0];
             *requests += rate;
             if consumers.contains(at) {
                 polling[at.0] += rate * visit.time;
@@ -291,9 +294,11 @@ impl<'a> Traffic<'a> {
     /// Adds parallel calls that the fraction `reach` of requests makes. Returns a lower bound on the probability that
     /// all succeed, and the duration of the slowest in seconds.
     fn calls(&self, calls: &[Call], reach: f64, visit: &mut Visit<'a>, known: &Known<'a>) -> (f64, f64) {
-        let (mut failed, mut slowest) = (0.0, 0.0_f64);
+        let mut failed = 0.0;
+        let mut slowest = 0.0_f64;
         for call in calls {
-            let (callee, times) = (self.resolve(&call.to), f64::from(self.scenario.times(call)));
+            let callee = self.resolve(&call.to);
+            let times = f64::from(self.scenario.times(call));
             visit.calls.push((callee, reach * times));
             let Visit { time, succeeded, .. } = &known[&callee];
             failed += times * (1.0 - succeeded);

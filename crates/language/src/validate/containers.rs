@@ -273,7 +273,8 @@ pub(super) fn warnings(scenario: &Scenario, inputs: &Inputs, peaks: &[f64]) -> V
             let count = (hpa.metrics.len() + hpa.cpu.iter().chain(&hpa.memory).count()).max(1);
             let effect = if failing.clone().count() == count { "cannot scale" } else { "cannot scale down" };
             for (metric, (index, sidecar)) in failing {
-                let ((field, noun), main) = (resource_names(metric.resource), service.main_container(name));
+                let (field, noun) = resource_names(metric.resource);
+                let main = service.main_container(name);
                 let message = format!(
                     "the HPA of {name} {effect}: container {} has no {noun} request, so the {noun} utilisation of the \
                      pods is undefined",
@@ -291,7 +292,9 @@ pub(super) fn warnings(scenario: &Scenario, inputs: &Inputs, peaks: &[f64]) -> V
             let work = container.work.as_ref().and_then(|work| work.mean(&inputs.recordings)).unwrap_or(0.0);
             let capacity = f64::from(replicas_max(service)) * container.usable_cores() / work;
             if load > capacity {
-                let (load, capacity, proxy) = (rounded(load), rounded(capacity), &container.name);
+                let load = rounded(load);
+                let capacity = rounded(capacity);
+                let proxy = &container.name;
                 let message =
                     format!("container {proxy} of {name} is saturated: load {load} req/s, capacity {capacity} req/s");
                 let help = "raise the container's `cpu_limit` or `threads`, or add replicas";

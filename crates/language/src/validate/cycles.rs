@@ -31,7 +31,8 @@ pub fn deadlocks(scenario: &Scenario) -> Vec<Problem> {
     let services = &scenario.services;
     let cycle_from = |first: usize| {
         // Breadth-first search that records each service's predecessor. A cycle is reported once, at its first service.
-        let (mut reached, mut seen) = (vec![(first, 0)], BTreeSet::new());
+        let mut reached = vec![(first, 0)];
+        let mut seen = BTreeSet::new();
         let mut next = 0;
         while let Some(&(at, _)) = reached.get(next) {
             let pod = &services[at].pod;

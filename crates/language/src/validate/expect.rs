@@ -50,7 +50,8 @@ impl Check<'_> {
     }
 
     fn during(&mut self, path: &str, during: During) {
-        let (scenario, path) = (self.scenario, format!("{path}.during"));
+        let scenario = self.scenario;
+        let path = format!("{path}.during");
         match during {
             // A search generates its own faults.
             _ if during.follows_faults() && scenario.faults.is_empty() && scenario.search.is_none() => {

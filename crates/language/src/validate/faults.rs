@@ -136,8 +136,10 @@ impl Check<'_> {
 
     /// Checks that this kind of fault can act on its `target` and `from` selectors.
     fn kind(&mut self, injection: &InjectionSpec<'_>, hits: Hits) {
-        let (path, name) = (&injection.path, injection.kind);
-        let (target, from) = (format!("{path}.target"), format!("{path}.from"));
+        let path = &injection.path;
+        let name = injection.kind;
+        let target = format!("{path}.target");
+        let from = format!("{path}.from");
         let messages = matches!(hits, Hits::Messages | Hits::Calls);
         if matches!(hits, Hits::Zones | Hits::Regions) && self.scenario.regions.is_empty() {
             let message = format!("{name} requires `regions`, but the scenario declares none");
@@ -214,7 +216,8 @@ impl Check<'_> {
 
     /// Checks a fault whose `target` or `from`, at `path`, selects a remote component.
     fn remote(&mut self, injection: &InjectionSpec<'_>, path: &str, selector: &Target) {
-        let (kind, name) = (injection.kind, selector.component.as_deref().unwrap_or_default());
+        let kind = injection.kind;
+        let name = selector.component.as_deref().unwrap_or_default();
         if !injection.what.affects_remote_components() {
             let message = format!("{kind} cannot target {name:?}, which has no pods or consensus group members");
             let help = "use LoseNodes or Pause for an outage, Latency for a slowdown, Errors, Partition or Flush";
@@ -232,7 +235,8 @@ impl Check<'_> {
     /// Checks a fault that targets the members of a consensus group: that of the target component, or else the control
     /// plane.
     fn members(&mut self, injection: &InjectionSpec<'_>) {
-        let (path, name) = (&injection.path, injection.kind);
+        let path = &injection.path;
+        let name = injection.kind;
         let target = format!("{path}.target");
         let (owner, group) = match &injection.target.component {
             Some(of) => (format!("{of:?}"), self.scenario.components.get(of).and_then(|component| component.group())),

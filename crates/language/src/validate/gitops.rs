@@ -11,7 +11,8 @@ use crate::text::{Code, Problem, key};
 /// Returns a warning for each scheduled release that its GitOps controller has no time to apply.
 pub fn unapplied_releases(scenario: &Scenario) -> Vec<Problem> {
     let warning = |(index, release): (usize, &Release)| {
-        let (gitops, When::At(at)) = (scenario.services.get(&release.service)?.gitops?, release.when?);
+        let gitops = scenario.services.get(&release.service)?.gitops?;
+        let When::At(at) = release.when?;
         let name = format!("{} {}", release.service, release.version.name);
         let message = format!("{name} is never deployed, because the run ends before the next GitOps poll");
         let is_late = gitops.next_poll(Time::ZERO + at) >= Time::ZERO + scenario.duration;
@@ -43,7 +44,8 @@ impl Check<'_> {
     }
 
     fn managed_action(&mut self, path: &str, action: &Action, name: &str) {
-        let (scenario, at) = (self.scenario, format!("{path}.do"));
+        let scenario = self.scenario;
+        let at = format!("{path}.do");
         match action.deed.names() {
             Named::Values(set) => {
                 let prefix = format!("services.{}.", key(name));

@@ -26,7 +26,8 @@ pub fn ineffective_faults(scenario: &Scenario) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (index, fault) in scenario.faults.iter().enumerate() {
         let check = EffectCheck { scenario, layout: &layout, calls: &calls, fault };
-        let (path, kind) = (format!("faults[{index}].what"), fault.what.name());
+        let path = format!("faults[{index}].what");
+        let kind = fault.what.name();
         if let Some((reason, help)) = check.no_effect() {
             problems.push(Problem::new(Code::Unmeasured, path, format!("{kind} has no effect: {reason}")).help(help));
         } else if let Some((name, help)) = check.unaffected_replication() {

@@ -35,7 +35,8 @@ pub fn nested_use(scenario: &Scenario, component: &str) -> Option<NestedUse> {
         Component::Lock(lock) => (lock.holders as u64, lock.shared),
         _ => return None,
     };
-    let (mut deepest, mut held) = (0, Some(0_u64));
+    let mut deepest = 0;
+    let mut held = Some(0_u64);
     for service in scenario.services.values() {
         let depth = service.endpoints.values().map(|steps| depth(steps, component)).max().unwrap_or(0);
         if depth > 1 {

@@ -196,7 +196,8 @@ impl Check<'_> {
             return;
         }
         let filled = service.filled_pod();
-        let (cpu, memory) = (filled.effective_cpu().unwrap_or_default(), filled.effective_memory().unwrap_or_default());
+        let cpu = filled.effective_cpu().unwrap_or_default();
+        let memory = filled.effective_memory().unwrap_or_default();
         let released = self.scenario.releases.iter().filter(|release| release.service == name);
         let versions = released.map(|release| Some(&release.version)).chain([None]);
         let gpus = versions.map(|version| self.scenario.gpus_of(name, version)).max().unwrap_or(0);

@@ -86,7 +86,8 @@ impl Check<'_> {
 /// 10% has this effect below ten replicas.
 pub fn blocked_ejections(scenario: &Scenario) -> Vec<Problem> {
     let warning = |(name, service): (&String, &Service)| {
-        let (most, replicas) = (service.outliers.as_ref()?.share_max, replicas_max(service));
+        let most = service.outliers.as_ref()?.share_max;
+        let replicas = replicas_max(service);
         (most.fraction() * f64::from(replicas) < 1.0).then(|| {
             let message = format!("no replica of {name} can be ejected, because {most} of {replicas} is less than one");
             Problem::new(Code::Unmeasured, format!("services.{}.outliers.share_max", key(name)), message)

@@ -31,7 +31,8 @@ impl Check<'_> {
         if scenario.duration == SimDuration::ZERO {
             self.invalid("duration", "`duration` must be greater than 0s");
         } else if scenario.warm_up >= scenario.duration {
-            let (warm_up, duration) = (scenario.warm_up, scenario.duration);
+            let warm_up = scenario.warm_up;
+            let duration = scenario.duration;
             self.invalid("warm_up", format!("`warm_up` must be shorter than `duration` ({duration}), found {warm_up}"));
         }
         if scenario.replications == 0 {
@@ -72,8 +73,8 @@ impl Check<'_> {
     /// Checks that the time series fit in memory. Each workload, region and service has one sample per interval.
     fn sample_counts(&mut self) {
         let scenario = self.scenario;
-        let (step, series) =
-            (scenario.step(), scenario.workloads.len() + scenario.regions.len() + scenario.services.len());
+        let step = scenario.step();
+        let series = scenario.workloads.len() + scenario.regions.len() + scenario.services.len();
         let steps = scenario.duration.as_nanos() / step.as_nanos().max(1);
         let most = STEPS_MAX.min(POINTS_MAX / series.max(1) as u64);
         if step == SimDuration::ZERO || steps > most {

@@ -10,7 +10,8 @@ impl Check<'_> {
     pub(super) fn service(&mut self, path: &str, service: &Service) {
         self.replicas(path, service);
         if service.workers == Some(0) {
-            let (path, help) = (format!("{path}.workers"), "write `workers: None` for no limit");
+            let path = format!("{path}.workers");
+            let help = "write `workers: None` for no limit";
             self.advise(Code::InvalidValue, path, "`workers` must be at least 1", help);
         }
         if service.discipline == (models::service::Discipline::Sharing { cores: 0 }) {
@@ -59,7 +60,8 @@ impl Check<'_> {
         }
         for (name, steps) in &service.endpoints {
             // The path of the step after the latest `Answer` or `Fail`, which is unreachable.
-            let (mut behind, mut last) = (String::new(), "");
+            let mut behind = String::new();
+            let mut last = "";
             walk(&format!("{path}.endpoints.{}", key(name)), steps, &mut |path, step| {
                 if path == behind {
                     self.invalid(path, format!("unreachable step: the preceding `{last}` ends the request"));

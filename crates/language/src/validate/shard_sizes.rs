@@ -20,8 +20,8 @@ pub fn unreliable_sizes(scenario: &Scenario) -> Vec<Problem> {
             Some(Keys::New { keys }) if writes(scenario, workload, name) => Some(keys),
             _ => None,
         };
-        let (records, first_keys) =
-            (database.records, Vec::from_iter(scenario.workloads.values().filter_map(first_key)));
+        let records = database.records;
+        let first_keys = Vec::from_iter(scenario.workloads.values().filter_map(first_key));
         let inserts = format!("give one workload that inserts records `keys: New(keys: {records})`");
         let (reason, help) = match first_keys[..] {
             _ if matches!(database.sharding, Sharding::ByRegion(_)) => (

@@ -119,7 +119,9 @@ fn is_pool(base: &Base<'_>, name: &str) -> bool {
 }
 
 fn role(base: &Base<'_>, path: &str, steps: &[Step], has_calls: bool) -> Role {
-    let (mut has_time, mut has_open_time, mut has_structure) = (false, false, false);
+    let mut has_time = false;
+    let mut has_open_time = false;
+    let mut has_structure = false;
     for (index, step) in steps.iter().enumerate() {
         let path = format!("{path}[{index}]");
         let is_open = base.is_open(&path);
@@ -148,7 +150,8 @@ fn role(base: &Base<'_>, path: &str, steps: &[Step], has_calls: bool) -> Role {
 
 /// Whether a step decides on its calls in a way that traces cannot show, such as a cache or a quorum.
 fn is_structure(base: &Base<'_>, step: &Step) -> bool {
-    let (mut has_calls, mut is_special) = (false, false);
+    let mut has_calls = false;
+    let mut is_special = false;
     walk("", std::slice::from_ref(step), &mut |_, inner| {
         has_calls |= !inner.calls().is_empty();
         is_special |= match inner {

@@ -15,7 +15,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
         subject.groups(&|_, request| is_message(request).then_some((request.start, request.end)).into_iter().collect());
     let queues: Vec<usize> =
         (0..model.queues.len()).filter(|queue| subject.endpoints.contains(&model.queues[*queue].consumer)).collect();
-    let (overlap, name) = (Overlap::new(&groups), model.services[subject.service].name.clone());
+    let overlap = Overlap::new(&groups);
+    let name = model.services[subject.service].name.clone();
     let Some(first) = queues.first() else { return };
     let is_known = |path: String| !base.is_unknown(&path);
     let workers = base
@@ -30,8 +31,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     });
     let configured =
         workers.into_iter().chain(prefetch.filter(|prefetch| *prefetch > 0)).min().map(|limit| limit as usize);
-    let (ceiling, peak) =
-        (overlap.ceiling().filter(|_| subject.is_complete), subject.per_replica(overlap.usual_peak()));
+    let ceiling = overlap.ceiling().filter(|_| subject.is_complete);
+    let peak = subject.per_replica(overlap.usual_peak());
     let (limit, mark) = match (ceiling, configured) {
         (Some(ceiling), _) => {
             let evidence = format!(

@@ -83,7 +83,8 @@ fn remove_waits(subject: &Subject<'_>, groups: &[Group], lock: &Serialisation, m
     let mut times: BTreeMap<u32, (Vec<f64>, Vec<f64>)> = BTreeMap::new();
     for group in groups {
         for (period, wait) in group.iter().zip(lock.waits(group)) {
-            let (own, index) = (subject.timelines[period.request as usize].own, period.request as usize);
+            let own = subject.timelines[period.request as usize].own;
+            let index = period.request as usize;
             if subject.traced.requests[index].is_ok() {
                 let (owns, waits) = times.entry(period.class).or_default();
                 owns.push((own - wait).max(0.0));

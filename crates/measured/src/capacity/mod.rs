@@ -46,7 +46,8 @@ impl Subject<'_> {
         let periods = self.requests.iter().flat_map(|index| {
             let request = &self.traced.requests[*index];
             let process = if self.is_dependency { "" } else { processes::instance(self.traced, request) };
-            let (trace, class) = (request.trace, request.endpoint);
+            let trace = request.trace;
+            let class = request.endpoint;
             let period = move |(start, end): (u64, u64)| Period {
                 start,
                 end: end.max(start),
@@ -111,7 +112,8 @@ fn report_missing_spans(requests: Vec<&Request>, service: usize, model: &mut Mod
     let missing = requests.iter().filter(|request| request.is_dependency && request.is_ok()).count();
     if missing >= 10 && 10 * missing > requests.len() {
         let share = missing as f64 / requests.len() as f64;
-        let (missing, all) = (count(missing as f64), count(requests.len() as f64));
+        let missing = count(missing as f64);
+        let all = count(requests.len() as f64);
         let limit =
             format!("{missing} of {all} calls to it have no server span, so some of its processes are not seen");
         model.add_missing(share, &model.services[service].name.clone(), limit, "add the traces of all its processes");

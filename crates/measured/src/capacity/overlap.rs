@@ -84,7 +84,9 @@ impl Overlap {
         let traces = group.iter().map(|period| period.trace).collect::<std::collections::BTreeSet<_>>().len();
         let rate = traces as f64 / seconds(group[0].start, group[group.len() - 1].end).max(1e-9);
         let soon = (0.05 * group.iter().map(Period::seconds).sum::<f64>() / group.len() as f64).max(0.004);
-        let (mut running, mut now, mut ended) = (BinaryHeap::<Reverse<(u64, u64, u64)>>::new(), group[0].start, None);
+        let mut running = BinaryHeap::<Reverse<(u64, u64, u64)>>::new();
+        let mut now = group[0].start;
+        let mut ended = None;
         for period in group {
             while let Some(&Reverse((end, real_end, trace))) =
                 running.peek().filter(|Reverse((end, ..))| *end <= period.start)
@@ -143,7 +145,8 @@ mod tests {
     /// include the wait in the queue if `is_inside`.
     fn queue(rate: f64, servers: usize, is_inside: bool) -> Vec<Group> {
         let uniform = |index: u64| (mix(index) >> 11) as f64 / (1_u64 << 53) as f64;
-        let (mut now, mut free) = (1_000_000_007_u64, vec![0; servers]);
+        let mut now = 1_000_000_007_u64;
+        let mut free = vec![0; servers];
         let period = |index: u64| {
             now += (-libm::log(1.0 - uniform(2 * index)) / rate * 1e9) as u64;
             free.sort_unstable();

@@ -31,7 +31,8 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     let databases: BTreeSet<usize> = timelines().flat_map(|timeline| &timeline.holds).map(|hold| hold.0).collect();
     let callees: Vec<usize> = model.links.keys().filter(|link| link.0 == subject.service).map(|link| link.1).collect();
     for callee in callees {
-        let (link, caller) = ((subject.service, callee), model.services[subject.service].name.clone());
+        let link = (subject.service, callee);
+        let caller = model.services[subject.service].name.clone();
         let configured = configured(base, link);
         let name = configured
             .map_or_else(|| format!("{caller}-{}-pool", model.services[callee].name), |pool| pool.0.to_owned());
@@ -90,7 +91,8 @@ fn report_interrupted(subject: &Subject<'_>, database: usize, pool: Option<&Stri
     let requests = subject.requests.iter().filter(|index| subject.timelines[**index].interrupted == Some(database));
     let share = requests.count() as f64 / subject.requests.len() as f64;
     if share >= INTERRUPTED_MIN {
-        let (caller, database) = (model.services[subject.service].name.clone(), &model.services[database].name);
+        let caller = model.services[subject.service].name.clone();
+        let database = &model.services[database].name;
         let limit = format!(
             "{} of its requests make another call between two queries to {database}, and are assumed to return their \
              connection to {} meanwhile; if they keep it, a slow call exhausts the pool",

@@ -20,7 +20,8 @@ pub(super) fn instance<'a>(traced: &Traced<'a>, request: &Request) -> &'a str {
 
 /// `reported` is the number of replicas that have CPU metrics.
 pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Base<'_>, model: &mut Model) {
-    let (settings, traced) = (base.service(subject.service), subject.traced);
+    let settings = base.service(subject.service);
+    let traced = subject.traced;
     let has_spans = !subject.is_dependency && !subject.requests.is_empty();
     let mut pods = 1;
     if has_spans {
@@ -74,7 +75,8 @@ pub(super) fn infer(subject: &mut Subject<'_>, reported: Option<f64>, base: &Bas
 
 /// Reports that the recording shows `seen` replicas, which differs from the scenario's count.
 fn report_replicas(subject: &mut Subject<'_>, seen: usize, (is_scaled, is_certain): (bool, bool), model: &mut Model) {
-    let (name, replicas) = (model.services[subject.service].name.clone(), subject.replicas);
+    let name = model.services[subject.service].name.clone();
+    let replicas = subject.replicas;
     let difference = format!("has {} in the scenario, but {seen} reported", counted(replicas, "replica"));
     let measure = "set `replicas` and import again, or add the telemetry of the others";
     match is_scaled {

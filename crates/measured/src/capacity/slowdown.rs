@@ -104,7 +104,8 @@ fn contended(periods: &[Period], waits: &[f64]) -> Option<usize> {
     let own: Vec<f64> = waited.filter_map(|(period, wait)| relative(period, period.seconds() - wait)).collect();
     let impossible = own.iter().filter(|own| **own < -0.02).count();
     let typical = median(free().filter_map(|(period, length)| relative(period, length)).collect());
-    let (count, tolerance) = (own.len(), 0.15 + 1.0 / (own.len() as f64).sqrt());
+    let count = own.len();
+    let tolerance = 0.15 + 1.0 / (own.len() as f64).sqrt();
     let is_alike = (median(own) / typical - 1.0).abs() < tolerance;
     (count >= 10 && 30 * impossible <= count && is_alike).then_some(count)
 }
@@ -112,7 +113,8 @@ fn contended(periods: &[Period], waits: &[f64]) -> Option<usize> {
 /// Whether periods that begin while `cores` others are in progress take no longer than the rest, so that they do not
 /// compete for these cores.
 pub(super) fn overlap_freely(groups: &[Group], cores: usize) -> bool {
-    let (mut crowded, mut free) = (Vec::new(), Vec::new());
+    let mut crowded = Vec::new();
+    let mut free = Vec::new();
     for group in groups {
         let mut running = BinaryHeap::new();
         for period in group {

@@ -14,8 +14,10 @@ pub(super) fn infer(subject: &Subject<'_>, base: &Base<'_>, model: &mut Model) {
     if groups.is_empty() || subject.is_dependency {
         return;
     }
-    let (overlap, service) = (Overlap::new(&groups), &mut model.services[subject.service]);
-    let (name, files) = (service.name.clone(), subject.traced.files);
+    let overlap = Overlap::new(&groups);
+    let service = &mut model.services[subject.service];
+    let name = service.name.clone();
+    let files = subject.traced.files;
     let settings = base.service(subject.service);
     let has_runtime = service.settings.iter().any(|(field, ..)| *field == "workers");
     let configured =

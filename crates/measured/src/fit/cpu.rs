@@ -28,7 +28,8 @@ pub(super) fn allocate(model: &mut Model, rates: &[f64], is_loaded: bool) -> f64
         let working: Vec<f64> = timed.iter().map(working).collect();
         let sum =
             |values: &mut dyn Iterator<Item = f64>| values.zip(&working).map(|(value, rate)| value * rate).sum::<f64>();
-        let (busy, rate) = (sum(&mut times.iter().copied()), sum(&mut std::iter::repeat(1.0)));
+        let busy = sum(&mut times.iter().copied());
+        let rate = sum(&mut std::iter::repeat(1.0));
         let unknown = model.services[service]
             .cores
             .filter(|_| is_loaded)

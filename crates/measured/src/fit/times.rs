@@ -76,7 +76,8 @@ fn refutes_cpu(model: &Model, index: usize, run: &Simulated) -> bool {
     let endpoint = &model.endpoints[index];
     let Some(time) = endpoint.time.as_ref().filter(|time| time.is_whole_latency) else { return false };
     let simulated = if endpoint.observed.includes_queue { &run.latency } else { &run.after_queue };
-    let (measured, is_narrow) = (time.measured.variance(), time.spread < 0.35);
+    let measured = time.measured.variance();
+    let is_narrow = time.spread < 0.35;
     // Wait until the mean matches, so that excess variance cannot come from too long a service time.
     let is_settled = (simulated.mean() / 1e9 / time.measured.mean() - 1.0).abs() < 0.1;
     model.services[endpoint.service].cpu == Cpu::Unknown
@@ -90,7 +91,8 @@ fn refutes_cpu(model: &Model, index: usize, run: &Simulated) -> bool {
 /// By how much the measured mean latency of each endpoint exceeds the simulated one.
 fn latency_errors(model: &Model, runs: &[Option<&Simulated>]) -> std::collections::BTreeMap<String, f64> {
     let error = |(index, run): (usize, &Option<&Simulated>)| {
-        let (run, endpoint) = (run.filter(|run| !run.latency.is_empty())?, &model.endpoints[index]);
+        let run = run.filter(|run| !run.latency.is_empty())?;
+        let endpoint = &model.endpoints[index];
         let simulated = if endpoint.observed.includes_queue { &run.latency } else { &run.after_queue };
         endpoint.time.as_ref().filter(|time| time.is_whole_latency)?;
         Some((model.reference(index), endpoint.observed.latency.as_ref()?.mean - simulated.mean() / 1e9))
@@ -109,10 +111,12 @@ fn fit_latency(
     let of_callees: f64 =
         run.calls.iter().filter_map(|(callee, count)| Some(errors.get(callee)? * count / run.own.count)).sum();
     let has_cpu = matches!(model.services[model.endpoints[index].service].cpu, Cpu::Measured { .. });
-    let (planned, endpoint) = (model.planned_time(index).max(1e-6), &mut model.endpoints[index]);
+    let planned = model.planned_time(index).max(1e-6);
+    let endpoint = &mut model.endpoints[index];
     let Some(time) = &mut endpoint.time else { return };
     let simulated = if endpoint.observed.includes_queue { &run.latency } else { &run.after_queue };
-    let (variance, spread) = (histogram_variance(simulated), time.spread);
+    let variance = histogram_variance(simulated);
+    let spread = time.spread;
     let stretch = (run.own.mean() + run.queued.mean()) / planned;
     // Measured CPU time cannot be shortened, so too much queueing for it comes from too much variation.
     let queues_for_cpu = has_cpu && *error < 0.0 && stretch > 1.1 && time.cpu > (1.0 - CHANGE_MAX) * time.mean;
@@ -131,7 +135,8 @@ fn fit_latency(
 /// Fits an endpoint whose own time and transit are traced, so that they match the measurements once simulated waiting
 /// is added.
 fn fit_traced(model: &mut Model, before: &Model, index: usize, run: &Simulated, step: &mut Step) {
-    let (planned, carried) = (before.planned_time(index), before.carried_transit(index));
+    let planned = before.planned_time(index);
+    let carried = before.carried_transit(index);
     let is_event_loop = model.services[model.endpoints[index].service].is_event_loop;
     let endpoint = &mut model.endpoints[index];
     let Some(time) = &mut endpoint.time else { return };

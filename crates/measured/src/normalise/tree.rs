@@ -61,7 +61,8 @@ impl<'a> Builder<'a> {
 
     pub(super) fn add(&mut self, spans: &[Span]) {
         let indices: BTreeMap<u64, usize> = spans.iter().enumerate().map(|(index, span)| (span.id, index)).collect();
-        let (mut children, mut pending) = (vec![Vec::new(); spans.len()], Vec::new());
+        let mut children = vec![Vec::new(); spans.len()];
+        let mut pending = Vec::new();
         for (index, span) in spans.iter().enumerate() {
             match indices.get(&span.parent).filter(|parent| **parent != index) {
                 Some(parent) => children[*parent].push(index),
@@ -89,7 +90,8 @@ impl<'a> Builder<'a> {
         for request in &mut self.requests[first..] {
             request.calls.order_by_key(|call| (call.start, u64::MAX - call.end));
             self.merged += merge_duplicates(&mut request.calls, self.operations);
-            let (end, is_ok) = (request.end, request.is_ok());
+            let end = request.end;
+            let is_ok = request.is_ok();
             for call in request.calls.iter_mut().filter(|_| is_ok) {
                 // A database's error that the request expects, such as a duplicate key, is a response like any other.
                 let protocol = &self.operations[call.operation as usize].protocol;
@@ -109,7 +111,8 @@ impl<'a> Builder<'a> {
         let linked = self.linked.iter().filter_map(|(consumer, link)| Some((*consumer, *self.producers.get(link)?)));
         self.consumers.extend(linked);
         if let (orphans @ 1.., example) = self.orphans {
-            let (calls, name) = (counted(orphans, "call"), &self.operations[example as usize].name);
+            let calls = counted(orphans, "call");
+            let name = &self.operations[example as usize].name;
             let text = format!("left out {calls} without a request in the traces, such as {name:?}");
             let placed: usize = self.requests.iter().map(|request| request.calls.len()).sum();
             match 20 * orphans > placed {
@@ -142,7 +145,8 @@ impl<'a> Builder<'a> {
 
     /// Whether `child` is one of several calls that the client span `outer` may only wrap, such as retries.
     fn is_inner_call(&self, outer: &Span, child: &Span) -> bool {
-        let (outer_operation, operation) = (self.operation(outer), self.operation(child));
+        let outer_operation = self.operation(outer);
+        let operation = self.operation(child);
         let is_checkout = |operation: &Operation| {
             matches!(operation.protocol, Protocol::Database { action: DatabaseAction::Checkout, .. })
         };
@@ -171,7 +175,8 @@ impl<'a> Builder<'a> {
     }
 
     fn place(&mut self, span: &Span, outer: Position, is_wrapper: bool) -> Position {
-        let (operation, service) = (self.operation(span), self.services[span.process as usize]);
+        let operation = self.operation(span);
+        let service = self.services[span.process as usize];
         let parent = outer.request.map(|request| &self.requests[request as usize]);
         let is_same_service = parent.is_some_and(|parent| parent.service == service);
         let follows_call = span.relation == Relation::FollowsFrom && outer.call.is_some() && !is_same_service;

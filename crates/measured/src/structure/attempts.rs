@@ -36,7 +36,8 @@ impl LogicalCall<'_> {
 
 /// The calls of a request, without the checkouts of connections.
 pub(super) fn logical_calls<'a>(request: &'a Request, traced: &Traced<'_>, targets: &Targets) -> Vec<LogicalCall<'a>> {
-    let (mut calls, mut failed): (Vec<LogicalCall<'a>>, Vec<usize>) = (Vec::new(), Vec::new());
+    let mut calls: Vec<LogicalCall<'a>> = Vec::new();
+    let mut failed: Vec<usize> = Vec::new();
     for call in &request.calls {
         let Some(callee) = call.callee else { continue };
         let target = targets.resolve(request.service, traced.requests[callee as usize].endpoint);
@@ -99,7 +100,8 @@ impl History {
         let successes = sorted(self.successes.clone());
         let longest = quantile(&successes, 0.99);
         let errors = sorted(self.errors.clone());
-        let (low, high) = (quantile(&errors, 0.1), quantile(&errors, 0.9));
+        let low = quantile(&errors, 0.1);
+        let high = quantile(&errors, 0.9);
         let are_alike = errors.len() >= 5 && high - low < 0.03 * low + 0.002 && low > 0.01 && longest > 0.3 * low;
         // Errors that take as long as a typical success come from a dependency with a constant latency.
         let are_timeouts = self.timeouts.is_empty() && are_alike && quantile(&successes, 0.5) < 0.95 * low;
@@ -119,7 +121,8 @@ impl History {
         // If retries fail less often than first attempts, the scenario needs more of them for the same error rate.
         let failure = self.failed_attempts as f64 / (self.failed_attempts + self.successes.len()) as f64;
         let exhausted = |attempts: u32| self.calls as f64 * libm::pow(failure, f64::from(attempts));
-        let (mut attempts, seen) = (self.most_attempts.min(ATTEMPTS_MAX), self.failed[1] as f64);
+        let mut attempts = self.most_attempts.min(ATTEMPTS_MAX);
+        let seen = self.failed[1] as f64;
         let mut source = format!("{} retried calls in {files}", count(retried as f64));
         if exhausted(attempts) > seen + 3.0 * exhausted(attempts).sqrt() + 1.0 {
             attempts = (attempts..ATTEMPTS_MAX).find(|more| exhausted(*more) <= seen + 1.0).unwrap_or(ATTEMPTS_MAX);
@@ -156,7 +159,8 @@ pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Mode
     for (link, history) in histories {
         let source = |calls: usize| Mark::Measured(format!("{} timeouts in {}", count(calls as f64), traced.files));
         let timeout = history.timeout().map(|(seconds, calls)| (seconds, source(calls)));
-        let (retry, retried_methods) = (history.retry(traced.files), history.retried_methods);
+        let retry = history.retry(traced.files);
+        let retried_methods = history.retried_methods;
         model.links.insert(link, Link { timeout, retry, retried_methods, ..Link::default() });
     }
     for ((caller, callee), [fatal, tolerated]) in
@@ -164,7 +168,9 @@ pub(super) fn infer(traced: &mut Traced<'_>, targets: &Targets, model: &mut Mode
     {
         let link = (model.endpoints[caller].service, model.endpoints[callee].service);
         model.links.entry(link).or_default().optional.insert((caller, callee));
-        let (from, to, all) = (model.reference(caller), model.reference(callee), fatal + tolerated);
+        let from = model.reference(caller);
+        let to = model.reference(callee);
+        let all = fatal + tolerated;
         let limit =
             format!("{from} survived {tolerated} of {all} failures of {to}, and is assumed to survive its outage too");
         model.add_unknown(

@@ -37,7 +37,8 @@ pub(super) fn infer(traced: &Traced<'_>, base: &Base<'_>, model: &mut Model) {
             else {
                 continue;
             };
-            let (server, reference) = (model.endpoints[*lookup].service, model.reference(index));
+            let server = model.endpoints[*lookup].service;
+            let reference = model.reference(index);
             *lookups.entry(server).or_default() -= 1.0;
             if !has_uniform_keys(base) {
                 let limit =
@@ -122,10 +123,8 @@ pub(super) fn count_keys(base: &Base<'_>, model: &mut Model) {
         let users: Vec<_> = workloads.iter().filter(|user| user.2.contains(&cache.endpoint)).collect();
         cache.keys = users.iter().max_by(|a, b| a.0.total_cmp(&b.0)).map_or_else(|| guessed_keys(base), |user| user.1);
         if users.iter().any(|user| user.1 != cache.keys) {
-            let (name, limit) = (
-                cache.name.clone(),
-                "its workloads have different numbers of keys, so only the busiest has the measured hit ratio",
-            );
+            let name = cache.name.clone();
+            let limit = "its workloads have different numbers of keys, so only the busiest has the measured hit ratio";
             model.add_unknown(&name, limit.to_owned(), "give them the same `keys`");
         }
     }

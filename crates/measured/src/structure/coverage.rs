@@ -42,7 +42,8 @@ impl Coverage {
             None => (roots.iter().map(|root| arrival(root)).collect(), traced.period.clone()),
         };
         let gaps = gaps(&arrivals, &period);
-        let (seconds, idle) = (period.end - period.start, gaps.iter().map(|gap| gap.end - gap.start).sum::<f64>());
+        let seconds = period.end - period.start;
+        let idle = gaps.iter().map(|gap| gap.end - gap.start).sum::<f64>();
         let factor = if idle > 0.0 { seconds / (seconds - idle) } else { 1.0 };
         if idle > 0.0 {
             let idle = SimDuration::from_secs(idle.round() as u64);

@@ -205,7 +205,8 @@ fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) -> bool {
     }
     let mut edges: Vec<((u32, u32), usize)> = counts.into_iter().collect();
     edges.order_by_key(|(_, count)| usize::MAX - count);
-    let (mut graph, mut removed) = (vec![Vec::new(); model.endpoints.len()], BTreeSet::new());
+    let mut graph = vec![Vec::new(); model.endpoints.len()];
+    let mut removed = BTreeSet::new();
     for ((from, to), _) in edges.into_iter().filter(|((from, _), _)| *from != NONE) {
         match reaches(&graph, to, from) {
             true => _ = removed.insert((from, to)),
@@ -222,7 +223,8 @@ fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) -> bool {
     }
     // Callees come after their callers, so calls move up through several levels.
     for index in (0..left_out.len()).rev().filter(|index| left_out[*index]) {
-        let (calls, cause) = (std::mem::take(&mut traced.requests[index].calls), traced.requests[index].source);
+        let calls = std::mem::take(&mut traced.requests[index].calls);
+        let cause = traced.requests[index].source;
         let Cause::Call(caller) = cause else { continue };
         calls.iter().filter_map(|call| call.callee).for_each(|callee| traced.requests[callee as usize].source = cause);
         traced.requests[caller as usize].calls.extend(calls);
@@ -243,7 +245,8 @@ fn break_cycles(traced: &mut Traced<'_>, model: &mut Model) -> bool {
 }
 
 fn reaches(graph: &[Vec<u32>], from: u32, to: u32) -> bool {
-    let (mut pending, mut seen) = (vec![from], BTreeSet::new());
+    let mut pending = vec![from];
+    let mut seen = BTreeSet::new();
     while let Some(endpoint) = pending.pop() {
         if endpoint == to {
             return true;

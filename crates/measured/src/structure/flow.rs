@@ -33,7 +33,8 @@ struct Slot<'a> {
 pub(super) fn infer(requests: &[&[Item]]) -> Vec<(Node, f64)> {
     let slots = align(requests);
     let kinds: Vec<Kind> = slots.iter().map(Kind::from_slot).collect();
-    let (mut nodes, mut first) = (Vec::new(), 0);
+    let mut nodes = Vec::new();
+    let mut first = 0;
     while first < slots.len() {
         let last = last_dependent(&slots, first);
         let mut ways = ways(&slots[first..=last]);
@@ -90,7 +91,9 @@ fn merge<'a>(slots: &mut Vec<Slot<'a>>, sequence: &[&'a Token], requests: usize)
             };
         }
     }
-    let (mut positions, mut slot, mut added) = (Vec::new(), 0, 0);
+    let mut positions = Vec::new();
+    let mut slot = 0;
+    let mut added = 0;
     for (step, token) in aligned.iter().enumerate() {
         let is_left = |slot: usize| slot + 1 < common.len();
         while is_left(slot) && slots[slot + added].token != *token && common[slot + 1][step] >= common[slot][step + 1] {
@@ -125,7 +128,8 @@ fn patterns(slots: &[Slot<'_>]) -> BTreeMap<Vec<usize>, usize> {
 /// The last slot of the branch that begins at `first`.
 fn last_dependent(slots: &[Slot<'_>], first: usize) -> usize {
     let varies = |slot: &Slot<'_>| slot.counts.iter().any(|count| *count != slot.counts[0]);
-    let (mut last, mut next) = (first, first + 1);
+    let mut last = first;
+    let mut next = first + 1;
     while varies(&slots[first]) && next < slots.len().min(last + REACH) {
         if varies(&slots[next]) && are_dependent(&slots[first..=last], &slots[next]) {
             if patterns(&slots[first..=next]).len() > WAYS_MAX {
@@ -140,7 +144,8 @@ fn last_dependent(slots: &[Slot<'_>], first: usize) -> usize {
 
 /// Pearson's chi-squared test of independence, at about four standard deviations.
 fn are_dependent(group: &[Slot<'_>], next: &Slot<'_>) -> bool {
-    let (rows, columns) = (patterns(group), patterns(std::slice::from_ref(next)));
+    let rows = patterns(group);
+    let columns = patterns(std::slice::from_ref(next));
     let mut cells: BTreeMap<(Vec<usize>, usize), usize> = BTreeMap::new();
     for (request, count) in next.counts.iter().enumerate() {
         *cells.entry((group.iter().map(|slot| slot.counts[request]).collect(), *count)).or_default() += 1;
@@ -155,7 +160,8 @@ fn are_dependent(group: &[Slot<'_>], next: &Slot<'_>) -> bool {
 
 /// The counts of each alternative, with its share. Too many counts of one slot are replaced by the means of ranges.
 fn ways(slots: &[Slot<'_>]) -> Vec<(f64, Vec<usize>)> {
-    let (mut patterns, requests) = (patterns(slots), slots[0].counts.len());
+    let mut patterns = patterns(slots);
+    let requests = slots[0].counts.len();
     if patterns.len() > WAYS_MAX {
         let mut counts = slots[0].counts.clone();
         counts.sort_unstable();

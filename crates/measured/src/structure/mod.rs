@@ -111,7 +111,8 @@ impl Traced<'_> {
 
 /// The model that a part of the telemetry gives. Its service times still include queueing.
 pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Model {
-    let (mut names, mut model) = (Names::new(base.scenario), Model::default());
+    let mut names = Names::new(base.scenario);
+    let mut model = Model::default();
     for (service, endpoints) in base.endpoints.iter().enumerate() {
         let endpoint = |(index, original): (usize, &crate::base::BaseEndpoint<'_>)| Endpoint {
             service,
@@ -176,12 +177,13 @@ pub(crate) fn infer(base: &Base<'_>, evidence: Evidence<'_>, part: Part) -> Mode
 fn trace_period(traces: &telemetry::traces::Traces, part: Part) -> Range<f64> {
     let mut starts: Vec<u64> = traces.spans().chunk_by(|a, b| a.trace == b.trace).map(|trace| trace[0].start).collect();
     starts.order_by_key(|start| *start);
-    let (first, last) = (starts.first().copied().unwrap_or(0), starts.last().copied().unwrap_or(0));
+    let first = starts.first().copied().unwrap_or(0);
+    let last = starts.last().copied().unwrap_or(0);
     let intervals = || starts.windows(2).map(|pair| normalise::seconds(pair[0], pair[1]));
     // A gap in the recording says nothing about the usual interval.
     let longest = profile::GAP_MIN.max(20.0 * median(intervals().collect()));
-    let (seconds, idle) =
-        (normalise::seconds(first, last), intervals().filter(|interval| *interval > longest).sum::<f64>());
+    let seconds = normalise::seconds(first, last);
+    let idle = intervals().filter(|interval| *interval > longest).sum::<f64>();
     let usual = (seconds - idle).max(0.0) / intervals().filter(|interval| *interval <= longest).count().max(1) as f64;
     let start = first as f64 / 1e9;
     let arrival = |start: &u64| Interval { start: *start as f64 / 1e9, length: 0.0, count: 1.0 };

@@ -62,8 +62,10 @@ impl<'a, 'b> Proxies<'a, 'b> {
     /// The services that calls to these endpoints reach, nearest first.
     pub(super) fn behind(&self, targets: impl Iterator<Item = Hop>) -> Vec<Front> {
         let front = |(service, endpoint): Hop| Front { proxies: Vec::new(), service, endpoint };
-        let (mut pending, mut fronts): (Vec<Front>, _) = (targets.map(front).collect(), Vec::new());
-        let (mut next, mut seen) = (0, BTreeSet::new());
+        let mut pending: Vec<Front> = targets.map(front).collect();
+        let mut fronts = Vec::new();
+        let mut next = 0;
+        let mut seen = BTreeSet::new();
         while let Some(current) = pending.get(next).cloned() {
             next += 1;
             let endpoint = &self.base.endpoints[current.service][current.endpoint];
@@ -113,7 +115,9 @@ impl<'a, 'b> Proxies<'a, 'b> {
             if let Some(copy) = self.copies.get(&(*hop, route.clone())).filter(is_shared) {
                 return *copy;
             }
-            let (route, description, body) = (route.clone(), description.clone(), Body::Forward(callee));
+            let route = route.clone();
+            let description = description.clone();
+            let body = Body::Forward(callee);
             let copy = Endpoint {
                 service: *service,
                 name: name.clone(),
@@ -159,8 +163,8 @@ impl<'a, 'b> Proxies<'a, 'b> {
         let mut targets = Targets::default();
         for (caller, endpoint) in calls {
             let sites = self.base.endpoints_of(caller).iter().flat_map(|endpoint| &endpoint.sites);
-            let (fronts, callee) =
-                (self.behind(sites.map(|site| (site.service, site.endpoint))), &model.endpoints[endpoint]);
+            let fronts = self.behind(sites.map(|site| (site.service, site.endpoint)));
+            let callee = &model.endpoints[endpoint];
             let is_direct = fronts.iter().any(|front| front.service == callee.service && front.proxies.is_empty());
             if let Some(front) = self.choose(&fronts, Some(callee.service), &callee.route).filter(|_| !is_direct) {
                 targets.0.insert((caller, endpoint), self.lead(front, endpoint, model));

@@ -116,7 +116,8 @@ fn add_queue(
     destination: &str,
     partitions: Option<usize>,
 ) -> usize {
-    let (service, reference) = (model.endpoints[consumer].service, model.reference(consumer));
+    let service = model.endpoints[consumer].service;
+    let reference = model.reference(consumer);
     let of_service: Vec<_> =
         base.queues().filter(|(_, to)| base.scenario.resolve(to).is_some_and(|to| to.0 == service)).collect();
     let is_unclaimed = |(_, to): &(&String, &String)| {
@@ -154,7 +155,9 @@ fn add_publisher(
         .map_or_else(|| names.find_or_add(if system.is_empty() { "broker" } else { system }), |found| found.0);
     model.add_services(names.all());
     let route = Route { method: "publish".to_owned(), path: destination.to_owned() };
-    let (name, description, body) = (routes::name(&route), route.label(), Body::Dependency(vec![(queue, 1.0)]));
+    let name = routes::name(&route);
+    let description = route.label();
+    let body = Body::Dependency(vec![(queue, 1.0)]);
     routes::add(
         model,
         Endpoint {

@@ -78,7 +78,8 @@ pub(super) fn similarity(counted: &Route, traced: &Route) -> Option<usize> {
 
 /// The base endpoint that has a route's name, or whose name's words are in the route.
 pub(super) fn named(endpoints: &[BaseEndpoint<'_>], route: &Route) -> Option<usize> {
-    let (own, route_words) = (name(route), words(&route.label()));
+    let own = name(route);
+    let route_words = words(&route.label());
     let length = |index: &usize| {
         let wanted = words(endpoints[*index].name);
         let is_in = !wanted.is_empty() && route_words.windows(wanted.len()).any(|some| *some == wanted[..]);

@@ -92,7 +92,8 @@ fn report_other_period(traced: &Traced<'_>, counted: &[Counted], model: &mut Mod
     if let Some(other) =
         timed.min_by(|a, b| distance(a).total_cmp(&distance(b))).filter(|counts| distance(counts) > 0.0)
     {
-        let (apart, source) = (SimDuration::from_secs(distance(other).ceil() as u64), &other.stats.source);
+        let apart = SimDuration::from_secs(distance(other).ceil() as u64);
+        let source = &other.stats.source;
         let limit = format!("the traces are {apart} apart from {source}, and the traffic is assumed to be the same");
         let measure = "export the same period from every source";
         match traced.period.start.min(other.period.start) < UNDATED {
@@ -115,7 +116,8 @@ fn complete_counts(traced: &Traced<'_>, counted: &mut [Counted], model: &mut Mod
         if expected <= 0.0 || seen < 1.1 * expected + 4.0 * expected.sqrt() {
             continue;
         }
-        let (factor, name) = (seen / expected, &model.services[service].name);
+        let factor = seen / expected;
+        let name = &model.services[service].name;
         model.notes.push(format!(
             "the logs or metrics count only {} of the traced requests of {name}, so their rate was scaled up",
             percent(1.0 / factor)
@@ -130,7 +132,8 @@ fn complete_counts(traced: &Traced<'_>, counted: &mut [Counted], model: &mut Mod
 
 /// The rate of counted requests in the period of the traces, or else in their own.
 fn rate_during(counted: &Counted, traced: &Traced<'_>) -> Option<f64> {
-    let (start, end) = (traced.period.start.max(counted.period.start), traced.period.end.min(counted.period.end));
+    let start = traced.period.start.max(counted.period.start);
+    let end = traced.period.end.min(counted.period.end);
     if end - start < 0.5 * traced.seconds() || counted.stats.arrivals.is_empty() {
         return counted.rate();
     }
@@ -144,13 +147,15 @@ fn rate_during(counted: &Counted, traced: &Traced<'_>) -> Option<f64> {
 
 /// Describes how the traced requests differ from all requests, if the difference is statistically significant.
 fn bias(requests: &[&Request], counted: &[&Counted]) -> Option<String> {
-    let (all, size) = (combined(counted), requests.len() as f64);
+    let all = combined(counted);
+    let size = requests.len() as f64;
     let failed = requests.iter().filter(|request| !request.is_ok()).count() as f64;
     if let Some(share) = all.failed.filter(|share| failed > 1.5 * share * size + 4.0 * (share * size + 1.0).sqrt()) {
         return Some(format!("{} of the traces fail but {} of the requests", percent(failed / size), percent(share)));
     }
     let times: Vec<f64> = requests.iter().filter(|request| request.is_ok()).map(|request| request.seconds()).collect();
-    let (traced, error) = (mean(&times), (variance(&times) / size).sqrt());
+    let traced = mean(&times);
+    let error = (variance(&times) / size).sqrt();
     let latency = all.latency.filter(|latency| traced > 1.15 * latency.mean + 3.0 * error)?;
     Some(format!("traced requests take {} on average but all take {}", time(traced), time(latency.mean)))
 }

@@ -75,7 +75,8 @@ pub(super) fn from_request(request: &Request, traced: &Traced<'_>, targets: &Tar
     let stages = stages(request, &calls, traced);
     let has_failed_call = calls.iter().any(|call| !call.last().is_ok() && call.last().is_awaited);
     let mut timeline = Timeline { own: request.seconds(), has_failed_call, ..Timeline::default() };
-    let (mut gaps, mut previous) = (Vec::new(), request.start);
+    let mut gaps = Vec::new();
+    let mut previous = request.start;
     for (start, end) in stages.iter().map(|stage| (stage.start, stage.end)).chain([(request.end, request.end)]) {
         gaps.push(seconds(previous, start));
         timeline.own -= seconds(start, end);
@@ -84,7 +85,10 @@ pub(super) fn from_request(request: &Request, traced: &Traced<'_>, targets: &Tar
         }
         previous = previous.max(end);
     }
-    let (mut items, mut index, mut gap, last_held) = (Vec::new(), 0, 0.0, last_held(&stages));
+    let mut items = Vec::new();
+    let mut index = 0;
+    let mut gap = 0.0;
+    let last_held = last_held(&stages);
     timeline.interrupted = interrupted(&stages);
     while let Some(stage) = stages.get(index) {
         gap += gaps[index];
@@ -125,7 +129,9 @@ pub(super) fn from_request(request: &Request, traced: &Traced<'_>, targets: &Tar
 fn interrupted(stages: &[Stage]) -> Option<usize> {
     use DatabaseAction::{Begin, Checkout, End, Release};
     // For each database, the last stage that queries it, and whether any span shows a transaction or a connection.
-    let (mut previous, mut shown, mut found) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
+    let mut previous = BTreeMap::new();
+    let mut shown = BTreeSet::new();
+    let mut found = BTreeSet::new();
     for (index, stage) in stages.iter().filter(|stage| !stage.is_detached).enumerate() {
         let Some((database, action)) = stage.database else { continue };
         if matches!(action, Begin | Checkout | End | Release) {
@@ -152,7 +158,8 @@ fn item(stage: &Stage) -> Option<Item> {
 
 fn stages(request: &Request, calls: &[LogicalCall<'_>], traced: &Traced<'_>) -> Vec<Stage> {
     let of_call = |call: &LogicalCall<'_>| {
-        let (first, last) = (call.first(), call.last());
+        let first = call.first();
+        let last = call.last();
         let service = first.callee.map(|callee| traced.requests[callee as usize].service as usize);
         let database = match traced.operation(first.operation).protocol {
             Protocol::Database { store: StoreKind::Database, action, .. } if last.is_awaited => {
@@ -184,7 +191,8 @@ fn stages(request: &Request, calls: &[LogicalCall<'_>], traced: &Traced<'_>) -> 
             .filter(|action| **action == DatabaseAction::Release)
             .for_each(|action| *action = DatabaseAction::Checkout);
     }
-    let (mut stages, mut awaited): (Vec<Stage>, _) = (Vec::new(), usize::MAX);
+    let mut stages: Vec<Stage> = Vec::new();
+    let mut awaited = usize::MAX;
     for stage in all {
         // With coarse timestamps, calls in sequence seem to overlap a little.
         let error = resolution(stage.start);
@@ -217,7 +225,8 @@ struct Later {
 
 /// For each stage, the last stage of the hold that it would begin; `None` if it uses no database.
 fn last_held(stages: &[Stage]) -> Vec<Option<usize>> {
-    let (mut lasts, mut by_database) = (vec![None; stages.len()], BTreeMap::<usize, Later>::new());
+    let mut lasts = vec![None; stages.len()];
+    let mut by_database = BTreeMap::<usize, Later>::new();
     for (index, stage) in stages.iter().enumerate().rev() {
         let Some((database, action)) = stage.database else { continue };
         let later = by_database.entry(database).or_default();

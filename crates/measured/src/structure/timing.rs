@@ -27,7 +27,8 @@ pub(super) fn measure(traced: &Traced<'_>, targets: &Targets, model: &mut Model)
     }
     for (endpoint, all) in traced.by_endpoint.iter().enumerate().filter(|(_, all)| !all.is_empty()) {
         let typical = typical(all, traced);
-        let (stride, mut sequences) = (typical.len().div_ceil(FLOW_REQUESTS_MAX), Vec::new());
+        let stride = typical.len().div_ceil(FLOW_REQUESTS_MAX);
+        let mut sequences = Vec::new();
         for index in all {
             let (timeline, items, tail) = timeline::from_request(&traced.requests[*index], traced, targets);
             timelines[*index] = timeline;
@@ -51,7 +52,8 @@ pub(super) fn measure(traced: &Traced<'_>, targets: &Targets, model: &mut Model)
         };
         let gaps: Vec<f64> = typical.iter().filter_map(gap).collect();
         if 2 * gaps.len() > typical.len() {
-            let (measured, gaps) = (mean(&gaps), sorted(gaps));
+            let measured = mean(&gaps);
+            let gaps = sorted(gaps);
             let typical = quantile(&gaps, 0.5);
             endpoint.transit = Transit {
                 measured: Some(measured),

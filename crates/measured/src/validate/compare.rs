@@ -33,11 +33,13 @@ impl Comparison {
             comparison.misses.push(Miss { size: f64::MAX, text: text.to_owned(), workload: None });
             return comparison;
         };
-        let (mut workloads, mut uncompared): (Vec<_>, _) = (measured.workloads.iter().collect(), 0.0);
+        let mut workloads: Vec<_> = measured.workloads.iter().collect();
+        let mut uncompared = 0.0;
         workloads.sort_by(|a, b| b.observed.count.total_cmp(&a.observed.count));
         comparison.requests = workloads.iter().map(|workload| workload.observed.count).sum();
         for workload in workloads {
-            let (name, observed) = (&workload.name, &workload.observed);
+            let name = &workload.name;
+            let observed = &workload.observed;
             let run = simulation.workloads.get(name);
             match run.and_then(|run| comparison.judge(name, observed, run)) {
                 Some(agreement) => {
@@ -76,7 +78,8 @@ impl Comparison {
             true => ERRORS * (share * (1.0 - share) / count).sqrt(),
             false => 0.0,
         };
-        let (mut is_decided, is_busy) = (true, measured.count >= ROUTE_SHARE_MIN * self.requests);
+        let mut is_decided = true;
+        let is_busy = measured.count >= ROUTE_SHARE_MIN * self.requests;
         let mut miss = |size: f64, is_certain: bool, text: String| match is_certain {
             true => self.misses.push(Miss { size, text, workload: Some(name.to_owned()) }),
             false => {
@@ -94,12 +97,14 @@ impl Comparison {
                 miss(distance / tolerance, distance > tolerance + chance(real.midpoint(simulated), run.attempts), text);
             }
         }
-        let (latency, mut agreed) = (measured.latency.as_ref()?, Vec::new());
+        let latency = measured.latency.as_ref()?;
+        let mut agreed = Vec::new();
         let histogram = if measured.includes_queue { &run.latency } else { &run.after_queue };
         let at = |share: f64| histogram.quantile(share.clamp(0.0, 1.0)) as f64 / 1e9;
         for (index, (percentile, share, tolerance)) in PERCENTILES.into_iter().enumerate() {
             let Some((low, high)) = range(latency, index).filter(|_| !histogram.is_empty()) else { continue };
-            let (real, simulated) = (quantile(&latency.samples, share), at(share));
+            let real = quantile(&latency.samples, share);
+            let simulated = at(share);
             let size = |error: f64| {
                 ((low - at(share + error)).max(at(share - error) - high) - LATENCY_FLOOR) / (tolerance * real)
             };
@@ -167,20 +172,23 @@ impl Comparison {
 
 /// Traces can miss requests, so only too low a rate counts.
 fn route_rate(row: &Row, scale: Option<f64>) -> Option<String> {
-    let (real, simulated) = (row.measured.rate?, row.simulated.rate.unwrap_or(0.0) * scale?);
+    let real = row.measured.rate?;
+    let simulated = row.simulated.rate.unwrap_or(0.0) * scale?;
     let text = || format!("{} gets {} instead of {}", row.place, rate_text(simulated), rate_text(real));
     (simulated < 0.5 * real).then(text)
 }
 
 fn route_errors(row: &Row, observed: &Observed) -> Option<String> {
-    let (real, simulated) = (observed.failed?, 1.0 - row.simulated.ok?);
+    let real = observed.failed?;
+    let simulated = 1.0 - row.simulated.ok?;
     let chance = ERRORS * (real.max(simulated) * (1.0 - real.min(simulated)) / observed.count).sqrt();
     let text = || format!("{} has an error rate of {} instead of {}", row.place, percent(simulated), percent(real));
     ((simulated - real).abs() > ROUTE_ERROR_RATE_TOLERANCE + chance).then(text)
 }
 
 fn route_p50(row: &Row, observed: &Observed) -> Option<String> {
-    let ((low, high), simulated) = (range(observed.latency.as_ref()?, 0)?, row.simulated.latency[0]?);
+    let (low, high) = range(observed.latency.as_ref()?, 0)?;
+    let simulated = row.simulated.latency[0]?;
     let nearest = simulated.max(low).min(high);
     let is_off = (simulated - nearest).abs() > ROUTE_FLOOR && !(0.5 * nearest..=2.0 * nearest).contains(&simulated);
     is_off.then(|| format!("{} has a p50 of {} instead of {}", row.place, time(simulated), time(nearest)))

@@ -72,7 +72,8 @@ fn queueing<'a>(
 /// The endpoint whose p50 differs the most.
 fn furthest(rows: &[(Row, &Endpoint)], is_reached: &dyn Fn(&str) -> bool) -> Option<String> {
     let weighed = |(row, Endpoint { observed, .. }): &(Row, &Endpoint)| {
-        let (real, simulated) = (row.measured.latency[0]?, row.simulated.latency[0]?);
+        let real = row.measured.latency[0]?;
+        let simulated = row.simulated.latency[0]?;
         let (low, high) = range(observed.latency.as_ref()?, 0)?;
         // Callers inherit a difference, so the share of their own latency points to where it arises.
         let weight = (simulated - real).abs() * libm::log(simulated.max(1e-9) / real.max(1e-9)).abs() * observed.count;

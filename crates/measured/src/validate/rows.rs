@@ -32,7 +32,8 @@ pub(super) fn endpoints<'a>(fitted: &Model, measured: &'a Model, simulation: &Si
         if endpoint.observed.count <= 0.0 && endpoint.observed.latency.is_none() {
             continue;
         }
-        let (service, own) = (measured.services[endpoint.service].name.as_str(), measured.reference(index));
+        let service = measured.services[endpoint.service].name.as_str();
+        let own = measured.reference(index);
         let is_numbered = endpoint.name.rsplit('-').next().is_some_and(|last| last.parse::<u32>().is_ok());
         let place = match described.get(&(service, endpoint.description.as_str())) {
             Some(same) if !same.contains(&own) => same[0].clone(),
@@ -51,12 +52,14 @@ pub(super) fn endpoints<'a>(fitted: &Model, measured: &'a Model, simulation: &Si
 
 /// The range of a measured percentile; `None` if too few requests are beyond it.
 pub(super) fn range(latency: &Latency, index: usize) -> Option<(f64, f64)> {
-    let (share, (low, high)) = (PERCENTILES[index].1, latency.quantile_bounds[index]?);
+    let share = PERCENTILES[index].1;
+    let (low, high) = latency.quantile_bounds[index]?;
     if latency.count == 0.0 {
         return Some((low, high));
     }
     let error = ERRORS * (share * (1.0 - share) / latency.count).sqrt();
-    let (below, above) = (quantile(&latency.samples, share - error), quantile(&latency.samples, share + error));
+    let below = quantile(&latency.samples, share - error);
+    let above = quantile(&latency.samples, share + error);
     (latency.count * (1.0 - share) >= BEYOND_MIN).then_some((low.min(below), high.max(above)))
 }
 

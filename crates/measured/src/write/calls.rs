@@ -82,7 +82,8 @@ impl<'b> Writer<'_, 'b> {
 
     /// The configured policies, with the measured ones in place of guesses.
     fn policies(&self, caller: usize, callee: usize) -> Vec<Item> {
-        let (service, method) = (self.model.endpoints[callee].service, &self.model.endpoints[callee].route.method);
+        let service = self.model.endpoints[callee].service;
+        let method = &self.model.endpoints[callee].route.method;
         let mut policies: Vec<(Option<&CallPolicy>, Item)> = Vec::new();
         if let Some((_, site)) = self.site(caller, service) {
             for (index, policy) in site.call.policies.iter().enumerate() {

@@ -84,8 +84,8 @@ impl Writer<'_, '_> {
 
     /// Returns the value of a new queue. A queue that the base scenario already has is changed in place instead.
     fn queue(&self, queue: &Queue, patch: &mut Patch<'_, '_>) -> Option<Item> {
-        let (to, traced) =
-            (quoted(&self.model.reference(queue.consumer)), Mark::Measured("the consumer's spans".to_owned()));
+        let to = quoted(&self.model.reference(queue.consumer));
+        let traced = Mark::Measured("the consumer's spans".to_owned());
         let prefetch = queue.prefetch.as_ref().map(|(limit, mark)| Item::new(limit.to_string()).marked(mark));
         let configured =
             queue.base.as_ref().and_then(|name| Some((component_path(name), self.base.scenario.components.get(name)?)));
@@ -146,7 +146,8 @@ impl Writer<'_, '_> {
 
     /// Removes the components that only replaced steps used, and the guessed checks on them.
     fn remove_unused(&self, patch: &mut Patch<'_, '_>) {
-        let (mentions, mut used) = (patch.mentions(), BTreeSet::new());
+        let mentions = patch.mentions();
+        let mut used = BTreeSet::new();
         for endpoint in self.base.endpoints.iter().flatten() {
             walk("", endpoint.steps, &mut |_, step| {
                 if let Step::Use(usage) = step {

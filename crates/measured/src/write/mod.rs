@@ -116,7 +116,8 @@ impl Writer<'_, '_> {
         let mut new = Vec::new();
         for (index, service) in self.model.services.iter().enumerate() {
             let entry = |endpoint: &usize| {
-                let (steps, endpoint) = (steps.remove(endpoint)?, &self.model.endpoints[*endpoint]);
+                let steps = steps.remove(endpoint)?;
+                let endpoint = &self.model.endpoints[*endpoint];
                 let item = Item::group("[", steps, "]").named(&quoted(&endpoint.name)).described(&endpoint.description);
                 let own = self.base.endpoints_of(index).iter().find(|own| own.name == endpoint.name);
                 Some(match own {

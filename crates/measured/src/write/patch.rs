@@ -52,7 +52,8 @@ impl<'a, 'b> Patch<'a, 'b> {
 
     /// The bytes of a field or an entry with its key, or of an element.
     fn with_key(&self, path: &str) -> Option<Range<usize>> {
-        let (span, text) = (self.base.span(path)?, self.base.source.text());
+        let span = self.base.span(path)?;
+        let text = self.base.source.text();
         let Some(before) = text[..span.start].trim_end().strip_suffix(':').filter(|_| !path.ends_with(']')) else {
             return Some(span);
         };
@@ -97,7 +98,8 @@ impl<'a, 'b> Patch<'a, 'b> {
     /// Adds items at the end of the list, map or struct at `path`, which is empty for the scenario.
     pub(super) fn append(&mut self, path: &str, items: &[Item]) {
         let Some(span) = self.base.span(path).filter(|_| !items.is_empty()) else { return };
-        let (text, close) = (self.base.source.text(), span.end - 1);
+        let text = self.base.source.text();
+        let close = span.end - 1;
         let indent = self.indent(span.start);
         let lines: String =
             items.iter().flat_map(Item::lines_in_list).map(|line| format!("{INDENT}{line}\n{indent}")).collect();
@@ -139,7 +141,8 @@ impl<'a, 'b> Patch<'a, 'b> {
         let Some(Range { mut start, mut end }) = self.with_key(path) else { return };
         let text = self.base.source.text();
         end = text[end..].trim_start().strip_prefix(',').map_or(end, |rest| text.len() - rest.len());
-        let (before, after) = (self.base.line_before(start), self.base.line_after(end));
+        let before = self.base.line_before(start);
+        let after = self.base.line_after(end);
         if before.trim().is_empty() && (after.trim().is_empty() || after.trim_start().starts_with("//")) {
             start -= before.len();
             end = text[end..].find('\n').map_or(text.len(), |at| end + at + 1);
@@ -161,7 +164,8 @@ impl<'a, 'b> Patch<'a, 'b> {
 
     /// The names in the text of the base scenario that is kept so far, and in the new text.
     pub(super) fn mentions(&self) -> Mentions {
-        let (text, mut mentions) = (self.base.source.text(), Mentions::default());
+        let text = self.base.source.text();
+        let mut mentions = Mentions::default();
         let mut is_replaced = vec![false; text.len() + 1];
         for edit in &self.edits {
             is_replaced[edit.range.clone()].fill(true);
@@ -176,7 +180,9 @@ impl<'a, 'b> Patch<'a, 'b> {
     pub(super) fn apply(mut self) -> String {
         let old = self.base.source.text();
         self.edits.sort_by_key(|edit| (edit.range.start, edit.range.end));
-        let (mut text, mut done, mut marks) = (String::new(), 0, Vec::new());
+        let mut text = String::new();
+        let mut done = 0;
+        let mut marks = Vec::new();
         for edit in self.edits {
             if edit.range.start >= done {
                 text.extend([&old[done..edit.range.start], &edit.text]);
@@ -192,10 +198,12 @@ impl<'a, 'b> Patch<'a, 'b> {
 
 /// Replaces the marks of the lines on which replaced values end.
 fn with_marks(text: &str, marks: &[(usize, Option<String>)]) -> String {
-    let (mut result, mut done) = (String::new(), 0);
+    let mut result = String::new();
+    let mut done = 0;
     let line_end = |at: usize| at + text[at..].find(['\r', '\n']).unwrap_or(text.len() - at);
     for on_line in marks.chunk_by(|a, b| line_end(a.0) == line_end(b.0)) {
-        let (start, end) = (on_line[on_line.len() - 1].0, line_end(on_line[0].0));
+        let start = on_line[on_line.len() - 1].0;
+        let end = line_end(on_line[0].0);
         let kept = start + mark_position(&text[start..end]).unwrap_or(end - start);
         result.push_str(text[done..kept].trim_end_matches(' '));
         let mut new: Vec<&str> = on_line.iter().filter_map(|(_, mark)| mark.as_deref()).collect();
@@ -209,7 +217,8 @@ fn with_marks(text: &str, marks: &[(usize, Option<String>)]) -> String {
 
 /// The end of the last character of a RON text that is neither white space nor a comment.
 fn last_token(text: &str) -> usize {
-    let (mut rest, mut last) = (text, 0);
+    let mut rest = text;
+    let mut last = 0;
     while let Some(first) = rest.chars().next() {
         let until = |end: &str, from: usize| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
         let (length, is_token) = match first {

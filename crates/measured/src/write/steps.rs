@@ -30,7 +30,8 @@ fn using(component: &str, steps: Vec<Item>) -> Item {
 
 /// A step that runs `times` times on average.
 fn repeated(step: &Item, times: f64, source: &str) -> Vec<Item> {
-    let (whole, rest) = (times.floor(), times.fract());
+    let whole = times.floor();
+    let rest = times.fract();
     let mut steps = vec![step.clone(); whole as usize];
     if rest > 0.0 {
         steps.push(branch(vec![(rest, vec![step.clone()]), (1.0 - rest, Vec::new())]).measured(source));
@@ -107,7 +108,8 @@ impl<'b> Writer<'_, 'b> {
             let time = time.filter(|time| !time.is_empty());
             return time.unwrap_or_else(|| vec![Item::new("Work(\"2ms\")").marked(&crate::model::Mark::Guess)]);
         };
-        let (is_timed, mut items) = (self.model.endpoints[index].time.is_some(), Vec::new());
+        let is_timed = self.model.endpoints[index].time.is_some();
+        let mut items = Vec::new();
         for (position, step) in own.steps.iter().enumerate().filter(|(position, step)| keep(*position, step)) {
             match self.replaced(own, position, step) {
                 Some(Replaced::Time) if is_timed => items.extend(time.take().into_iter().flatten()),
@@ -121,7 +123,9 @@ impl<'b> Writer<'_, 'b> {
     /// Whether a step of the base scenario is a guessed or previously measured service time or failure, which
     /// calibration replaces.
     fn replaced(&self, own: &BaseEndpoint<'_>, position: usize, step: &Step) -> Option<Replaced> {
-        let (mut has_time, mut has_failure, mut has_other) = (false, false, false);
+        let mut has_time = false;
+        let mut has_failure = false;
+        let mut has_other = false;
         walk("", std::slice::from_ref(step), &mut |_, step| match step {
             Step::Work(_) | Step::Sleep(_) => has_time = true,
             Step::Fail(_) => has_failure = true,
@@ -193,7 +197,8 @@ impl<'b> Writer<'_, 'b> {
         for node in nodes {
             match node {
                 Node::Call(callee) => {
-                    let (call, service) = (self.call(caller, *callee), self.model.endpoints[*callee].service);
+                    let call = self.call(caller, *callee);
+                    let service = self.model.endpoints[*callee].service;
                     let steps = std::iter::once(call).chain((context.turn)()).collect();
                     // Apply any configured pool for this service, unless its connection is already held.
                     items.extend(if context.held == Some(service) {

@@ -92,7 +92,8 @@ pub(super) fn lock_name(service: &str) -> String {
 
 /// Splits a time with this shape into `cpu` seconds of `Work` and a `Sleep`. `sources` has the source comment for each.
 pub(super) fn split(shape: &Shape, cpu: f64, sources: [&str; 2]) -> Vec<Item> {
-    let (total, waiting) = (shape.mean(), shape.mean() - cpu);
+    let total = shape.mean();
+    let waiting = shape.mean() - cpu;
     let is_small = |part: f64| part < NEGLIGIBLE.max(0.002 * total);
     let (work, sleep) = match cpu >= waiting {
         true if is_small(waiting) => (Some(shape.clone()), None),

@@ -17,7 +17,8 @@ impl Writer<'_, '_> {
             .then(|| Item::new(format!("Uniform(keys: {})", guessed_keys(self.base))).marked(&Mark::Guess));
         let mentions = if self.model.obsolete_workloads.is_empty() { Mentions::default() } else { patch.mentions() };
         for (name, own) in &self.base.scenario.workloads {
-            let (path, checks) = (workload_path(name), self.guessed_checks(name));
+            let path = workload_path(name);
+            let checks = self.guessed_checks(name);
             let skipped: Vec<&str> = checks.iter().chain([&path]).map(String::as_str).collect();
             if self.model.obsolete_workloads.contains(name) && !mentions.has(name, &patch.ranges(&skipped)) {
                 skipped.iter().for_each(|path| patch.remove(path));

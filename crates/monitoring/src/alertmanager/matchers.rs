@@ -32,7 +32,8 @@ impl FromStr for Matchers {
         for part in parts(inner) {
             let unfit = || format!("invalid matcher {part:?}: expected a form such as severity=\"page\"");
             let at = part.find(['=', '!']).ok_or_else(unfit)?;
-            let (name, rest) = (part[..at].trim(), &part[at..]);
+            let name = part[..at].trim();
+            let rest = &part[at..];
             let (sign, comparison) =
                 Comparison::LIST.into_iter().find(|(sign, _)| rest.starts_with(sign)).ok_or_else(unfit)?;
             let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == ':';
@@ -48,7 +49,8 @@ impl FromStr for Matchers {
 
 /// Splits `text` at the commas outside quotes. A trailing comma is ignored.
 fn parts(text: &str) -> Vec<&str> {
-    let (mut quoted, mut escaped) = (false, false);
+    let mut quoted = false;
+    let mut escaped = false;
     let mut parts: Vec<&str> = text
         .split(|c| {
             let separates = c == ',' && !quoted;

@@ -20,7 +20,8 @@ pub(crate) fn has_unicode_class(pattern: &str) -> bool {
 pub(crate) fn translate(pattern: &str) -> Result<String, &'static str> {
     let mut translated = String::new();
     let mut rest = pattern;
-    let (mut follows_repetition, mut depth) = (false, 0_usize);
+    let mut follows_repetition = false;
+    let mut depth = 0_usize;
     while let Some(first) = rest.chars().next() {
         let repetition = repetition(rest)?;
         if repetition.is_some() && follows_repetition {

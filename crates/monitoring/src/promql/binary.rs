@@ -229,7 +229,8 @@ impl Join {
             return Err("found duplicate series on the \"one\" side of the match".to_owned());
         }
         self.matched.clear();
-        let (has_many, mut results) = (matching.many.is_some(), Vec::with_capacity(many_side.len()));
+        let has_many = matching.many.is_some();
+        let mut results = Vec::with_capacity(many_side.len());
         for item in many_side {
             let signature = self.signature(item.identity, symbols);
             let Some(other) = self.lookup.get(signature).map(|at| one_side[at]) else { continue };

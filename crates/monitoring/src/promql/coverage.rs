@@ -74,7 +74,8 @@ impl Coverage {
                 self.gaps.push(gap);
             }
         }
-        let (is_partial, is_excessive) = (self.is_partial || other.is_partial, self.is_excessive || other.is_excessive);
+        let is_partial = self.is_partial || other.is_partial;
+        let is_excessive = self.is_excessive || other.is_excessive;
         Coverage { data, gaps: self.gaps, is_partial, is_excessive }
     }
 

@@ -233,7 +233,8 @@ impl Extrapolation {
         let sampled = seconds(last - first);
         let between = sampled / (count - 1) as f64;
         let reach = |gap: f64| if gap >= between * 1.1 { between / 2.0 } else { gap };
-        let (to_start, to_end) = (reach(seconds(first - from)), reach(seconds(to - last)));
+        let to_start = reach(seconds(first - from));
+        let to_end = reach(seconds(to - last));
         Extrapolation { sampled, to_start, to_end, divisor: if is_rate { seconds(to - from) } else { 1.0 } }
     }
 
@@ -252,7 +253,8 @@ fn extrapolated(window: &Window, is_counter: bool, is_rate: bool) -> Option<f64>
     let [first, .., last] = window.samples else { return None };
     let resets = window.steps().filter(|(before, after)| is_counter && after < before);
     let increase = resets.fold(last.value - first.value, |increase, (before, _)| increase + before);
-    let (span, count) = ((first.time, last.time), window.samples.len());
+    let span = (first.time, last.time);
+    let count = window.samples.len();
     Some(Extrapolation::new((window.from, window.to), span, count, is_rate).apply(increase, first.value, is_counter))
 }
 
@@ -292,8 +294,11 @@ fn smoothed(window: &Window, factors: &[f64]) -> Option<f64> {
         return None;
     }
     let [first, second, ..] = window.samples else { return None };
-    let (of_value, of_trend) = (factors[0], factors[1]);
-    let (mut before, mut level, mut slope) = (0.0, first.value, second.value - first.value);
+    let of_value = factors[0];
+    let of_trend = factors[1];
+    let mut before = 0.0;
+    let mut level = first.value;
+    let mut slope = second.value - first.value;
     for (number, value) in window.values().enumerate().skip(1) {
         if number > 1 {
             slope = of_trend * (level - before) + (1.0 - of_trend) * slope;
@@ -305,7 +310,8 @@ fn smoothed(window: &Window, factors: &[f64]) -> Option<f64> {
 
 /// Neumaier's compensated summation, which corrects for rounding errors.
 pub(super) fn sum(values: impl Iterator<Item = f64>) -> f64 {
-    let (mut sum, mut lost) = (0.0_f64, 0.0);
+    let mut sum = 0.0_f64;
+    let mut lost = 0.0;
     for value in values {
         let next = sum + value;
         if next.is_infinite() {
@@ -326,7 +332,9 @@ pub(super) fn mean(values: impl Iterator<Item = f64> + Clone) -> f64 {
 
 /// The population variance by Welford's method, which gives exactly 0 for equal values.
 pub(super) fn variance(values: impl Iterator<Item = f64>) -> f64 {
-    let (mut n, mut mean, mut squares) = (0.0, 0.0, 0.0);
+    let mut n = 0.0;
+    let mut mean = 0.0;
+    let mut squares = 0.0;
     for value in values {
         n += 1.0;
         let delta = value - mean;

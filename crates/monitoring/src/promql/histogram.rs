@@ -27,7 +27,8 @@ impl Histograms {
 
     /// The quantile of each histogram in `vector`, and the highest finite bound among all buckets, if there is one.
     pub(super) fn quantiles(&mut self, q: f64, vector: &[Item], symbols: &mut Symbols) -> (Vec<Item>, Option<f64>) {
-        let (label, mut ceiling) = (self.label, None::<f64>);
+        let label = self.label;
+        let mut ceiling = None::<f64>;
         for &Item { identity, value } in vector {
             let parse = || symbols.text(symbols.get(identity, label)).parse().ok();
             let Some(bound) = *self.bounds.get_or(identity, parse) else { continue };

@@ -64,7 +64,8 @@ pub(super) fn join(sides: &[Expression; 2], vectors: [&[Item]; 2], join: &mut Jo
         symbols.labels(signature)
     };
     let [left, right] = vectors.map(|side| side.iter().map(&mut labels).collect::<BTreeSet<_>>());
-    let (first_left, first_right) = (left.first()?, right.first()?);
+    let first_left = left.first()?;
+    let first_right = right.first()?;
     let names = |side: &BTreeSet<Labels>| side.iter().map(Labels::names).collect::<BTreeSet<_>>();
     let [of_left, of_right] = [first_left, first_right]
         .map(|labels| labels.names().into_iter().map(|name| symbols.text(name)).collect::<Vec<_>>());

@@ -98,7 +98,8 @@ impl Alerting {
         if triggered.is_empty() && self.active.is_empty() {
             return;
         }
-        let (now, mut triggered) = (tick.now, triggered.into_iter().map(Some).collect::<Vec<_>>());
+        let now = tick.now;
+        let mut triggered = triggered.into_iter().map(Some).collect::<Vec<_>>();
         self.active.retain_mut(|active| {
             let alert = &mut tick.alerts[active.number];
             if let Some(Triggered { result, .. }) =
@@ -186,7 +187,8 @@ impl Alerting {
 /// The labels of the alert for a `result` of the rule `name`.
 fn alert_labels(name: &str, labels: &[(String, Template)], result: Item, store: &mut Store) -> Identity {
     let words = template_labels(labels, result, store);
-    let (symbols, mut changes) = (&mut store.symbols, Vec::new());
+    let symbols = &mut store.symbols;
+    let mut changes = Vec::new();
     for (label, template) in labels {
         changes.push((symbols.intern(label), symbols.intern(&template.expand(&words, result.value))));
     }

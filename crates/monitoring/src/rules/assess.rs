@@ -126,7 +126,8 @@ pub(crate) struct Resolver<'a> {
 
 impl<'a> Resolver<'a> {
     pub(crate) fn new(files: &'a [Rules], exported: Exported<'a>) -> Resolver<'a> {
-        let (mut recordings, mut alerts) = (BTreeMap::<_, Writers<'_, ()>>::new(), Writers::default());
+        let mut recordings = BTreeMap::<_, Writers<'_, ()>>::new();
+        let mut alerts = Writers::default();
         for rule in files.iter().flat_map(Rules::rules) {
             match rule.kind {
                 Kind::Recording => recordings.entry(&*rule.name).or_default().push(rule, ()),
@@ -199,7 +200,8 @@ impl<'a> Resolver<'a> {
                 accepted.map(|(_, writers)| writers.for_selector(selector)).collect()
             }
         };
-        let (mut found, mut mismatch) = (None::<Coverage>, None);
+        let mut found = None::<Coverage>;
+        let mut mismatch = None;
         for (rule, ()) in metrics.iter().flatten() {
             let wanted: Vec<Matcher> =
                 selector.labels().filter(|matcher| rule.label(&matcher.label).is_none()).cloned().collect();

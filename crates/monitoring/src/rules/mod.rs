@@ -332,14 +332,16 @@ impl Rule {
         tick: &mut Tick<'_>,
     ) -> Result<(), String> {
         let results = self.query.evaluate_with(store, settings, at, &mut self.state)?;
-        let (own, usage) = ((&*self.name, &*self.labels), &mut self.state.usage);
+        let own = (&*self.name, &*self.labels);
+        let usage = &mut self.state.usage;
         let written = match &mut self.kind {
             Kind::Recording => {
                 within_limit(results.len(), limit)?;
                 self.recording.recorded(own, results, store)?
             }
             Kind::Alerting(alerting) => {
-                let (triggered, before) = (alerting.triggered(own, &results, store, usage)?, tick.alerts.len());
+                let triggered = alerting.triggered(own, &results, store, usage)?;
+                let before = tick.alerts.len();
                 within_limit(triggered.len(), limit).inspect_err(|_| alerting.clear(tick))?;
                 alerting.update(triggered, store, tick);
                 self.alerts.extend(before..tick.alerts.len());

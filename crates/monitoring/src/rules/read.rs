@@ -93,7 +93,8 @@ impl Reader<'_> {
         }
         let labels = templates(&labels, is_recording).map_err(named)?;
         let annotations = labelled(rule.key("annotations")).and_then(|all| templates(&all, false)).map_err(named)?;
-        let (hold, keep) = (duration(rule.key("for"))?, duration(rule.key("keep_firing_for"))?);
+        let hold = duration(rule.key("for"))?;
+        let keep = duration(rule.key("keep_firing_for"))?;
         let kind = if !is_recording {
             Kind::Alerting(Box::new(Alerting::new(hold, keep, annotations)))
         } else if hold.max(keep) > SimDuration::ZERO || !annotations.is_empty() {

@@ -30,7 +30,10 @@ static NULL: Node = Node { line: 0, column: 0, value: Value::Null };
 /// Splits a stream into its documents, each with the number of lines before it.
 pub(super) fn documents(stream: &str) -> Vec<(usize, &str)> {
     let mut documents = Vec::new();
-    let (mut start, mut lines_before, mut at, mut has_content) = (0, 0, 0, false);
+    let mut start = 0;
+    let mut lines_before = 0;
+    let mut at = 0;
+    let mut has_content = false;
     for (number, line) in stream.split_inclusive('\n').enumerate() {
         let after_marker = line.strip_prefix("---").filter(|rest| rest.chars().next().is_none_or(char::is_whitespace));
         if after_marker.is_some() && has_content {

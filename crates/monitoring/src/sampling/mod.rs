@@ -71,7 +71,9 @@ mod tests {
     #[test]
     fn head_sampling_decides_by_trace_id() {
         let begun = |head: f64, trace| Tracing { head: Ratio::new(head), tail: None }.begins(trace);
-        let (low, middle, high) = (u128::from(u64::MAX) << 64, 1 << 63, u128::MAX);
+        let low = u128::from(u64::MAX) << 64;
+        let middle = 1 << 63;
+        let high = u128::MAX;
         assert_eq!([low, middle, high].map(|trace| begun(1.0, trace)), [true; 3]);
         assert_eq!([low, middle, high].map(|trace| begun(0.5, trace)), [true, false, false]);
         assert_eq!([low, middle, high].map(|trace| begun(0.0, trace)), [false; 3]);

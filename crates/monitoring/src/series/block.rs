@@ -87,7 +87,9 @@ impl Block {
     /// Copies one series into a block of its own.
     pub(super) fn column(&self, column: usize) -> Block {
         let values = self.values.iter().skip(column).step_by(self.width).copied().collect();
-        let (times, decreases, ends) = (self.times.clone(), self.decreases.clone(), self.ends.clone());
+        let times = self.times.clone();
+        let decreases = self.decreases.clone();
+        let ends = self.ends.clone();
         Block { width: 1, times, values, decreases, ends, ..*self }
     }
 

@@ -146,7 +146,8 @@ impl Symbols {
     /// `of` with only the labels in `listed` if `keeps_listed`, and otherwise with only the others.
     pub(crate) fn filtered(&mut self, of: Identity, listed: &[Symbol], keeps_listed: bool) -> Identity {
         let keeps = |label: Symbol| listed.contains(&label) == keeps_listed;
-        let (all, mut pairs) = (&self.sets[of.set as usize], std::mem::take(&mut self.pairs));
+        let all = &self.sets[of.set as usize];
+        let mut pairs = std::mem::take(&mut self.pairs);
         pairs.clear();
         pairs.extend(all.iter().filter(|(label, _)| keeps(*label)));
         let set = if pairs.len() == all.len() { of.set } else { self.set(&pairs) };

@@ -130,7 +130,8 @@ impl Store {
             let own = retention.by_metric.get(self.symbols.text(identities[0].name));
             own.map_or(retention.all, |own| retention.all.max(*own))
         });
-        let (number, block) = (self.tables.len(), Block::new(identities.len(), retention));
+        let number = self.tables.len();
+        let block = Block::new(identities.len(), retention);
         self.tables.push(Table { first: self.identities.len(), block, split: Vec::new() });
         self.identities.extend_from_slice(identities);
         self.series.extend(identities.iter().map(|identity| (*identity, number)));

@@ -115,7 +115,8 @@ impl<'a> Expansion<'a> {
         for command in &pipeline.commands {
             piped = Some(match &command[..] {
                 [Operand::Function(name), operands @ ..] => {
-                    let (mut arguments, mut bytes) = (Vec::new(), 0);
+                    let mut arguments = Vec::new();
+                    let mut bytes = 0;
                     for operand in operands {
                         let argument = self.operand(operand, dot)?;
                         bytes += if let Value::Text(text) = &argument { text.len() } else { 0 };
@@ -206,7 +207,9 @@ fn format(function: &str, arguments: &[Value<'_>]) -> Option<String> {
         }
         ("stripPort", [Value::Text(text)]) => text.rsplit_once(':').map_or(&**text, |(host, _)| host).to_owned(),
         ("reReplaceAll", [Value::Text(pattern), Value::Text(to), Value::Text(text)]) => {
-            let (regex, mut replaced, mut rest) = (regex(pattern)?, String::new(), 0);
+            let regex = regex(pattern)?;
+            let mut replaced = String::new();
+            let mut rest = 0;
             for captures in regex.captures_iter(text) {
                 let found = captures.get(0)?;
                 if replaced.len() + to.matches('$').count() * found.len() > 100 * SIZE_MAX {
@@ -236,7 +239,9 @@ fn capitalised(word: &str) -> String {
 
 /// Go's `printf` with the verbs `%s`, `%v`, `%f` and `%g`. The width is ignored.
 fn printf(format: &str, values: &[Value<'_>]) -> Option<String> {
-    let (mut text, mut rest, mut values) = (String::new(), format, values.iter());
+    let mut text = String::new();
+    let mut rest = format;
+    let mut values = values.iter();
     while let Some((before, after)) = rest.split_once('%') {
         let (flags, verb) = after.split_at(after.find(|c: char| c.is_ascii_alphabetic() || c == '%')?);
         let precision = flags.split_once('.').map(|(_, digits)| digits.parse().unwrap_or(0_usize).min(20));

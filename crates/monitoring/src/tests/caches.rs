@@ -37,16 +37,20 @@ fn results(query: &Query, store: &mut Store, seconds: u64, state: &mut QueryStat
 fn caches_groups_and_retention_do_not_change_results() {
     let mut watch = watch(&QUERIES.map(|query| rule("alert", "A", query)));
     watch.limit_retention();
-    let (mut grouped, mut single) = (watch.store, Store::default());
+    let mut grouped = watch.store;
+    let mut single = Store::default();
     let mut queries = QUERIES.map(|query| (Query::parse(query).unwrap(), QueryState::default(), false));
-    let (mut rng, mut counts) = (RequestRng::new(7), [[0.0; 3]; 6]);
+    let mut rng = RequestRng::new(7);
+    let mut counts = [[0.0; 3]; 6];
     let mut groups = BTreeMap::new();
     for seconds in (15..1_800).step_by(15) {
         // Pods appear one after the other. They restart, and their series end and return.
         for (pod, counts) in counts.iter_mut().enumerate().take(seconds as usize / 60 + 1) {
-            let (name, is_up) = (pod.to_string(), rng.chance(0.85));
+            let name = pod.to_string();
+            let is_up = rng.chance(0.85);
             let labels = [("job", ["a", "b"][pod % 2]), ("pod", &*name)];
-            let (kept, added) = (f64::from(u8::from(rng.chance(0.9))), rng.unit());
+            let kept = f64::from(u8::from(rng.chance(0.9)));
+            let added = rng.unit();
             (1..).zip(&mut *counts).for_each(|(bucket, count)| *count = *count * kept + added * f64::from(bucket));
             let group = groups.entry(pod).or_insert_with(|| grouped.group("t_bucket", &labels, &BOUNDS));
             if is_up {
@@ -98,7 +102,8 @@ fn a_rate_over_a_long_window_reads_no_more_than_over_a_short_one() {
     let series = store.series("total", &[]);
     (0..10_000).for_each(|seconds| store.append(series, at(seconds), (seconds % 4_000) as f64));
     let read = ["1m", "30d"].map(|window| {
-        let (query, mut state) = (Query::parse(&format!("rate(total[{window}])")).unwrap(), QueryState::default());
+        let query = Query::parse(&format!("rate(total[{window}])")).unwrap();
+        let mut state = QueryState::default();
         assert_eq!(results(&query, &mut store, 10_000, &mut state).unwrap().len(), 1);
         state.usage.samples()
     });

@@ -18,7 +18,8 @@ struct Merge<'a> {
 }
 
 pub(super) fn apply(assumptions: &Assumptions, mut scenario: Item) -> Assumed {
-    let (assumed, before) = (&assumptions.root, scenario.clone());
+    let assumed = &assumptions.root;
+    let before = scenario.clone();
     let mut merge = Merge { file: &assumptions.name, unused: Vec::new() };
     let names = match_workloads(scenario.all("workloads"), assumed.all("workloads"));
     rename_workloads(&mut scenario, &names);
@@ -96,7 +97,8 @@ impl Merge<'_> {
         for service in
             assumed.all("services").iter().filter(|service| before.at(&["services", &service.name]).is_some())
         {
-            let (name, endpoints) = (&service.name, service.all("endpoints"));
+            let name = &service.name;
+            let endpoints = service.all("endpoints");
             if endpoints.is_empty() || service.at(&["endpoints", "request"]).is_some() {
                 continue;
             }

@@ -76,7 +76,8 @@ impl Assumptions {
             return error(&root, "a file of assumptions must start with `Assumptions(`".to_owned(), help);
         }
         for section in root.members() {
-            let (name, bracket) = (&section.name, if section.name == "expect" { "[" } else { "{" });
+            let name = &section.name;
+            let bracket = if section.name == "expect" { "[" } else { "{" };
             if !SECTIONS.contains(&name.as_str()) {
                 return error(
                     section,
@@ -158,7 +159,8 @@ pub(crate) fn match_workloads(own: &[Item], other: &[Item]) -> Vec<(String, Stri
                 || is_alias(other, workload)
         },
     ];
-    let (mut own, mut other): (Vec<&Item>, Vec<&Item>) = (own.iter().collect(), other.iter().collect());
+    let mut own: Vec<&Item> = own.iter().collect();
+    let mut other: Vec<&Item> = other.iter().collect();
     let mut pairs = Vec::new();
     for rule in rules {
         own.retain(|workload| {

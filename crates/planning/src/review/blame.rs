@@ -54,7 +54,8 @@ impl<'a> IntermediateVersions<'a> {
     pub(super) fn modelled(&self, runner: &TrialRunner<'_>, indices: &[usize]) -> Result<Vec<usize>, Halt> {
         runner.check_stop()?;
         let is_like_head = |candidate: Candidate| {
-            let (own, head) = (&candidate.mistakes, &self.head.mistakes);
+            let own = &candidate.mistakes;
+            let head = &self.head.mistakes;
             candidate.is_like(&self.head) && new_flaws(own, head).is_empty() && new_flaws(head, own).is_empty()
         };
         if indices.is_empty() || self.build(indices).is_some_and(is_like_head) {
@@ -119,7 +120,8 @@ fn explains(
     difference: &Difference,
     way: Confirmation,
 ) -> Result<bool, Halt> {
-    let (seeds, size) = (difference.base.len().min(SEEDS_MAX), difference.size());
+    let seeds = difference.base.len().min(SEEDS_MAX);
+    let size = difference.size();
     let runs = comparison.run(version, &difference.drill, seeds as u32)?;
     let own = comparison.values(&runs, &difference.measure);
     let (more, less, least) = match way {
@@ -127,7 +129,8 @@ fn explains(
         Confirmation::Applying => (&own, &difference.base, SHARES.1),
     };
     let shares: Vec<f64> = more.iter().zip(less).map(|(more, less)| (more - less) / size).collect();
-    let (share, interval) = (mean(shares.iter().copied()), Interval::of(&shares, LEVEL));
+    let share = mean(shares.iter().copied());
+    let interval = Interval::of(&shares, LEVEL);
     let is_certain = share >= 1.0 - least || interval.is_some_and(|interval| interval.low > 0.0);
     Ok(runs.error().is_none() && share >= least && is_certain)
 }

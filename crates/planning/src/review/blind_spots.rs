@@ -15,8 +15,10 @@ const DESCRIPTIVE: &str = "LOG_LEVEL LOGLEVEL LOG_FORMAT RUST_LOG APP_VERSION SE
 
 /// Explains why the drills cannot show the effect of a change. `None` if they can, or if the change is harmless.
 pub(super) fn of_change(change: &Change, is_modelled: bool, renames: &[Rename]) -> Option<&'static str> {
-    let (kind, section) = (change.object.split(' ').next()?, change.field.split(['.', '[']).next()?);
-    let (is_removed, is_renamed) = (change.action == Action::Removed, change.field == "metadata.name");
+    let kind = change.object.split(' ').next()?;
+    let section = change.field.split(['.', '[']).next()?;
+    let is_removed = change.action == Action::Removed;
+    let is_renamed = change.field == "metadata.name";
     let is_request = change.field.ends_with(".resources") || change.field.contains(".resources.requests");
     match (kind, section) {
         (_, "") if ENTRANCES.contains(&kind) && is_removed => Some("clients outside these files can depend on it"),

@@ -111,13 +111,15 @@ impl DrillComparison<'_> {
         drill: &Drill,
         mut seeds: u32,
     ) -> Result<Result<Vec<Difference>, String>, Halt> {
-        let (mut found, mut open) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut open = None;
         loop {
             let [base, head] = [self.run(sides[0], drill, seeds)?, self.run(sides[1], drill, seeds)?];
             if let Some(error) = base.error().or(head.error()) {
                 return Ok(Err(error.to_owned()));
             }
-            let (traffic, is_first) = (self.traffic(&base), seeds < CONFIRMING.min(self.cap));
+            let traffic = self.traffic(&base);
+            let is_first = seeds < CONFIRMING.min(self.cap);
             let background =
                 if matches!(drill.kind, Kind::NoFault | Kind::AsWritten) { 0.0 } else { self.background * traffic.0 };
             let traffic = (traffic.0 * reach(base.first(), drill), traffic.1);
@@ -150,7 +152,8 @@ impl DrillComparison<'_> {
         let Difference { drill, measure, effect, base, head } = difference;
         let seeds = base.len() as u32;
         let runs = [self.run(sides[0], drill, seeds)?, self.run(sides[1], drill, seeds)?];
-        let (sign, parts) = (difference.size().signum(), runs[0].0[0].len());
+        let sign = difference.size().signum();
+        let parts = runs[0].0[0].len();
         let gap = |at: &usize| {
             let [old, new] =
                 runs.each_ref().map(|runs| measure.value_in(&runs.0[at / parts][at % parts], &self.workloads));

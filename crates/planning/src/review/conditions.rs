@@ -123,7 +123,9 @@ impl<'a> Conditions<'a> {
         let mut scenario = version.scenario.clone();
         ["description", "not_modelled", "task", "search", "scorecard"].iter().for_each(|name| scenario.remove(name));
         scenario.set("name", Item::string("review"));
-        let (mut source, mut added, mut unused) = (Source::new(name, scenario.file()), Vec::new(), Vec::new());
+        let mut source = Source::new(name, scenario.file());
+        let mut added = Vec::new();
+        let mut unused = Vec::new();
         if let Some(assumptions) = self.proposal.assumptions.as_ref().filter(|_| self.is_assumed) {
             let assumed = assumptions.apply(&source)?;
             (source, added, unused) = (Source::new(name, assumed.text), assumed.added, assumed.unused);

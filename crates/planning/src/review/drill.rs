@@ -223,7 +223,8 @@ impl Drill {
 
     /// The override that adds the drill's faults or release.
     fn events(&self, scenario: &Scenario, subject: &Part, part: usize) -> String {
-        let (target, when) = (subject.selector(), format!("when: At(\"{}\")", self.start));
+        let target = subject.selector();
+        let when = format!("when: At(\"{}\")", self.start);
         let fault = |what: &str, narrowed: &str, more: &str| {
             format!("(what: {what}, target: ({target}{narrowed}), {when}{more})")
         };

@@ -121,7 +121,8 @@ pub(super) fn judge(base: &[f64], head: &[f64], floor: f64, is_first: bool) -> J
     let excess = |more: &[f64], less: &[f64]| -> Vec<f64> {
         more.iter().zip(less).map(|(more, less)| more - (1.0 + MARGIN) * less - floor).collect()
     };
-    let (worse, better) = (excess(head, base), excess(base, head));
+    let worse = excess(head, base);
+    let better = excess(base, head);
     let [old, new] = [base, head].map(|values| mean(values.iter().copied()));
     let is_clear = |excess: &[f64], more: f64, less: f64| {
         (!is_first || more > 3.0 * less) && Interval::of(excess, LEVELS.0).is_some_and(|interval| interval.low > 0.0)

@@ -79,8 +79,8 @@ impl Proposal {
         let base = conditions.prepare(&versions.base, "the old version", self.base.folder())?;
         base.loaded.as_ref().map_err(Diagnostics::clone)?;
         let head = conditions.prepare(&versions.head, "the new version", self.head.folder())?;
-        let (trial_runner, intermediates) =
-            (TrialRunner::new(*runner), IntermediateVersions::new(&versions, &conditions, self.head.folder(), head));
+        let trial_runner = TrialRunner::new(*runner);
+        let intermediates = IntermediateVersions::new(&versions, &conditions, self.head.folder(), head);
         let mut review = Review::default();
         let work = self.sort_changes(&trial_runner, &intermediates, &mut review).and_then(|modelled| {
             review.mistakes = self.mistakes(&base, &intermediates, &modelled);
@@ -98,7 +98,8 @@ impl Proposal {
 
     /// Adds the doubts and notes that follow from the versions themselves.
     fn qualify(&self, base: &Candidate, intermediates: &IntermediateVersions<'_>, review: &mut Review) {
-        let (versions, unread) = (intermediates.versions, self.head.unread());
+        let versions = intermediates.versions;
+        let unread = self.head.unread();
         for flaw in versions.head.mistakes.iter().filter(|flaw| flaw.kind == UNREADABLE).chain(&unread) {
             let place = self.head.position(flaw).map(|position| position.to_string()).unwrap_or_default();
             review.doubts.push(format!("{place} cannot be read, so changes to it were not reviewed."));
@@ -141,7 +142,8 @@ impl Proposal {
         intermediates: &IntermediateVersions<'_>,
         review: &mut Review,
     ) -> Result<Vec<usize>, Halt> {
-        let (versions, all) = (intermediates.versions, Vec::from_iter(0..intermediates.versions.changes.len()));
+        let versions = intermediates.versions;
+        let all = Vec::from_iter(0..intermediates.versions.changes.len());
         let modelled = intermediates.modelled(trial_runner, &all)?;
         let others: Vec<usize> = all.into_iter().filter(|index| modelled.binary_search(index).is_err()).collect();
         let plain =
@@ -217,7 +219,8 @@ fn conclude(mut review: Review) -> Review {
     let is_broken = !review.mistakes.is_empty();
     review.findings.retain(|finding| !is_broken || finding.effect != Effect::Better);
     let count = |effect: Effect| review.findings.iter().filter(|finding| finding.effect == effect).count();
-    let (worse, undecided) = (count(Effect::Worse), count(Effect::Undecided));
+    let worse = count(Effect::Worse);
+    let undecided = count(Effect::Undecided);
     let unmodelled = review.changes.iter().any(|change| change.reason.is_some());
     let rests_on_guess = review.guesses.iter().flat_map(|report| &report.decisive).any(|guess| guess.worse.is_some());
     let doubts = [

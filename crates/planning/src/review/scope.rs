@@ -88,7 +88,8 @@ impl Scope {
     pub(super) fn between(base: &Candidate, head: &Candidate) -> Scope {
         let has_real_nodes = base.has_real_nodes || head.has_real_nodes;
         let Some((base, head)) = base.scenario().zip(head.scenario()) else { return Scope::default() };
-        let (old, new) = (edges(base), edges(head));
+        let old = edges(base);
+        let new = edges(head);
         let changed = changed(base, head, [&old, &new], has_real_nodes);
         let is_changed = |part: &Part| matches!(part, Part::Service(name) if changed.contains(name));
         let mut scope = Scope::default();

@@ -56,7 +56,8 @@ pub(super) fn vary(
         return Ok(());
     }
     for kind in &GUESSES {
-        let (guess, mut compared) = (kind.name, 0);
+        let guess = kind.name;
+        let mut compared = 0;
         for (factor, is_doubled) in [(2.0, true), (0.5, false)] {
             let [Some(base), Some(head)] = sides.map(|(side, folder)| varied(side, folder, kind, factor)) else {
                 continue;

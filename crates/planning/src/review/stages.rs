@@ -95,7 +95,8 @@ impl<'a> ReviewStages<'a> {
         for index in suspects {
             let others: Vec<usize> = self.modelled.iter().copied().filter(|other| *other != index).collect();
             let Some(alone) = self.intermediates.valid_without(&others) else { continue };
-            let (sides, scope) = ([self.sides[0], &alone], Scope::between(self.sides[0], &alone));
+            let sides = [self.sides[0], &alone];
+            let scope = Scope::between(self.sides[0], &alone);
             let is_near = |drill: &&Drill| drill.subject.iter().all(|subject| scope.includes(subject.name()));
             for drill in drills.iter().filter(is_near) {
                 let found = self.comparison.compare(sides, drill, FIRST_SEEDS.0)?.unwrap_or_default();
@@ -112,7 +113,8 @@ impl<'a> ReviewStages<'a> {
 
     /// Runs both versions without a fault, and returns the drills.
     fn plan(&mut self, review: &mut Review) -> Result<Vec<Drill>, Halt> {
-        let ([old, new], no_fault) = (self.scenarios, Drill::of_system(Kind::NoFault));
+        let [old, new] = self.scenarios;
+        let no_fault = Drill::of_system(Kind::NoFault);
         let idle = [
             self.comparison.run(self.sides[0], &no_fault, FIRST_SEEDS.0)?,
             self.comparison.run(self.sides[1], &no_fault, FIRST_SEEDS.0)?,
@@ -131,7 +133,8 @@ impl<'a> ReviewStages<'a> {
         review.doubts.extend(
             gone.map(|name| format!("The new version has no target for {name}, so those requests were not compared.")),
         );
-        let (scope, mut surges) = (Scope::between(self.sides[0], self.sides[1]), Vec::<Surge>::new());
+        let scope = Scope::between(self.sides[0], self.sides[1]);
+        let mut surges = Vec::<Surge>::new();
         for name in &scope.changed {
             let is_scaled =
                 self.scenarios.iter().any(|side| side.services.get(name).is_some_and(|own| side.is_scaled(own)));
@@ -258,10 +261,12 @@ fn mark_trade_offs(differences: &[Difference], review: &mut Review) {
 
 /// The resources that a version uses in `trial`. A CPU request counts only if the file sets a request or a limit.
 fn resources(version: &Candidate, scenario: &Scenario, trial: &Trial) -> Resources {
-    let (mut total, written) = (Resources::default(), Item::parse(version.template.source()).unwrap_or_default());
+    let mut total = Resources::default();
+    let written = Item::parse(version.template.source()).unwrap_or_default();
     for (name, service) in &scenario.services {
         let measured = trial.metric("service", name, "replicas.mean").filter(|_| scenario.is_scaled(service));
-        let (replicas, pod) = (measured.unwrap_or(service.replica_count().into()), &service.pod);
+        let replicas = measured.unwrap_or(service.replica_count().into());
+        let pod = &service.pod;
         total.replicas += replicas;
         let has_request = pod.cpu_limit.is_some() || written.at(&["services", name, "pod", "cpu"]).is_some();
         total.cores +=

@@ -165,7 +165,8 @@ impl<'a> Versions<'a> {
         new: &'a Side,
         assumptions: Option<&Assumptions>,
     ) -> Result<Versions<'a>, Diagnostics> {
-        let (mut base, mut head) = (old.version()?, new.version()?);
+        let mut base = old.version()?;
+        let mut head = new.version()?;
         let mut renames = renames::find(&base.scenario, &head.scenario, assumptions);
         // A name inside another text, such as the path of an operator's setting, is not replaced.
         let stays_valid = |side: &Side, version: &Version| {

@@ -11,7 +11,8 @@ const SLOT: f64 = 1e-4;
 
 /// The cost of the pods with the knob `values`, in cores or replicas. Autoscaled services count as in `trial`.
 pub(super) fn of_pods(question: &Question, knobs: &Knobs, values: &[u32], trial: &Trial) -> f64 {
-    let (scenario, has_requests) = (&question.loaded.scenario, has_requests(question));
+    let scenario = &question.loaded.scenario;
+    let has_requests = has_requests(question);
     let cost = |(index, (knob, value)): (usize, (&Knob, &u32))| {
         let request = || scenario.services[&knob.part].pod.effective_cpu().filter(|_| has_requests);
         let each = || request().map_or(1.0, |cores| cores.as_milli() as f64 / 1e3);

@@ -54,7 +54,8 @@ impl Optimiser<'_> {
         let mut bounds = generous.values.clone();
         for &index in &self.free {
             // `high` passes, and everything below `low` fails.
-            let (mut low, mut high) = (self.knobs.0[index].floor, generous.values[index]);
+            let mut low = self.knobs.0[index].floor;
+            let mut high = generous.values[index];
             let mut next = low;
             while low < high {
                 if self.passes(&self.decide(with(&generous.values, index, next))?) {
@@ -83,7 +84,8 @@ impl Optimiser<'_> {
             let points: Vec<Point> =
                 [&current.values].into_iter().chain(&candidates).map(|values| self.point(values)).collect();
             let outcomes = self.system.test_all(&points, 4 * INITIAL_REPLICATIONS)?;
-            let (score, cost) = (score_of(&outcomes[0]), (self.cost)(&current.values, &outcomes[0]));
+            let score = score_of(&outcomes[0]);
+            let cost = (self.cost)(&current.values, &outcomes[0]);
             let gains = candidates.into_iter().zip(&outcomes[1..]).map(|(values, outcome)| {
                 ((score_of(outcome) - score) / ((self.cost)(&values, outcome) - cost).max(0.01 * cost), values)
             });
@@ -95,7 +97,8 @@ impl Optimiser<'_> {
     }
 
     fn step_up(&self, values: &[u32], index: usize, generous: &[u32]) -> Option<(usize, u32)> {
-        let (value, ceiling) = (values[index], self.knobs.0[index].ceiling(generous[index]));
+        let value = values[index];
+        let ceiling = self.knobs.0[index].ceiling(generous[index]);
         (value < ceiling).then(|| (index, ceiling.min(value + (value / 25).max(1))))
     }
 

@@ -36,7 +36,8 @@ impl FaultSearch<'_> {
 
     /// Confirms that `case` violates a goal, with a first result that `is_alike` accepts.
     pub(super) fn confirm(&mut self, case: &Case, goal: usize, is_alike: &dyn Fn(&Measured) -> bool) -> Option<Proof> {
-        let (edits, control) = (self.subject.edits(case), self.subject.control(case));
+        let edits = self.subject.edits(case);
+        let control = self.subject.control(case);
         let [first] =
             self.measure(case, goal, [(&edits, 0)]).filter(|[first]| first.is_clearly_missed() && is_alike(first))?;
         let mut other = 1;
@@ -51,7 +52,8 @@ impl FaultSearch<'_> {
             return None;
         }
         // A short incident leaves the interval of a single run wide, so the check may need several replications.
-        let (mut values, mut fails) = (vec![first.value], first.fails);
+        let mut values = vec![first.value];
+        let mut fails = first.fails;
         while !fails && values.len() < REPLICATIONS_MAX as usize {
             let [next] = self.measure(case, goal, [(&edits, values.len() as u32)])?;
             values.push(next.value);

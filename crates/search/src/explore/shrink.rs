@@ -29,10 +29,12 @@ fn is_as_healthy(smaller: &CompletedRun, original: &CompletedRun) -> bool {
         (of_kind().count(), of_kind().map(|incident| incident.size as f64).sum::<f64>())
     };
     let is_no_worse = |kind: &Harm| {
-        let ((count, size), (count_before, size_before)) = (harm(smaller, *kind), harm(original, *kind));
+        let (count, size) = harm(smaller, *kind);
+        let (count_before, size_before) = harm(original, *kind);
         count <= count_before && size <= ALIKE * size_before
     };
-    let (now, before) = (&smaller.summary, &original.summary);
+    let now = &smaller.summary;
+    let before = &original.summary;
     Harm::ALL.iter().all(is_no_worse)
         && now.unready <= before.unready
         && now.bad_share <= ALIKE * before.bad_share + BAD_SHARE_NOISE

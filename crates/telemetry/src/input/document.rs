@@ -83,7 +83,8 @@ impl Records<'_> {
         if stream.peek() != Some(b'[') {
             return self.document(stream);
         }
-        let (mut is_any_known, mut is_empty) = (false, true);
+        let mut is_any_known = false;
+        let mut is_empty = true;
         stream.array(&mut |stream| {
             stream.peek();
             let line = stream.position().0;

@@ -109,7 +109,8 @@ impl File<'_> {
             }
             if starts_json(start) { self.json(line) } else { self.text(line) }
         }
-        let (name, is_truncated) = (self.name, self.stream.is_truncated());
+        let name = self.name;
+        let is_truncated = self.stream.is_truncated();
         if is_truncated && self.records.report.broken == 0 {
             self.records.broken(self.stream.position().0);
         }

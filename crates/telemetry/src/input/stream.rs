@@ -46,7 +46,8 @@ pub(crate) struct Stream<'a> {
 
 impl<'a> Stream<'a> {
     pub(super) fn new(input: &'a mut dyn Read) -> Self {
-        let (buffer, tokens) = (Vec::new(), Vec::new());
+        let buffer = Vec::new();
+        let tokens = Vec::new();
         Stream {
             input,
             buffer,
@@ -129,7 +130,8 @@ impl<'a> Stream<'a> {
     pub(super) fn peek_line(&mut self) -> Option<&[u8]> {
         let length = loop {
             let rest = &self.buffer[self.at..];
-            let (length, available) = (line_length(rest), rest.len());
+            let length = line_length(rest);
+            let available = rest.len();
             if length < available || length > MAX_LINE || !self.fill() {
                 break length;
             }

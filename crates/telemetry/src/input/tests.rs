@@ -38,7 +38,8 @@ fn request(spans: u64) -> Value {
 
 #[test]
 fn json_layout_and_compression_do_not_change_the_records() {
-    let (line, pretty) = (request(2).to_string(), format!("{:#}", request(2)));
+    let line = request(2).to_string();
+    let pretty = format!("{:#}", request(2));
     for text in [
         format!("{line}\n{line}\n"),
         format!("\u{feff}{line}\r\n\r\n\u{feff}{line}"),
@@ -195,7 +196,8 @@ fn a_long_line_of_a_log_is_skipped() {
 
 #[test]
 fn an_outlying_date_is_reported_with_its_line_number() {
-    let (mut telemetry, stray) = (Telemetry::default(), LINE.replace("2025", "1970"));
+    let mut telemetry = Telemetry::default();
+    let stray = LINE.replace("2025", "1970");
     let text = format!("# comment\n\n{LINE}\n\n\n{stray}\n{LINE}\n");
     telemetry.read("f", &mut text.as_bytes(), &ReadOptions::default()).expect("a log");
     assert!(telemetry.logs.notes(&|_| None).concat().contains("far from the rest: f:6;"));

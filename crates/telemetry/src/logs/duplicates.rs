@@ -76,7 +76,8 @@ pub(super) fn copies(entries: &[Entry], streams: usize) -> Marks {
         }
     });
     overlaps.retain(|pair, overlap| {
-        let ([a, b], lengths) = (overlap.positions, pair.map(|stream| lengths[stream as usize]));
+        let [a, b] = overlap.positions;
+        let lengths = pair.map(|stream| lengths[stream as usize]);
         let unshared_ends = a.0.min(b.0) + (lengths[0] - 1 - a.1).min(lengths[1] - 1 - b.1);
         let run = (a.1 - a.0).max(b.1 - b.0) + 1 + unshared_ends;
         // Rotated files can have equal lines in the second of the rotation.
@@ -84,7 +85,8 @@ pub(super) fn copies(entries: &[Entry], streams: usize) -> Marks {
         is_long && f64::from(overlap.lines) >= 0.95 * f64::from(run)
     });
     each_pair(&mut |early, late| {
-        let (first, second) = (&entries[early], &entries[late]);
+        let first = &entries[early];
+        let second = &entries[late];
         if first.has_id || overlaps.contains_key(&[first.stream, second.stream]) {
             marks[late].get_or_insert((Reason::Copy, first.stream));
         }
@@ -167,7 +169,8 @@ impl Hops<'_> {
 
     /// Whether two lines with one ID are the same request. A mesh passes the ID on to all calls that a request causes.
     fn is_same_request(&self, a: usize, b: usize) -> bool {
-        let (first, second) = (&self.entries[a], &self.entries[b]);
+        let first = &self.entries[a];
+        let second = &self.entries[b];
         let is_sidecar = matches!(self.format(a), Format::IstioInbound | Format::IstioOutbound);
         let is_same_observer = first.stream == second.stream || (is_sidecar && self.format(a) == self.format(b));
         let is_same_target = if self.route(a) == self.route(b) {
@@ -192,7 +195,8 @@ impl Hops<'_> {
                 match kept.iter().take(8 * NEIGHBOURS).find(|better| self.is_same_request(**better, at)) {
                     Some(better) => {
                         marks[at] = Some((Reason::SameId, self.entries[*better].stream));
-                        let (a, b) = (self.format(at), self.format(*better));
+                        let a = self.format(at);
+                        let b = self.format(*better);
                         linked.insert([a.min(b), a.max(b)]);
                     }
                     None => kept.push(at),
@@ -235,7 +239,8 @@ impl Hops<'_> {
             let times = side.iter().map(|(_, at)| self.arrival(*at));
             times.fold((f64::MAX, f64::MIN), |(start, end), time| (start.min(time), end.max(time)))
         };
-        let (a, b) = (span(&outer), span(&inner));
+        let a = span(&outer);
+        let b = span(&inner);
         let common = a.0.max(b.0)..=a.1.min(b.1);
         let count = |side: &[(u64, usize)]| side.iter().filter(|(_, at)| common.contains(&self.arrival(*at))).count();
         let fewer = count(&outer).min(count(&inner));

@@ -35,7 +35,8 @@ impl Period {
         let usual_gap = gaps.get(gaps.len().saturating_sub(1) / 2).filter(|_| gaps.len() > 1);
         let long = MIN_GAP.max(usual_gap.map_or(3_600.0, |gap| 20.0 * gap));
         let times = without_outliers(&times, long);
-        let (first, last) = (*times.first()?, *times.last()?);
+        let first = *times.first()?;
+        let last = *times.last()?;
         let is_coarse_at = |time: f64| entries.iter().any(|entry| entry.time == time && is_coarse(entry));
         let written = written(times, is_coarse_at(first), is_coarse_at(last));
         let lead = quantile(&ascending(entries.iter().map(|entry| f64::from(entry.lead) / 1e6).collect()), 0.5);
@@ -58,7 +59,8 @@ impl Period {
         let mut time = entry.time + 2e-6;
         if is_coarse {
             // The line was written at any time in its second.
-            let (start, end) = (entry.time.max(self.written.start), (entry.time + 1.0).min(self.written.end));
+            let start = entry.time.max(self.written.start);
+            let end = (entry.time + 1.0).min(self.written.end);
             time = start + (end - start) * (mix(entry.content, 1) >> 11) as f64 / (1_u64 << 53) as f64;
         }
         // Slow requests that arrived before the period stand in for those that were still running at its end.
@@ -95,7 +97,8 @@ fn without_outliers(mut times: &[f64], long: f64) -> &[f64] {
 
 /// The period in which lines with these times were written, such that their number gives the right rate.
 fn written(times: &[f64], starts_coarse: bool, ends_coarse: bool) -> Range<f64> {
-    let (first, last) = (times[0], times[times.len() - 1]);
+    let first = times[0];
+    let last = times[times.len() - 1];
     if first == last {
         return first..first + 1.0;
     }

@@ -93,7 +93,8 @@ impl Logs {
         let mut failures: BTreeMap<u16, f64> = BTreeMap::new();
         let mut streams = BTreeSet::new();
         for (at, arrival) in members {
-            let (entry, weight) = (&self.store.entries[*at], f64::from(self.analysis().weights[*at]));
+            let entry = &self.store.entries[*at];
+            let weight = f64::from(self.analysis().weights[*at]);
             stats.arrivals[(((arrival - covered.start) / length) as usize).min(intervals - 1)].count += weight;
             stats.total += weight;
             streams.insert(entry.stream);

@@ -17,7 +17,8 @@ pub(super) fn parse(line: &str) -> Option<Parsed<'_>> {
         let is_connect = line.contains(": Connect from ") && line.contains("haproxy");
         return if is_connect { Some(Parsed::Connection(Format::HaProxy)) } else { load_balancer(tokens) };
     };
-    let (before, after) = (&tokens[..at], &tokens[at + 1..]);
+    let before = &tokens[..at];
+    let after = &tokens[at + 1..];
     if let Some(parsed) = haproxy(time, after) {
         return Some(parsed);
     }

@@ -78,7 +78,8 @@ impl Table {
         // A smaller number may be a spreadsheet's count of days.
         let Some(seconds) = crate::time::parse(&time).filter(|seconds| *seconds >= 1e8) else { return false };
         self.has_local_times |= time.contains(':') && !time.get(11..).unwrap_or_default().contains(['Z', '+', '-']);
-        let (mut has_number, mut is_empty) = (false, true);
+        let mut has_number = false;
+        let mut is_empty = true;
         for (index, (heading, cell)) in headings.iter().zip(cells).enumerate() {
             let column = self.columns.entry((heading.clone(), index)).or_default();
             match value(cell, self.separator) {
@@ -175,7 +176,9 @@ fn with_unit(mut class: Class, unit: Unit) -> Option<Class> {
 
 /// Splits a row. A quote inside a quoted field is doubled.
 fn fields(row: &str, separator: char) -> Vec<String> {
-    let (mut fields, mut field, mut is_quoted) = (Vec::new(), String::new(), false);
+    let mut fields = Vec::new();
+    let mut field = String::new();
+    let mut is_quoted = false;
     let mut characters = row.chars().peekable();
     while let Some(c) = characters.next() {
         match c {

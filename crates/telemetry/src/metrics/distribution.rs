@@ -33,7 +33,8 @@ struct Point {
 impl Point {
     /// The value moved towards the upper bound if `factor` is above 1, and towards the lower one if it is below.
     fn tilted(&self, factor: f64) -> f64 {
-        let (offset, width) = (self.value - self.lower, self.upper - self.lower);
+        let offset = self.value - self.lower;
+        let width = self.upper - self.lower;
         match () {
             // Nothing is known about an open bucket, so it takes most of the correction.
             () if width.is_infinite() => self.lower + offset * factor * factor,
@@ -153,7 +154,8 @@ pub(super) fn from_mean(mean: f64) -> Latency {
 /// that the ranges rule out is ignored.
 fn finish(mut points: Vec<Point>, mean: Option<f64>) -> Latency {
     let mean_at = |factor: f64| points.iter().map(|point| point.weight * point.tilted(factor)).sum::<f64>();
-    let (mut low, mut high) = (1e-4, 1e4);
+    let mut low = 1e-4;
+    let mut high = 1e4;
     let mean = mean.filter(|mean| (0.95 * mean_at(low)..=1.05 * mean_at(high)).contains(mean));
     if let Some(mean) = mean {
         for _ in 0..32 {

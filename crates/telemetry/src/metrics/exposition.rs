@@ -43,7 +43,8 @@ pub(super) fn sample(line: &str) -> Option<Sample> {
 /// Parses a name with optional labels, and returns the text after them. The name may be quoted inside the braces.
 pub(super) fn selector(text: &str) -> Option<(String, Labels, &str)> {
     let (name, rest) = identifier(text);
-    let (mut name, mut labels) = (name.to_owned(), Labels::default());
+    let mut name = name.to_owned();
+    let mut labels = Labels::default();
     let Some(mut rest) = rest.trim_start().strip_prefix('{') else {
         return (rest.is_empty() || rest.starts_with([' ', '\t'])).then_some((name, labels, rest));
     };

@@ -56,7 +56,8 @@ impl Reader<'_> {
         let mut merged: BTreeMap<(u64, u64), f64> = BTreeMap::new();
         for (member, count) in members.iter().zip(counts) {
             let is_native = member.parts.series.keys().any(|part| matches!(part, Part::Native(..)));
-            let (mut lower, mut below) = (0, 0.0);
+            let mut lower = 0;
+            let mut below = 0.0;
             for &part in member.parts.series.keys() {
                 let amount = || self.amount(member, part).unwrap_or(0.0);
                 match part {

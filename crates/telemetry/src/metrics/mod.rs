@@ -144,7 +144,8 @@ impl Metrics {
 
     /// Reads a line of an exposition format or a CSV export, and returns whether it has a sample.
     pub(crate) fn line(&mut self, text: &str) -> bool {
-        let (file, text) = (&mut self.file, text.trim_start_matches('\u{feff}'));
+        let file = &mut self.file;
+        let text = text.trim_start_matches('\u{feff}');
         if let Some(table) = &mut file.table {
             return table.row(text);
         }

@@ -113,7 +113,8 @@ fn assumptions(choice: &Choice<'_>, notes: &mut BTreeSet<String>) {
 
 /// Notes series that do not behave as their name says.
 fn note_suspicious_series(group: &Group<'_>, notes: &mut BTreeSet<String>) {
-    let (kind, title) = (group.family.kind, group.family.title());
+    let kind = group.family.kind;
+    let title = group.family.title();
     let mut counts = group.members.iter().filter_map(|member| member.parts.count());
     let only_rises = |series: &Series| {
         series.points.len() >= 8 && series.points.is_sorted_by(|a, b| a.1 < b.1) && kind.origin == Origin::Expression
@@ -142,7 +143,8 @@ fn throttling(metrics: &Metrics, resolve: Resolver<'_>) -> Vec<String> {
         let all = periods.get(service).and_then(Group::rate).filter(|rate| *rate > 0.0);
         let share = group.rate()? / all.unwrap_or(group.members.len() as f64 / CFS_PERIOD);
         (share >= THROTTLED_SHARE).then(|| {
-            let (name, percent) = (name_of(Some(service)), 100.0 * share.min(1.0));
+            let name = name_of(Some(service));
+            let percent = 100.0 * share.min(1.0);
             format!("the CPU limit of {name} throttled it in {percent:.0}% of CFS periods, which adds to its latency")
         })
     };

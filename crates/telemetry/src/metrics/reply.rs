@@ -15,7 +15,8 @@ impl Metrics {
     /// Reads one element of `data.result`, and returns whether it is a series.
     pub(crate) fn series(&mut self, element: &Value) -> bool {
         let Some(metric) = element["metric"].as_object() else { return false };
-        let (floats, histograms) = (pairs(element, "values", "value"), pairs(element, "histograms", "histogram"));
+        let floats = pairs(element, "values", "value");
+        let histograms = pairs(element, "histograms", "histogram");
         let points: Vec<_> = floats.iter().filter_map(|pair| Some((number(&pair[0])?, number(&pair[1])?))).collect();
         if points.is_empty() && histograms.is_empty() && element["values"].as_array().is_none_or(|all| !all.is_empty())
         {

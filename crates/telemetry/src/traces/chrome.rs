@@ -51,7 +51,8 @@ fn status(outcome: &str) -> Status {
 impl Request {
     /// Adds the spans of a call, and returns their number.
     fn call(&mut self, event: Node<'_>, traces: &mut Traces) -> Option<u64> {
-        let (args, target) = (event.get("args"), event.get("name").text());
+        let args = event.get("args");
+        let target = event.get("name").text();
         let (service, endpoint) = target.split_once('/').unwrap_or((&target, ""));
         let whole = whole_call(event).filter(|_| args.get("attempts").is_array())?;
         if self.trace != whole.trace || self.servers.len() > MAX_TRACE_SPANS {
@@ -97,7 +98,8 @@ impl Request {
 
 /// A span over all attempts of a call, without its process and operation.
 fn whole_call(event: Node<'_>) -> Option<Span> {
-    let (args, start) = (event.get("args"), nanos(event.get("ts"))?);
+    let args = event.get("args");
+    let start = nanos(event.get("ts"))?;
     Some(Span {
         trace: ids::trace_hash(ids::decode(args.get("trace_id"))),
         id: ids::span_id(args.get("span_id")).max(1),

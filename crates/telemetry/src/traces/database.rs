@@ -100,7 +100,8 @@ fn action(verb: &str, words: &[&str]) -> DatabaseAction {
 fn words(text: &str) -> Vec<&str> {
     let is_json = text.starts_with(['{', '[']);
     let is_letter = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_' || !byte.is_ascii();
-    let (mut words, mut rest) = (Vec::new(), text);
+    let mut words = Vec::new();
+    let mut rest = text;
     while !rest.is_empty() {
         let until = |end: &str, from: usize| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
         let word_end = |from: usize| from + rest.as_bytes()[from..].iter().take_while(|byte| is_letter(byte)).count();

@@ -46,7 +46,8 @@ impl Trace {
     pub(crate) fn read_spans(&mut self, stream: &mut Stream<'_>, traces: &mut Traces) -> Result<(), Fault> {
         stream.array(&mut |stream| {
             let node = stream.value()?;
-            let (inline, id) = (node.get("process"), node.get("processID"));
+            let inline = node.get("process");
+            let id = node.get("processID");
             if inline.is_object() {
                 let process = process(inline, traces);
                 traces.add(&span(node), process, Some(""));
@@ -83,7 +84,9 @@ fn process(node: Node<'_>, traces: &mut Traces) -> u32 {
 }
 
 fn span(node: Node<'_>) -> RawSpan<'_> {
-    let (mut raw, mut duration, mut references) = (RawSpan::default(), None, Node::default());
+    let mut raw = RawSpan::default();
+    let mut duration = None;
+    let mut references = Node::default();
     for (key, value) in node.entries() {
         match key.scalar() {
             b"traceID" => raw.trace = ids::decode(value),
@@ -108,7 +111,9 @@ fn span(node: Node<'_>) -> RawSpan<'_> {
 /// The parent is the first `CHILD_OF` in the same trace, or else the first `FOLLOWS_FROM`. Jaeger also stores
 /// OpenTelemetry's links as `FOLLOWS_FROM`.
 fn add_references(raw: &mut RawSpan<'_>, references: Node<'_>) {
-    let (own_trace, mut parent, mut predecessor) = (ids::trace_hash(raw.trace), None, None);
+    let own_trace = ids::trace_hash(raw.trace);
+    let mut parent = None;
+    let mut predecessor = None;
     for reference in references.elements() {
         let trace = Some(reference.get("traceID")).filter(|id| id.exists()).map_or(raw.trace, ids::decode);
         let Some(link) = ids::link(trace, reference.get("spanID")) else { continue };

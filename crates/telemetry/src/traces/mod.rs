@@ -130,7 +130,8 @@ impl Traces {
             let plural = if count == 1 { "" } else { "s" };
             notes.extend((count > 0).then(|| text.replacen("{}", &format!("{} {noun}{plural}", grouped(count)), 1)));
         };
-        let (view, unfinished) = (self.view(), &self.unfinished);
+        let view = self.view();
+        let unfinished = &self.unfinished;
         note(view.duplicates, "duplicate span", "removed {}");
         let text = format!("skipped {{}} without a valid start and end, such as {:?}", unfinished.example);
         note(unfinished.count, "span", &text);
@@ -146,7 +147,8 @@ impl Traces {
         let text = "the trace does not record when a retried attempt ended, so a duration of 0 was assumed for {}";
         note(self.retried_attempts, "attempt", text);
         if view.kept_share < 1.0 {
-            let (limit, percent) = (grouped(self.store.limit as u64), view.kept_share * 100.0);
+            let limit = grouped(self.store.limit as u64);
+            let percent = view.kept_share * 100.0;
             notes.push(format!(
                 "there are more than {limit} spans, so a sample of {percent:.1}% of the traces was used"
             ));

@@ -9,7 +9,8 @@ use crate::input::{Fault, Node, Stream};
 /// Reads the array of `resourceSpans`.
 pub(crate) fn read(stream: &mut Stream<'_>, traces: &mut Traces, tally: &mut Tally) -> Result<(), Fault> {
     stream.array(&mut |stream| {
-        let (mut process, spans_before) = (None, tally.spans);
+        let mut process = None;
+        let spans_before = tally.spans;
         let result = stream.object(&mut |stream, key| match key {
             "resource" => {
                 process = Some(traces.add_process(&Attributes::new(stream.value()?.get("attributes"))));

@@ -123,7 +123,8 @@ impl Evidence {
             upper_bound(self.ids.values().map(|id| fraction((id >> 64) as u64, *id as u64)).collect())
         };
         // Python, Go and Ruby; early versions of Go.
-        let (low, high) = (bound(|_, low| low as f64 / HALF / 2.0), bound(|high, _| high as f64 / HALF / 2.0));
+        let low = bound(|_, low| low as f64 / HALF / 2.0);
+        let high = bound(|high, _| high as f64 / HALF / 2.0);
         match (low, high) {
             // The generator draws fewer than 64 bits for each half.
             (Some(_), Some(_)) => None,
@@ -142,7 +143,8 @@ impl Evidence {
 /// The bound below which fractions are uniform, if it is clearly less than 1.
 fn upper_bound(mut fractions: Vec<f64>) -> Option<f64> {
     fractions.order_by(f64::total_cmp);
-    let (count, largest) = (fractions.len() as f64, *fractions.last()?);
+    let count = fractions.len() as f64;
+    let largest = *fractions.last()?;
     if fractions.len() < MIN_IDS || largest < MIN_RATIO || libm::pow(largest, count) > 1e-9 {
         return None;
     }

@@ -25,8 +25,8 @@ fn read(document: &Value) -> Traces {
 /// Each span as "service kind name start..end < the service and kind of its parent".
 fn outline(traces: &Traces) -> Vec<String> {
     let owner = |span: &Span| {
-        let (process, operation) =
-            (&traces.processes()[span.process as usize], &traces.operations()[span.operation as usize]);
+        let process = &traces.processes()[span.process as usize];
+        let operation = &traces.operations()[span.operation as usize];
         format!("{} {:?} {}", process.service, operation.kind, operation.name)
     };
     let line = |span: &Span| {

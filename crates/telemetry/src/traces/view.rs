@@ -49,7 +49,8 @@ fn plausible_period(spans: &[Span]) -> (u64, u64) {
     let Some(&median) = starts.get(starts.len() / 2) else { return (0, u64::MAX) };
     starts.retain(|start| start.abs_diff(median) <= YEAR);
     let tail = starts.len() / 100;
-    let (first, last) = (starts[tail], starts[starts.len() - 1 - tail]);
+    let first = starts[tail];
+    let last = starts[starts.len() - 1 - tail];
     let margin = (10 * (last - first)).clamp(HOUR, YEAR);
     (first.saturating_sub(margin), last.saturating_add(margin))
 }

@@ -14,7 +14,8 @@ pub(crate) fn is_span(node: Node<'_>) -> bool {
 }
 
 pub(crate) fn read_span(node: Node<'_>, traces: &mut Traces) {
-    let (local, remote) = (node.get("localEndpoint"), node.get("remoteEndpoint"));
+    let local = node.get("localEndpoint");
+    let remote = node.get("remoteEndpoint");
     // Exporters copy the attributes of the resource into the tags.
     let mut attributes = Attributes::new(node.get("tags"));
     attributes.insert(b"service.name", local.get("serviceName"));

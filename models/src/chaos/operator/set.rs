@@ -245,7 +245,8 @@ struct PolicyVersion {
 
 impl VersionedPolicy {
     fn new(first: Box<dyn Policy>) -> VersionedPolicy {
-        let (others, passed) = (BTreeMap::new(), BTreeMap::new());
+        let others = BTreeMap::new();
+        let passed = BTreeMap::new();
         VersionedPolicy { first, replacements: others, share: 1.0, passed, counted: [0; 2] }
     }
 
@@ -276,7 +277,8 @@ impl VersionedPolicy {
     /// Removes the versions that no longer admit calls and have none open.
     fn remove_unused(&mut self) {
         let [newest, before] = self.latest();
-        let (share, counted) = (self.share, &mut self.counted);
+        let share = self.share;
+        let counted = &mut self.counted;
         self.replacements.retain(|number, other| {
             let stays = *number == newest || (*number == before && share < 1.0) || other.open > 0;
             if let Some(report) = other.policy.report().filter(|_| !stays) {

@@ -62,8 +62,10 @@ impl BusinessHours {
         let offset = self.day as u64 * DAY + u64::from(self.hour) * HOUR;
         let mut clock = time.as_nanos().saturating_add(offset);
         loop {
-            let (day, of_day) = (clock / DAY, clock % DAY);
-            let (opens, closes) = (u64::from(self.opens) * HOUR, u64::from(self.closes) * HOUR);
+            let day = clock / DAY;
+            let of_day = clock % DAY;
+            let opens = u64::from(self.opens) * HOUR;
+            let closes = u64::from(self.closes) * HOUR;
             if day % 7 < 5 && of_day < closes {
                 let from = clock.max(day * DAY + opens);
                 return (Time::from_nanos(from - offset), SimDuration::from_nanos(day * DAY + closes - from));
@@ -126,7 +128,9 @@ mod tests {
         let mut hours =
             BusinessHours { mean: SimDuration::from_secs(3_600), day: Day::Friday, hour: 14, opens: 9, closes: 15 };
         let mut rng = Seed::new(1).stream("times");
-        let (mut last, mut count, weeks) = (None, 0, 52);
+        let mut last = None;
+        let mut count = 0;
+        let weeks = 52;
         loop {
             let next = hours.next(last, &mut rng).expect("it goes on for ever");
             if next.as_nanos() > weeks * 7 * DAY {

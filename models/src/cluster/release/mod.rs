@@ -227,7 +227,8 @@ impl World {
         let deployment = release.deployment;
         let superseded = self.cluster.deployments[deployment].active.take();
         let mut older = superseded.map_or_else(Vec::new, |active| self.supersede(cx, active));
-        let (release, record) = (&mut self.cluster.releases[id], &mut self.cluster.deployments[deployment]);
+        let release = &mut self.cluster.releases[id];
+        let record = &mut self.cluster.deployments[deployment];
         if let Some(other) = release.other.as_mut().filter(|_| release.replica_set == record.stable) {
             std::mem::swap(other, &mut release.replica_set);
         }
@@ -240,7 +241,9 @@ impl World {
         }
         record.last = Some(id);
         record.wanted_max = record.wanted;
-        let (service, stable, replicas) = (record.service, record.stable, record.wanted);
+        let service = record.service;
+        let stable = record.stable;
+        let replicas = record.wanted;
         older.retain(|set| ![stable, replica_set].contains(set));
         let held_back = self.cluster.stateful_set(stable).map(|stateful| stateful.held_back());
         let rollout = &mut self.cluster.releases[id].rollout;
@@ -288,7 +291,8 @@ impl World {
             return;
         }
         set.desired = 0;
-        let (pods, version) = (set.pods.clone(), usize::from(set.version));
+        let pods = set.pods.clone();
+        let version = usize::from(set.version);
         let deployment = set.deployment.expect("what is released has versions");
         self.cluster.deployments[deployment].requested_sizes[version] = 0;
         pods.into_iter().for_each(|pod| _ = self.delete_pod(cx, pod, None));
@@ -338,7 +342,8 @@ impl World {
         let changed = record.wanted != replicas;
         record.wanted = replicas;
         record.wanted_max = record.wanted_max.max(replicas);
-        let (service, stable) = (record.service, record.stable);
+        let service = record.service;
+        let stable = record.stable;
         if record.active.is_some() {
             self.touch(stable);
             // The rollout of a Deployment reports this when it resizes a set.
@@ -492,7 +497,8 @@ impl World {
         }
         record.active = None;
         record.settled_at = now + SETTLING_TIME;
-        let (service, stable) = (record.service, record.stable);
+        let service = record.service;
+        let stable = record.stable;
         let subset = self.cluster.replica_sets[stable].subset;
         let versions = self.servers.versions_of(service);
         (versions.stable, versions.traffic) = (subset, Traffic::default());

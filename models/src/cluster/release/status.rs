@@ -44,7 +44,8 @@ pub struct VersionStatus {
 impl ReleaseStatus {
     /// The new version's percentage of the traffic. Without a router, this is its percentage of the ready pods.
     pub(super) fn effective_share(&self) -> u32 {
-        let (old, new) = (self.stable.ready, self.canary.ready);
+        let old = self.stable.ready;
+        let new = self.canary.ready;
         self.share.unwrap_or_else(|| (100 * new).checked_div(old + new).unwrap_or(0))
     }
 }

@@ -48,7 +48,9 @@ impl World {
     fn observe_at(&mut self, now: Time, id: CallId, replica: ReplicaId, outcome: Outcome, latency: SimDuration) {
         let is_retry = self.requests[id].attempts > 1;
         let replica = &self.servers[replica];
-        let (service, version, pod) = (replica.service, replica.version, replica.pod);
+        let service = replica.service;
+        let version = replica.version;
+        let pod = replica.pod;
         let versions = self.servers[service].versions.as_mut().expect("only what has a router is observed");
         versions.observe(version, is_retry, outcome, latency);
         let late = versions.slow.is_some_and(|slow| latency > slow);
@@ -105,7 +107,8 @@ impl World {
     /// Records whether a release is the reason that a call found no backend.
     pub(crate) fn unserved(&mut self, now: Time, id: CallId) {
         let call = &self.requests[id];
-        let (service, subset) = (self.requests.target(call.site).1, (call.upstream % 2) as u8);
+        let service = self.requests.target(call.site).1;
+        let subset = (call.upstream % 2) as u8;
         if !self.servers.versions_of(service).watched {
             return;
         }

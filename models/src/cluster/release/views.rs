@@ -53,7 +53,8 @@ impl Cluster {
         active: &ActiveRelease,
         is_routed: &dyn Fn(PodId) -> bool,
     ) -> Sets {
-        let (deployment, new) = (&self.deployments[id], self.releases[active.release].replica_set);
+        let deployment = &self.deployments[id];
+        let new = self.releases[active.release].replica_set;
         let mut next_available = None;
         let mut set = |set: ReplicaSetId| {
             let (view, next) = self.set_view(now, deployment, active.release, set, is_routed);
@@ -78,7 +79,8 @@ impl Cluster {
         is_routed: &dyn Fn(PodId) -> bool,
     ) -> (SetView, Option<Time>) {
         let rollout = &self.releases[release].rollout;
-        let (min_ready, routes) = (rollout.min_ready(), rollout.routes());
+        let min_ready = rollout.min_ready();
+        let routes = rollout.routes();
         let replica_set = &self.replica_sets[id];
         let mut view = SetView {
             spec: deployment.requested_sizes[usize::from(replica_set.version)],
@@ -108,7 +110,9 @@ impl Cluster {
             let versions = servers[deployment.service].versions.as_ref();
             let versions = versions.expect("a service with releases has versions");
             for (&replica_set, meter) in deployment.sets.iter().zip(&versions.meters) {
-                let (requests, errors, wrong) = (meter.requests, meter.errors, meter.wrong);
+                let requests = meter.requests;
+                let errors = meter.errors;
+                let wrong = meter.wrong;
                 let ready = self.replica_sets[replica_set].ready;
                 cx.emit(Fact::Versioned { replica_set, ready, requests, errors, wrong });
             }

@@ -115,7 +115,8 @@ impl Cluster {
     }
 
     fn claim_mut(&mut self, pod: PodId) -> Option<&mut Claim> {
-        let (head, ordinal) = (self.head_of(self.pods[pod].replica_set), self.pods[pod].serial);
+        let head = self.head_of(self.pods[pod].replica_set);
+        let ordinal = self.pods[pod].serial;
         let running = self.stateful.sets.get_mut(&head).filter(|running| running.settings.volume.is_some())?;
         Some(running.claims.entry(ordinal).or_default())
     }

@@ -270,7 +270,8 @@ impl Settings for Cache {
     forward_check!();
 
     fn levers(&self) -> Vec<CandidateChange> {
-        let (mut candidates, more) = (Vec::new(), self.capacity().0.saturating_mul(10));
+        let mut candidates = Vec::new();
+        let more = self.capacity().0.saturating_mul(10);
         match self.bytes {
             Some(_) => candidates.push(CandidateChange::new(
                 "bytes",
@@ -411,7 +412,8 @@ impl Caches {
     }
 
     fn store(&mut self, env: &Env<'_, '_>, replica: ReplicaId) -> &mut Store {
-        let (owner, now) = (self.owner(env, replica), env.now);
+        let owner = self.owner(env, replica);
+        let now = env.now;
         if !self.stores.contains_key(&owner) {
             let mut store = Store::new(&self.settings);
             if self.to_preload.get_mut(&owner).is_some_and(std::mem::take) {
@@ -477,7 +479,8 @@ impl Caches {
         if !env.is_reachable(user.replica) {
             return self.release(env, user);
         }
-        let (size, expires_at) = (self.size(user.key), self.expires_at(env.now));
+        let size = self.size(user.key);
+        let expires_at = self.expires_at(env.now);
         let store = self.store(env, user.replica);
         let woken = store.fetched(env.now, user.key, user.task.word(), size, expires_at);
         if user.is_wrong {

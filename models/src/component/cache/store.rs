@@ -99,7 +99,8 @@ impl Store {
     /// Looks up a key for a request.
     pub fn ask(&mut self, now: Time, key: u64, request: u64) -> Found {
         let Some(id) = self.entry(key) else { return self.miss(key, request) };
-        let (expires_at, state) = (self.entries.expires_at(id), self.entries.state(id));
+        let expires_at = self.entries.expires_at(id);
+        let state = self.entries.state(id);
         let is_answer = state == EntryState::Answer;
         if now < expires_at {
             self.policy.found(&mut self.entries, id);

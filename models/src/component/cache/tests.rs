@@ -97,7 +97,8 @@ proptest! {
 /// recordings are not always available, so this snapshot detects a change in any policy without them.
 #[test]
 fn miss_counts_of_each_policy_match_the_snapshot() {
-    let (sampler, mut rng) = (Keys::Zipf { keys: 5_000, exponent: 0.9 }.sampler(), Seed::new(1).stream("keys"));
+    let sampler = Keys::Zipf { keys: 5_000, exponent: 0.9 }.sampler();
+    let mut rng = Seed::new(1).stream("keys");
     // Every fourth request is part of a pass over all keys.
     let keys: Vec<u64> =
         (0..40_000).map(|at| if at % 4 == 0 { at / 4 % 5_000 + 1 } else { sampler.draw(&mut rng, &mut 0) }).collect();

@@ -169,7 +169,8 @@ impl Backups {
     /// Creates the state from validated settings. It starts with the last backup taken before the run.
     pub fn new(settings: Backup, rng: RequestRng) -> Backups {
         let earlier = settings.every.saturating_sub(settings.first());
-        let (saved, logged) = (Vec::new(), Moment::default());
+        let saved = Vec::new();
+        let logged = Moment::default();
         let mut backups = Backups { settings, rng, saved, begun: None, writes: 0, logged, is_fixed: false };
         backups.add(Moment::default(), earlier, Time::ZERO);
         backups
@@ -318,7 +319,8 @@ mod tests {
     #[test]
     fn the_unarchived_log_survives_a_dropped_table_but_not_disk_loss() {
         let mut backups = day(Backup { log_every: Some(HOUR * 3), ..Backup::default() });
-        let (mistake, fire) = (backups.loss(at(20), true), backups.loss(at(20), false));
+        let mistake = backups.loss(at(20), true);
+        let fire = backups.loss(at(20), false);
         assert_eq!(restored(&mut backups, &mistake), Some((20, SimDuration::ZERO)));
         assert_eq!(restored(&mut backups, &fire), Some((18, HOUR * 2)));
     }

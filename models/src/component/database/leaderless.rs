@@ -195,7 +195,8 @@ impl LeaderlessState {
     /// Sends its missed writes to a replica that is reachable again; they arrive after `delay`. Returns the replication
     /// lag of each of those writes, and the number of acknowledged writes found to be lost.
     pub fn rejoin(&mut self, now: Time, replica: usize, delay: SimDuration) -> (Vec<SimDuration>, u64) {
-        let (mut took, mut lost) = (Vec::new(), 0);
+        let mut took = Vec::new();
+        let mut lost = 0;
         self.gone.remove(&replica);
         for known in self.keys.values_mut() {
             lost += known.catch_up(now, self.conflicts);

@@ -434,7 +434,8 @@ impl ShardReplicas {
     /// Sets the state of a replica. Returns the number of acknowledged writes lost because a crashed leader had not
     /// flushed them.
     pub fn set_state(&mut self, now: Time, id: CopyId, state: State) -> u64 {
-        let (is_leader, last) = (self.leader == Some(id), self.last());
+        let is_leader = self.leader == Some(id);
+        let last = self.last();
         let Some(copy) = self.copies[id.index()].as_mut().filter(|copy| copy.state != state) else { return 0 };
         let was = std::mem::replace(&mut copy.state, state);
         if is_leader {

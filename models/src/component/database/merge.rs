@@ -213,7 +213,8 @@ mod tests {
     /// Two replicas each accept a write and merge, then B accepts another. Returns A's final values and the lost
     /// writes.
     fn resolve_conflict(conflicts: Conflicts, clocks: [i64; 3]) -> (Vec<i64>, Vec<Dot>) {
-        let (mut a, mut b) = (Versions::default(), Versions::default());
+        let mut a = Versions::default();
+        let mut b = Versions::default();
         let mut lost = conflicts.write(&mut a, A, clocks[0], 1);
         lost.extend(conflicts.write(&mut b, B, clocks[1], 2));
         let of_a = a.clone();

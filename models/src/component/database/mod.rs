@@ -473,7 +473,8 @@ impl Data {
 
     /// Starts a task's read or write. Returns the outcome if it completes immediately.
     fn begin(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
-        let (key, shard) = (user.key, env.shard(user.replica).1);
+        let key = user.key;
+        let shard = env.shard(user.replica).1;
         if user.does == READ {
             return self.read(env, user);
         }
@@ -540,7 +541,8 @@ impl Data {
     }
 
     fn read(&mut self, env: &mut Env<'_, '_>, user: &AccessContext) -> Option<Outcome> {
-        let (shard, copy) = (env.shard(user.replica).1, self.copy(env, user));
+        let shard = env.shard(user.replica).1;
+        let copy = self.copy(env, user);
         let Shard { members, replication, written_since_loss: written_anew, .. } = &mut self.shards[usize::from(shard)];
         let Some(read) = copy.and_then(|copy| replication.read(env, members, copy, user)) else {
             return Some(Outcome::Error);
@@ -658,7 +660,8 @@ impl Data {
 
     /// Adds a replica to its shard when its process starts listening.
     fn join(&mut self, env: &mut Env<'_, '_>, replica: ReplicaId) {
-        let (number, identity) = (env.shard(replica).1, env.identity(replica));
+        let number = env.shard(replica).1;
+        let identity = env.identity(replica);
         let place = env.place(replica);
         let records = self.keys.held()[usize::from(number)].records;
         let copying = self.copy_time(records);

@@ -86,7 +86,8 @@ impl SavedData {
     /// Takes the snapshot that has become due since the last write, if any. The log ends at `last`.
     fn advance(&mut self, now: Time, last: Position) {
         // A failover may have truncated the log.
-        let (at, position) = (self.snapshot.0, self.snapshot.1.min(last));
+        let at = self.snapshot.0;
+        let position = self.snapshot.1.min(last);
         let reached = self.save.iter().filter(|(_, writes)| last - position >= *writes);
         let wait = reached.map(|(after, _)| *after).min().filter(|after| *after <= now.since(at));
         self.snapshot = wait.map_or((at, position), |after| ((at + after).max(self.last_write), last));

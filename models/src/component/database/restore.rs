@@ -43,7 +43,8 @@ const DRILL_RTO: u8 = 5;
 
 /// Appends the backup metrics to `own`.
 pub(super) const fn with_backup_metrics<const OWN: usize, const ALL: usize>(own: [Reading; OWN]) -> [Reading; ALL] {
-    let (mut all, mut next) = ([OF_BACKUPS[0]; ALL], 0);
+    let mut all = [OF_BACKUPS[0]; ALL];
+    let mut next = 0;
     while next < ALL {
         all[next] = if next < OWN { own[next] } else { OF_BACKUPS[next - OWN] };
         next += 1;

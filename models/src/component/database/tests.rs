@@ -21,14 +21,16 @@ fn for_each_seed(seeds: u64, trial: impl Fn(&mut Rng)) {
 /// writes. `choose` picks the next leader, given the number of writes that each replica is missing.
 fn count_lost_writes(rng: &mut Rng, choose: impl Fn(Vec<(u64, CopyId)>) -> Option<(u64, CopyId)>) -> u64 {
     let count = 3 + rng.below(3);
-    let (synchronous, apply) = (Synchronous::Majority, MS * rng.below(3) as u64);
+    let synchronous = Synchronous::Majority;
+    let apply = MS * rng.below(3) as u64;
     let mut replicas =
         ShardReplicas::new(LogReplicationSettings { commit: Commit::Received, synchronous, patience: None, apply });
     for _ in 0..count {
         let id = replicas.add(Time::ZERO);
         replicas.place(id, MS * rng.below(30) as u64, 1.0);
     }
-    let (mut now, mut lost) = (Time::ZERO, 0);
+    let mut now = Time::ZERO;
+    let mut lost = 0;
     for writer in 0..300 {
         now = now + MS * rng.below(20) as u64;
         let leader = replicas.leader().expect("somebody always leads");
@@ -82,11 +84,14 @@ fn leaderless_replicas_eventually_converge() {
     for_each_seed(2_000, |rng| {
         let conflicts = [Conflicts::Siblings, Conflicts::Merge, Conflicts::LastWriterWins { clock_error: MS }];
         let conflicts = conflicts[rng.below(3)];
-        let (mut state, mut now, mut lost) = (LeaderlessState::new(conflicts), Time::ZERO, 0);
+        let mut state = LeaderlessState::new(conflicts);
+        let mut now = Time::ZERO;
+        let mut lost = 0;
         let mut partitioned = [false; 3];
         for _ in 0..100 {
             now = now + MS * rng.below(30) as u64;
-            let (at, other) = (rng.below(3), rng.below(3));
+            let at = rng.below(3);
+            let other = rng.below(3);
             if rng.chance(0.2) {
                 // A replica that rejoins exchanges missed writes with all the others.
                 partitioned[other] = !partitioned[other];
@@ -125,7 +130,8 @@ struct Writer {
 fn row_locks_never_deadlock() {
     for_each_seed(3_000, |rng| {
         let mut rows = Rows::default();
-        let (mut waiting, mut open) = (Vec::<Writer>::new(), BTreeSet::new());
+        let mut waiting = Vec::<Writer>::new();
+        let mut open = BTreeSet::new();
         let resume = |waiting: &mut Vec<Writer>, rows: &mut Rows, next: Vec<u64>| {
             let mut next = next;
             while let Some(number) = next.pop() {

@@ -194,7 +194,8 @@ impl Env<'_, '_> {
         let Some(server) = self.server().or_else(|| self.nearest_member(model, user.replica)) else {
             return self.deliver(sent, |env| model.enter(env, user));
         };
-        let (now, trip) = (self.now, self.trip(user, server));
+        let now = self.now;
+        let trip = self.trip(user, server);
         let (at, next) = match trip {
             Trip::Takes(SimDuration::ZERO) => return self.deliver(sent, |env| model.enter(env, user)),
             Trip::Takes(time) => (now + time, Next::Arrive),
@@ -228,7 +229,8 @@ impl Env<'_, '_> {
         if !self.is_up() {
             return Trip::Blocked;
         }
-        let (client, route) = (Side::Replica(user.replica), self.route(user, place));
+        let client = Side::Replica(user.replica);
+        let route = self.route(user, place);
         let adds_distance = self.hosts.get(self.id).is_some_and(|host| host.adds_distance);
         let round_trip = self.network.round_trip(route);
         let lost = Trip::Fails(self.network.transport_timeout(route), Outcome::Lost);

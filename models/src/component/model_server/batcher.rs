@@ -258,7 +258,8 @@ mod tests {
         let settings: Batcher = crate::test_settings::read(settings).unwrap();
         assert_eq!(settings.check(), Ok(()));
         let mut server = Batches::new(&settings);
-        let (mut now, mut begun) = (Time::ZERO, Vec::new());
+        let mut now = Time::ZERO;
+        let mut begun = Vec::new();
         let mut arrivals = arrivals.iter().map(|at| Time::ZERO + SimDuration::from_millis(*at)).peekable();
         loop {
             let next = server.next(now);

@@ -276,7 +276,8 @@ pub(super) fn look_up(points: &[(u32, SimDuration)], count: u32) -> SimDuration 
         return least;
     }
     let next = points.partition_point(|(known, _)| *known < count).min(points.len() - 1);
-    let (from, to) = (points[next - 1], points[next]);
+    let from = points[next - 1];
+    let to = points[next];
     from.1 + to.1.saturating_sub(from.1).scale(f64::from(count - from.0) / f64::from(to.0 - from.0))
 }
 
@@ -327,13 +328,17 @@ impl Hardware {
     /// Returns the time that one layer takes for `tokens` tokens, excluding attention, in microseconds.
     pub fn layer(&self, tokens: u32) -> f64 {
         let GpuSpec { launch, reads, computes, corner, norms, .. } = self.gpu.spec();
-        let (model, tokens, gpus) = (&self.model, f64::from(tokens), f64::from(self.gpus));
-        let (all, active) = (f64::from(model.num_local_experts), f64::from(model.num_experts_per_tok));
+        let model = &self.model;
+        let tokens = f64::from(tokens);
+        let gpus = f64::from(self.gpus);
+        let all = f64::from(model.num_local_experts);
+        let active = f64::from(model.num_experts_per_tok);
         // The expected number of distinct experts used, which approaches all of them as the batch grows.
         let experts_read = all * (1.0 - libm::pow(1.0 - active / all, tokens));
         let bytes = (model.attention() + model.expert() * experts_read) * f64::from(model.bytes_per_weight);
         let steps = 2.0 * tokens * (model.attention() + model.expert() * active);
-        let (reading, computing) = (bytes / gpus / reads, steps / gpus / computes);
+        let reading = bytes / gpus / reads;
+        let computing = steps / gpus / computes;
         let both = libm::pow(libm::pow(reading, corner) + libm::pow(computing, corner), 1.0 / corner);
         launch + both + norms * tokens * f64::from(model.hidden_size)
     }
@@ -363,7 +368,8 @@ impl Hardware {
             Some(StepTime::Table(points)) => (look_up(points, tokens), 0),
             None => {
                 let GpuSpec { reads, computes, .. } = self.gpu.spec();
-                let (model, gpus) = (&self.model, f64::from(self.gpus));
+                let model = &self.model;
+                let gpus = f64::from(self.gpus);
                 let heads = f64::from(model.num_attention_heads) * f64::from(model.dimensions_of_head());
                 let attention_time = 4.0 * heads * step.looks as f64 / gpus / computes;
                 let last = model.vocabulary() * f64::from(model.bytes_per_weight) / gpus / reads;

@@ -85,7 +85,8 @@ pub(super) struct Runners {
 impl Runners {
     /// Creates the state of a replica with no model loaded.
     pub(super) fn new(models: Vec<ModelRequirements>, max_loaded: usize, max_queue: usize) -> Runners {
-        let (loaded, pending) = (Vec::new(), VecDeque::new());
+        let loaded = Vec::new();
+        let pending = VecDeque::new();
         Runners { models, max_loaded, max_queue, loaded, pending, loading: None, is_blocked: false }
     }
 
@@ -208,7 +209,8 @@ mod tests {
             keep_alive: SimDuration::from_secs(300),
         });
         let mut runners = Runners::new(needs.to_vec(), 3, 2);
-        let (mut output, mut script) = (String::new(), script.iter().peekable());
+        let mut output = String::new();
+        let mut script = script.iter().peekable();
         loop {
             let next = runners.next();
             let entry =

@@ -249,7 +249,8 @@ impl Scheduler {
             self.admit_waiting(budget, longest);
         }
         for sequence in &self.running {
-            let (new, before) = (u64::from(sequence.scheduled), u64::from(sequence.computed));
+            let new = u64::from(sequence.scheduled);
+            let before = u64::from(sequence.computed);
             if new == 0 {
                 continue;
             }
@@ -417,7 +418,8 @@ mod tests {
             };
             let mut stepwise = Scheduler::new(limits);
             for id in 0..12 {
-                let (prompt, output) = (1 + rng.below(100) as u32, 1 + rng.below(100) as u32);
+                let prompt = 1 + rng.below(100) as u32;
+                let output = 1 + rng.below(100) as u32;
                 let text = rng.below(3) as u64;
                 stepwise.add(Request { id, text, shared: prompt / 2, prompt, output, rank: rng.below(3) as u8 });
             }

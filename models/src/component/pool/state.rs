@@ -103,7 +103,8 @@ impl PoolState {
     /// Adds a newly opened connection as idle.
     pub(super) fn add(&mut self, now: Time, lifetime: SimDuration) {
         self.opened += 1;
-        let (number, ends) = (self.opened, now + lifetime);
+        let number = self.opened;
+        let ends = now + lifetime;
         self.idle.push(Connection { number, used: now, ends, is_unusable: false });
         self.ends.insert((ends, number));
     }

@@ -25,7 +25,9 @@ struct Harness<R> {
 
 impl<R: Rules> Harness<R> {
     fn new(rules: R, max: u32) -> Harness<R> {
-        let (idle, lent, queue) = (BTreeSet::new(), BTreeMap::new(), VecDeque::new());
+        let idle = BTreeSet::new();
+        let lent = BTreeMap::new();
+        let queue = VecDeque::new();
         let max = max as usize;
         let mut harness = Harness { rules, max, acts: Vec::new(), opened: 0, is_opening: false, idle, lent, queue };
         harness.handle(Time::ZERO, Event::Begins);
@@ -177,7 +179,8 @@ fn expired_connections_are_closed_one_at_a_time() {
 /// rejected.
 fn run_random_events(mut pool: Harness<impl Rules>, seed: u64) {
     let mut rng = Seed::new(seed).stream("pool");
-    let (mut client, mut time) = (10, 1);
+    let mut client = 10;
+    let mut time = 1;
     for _ in 0..3_000 {
         time += rng.below(300) as u64;
         pool.advance(time);

@@ -458,7 +458,8 @@ impl Broker {
             let turn = consumer.turn.take().expect("who is free has a turn");
             self.free.remove(&(Reverse(consumer.priority), turn));
             self.mark_available(id);
-            let (tag, deliveries) = (self.delivered, self.messages[&message].deliveries);
+            let tag = self.delivered;
+            let deliveries = self.messages[&message].deliveries;
             self.deliveries.insert(tag, (message, id));
             self.actions.push_back(Act::Deliver { tag, message, consumer: id, deliveries });
         }

@@ -17,7 +17,9 @@ fn queue(change: impl FnOnce(&mut Queue)) -> Queue {
 fn run_random_consumers(settings: &Queue, seed: u64) -> (u32, u32, BTreeMap<u32, u32>) {
     let mut rng = Seed::new(seed).stream("consumers");
     let mut broker = Broker::new(settings);
-    let (mut published, mut dead_lettered, mut consumers) = (0, 0, 0);
+    let mut published = 0;
+    let mut dead_lettered = 0;
+    let mut consumers = 0;
     let mut done: BTreeMap<u32, u32> = BTreeMap::new();
     let mut held: Vec<(u32, u32)> = Vec::new();
     for second in 0..2_000 {

@@ -79,7 +79,8 @@ pub enum AtFollower {
 
 impl Default for Store {
     fn default() -> Store {
-        let (group, at_follower) = (RaftGroup::default(), AtFollower::default());
+        let group = RaftGroup::default();
+        let at_follower = AtFollower::default();
         Store {
             group,
             at_follower,
@@ -141,7 +142,8 @@ impl Settings for Store {
             CandidateChange::new("lease", format!("\"{lease}\""), format!("a lease of {lease}")),
         ];
         // With a timeout of three heartbeat intervals, one lost heartbeat does not cause an election.
-        let (least, most) = (self.group.raft.heartbeat * 3, self.group.raft.heartbeat * 6);
+        let least = self.group.raft.heartbeat * 3;
+        let most = self.group.raft.heartbeat * 6;
         if least < self.group.raft.election_timeout.0 {
             let about = format!("an election timeout of {least} to {most}");
             changes.push(CandidateChange::new(
@@ -344,7 +346,8 @@ impl StoreState {
     /// stalled on its disk is chosen last.
     fn send_to_nearest(&mut self, env: &mut Env<'_, '_>, id: u64, after: SimDuration) {
         let replica = self.operations[&id].client.replica;
-        let (from, group) = (env.place(replica), &self.group);
+        let from = env.place(replica);
+        let group = &self.group;
         let is_available =
             |member: &MemberId| group.is_up(*member) && env.reaches(replica, *member, group.place(*member));
         let rank = |member: &MemberId| (env.travel(from, group.place(*member)), group.is_stalled(*member));
@@ -409,7 +412,8 @@ impl StoreState {
 
     /// Forwards or redirects a write that has arrived at a follower.
     fn forward_or_redirect(&mut self, env: &mut Env<'_, '_>, id: u64, member: MemberId, leader: MemberId) {
-        let (here, there) = (self.group.place(member), self.group.place(leader));
+        let here = self.group.place(member);
+        let there = self.group.place(leader);
         let operation = self.operations.get_mut(&id).expect("who asks is there");
         let home = env.place(operation.client.replica);
         let is_reached = env.reaches(operation.client.replica, leader, there);
@@ -506,7 +510,8 @@ impl StoreState {
         }
         let was_sent = operation.stage != Stage::Sending;
         operation.stage = Stage::Abandoned;
-        let (task, log_index) = (operation.client.task, operation.log_index);
+        let task = operation.client.task;
+        let log_index = operation.log_index;
         // Once another entry has been applied at the write's index, the write can never take effect.
         if was_sent && operation.entry.is_none() && log_index > self.applied {
             self.abandoned.insert((log_index, id));
@@ -532,7 +537,8 @@ impl StoreState {
         let commands: Vec<(Index, u64)> = (self.reached[member.index()] + 1..=index).filter_map(command).collect();
         self.reached[member.index()] = index.max(self.reached[member.index()]);
         for (entry, command) in commands {
-            let (id, is_end) = (command / 2, command % 2 == 1);
+            let id = command / 2;
+            let is_end = command % 2 == 1;
             if entry > self.applied {
                 if is_end { self.ended(env, id) } else { self.take_effect(env, id, entry) }
             }
@@ -558,8 +564,9 @@ impl StoreState {
             return;
         };
         operation.entry = Some(entry);
-        let (client, timeout_timer, is_abandoned) =
-            (operation.client, operation.timeout_timer, operation.stage == Stage::Abandoned);
+        let client = operation.client;
+        let timeout_timer = operation.timeout_timer;
+        let is_abandoned = operation.stage == Stage::Abandoned;
         env.emit(COMMITTED, 1);
         if is_abandoned {
             self.operations.remove(&id);
@@ -681,7 +688,8 @@ impl ComponentModel for StoreState {
     }
 
     fn wake(&mut self, env: &mut Env<'_, '_>, number: u64) {
-        let (id, kind) = (number / KINDS, number % KINDS);
+        let id = number / KINDS;
+        let kind = number % KINDS;
         if number == MEMBERS {
             self.group.woken();
         } else if (ARRIVES..=RETURNS).contains(&kind) {

@@ -48,7 +48,8 @@ impl Topic {
 
     /// Returns at most `max_records`, divided evenly among the partitions in `ready`.
     pub(super) fn poll(&mut self, ready: &[usize], max_records: u32) -> Batch {
-        let (mut batch, mut room) = (Batch::default(), u64::from(max_records));
+        let mut batch = Batch::default();
+        let mut room = u64::from(max_records);
         for (&number, left) in ready.iter().zip((1..=ready.len() as u64).rev()) {
             let log = &mut self.partitions[number].log;
             let count = log.lag().min(room.div_ceil(left));

@@ -41,7 +41,8 @@ impl From<DegradationCause> for Cause {
             Part::Service(id) => u64::from(id.0),
             Part::Component(id) => field(Some(id.0)),
         };
-        let (site, version) = (field(site.map(|id| id.0)), field(version.map(|id| id.0)));
+        let site = field(site.map(|id| id.0));
+        let version = field(version.map(|id| id.0));
         Cause(PRESENT | (kind as u64) << KIND | part << PART | site << SITE | version)
     }
 }
@@ -79,7 +80,8 @@ mod tests {
             }
         }
         for pair in causes.windows(2) {
-            let (cause, next) = (Cause::from(pair[0]), Cause::from(pair[1]));
+            let cause = Cause::from(pair[0]);
+            let next = Cause::from(pair[1]);
             assert!(pair[0] < pair[1] && cause < next, "{pair:?}");
             assert_eq!(DegradationCause::from(cause), pair[0]);
             assert!(cause.is_like(DegradationCause { site: pair[1].site, ..pair[0] }.into()));

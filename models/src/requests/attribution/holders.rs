@@ -98,7 +98,8 @@ impl World {
             }
             let is_background = matches!(call.origin, Origin::Component { .. } | Origin::Probe(..));
             if call.in_flight && (is_background || !requests.plan.sites[call.site].allows_fast_path) {
-                let (kept_by, workload) = (requests.main_delay(now, id, call).map(Cause::into), call.client.workload());
+                let kept_by = requests.main_delay(now, id, call).map(Cause::into);
+                let workload = call.client.workload();
                 let holder = Holder { held: Held::Call(call.site), kept_by, workload, is_in_vain: false };
                 *holders.entry(holder).or_default() += 1;
             }
@@ -114,7 +115,8 @@ impl World {
             for part in worker.into_iter().chain(requests.inside_of(id).map(Part::Component)) {
                 let kept_by =
                     awaited[id.index()].map(|call| requests.latency_cause(now, call)).or_else(|| self.delay_cause(id));
-                let (workload, is_in_vain) = (task.workload().filter(|_| !self.is_background(id)), self.is_wasted(id));
+                let workload = task.workload().filter(|_| !self.is_background(id));
+                let is_in_vain = self.is_wasted(id);
                 *holders.entry(Holder { held: Held::Place(part), kept_by, workload, is_in_vain }).or_default() += 1;
             }
         }

@@ -145,7 +145,8 @@ impl World {
         let (WaitOrFailure::Delay(kind, _) | WaitOrFailure::Wait(kind, _) | WaitOrFailure::Failure(kind)) = event;
         let cause = self.on_replica(task.replica, kind);
         let at = component.map_or(cause.at, Part::Component);
-        let (cause, call) = (Cause::from(DegradationCause { at, site: Some(call.site), ..cause }), task.call);
+        let cause = Cause::from(DegradationCause { at, site: Some(call.site), ..cause });
+        let call = task.call;
         let trail = trail_of(&mut self.requests.trails, call, &mut self.requests.calls[call]);
         match event {
             WaitOrFailure::Delay(_, span) => trail.lost.add((span, cause)),
@@ -222,7 +223,8 @@ impl World {
                 (requests.main_delay(now, id, call).or(failing), kind)
             }
         };
-        let (site, cause) = (call.site, known.unwrap_or_else(|| requests.at_callee(call, kind).into()));
+        let site = call.site;
+        let cause = known.unwrap_or_else(|| requests.at_callee(call, kind).into());
         let trail = &mut requests.trails[id.index()];
         trail.first.get_or_insert(cause);
         trail.restart();

@@ -121,7 +121,8 @@ impl World {
             apply_effects(&mut self.agenda, &mut requests.effects, PolicyId { site: call.site, layer: inner as u8 });
             call.open -= 1;
         }
-        let (service, attempt) = (requests.plan.sites[call.site].service, call.attempts);
+        let service = requests.plan.sites[call.site].service;
+        let attempt = call.attempts;
         let is_in_flight = call.in_flight && self.abandon_stream(cx, id);
         let keeps_slot = is_in_flight && self.servers[service].has_maxconn();
         if outcome == Outcome::Cancelled && is_in_flight && !keeps_slot {

@@ -62,7 +62,8 @@ impl World {
             is_queued: true,
             ..*call
         };
-        let (attempt, upstream) = (call.attempts, usize::from(call.upstream));
+        let attempt = call.attempts;
+        let upstream = usize::from(call.upstream);
         let copy = self.requests.begin(cx, || copy);
         let mut queue = service.upstreams[upstream].pending_queue.iter_mut();
         if let Some(queued) = queue.find(|queued| queued.call == id && queued.attempt == attempt) {
@@ -115,7 +116,9 @@ impl World {
     #[cold]
     pub(crate) fn serve_pending_queue(&mut self, cx: &mut Cx<'_, World>, replica: ReplicaId) {
         let (record, service) = self.servers.with_service(replica);
-        let (service_id, backend, index) = (record.service, record.backend, record.upstream);
+        let service_id = record.service;
+        let backend = record.backend;
+        let index = record.upstream;
         let upstream = &mut service.upstreams[usize::from(index)];
         let calls = &mut self.requests.calls;
         let waits =

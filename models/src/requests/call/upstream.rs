@@ -17,7 +17,9 @@ impl World {
         if let Origin::Probe(..) | Origin::Mirror | Origin::Component { .. } = call.origin {
             return None;
         }
-        let (key, site, home) = (call.key, call.site, call.home);
+        let key = call.key;
+        let site = call.site;
+        let home = call.home;
         let (endpoint, service) = self.requests.target(site);
         let queries_each_shard = matches!(self.requests.plan().sites[site].asks, Asks::EachShard);
         let shard = queries_each_shard.then_some(call.upstream / self.servers[service].subsets());

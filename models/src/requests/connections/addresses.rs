@@ -43,7 +43,8 @@ impl Runtime<'_, '_> {
 
     /// Resolves the names that a replica's new process needs.
     pub(crate) fn process_started(&mut self, replica: ReplicaId) {
-        let (connections, caller) = (&self.requests.connections, Caller::Service(self.servers[replica].service));
+        let connections = &self.requests.connections;
+        let caller = Caller::Service(self.servers[replica].service);
         let routes = connections.route_ids.iter().filter(|((source, _), _)| *source == caller);
         let channels = routes.map(|(_, route)| ChannelKey { client: Client::Replica(replica), route: *route });
         let by_name = channels.filter(|channel| connections.route(*channel).settings.resolve != NameResolution::Watch);
@@ -196,7 +197,8 @@ impl Runtime<'_, '_> {
         if !self.finds_name(channel) {
             return Err(ConnectError::NameNotFound);
         }
-        let (call, service) = (&mut self.requests.calls[id], &mut self.servers[service_id]);
+        let call = &mut self.requests.calls[id];
+        let service = &mut self.servers[service_id];
         if let Some(versions) = &mut service.versions {
             call.upstream = u16::from(versions.choose(call.key, call.seed, call.version_chosen));
             call.version_chosen = true;

@@ -46,10 +46,12 @@ impl Runtime<'_, '_> {
     }
 
     fn next_deadline(&self, id: ConnectionId) -> (Time, Deadline) {
-        let (connections, never) = (&self.requests.connections, SimDuration::MAX);
+        let connections = &self.requests.connections;
+        let never = SimDuration::MAX;
         let connection = &connections.table[id];
         let server = connections.server_settings(connection.service);
-        let (server_idle, grace) = (server.idle_timeout.unwrap_or(never), server.max_age_grace.unwrap_or(never));
+        let server_idle = server.idle_timeout.unwrap_or(never);
+        let grace = server.max_age_grace.unwrap_or(never);
         let mut timeouts = Timeouts { connect: never, server_idle, client_idle: never, grace, ping: None };
         match connection.owner {
             Owner::Channel(key) => {
@@ -95,7 +97,8 @@ impl Runtime<'_, '_> {
     }
 
     fn handle(&mut self, id: ConnectionId, deadline: Deadline) {
-        let (now, connection) = (self.cx.now, self.table()[id]);
+        let now = self.cx.now;
+        let connection = self.table()[id];
         let is_reachable = self.obstacle_of(id).is_none();
         // The kernel of a paused process acknowledges data, but only the process responds to pings.
         let is_paused = is_reachable && self.servers[connection.to.replica].is_paused();
@@ -131,9 +134,11 @@ impl Runtime<'_, '_> {
     /// Schedules the next retransmission of data that was first sent at `since`, or gives the connection up.
     pub(super) fn stall(&mut self, id: ConnectionId, since: Time) {
         let Some(key) = self.group_of(id) else { return };
-        let (now, to) = (self.cx.now, self.table()[id].to.replica);
+        let now = self.cx.now;
+        let to = self.table()[id].to.replica;
         let route = self.network_route(key.channel.client, to);
-        let (round_trip, gives_up) = (self.network.round_trip(route), since + self.network.transport_timeout(route));
+        let round_trip = self.network.round_trip(route);
+        let gives_up = since + self.network.transport_timeout(route);
         if now >= gives_up {
             return self.abort(id, Outcome::Lost);
         }
@@ -262,7 +267,8 @@ impl Runtime<'_, '_> {
     /// Whether a replica can have another connection within its `worker_connections`. Like nginx, it closes its longest
     /// idle client connection if necessary.
     pub(super) fn make_room(&mut self, replica: ReplicaId) -> bool {
-        let (connections, service) = (&self.requests.connections, self.servers[replica].service);
+        let connections = &self.requests.connections;
+        let service = self.servers[replica].service;
         let table = &connections.table;
         if connections.server_settings(service).worker_connections.is_none_or(|max| table.sockets(replica) < max) {
             return true;

@@ -103,7 +103,8 @@ impl Runtime<'_, '_> {
 
     /// Discards the channels of a replica whose process has ended, and cancels the calls that they have not sent.
     pub(super) fn close_outbound(&mut self, replica: ReplicaId) {
-        let (connections, client) = (&self.requests.connections, Client::Replica(replica));
+        let connections = &self.requests.connections;
+        let client = Client::Replica(replica);
         if connections.routes.is_empty() {
             return;
         }

@@ -141,7 +141,8 @@ impl Connections {
             waiting[self.route(key.channel).service.index()] += queue.len() as u64;
         }
         // The number of clients that have resolved each service in each region, and of those that know each replica.
-        let (mut clients, mut known) = (BTreeMap::new(), vec![0; servers.replicas().len()]);
+        let mut clients = BTreeMap::new();
+        let mut known = vec![0; servers.replicas().len()];
         let region = |replica: ReplicaId| servers[replica].settings.place.region.0;
         for (channel, resolver) in self.resolvers.iter().filter(|(_, resolver)| !resolver.has_expired(now)) {
             let mut regions = Vec::new();

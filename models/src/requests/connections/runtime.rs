@@ -79,7 +79,8 @@ impl Runtime<'_, '_> {
 
     /// What stops packets between a client and an address, if anything does.
     pub(super) fn obstacle(&self, client: Client, to: Address) -> Option<ConnectError> {
-        let (client, server) = (side(client), Side::Replica(to.replica));
+        let client = side(client);
+        let server = Side::Replica(to.replica);
         let is_cut = |from, to| self.links.are_cut(from, to, self.servers, self.cluster);
         let is_lost = self.servers[to.replica].reachability == Reachability::Unreachable;
         if !self.exists(to) {
@@ -99,7 +100,8 @@ impl Runtime<'_, '_> {
     /// The mean round-trip time to a replica, including injected latency.
     pub(super) fn mean_round_trip(&self, client: Client, to: ReplicaId) -> SimDuration {
         let added = |from, to| self.links.mean_latency(from, to, self.servers, self.cluster);
-        let (near, far) = (side(client), Side::Replica(to));
+        let near = side(client);
+        let far = Side::Replica(to);
         self.network.round_trip(self.network_route(client, to)) + added(near, far) + added(far, near)
     }
 
@@ -112,8 +114,11 @@ impl Runtime<'_, '_> {
         rng: &mut RequestRng,
     ) -> Option<(SimDuration, bool)> {
         let route = self.network_route(client, to);
-        let (near, far, round_trip) = (side(client), Side::Replica(to), self.network.round_trip(route));
-        let (mut total, mut is_rejected) = (SimDuration::ZERO, false);
+        let near = side(client);
+        let far = Side::Replica(to);
+        let round_trip = self.network.round_trip(route);
+        let mut total = SimDuration::ZERO;
+        let mut is_rejected = false;
         for (from, to, needs_handshake) in [(near, far, true), (far, near, false)] {
             total += self.network.delay(route, rng)?;
             let seed = RequestRng::new(rng.next_u64());

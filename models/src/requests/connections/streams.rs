@@ -53,7 +53,8 @@ impl Runtime<'_, '_> {
         let Some(Stream::Queued(key, since)) = connections.table.take_stream(self.cx.now, call) else { return };
         connections.groups.dequeue(key, call);
         if !self.awaits_any_address(key) {
-            let (connections, waited) = (&mut self.requests.connections, self.cx.now.since(since));
+            let connections = &mut self.requests.connections;
+            let waited = self.cx.now.since(since);
             connections.record(connections.route(key.channel).service, |stats| stats.waited += waited);
         }
     }
@@ -163,7 +164,8 @@ impl Runtime<'_, '_> {
     /// Sends an attempt on its established connection.
     pub(super) fn send(&mut self, call: CallId, id: ConnectionId) {
         self.count_attempt(call, id);
-        let (connection, obstacle) = (self.table()[id], self.obstacle_of(id));
+        let connection = self.table()[id];
+        let obstacle = self.obstacle_of(id);
         if obstacle.is_some() {
             self.requests.connections.record(connection.service, |stats| stats.stalled_calls += 1);
         }
@@ -176,7 +178,8 @@ impl Runtime<'_, '_> {
         }
         self.table().mark_sent(call);
         self.requests.note_resumed(self.cx.now, call);
-        let (attempt, to) = (self.requests[call].attempts, connection.to.replica);
+        let attempt = self.requests[call].attempts;
+        let to = connection.to.replica;
         self.requests.connections.actions.push_back(Action::Dispatch { call, attempt, to });
     }
 

@@ -24,7 +24,8 @@ impl World {
         let Op::Call { sites, before, .. } = &self.requests.plan.ops[at] else {
             unreachable!("only call steps make calls")
         };
-        let (calls, before) = (sites.len() as u16, u64::from(*before));
+        let calls = sites.len() as u16;
+        let before = u64::from(*before);
         task.join = JoinState::new(calls, needed);
         for arm in 0..calls {
             let Op::Call { sites, .. } = &self.requests.plan.ops[at] else { unreachable!("as above") };
@@ -50,7 +51,8 @@ impl World {
     #[inline(never)]
     fn begin_call(&mut self, cx: &mut Cx<'_, World>, id: TaskId, site: SiteId, number: u64) -> CallId {
         self.requests.make_room_for_call(cx);
-        let (task, target) = (&self.requests.tasks[id], &self.requests.plan.sites[site]);
+        let task = &self.requests.tasks[id];
+        let target = &self.requests.plan.sites[site];
         let upstream =
             if let Asks::EachShard = target.asks { self.shard(task, site, number, target.service) } else { 0 };
         let seed = task.seed.branch(number);
@@ -66,7 +68,9 @@ impl World {
             request: task.request,
             ..CallRecord::new(Origin::Task(id, task.at), site, from, seed, cx.now)
         });
-        let (service, parent, number) = (target.service, Some(task.call), seed.number());
+        let service = target.service;
+        let parent = Some(task.call);
+        let number = seed.number();
         cx.emit(Fact::Called { site, service, customer: None, call, parent, number });
         self.requests.note_call(id, call);
         call

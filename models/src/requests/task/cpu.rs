@@ -22,7 +22,8 @@ impl World {
             None => work,
             Some(defects) => self.cluster[defects].under_load(work, replica.held()),
         };
-        let (replica_id, cgroup) = (task.replica, replica.cgroup);
+        let replica_id = task.replica;
+        let cgroup = replica.cgroup;
         task.working = cgroup.is_none();
         if task.working {
             replica.working.rise(cx.now);

@@ -34,7 +34,8 @@ impl World {
     pub(crate) fn drop_tasks(&mut self, cx: &mut Cx<'_, World>, replica_id: ReplicaId, outcome: Option<Outcome>) {
         self.servers.stop_jobs(cx, replica_id);
         let (replica, service) = self.servers.with_service(replica_id);
-        let (busy, waiting) = (replica.busy, replica.wait_queue.len());
+        let busy = replica.busy;
+        let waiting = replica.wait_queue.len();
         // A paused process can have queued tasks even if none is in service.
         if busy == 0 && waiting == 0 {
             return;
@@ -106,7 +107,10 @@ impl World {
         self.abandon_components(cx, id);
         self.return_connection_slot(id);
         let task = &mut self.requests.tasks[id];
-        let (call, attempt, route, replica) = (task.call, task.attempt, task.route, task.replica);
+        let call = task.call;
+        let attempt = task.attempt;
+        let route = task.route;
+        let replica = task.replica;
         let mut rng = task.rng;
         self.requests.tasks.remove(id);
         if !self.requests.calls.get(call).is_some_and(|call| call.awaits(attempt)) {

@@ -43,7 +43,8 @@ fn start(
     if !is_plain || task.deadline <= cx.now {
         return Start::General;
     }
-    let (now, waited) = (cx.now, SimDuration::ZERO);
+    let now = cx.now;
+    let waited = SimDuration::ZERO;
     replica.busy += 1;
     replica.taken += 1;
     service.levels.busy.rise(now);
@@ -81,7 +82,8 @@ impl World {
             return false;
         }
         let (id, call) = requests.calls.insert_and_get(|| *record);
-        let (client, number) = (Some((workload, record.from.region)), record.seed.number());
+        let client = Some((workload, record.from.region));
+        let number = record.seed.number();
         cx.emit(Fact::Called {
             site: record.site,
             service: site.service,
@@ -111,7 +113,8 @@ impl World {
     #[inline(always)]
     pub(crate) fn dispatch_fast_path(&mut self, cx: &mut Cx<'_, World>, call_id: CallId, to: ReplicaId) -> bool {
         let World { requests, servers, network, transits, chaos, .. } = self;
-        let (call, (replica, service)) = (&requests.calls[call_id], servers.with_service(to));
+        let call = &requests.calls[call_id];
+        let (replica, service) = servers.with_service(to);
         let place = replica.settings.place;
         if call.from.region != place.region || chaos.links().are_disturbed() || !requests.cancelled.is_empty() {
             return false;
@@ -163,7 +166,9 @@ impl World {
         if !matches!(requests.plan.ops[at as usize + 1], Op::End) || quality != Outcome::Ok {
             return false;
         }
-        let ((replica, service), transit, now) = (servers.with_service(replica_id), transits[route.index()], cx.now);
+        let (replica, service) = servers.with_service(replica_id);
+        let transit = transits[route.index()];
+        let now = cx.now;
         if !replica.allows_fast_path() || chaos.links().are_disturbed() || matches!(transit, Transit::Random) {
             return false;
         }
@@ -202,7 +207,8 @@ impl World {
     #[inline(never)]
     fn settle_request(&mut self, cx: &mut Cx<'_, World>, id: CallId, workload: WorkloadId) -> bool {
         let Some((call, latency)) = self.succeed(cx, id, Origin::Workload(workload)) else { return false };
-        let (client, seed) = (call.client, call.seed);
+        let client = call.client;
+        let seed = call.seed;
         self.requests.calls.remove(id);
         if self.chaos.is_watched() {
             self.chaos.watch(workload, Outcome::Ok, latency);
@@ -242,8 +248,10 @@ impl World {
             Origin::Task(task, _) => (None, requests.tasks.get(task).map(|task| task.call)),
             _ => (None, None),
         };
-        let (service, endpoint, number, latency) =
-            (site.service, site.target, call.seed.number(), cx.now.since(call.began));
+        let service = site.service;
+        let endpoint = site.target;
+        let number = call.seed.number();
+        let latency = cx.now.since(call.began);
         cx.emit(Fact::Returned {
             site: call.site,
             service,

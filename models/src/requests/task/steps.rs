@@ -127,7 +127,8 @@ impl World {
                 if judgement.chance(mistakes) { judgement.unit() } else { task.difficulty() }
             }
             By::Length => {
-                let (client, request) = (task.client, task.request);
+                let client = task.client;
+                let request = task.request;
                 f64::from(self.requests.tokens(client, request).0)
             }
         };

@@ -148,7 +148,8 @@ impl Chooser<'_> {
         let full = |used, requested| {
             lines_for(&[(used, "used", BLUE, LineStyle::Filled), (requested, "requested", ORANGE, LineStyle::Plain)])
         };
-        let (cpu, memory) = (full("cpu_used", "cpu_requested"), full("memory_used", "memory_requested"));
+        let cpu = full("cpu_used", "cpu_requested");
+        let memory = full("memory_used", "memory_requested");
         let panels = [
             panel("nodes", "nodes", nodes, Scale::Linear),
             panel("pods", "pods", pods, Scale::Linear),

@@ -71,14 +71,16 @@ impl<'a> Chooser<'a> {
             self.results.entries("call_graph", ["caller_kind", "caller", "callee", "calls_per_s", "failed_pct"]);
         let mut edges = Vec::new();
         for &[kind, caller, callee, rate, failed] in &calls {
-            let (from, to) = (index((kind, caller)), index(("service", callee)));
+            let from = index((kind, caller));
+            let to = index(("service", callee));
             edges.push(GraphEdge { from, to, rate: rate.parse().ok(), failed: failed.parse().ok(), is_marked: false });
         }
         let callers: BTreeSet<Subject<'_>> = calls.iter().map(|&[kind, caller, ..]| (kind, caller)).collect();
         for [service, component] in self.results.entries("component_uses", ["service", "component"]) {
             let is_caller = callers.contains(&("component", component));
             if !calls.is_empty() && (is_caller || self.ranking.role(("component", component)).is_some()) {
-                let (from, to) = (index(("service", service)), index(("component", component)));
+                let from = index(("service", service));
+                let to = index(("component", component));
                 edges.push(GraphEdge { from, to, ..GraphEdge::default() });
             }
         }

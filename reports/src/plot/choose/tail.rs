@@ -32,7 +32,8 @@ impl Chooser<'_> {
             };
             shown.iter().zip(LINES).map(line).collect()
         };
-        let (within, slower) = (lines(within), lines(slower));
+        let within = lines(within);
+        let slower = lines(slower);
         let reached = slower.iter().flat_map(|line| &line.points).map(|point| point.0).filter(|ms| *ms > 0.0);
         let (min, max) = reached.fold((f64::INFINITY, 0.0_f64), |(a, b), ms| (a.min(ms), b.max(ms)));
         if max <= min {

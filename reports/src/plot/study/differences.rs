@@ -79,7 +79,8 @@ impl Chooser<'_> {
 
     /// The parameter values that both points share, and the baseline: "rate=100/s, compared with balancer=Random".
     fn heading(&self, comparison: &Comparison) -> String {
-        let (base, other) = (&self.results.points[comparison.baseline], &self.results.points[comparison.other]);
+        let base = &self.results.points[comparison.baseline];
+        let other = &self.results.points[comparison.other];
         let factors = self.results.factors.iter().zip(base.levels.iter().zip(&other.levels));
         let same = factors.filter(|(_, (level, theirs))| level == theirs);
         let same = same.map(|(factor, (level, _))| setting(factor, *level));
@@ -89,7 +90,8 @@ impl Chooser<'_> {
 
     /// The parameter values in which `point` differs from `other`.
     fn own(&self, point: usize, other: usize) -> String {
-        let (point, other) = (&self.results.points[point], &self.results.points[other]);
+        let point = &self.results.points[point];
+        let other = &self.results.points[other];
         let factors = self.results.factors.iter().zip(point.levels.iter().zip(&other.levels));
         let own = factors.filter(|(_, (level, theirs))| level != theirs);
         let own: Vec<String> = own.map(|(factor, (level, _))| setting(factor, *level)).collect();

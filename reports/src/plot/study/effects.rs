@@ -21,7 +21,8 @@ const FACTORS_MAX: usize = 6;
 impl Chooser<'_> {
     /// A chart of the main effect of each factor on a metric.
     pub(super) fn effects(&self, metric: usize) -> Option<Chart> {
-        let (results, definition) = (self.results, &self.results.metrics[metric]);
+        let results = self.results;
+        let definition = &self.results.metrics[metric];
         let varied = results.factors.iter().filter(|factor| factor.levels.len() > 1);
         let settings: usize = varied.clone().map(|factor| factor.levels.len()).sum();
         // A single numeric factor already has a line chart.
@@ -32,7 +33,8 @@ impl Chooser<'_> {
         let mut groups = Vec::new();
         for (number, factor) in results.factors.iter().enumerate().filter(|(_, factor)| factor.levels.len() > 1) {
             let dot = |level: usize| {
-                let (label, points) = (setting(factor, level), self.points_of(number, level));
+                let label = setting(factor, level);
+                let points = self.points_of(number, level);
                 if let Some(text) = self.placeholder(metric, &points) {
                     return Some(Dot::missing(label, text.to_owned()));
                 }
@@ -112,7 +114,9 @@ impl Chooser<'_> {
     }
 
     fn scattered(&self, metric: usize, factor: usize) -> Option<Chart> {
-        let (results, definition, by) = (self.results, &self.results.metrics[metric], &self.results.factors[factor]);
+        let results = self.results;
+        let definition = &self.results.metrics[metric];
+        let by = &self.results.factors[factor];
         let best = results.winners.first().map_or_else(Vec::new, |winner| study::leaders(results, winner));
         let mark = |(at, point): (usize, &sim_core::study::Point)| {
             let estimate = &point.estimates[metric];
@@ -126,7 +130,8 @@ impl Chooser<'_> {
         let points = results.points.iter().enumerate().filter(|(at, _)| self.placeholder(metric, &[*at]).is_none());
         let marks: Vec<Mark> = points.map(mark).filter(|mark| mark.y.0.is_finite()).collect();
         let y = fitting(marks.iter().map(|mark| mark.y.0), TICKS)?;
-        let (from, to) = (by.levels.first()?.magnitude?, by.levels.last()?.magnitude?);
+        let from = by.levels.first()?.magnitude?;
+        let to = by.levels.last()?.magnitude?;
         let found = match best.len() {
             0 => "",
             1 => "blue: best configuration",

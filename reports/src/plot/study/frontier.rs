@@ -47,7 +47,8 @@ impl Chooser<'_> {
             let label = if axis.logarithmic { format!("{label}, log scale") } else { label };
             Some(Measure { label, unit: definition.unit.clone(), axis })
         };
-        let (horizontal, vertical) = (measure(x, |mark| mark.x)?, measure(y, |mark| mark.y)?);
+        let horizontal = measure(x, |mark| mark.x)?;
+        let vertical = measure(y, |mark| mark.y)?;
         let names: Vec<String> = over.iter().map(|metric| results.metrics[*metric].label()).collect();
         let blue = format!("blue: Pareto-optimal in {}; grey: dominated", format::list(&names, names.len()));
         let omitted = self.omitted(&[x, y]);
@@ -56,7 +57,8 @@ impl Chooser<'_> {
             titled(&results.metrics[y]),
             format::prose_name(&results.metrics[x].label())
         );
-        let (x, y) = (&results.metrics[x].label(), &results.metrics[y].label());
+        let x = &results.metrics[x].label();
+        let y = &results.metrics[y].label();
         Some(
             Chart::Scatter(ScatterChart {
                 caption: self.caption(&format!("frontier-{x}-{y}"), title, &[&blue, &omitted]),

@@ -69,7 +69,8 @@ impl Chooser<'_> {
 
     fn response(&self, metric: usize, x_factor: usize, lines: Option<usize>) -> Option<Chart> {
         let results = self.results;
-        let (factor, definition) = (&results.factors[x_factor], &results.metrics[metric]);
+        let factor = &results.factors[x_factor];
+        let definition = &results.metrics[metric];
         let settings: Vec<Option<usize>> = match lines {
             Some(lines) => (0..results.factors[lines].levels.len()).map(Some).collect(),
             None => vec![None],
@@ -115,7 +116,8 @@ impl Chooser<'_> {
     /// The line of a metric along a factor, at one level of another factor if `at` is given.
     fn line(&self, metric: usize, x_factor: usize, at: Option<(usize, usize)>, color: RGBColor) -> Line {
         let factor = &self.results.factors[x_factor];
-        let (mut points, mut band) = (Vec::new(), Vec::new());
+        let mut points = Vec::new();
+        let mut band = Vec::new();
         for (level, value) in factor.levels.iter().enumerate() {
             let x = if is_numeric(factor) { value.magnitude.unwrap_or(f64::NAN) } else { level as f64 };
             let settings: Vec<(usize, usize)> = at.into_iter().chain([(x_factor, level)]).collect();
@@ -134,17 +136,20 @@ impl Chooser<'_> {
 
     /// A heat map of a metric over two parameters, with the best feasible cells outlined.
     pub(super) fn heat(&self, metric: usize) -> Option<Chart> {
-        let (results, definition) = (self.results, &self.results.metrics[metric]);
+        let results = self.results;
+        let definition = &self.results.metrics[metric];
         let factors = &results.factors;
         let mut varied: Vec<usize> = (0..factors.len()).filter(|at| factors[*at].levels.len() > 1).collect();
         // The compared parameter gets the rows. Of the others, the one with the most values gets the columns.
         let compared = self.compared();
         varied.order_by_key(|at| (Some(*at) != compared, std::cmp::Reverse(factors[*at].levels.len())));
-        let (&rows, &columns) = (varied.first()?, varied.get(1)?);
+        let &rows = varied.first()?;
+        let &columns = varied.get(1)?;
         if !self.is_grid() || factors[rows].levels.len() > ROWS_MAX || factors[columns].levels.len() > SETTINGS_MAX {
             return None;
         }
-        let (height, width) = (factors[rows].levels.len(), factors[columns].levels.len());
+        let height = factors[rows].levels.len();
+        let width = factors[columns].levels.len();
         let points = |(row, column): Cell| self.points_at(&[(rows, row), (columns, column)]);
         let mean = |cell: Cell| self.measured(metric, &points(cell)).map_or(f64::NAN, |(mean, _)| mean);
         let values: Vec<Vec<f64>> =
@@ -174,7 +179,8 @@ impl Chooser<'_> {
             "outlined: best or tied for best in its column"
         };
         let all = values.iter().flatten().copied();
-        let (least, most) = (all.clone().fold(f64::NAN, f64::min), all.fold(f64::NAN, f64::max));
+        let least = all.clone().fold(f64::NAN, f64::min);
+        let most = all.fold(f64::NAN, f64::max);
         let logarithmic = least > 0.0 && most > 5.0 * least;
         let notes = [
             if framed.is_empty() { "" } else { frames },
@@ -227,7 +233,8 @@ fn factor_axis(factor: &Factor) -> XAxis {
     let (Some(first), Some(last)) = (known.first(), known.last().filter(|_| is_numeric(factor))) else {
         return XAxis::Settings(factor.levels.iter().map(|level| level.label.clone()).collect(), name);
     };
-    let (from, to) = (first.0, last.0);
+    let from = first.0;
+    let to = last.0;
     let tick = |(at, label): &(f64, &str)| Tick { at: *at, label: (*label).to_owned() };
     let mut axis = parameter_axis(from, to);
     if known.len() <= SETTINGS_MAX {

@@ -27,7 +27,8 @@ impl Skill {
     pub fn new(accuracy: f64, correlation: f64) -> Skill {
         let grades = (0..GRADES).map(|number| (number as f64 + 0.5) / GRADES as f64);
         let spread = (1.0 - correlation) / correlation;
-        let (a, b) = (accuracy * spread, (1.0 - accuracy) * spread);
+        let a = accuracy * spread;
+        let b = (1.0 - accuracy) * spread;
         let chances = match correlation < CORRELATION_MIN {
             true => Arc::from([accuracy]),
             false if a == 0.0 || b == 0.0 => grades.map(|grade| f64::from(u8::from(grade < accuracy))).collect(),
@@ -48,14 +49,16 @@ impl Skill {
     /// confidence.
     pub fn answer(&self, difficulty: f64, sample: f64) -> (bool, f64) {
         let chance = self.on(difficulty);
-        let (right, wrong) = (chance * (1.0 - sample), sample * (1.0 - chance));
+        let right = chance * (1.0 - sample);
+        let wrong = sample * (1.0 - chance);
         (sample < chance, (right - wrong).abs() / (right + wrong))
     }
 }
 
 /// The `p` quantile of Beta(`a`, `b`), found by bisection.
 fn quantile(a: f64, b: f64, p: f64) -> f64 {
-    let (mut least, mut most) = (0.0, 1.0);
+    let mut least = 0.0;
+    let mut most = 1.0;
     for _ in 0..40 {
         let middle = (least + most) / 2.0;
         let is_below = incomplete_beta(a, b, middle, 1.0 - middle) < p;

@@ -64,7 +64,8 @@ pub fn pooled_z(control: [u64; 2], variant: [u64; 2]) -> f64 {
 /// As [`Interval::share`].
 pub fn newcombe(control: [u64; 2], variant: [u64; 2], level: f64) -> Option<Interval> {
     let of = |[times, of]: [u64; 2]| Interval::share(times, of, level);
-    let (control, variant) = (of(control)?, of(variant)?);
+    let control = of(control)?;
+    let variant = of(variant)?;
     let value = variant.value - control.value;
     Some(Interval {
         value,
@@ -85,7 +86,8 @@ pub fn welch(control: &Welford, variant: &Welford) -> (f64, f64) {
 /// pre-experiment value minimises the variance (CUPED).
 pub fn slope(pairs: &[[f64; 2]]) -> f64 {
     let mean = |index: usize| pairs.iter().map(|pair| pair[index]).sum::<f64>() / pairs.len() as f64;
-    let (before, during) = (mean(0), mean(1));
+    let before = mean(0);
+    let during = mean(1);
     let together: f64 = pairs.iter().map(|pair| (pair[0] - before) * (pair[1] - during)).sum();
     together / pairs.iter().map(|pair| (pair[0] - before) * (pair[0] - before)).sum::<f64>()
 }

@@ -12,8 +12,11 @@ pub fn mann_whitney(control: &[f64], variant: &[f64]) -> (f64, f64) {
     let mut all: Vec<(f64, bool)> = control.iter().map(|value| (*value, false)).collect();
     all.extend(variant.iter().map(|value| (*value, true)));
     all.sort_by(|left, right| left.0.total_cmp(&right.0));
-    let (n, m) = (control.len() as f64, variant.len() as f64);
-    let (mut u, mut below, mut ties) = (0.0, 0.0, 0.0);
+    let n = control.len() as f64;
+    let m = variant.len() as f64;
+    let mut u = 0.0;
+    let mut below = 0.0;
+    let mut ties = 0.0;
     for alike in all.chunk_by(|left, right| left.0 == right.0) {
         let count = alike.len() as f64;
         let variants = alike.iter().filter(|(_, is_variant)| *is_variant).count() as f64;
@@ -34,7 +37,8 @@ pub fn mann_whitney_exact(u: f64, n: usize, m: usize) -> f64 {
     for variants in 1..=m {
         for controls in 1..=n {
             let share = variants as f64 / (variants + controls) as f64;
-            let (with_variant, with_control) = (&rows[controls], &rows[controls - 1]);
+            let with_variant = &rows[controls];
+            let with_control = &rows[controls - 1];
             let ways = |u: usize| {
                 let variant = u.checked_sub(controls).and_then(|u| with_variant.get(u)).unwrap_or(&0.0);
                 share * variant + (1.0 - share) * with_control.get(u).unwrap_or(&0.0)
@@ -53,7 +57,8 @@ mod tests {
     #[test]
     fn small_samples_have_exact_p_values() {
         // Of the 20 ways to split six values into two arms of three, one gives U = 9 and one gives U = 0.
-        let (control, variant) = ([1.0, 2.0, 3.0], [4.0, 5.0, 6.0]);
+        let control = [1.0, 2.0, 3.0];
+        let variant = [4.0, 5.0, 6.0];
         assert_eq!(mann_whitney(&control, &variant).0, 9.0);
         assert_eq!(mann_whitney(&variant, &control).0, 0.0);
         for u in [0.0, 9.0] {

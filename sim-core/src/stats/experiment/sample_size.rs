@@ -56,7 +56,8 @@ impl Aim {
 
     /// The smallest sample size, from `first` on, that reaches the required power.
     fn least(self, first: f64, power: impl Fn(f64) -> f64) -> f64 {
-        let (mut few, mut enough) = (first - 1.0, first);
+        let mut few = first - 1.0;
+        let mut enough = first;
         while power(enough) < self.power && enough < 1e15 {
             (few, enough) = (enough, 2.0 * enough);
         }
@@ -80,8 +81,10 @@ fn student_power(df: f64, mean: f64, alpha: f64) -> f64 {
     const STEPS: u32 = 2_000;
     let t = student(df, 1.0 - alpha);
     let reach = 12.0 / (2.0 * df).sqrt();
-    let (from, to) = ((1.0 - reach).max(0.0), 1.0 + reach);
-    let (mut found, mut all) = (0.0, 0.0);
+    let from = (1.0 - reach).max(0.0);
+    let to = 1.0 + reach;
+    let mut found = 0.0;
+    let mut all = 0.0;
     // The integrand is almost zero at both ends, so a plain sum is as accurate as any quadrature rule.
     for step in 1..STEPS {
         let times = from + (to - from) * f64::from(step) / f64::from(STEPS);
@@ -96,7 +99,8 @@ fn student_power(df: f64, mean: f64, alpha: f64) -> f64 {
 /// successes it differs from `alpha` even if the arms are identical.
 pub fn rejects(n: u64, control: f64, variant: f64, alpha: f64) -> f64 {
     let z = normal_quantile(1.0 - alpha / 2.0);
-    let (control, variant) = (binomial(n, control), binomial(n, variant));
+    let control = binomial(n, control);
+    let variant = binomial(n, variant);
     let found = |(a, chance): &(u64, f64)| {
         let other = variant.iter().filter(|(b, _)| pooled_z([*a, n], [*b, n]).abs() >= z);
         chance * other.map(|(_, chance)| chance).sum::<f64>()
@@ -110,7 +114,8 @@ fn binomial(n: u64, p: f64) -> Vec<(u64, f64)> {
     let mode = (((n + 1) as f64 * p) as u64).min(n);
     let odds = p / (1.0 - p);
     let mut chances = vec![(mode, 1.0)];
-    let (mut k, mut chance) = (mode, 1.0);
+    let mut k = mode;
+    let mut chance = 1.0;
     while k < n && chance > NEGLIGIBLE {
         chance *= (n - k) as f64 / (k + 1) as f64 * odds;
         k += 1;

@@ -42,13 +42,14 @@ impl Rule {
         };
         let excess = |last: f64| libm::log(stops(&bounds(last), 0.0).iter().sum::<f64>() / alpha);
         // The boundary lies between that of a single analysis and the Bonferroni boundary.
-        let (mut low, mut high) =
-            (normal_quantile(1.0 - alpha / 2.0), normal_quantile(1.0 - alpha / 2.0 / f64::from(looks)));
+        let mut low = normal_quantile(1.0 - alpha / 2.0);
+        let mut high = normal_quantile(1.0 - alpha / 2.0 / f64::from(looks));
         if looks == 1 {
             return vec![low];
         }
         // The Illinois method: regula falsi that halves the value at the retained end, so that both ends converge.
-        let (mut above, mut below) = (excess(low), excess(high));
+        let mut above = excess(low);
+        let mut below = excess(high);
         while high - low > 1e-9 {
             let middle = (low * below - high * above) / (below - above);
             let found = excess(middle);
@@ -106,7 +107,8 @@ impl Difference {
 /// power.
 pub fn inflation(bounds: &[f64], aim: Aim) -> f64 {
     let needed = |bounds: &[f64]| {
-        let (mut low, mut high) = (0.0, 2.0 * bounds.iter().copied().fold(4.0, f64::max));
+        let mut low = 0.0;
+        let mut high = 2.0 * bounds.iter().copied().fold(4.0, f64::max);
         while high - low > 1e-6 {
             let middle = (low + high) / 2.0;
             *if stops(bounds, middle).iter().sum::<f64>() < aim.power { &mut low } else { &mut high } = middle;

@@ -61,7 +61,8 @@ fn the_map_fits_zooms_and_pans() {
     (0..2).for_each(|_| browser.wheel((x, y), -200));
     assert!(width() > 3.0 * fitted);
     assert!((left() + width() / 2.0 - x as f64).abs() < 5.0, "what is under the pointer stays there");
-    let (before, selected) = (left(), browser.texts("#deeds h2"));
+    let before = left();
+    let selected = browser.texts("#deeds h2");
     browser.drag(Mouse, &[(x, y), (x + 30, y), (x + 60, y)]);
     assert!((left() - before - 60.0).abs() < 1.0);
     assert_eq!(browser.texts("#deeds h2"), selected, "a drag selects nothing");
@@ -85,7 +86,8 @@ fn the_map_fits_zooms_and_pans() {
     click(&browser, "#zoom-fit");
     browser.screen(PHONE);
     assert_eq!(outside(&browser, "#map .card, #pins button"), 0);
-    let (fitted, (x, y)) = (width(), browser.spot("#canvas", 0.5));
+    let fitted = width();
+    let (x, y) = browser.spot("#canvas", 0.5);
     browser.pinch((x, y + 100), &[30, 50, 70, 90]);
     assert!((width() / fitted - 3.0).abs() < 0.3, "{} from {fitted}", width());
     let before = left();

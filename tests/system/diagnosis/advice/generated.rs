@@ -65,7 +65,8 @@ fn fault(seed: u64) -> Option<String> {
     let advice = Subject::new(&format!("generated-{seed}"), &case.harmed).json(RUNS, &[]);
     let first = overrides(&advice["cures"][0]);
     let [baseline, changed] = [&[][..], &first].map(|set| simulate(&case, set).expect("the advice is valid"));
-    let (before, after) = (meets_slo(&baseline), meets_slo(&changed));
+    let before = meets_slo(&baseline);
+    let after = meets_slo(&changed);
     eprintln!("seed {seed}: {} at {:?}: {first:?}; meets the SLO: {before}, then {after}", case.change, case.places);
     let damage = damage(&baseline, &changed);
     // This test judges checks and harm by itself. It takes over only the rejections that it cannot see.

@@ -63,9 +63,11 @@ impl Progress for PanicInjector {
 
 #[test]
 fn a_candidate_that_panics_is_reported() {
-    let (mut request, stop) = (Request::of_scenario(&super::super::path("pool-deadlock.ron")), AtomicBool::new(false));
+    let mut request = Request::of_scenario(&super::super::path("pool-deadlock.ron"));
+    let stop = AtomicBool::new(false);
     let candidates = request.candidates(&[], &stop).unwrap();
-    let (plan, best) = (candidates.plan().clone(), ["components.pool.max=51"]);
+    let plan = candidates.plan().clone();
+    let best = ["components.pool.max=51"];
     let target = plan.points[1..].iter().find(|point| point.levels[0].settings == best).unwrap().fingerprint;
     let injector = PanicInjector { target, is_armed: AtomicBool::new(false) };
     let work =

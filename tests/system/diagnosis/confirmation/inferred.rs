@@ -96,7 +96,8 @@ fn the_decoy_of_a_generated_system_is_hardly_ever_the_inferred_trigger() {
     let seeds = seeds(0..24);
     let is_blamed = |seed: &&u64| {
         let case = Case::generate(**seed);
-        let (decoy, all) = (decoy(&case), simulate(&case.load(&case.harmed)).triggers());
+        let decoy = decoy(&case);
+        let all = simulate(&case.load(&case.harmed)).triggers();
         let named: Vec<_> = all.iter().map(|found| found.events.first().map(|event| &event.description)).collect();
         let is_blamed = all.iter().flat_map(|found| &found.events).any(|event| event.path == decoy);
         eprintln!("seed {seed}: {}: {named:?}{}", case.change, if is_blamed { " (decoy)" } else { "" });

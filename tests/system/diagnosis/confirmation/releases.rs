@@ -42,8 +42,8 @@ fn a_release_that_overloads_its_dependency_is_blamed() {
     let scenario = text("\"30/s\"", &release("shop", r#"endpoints: { "buy": "buy-v2" }"#))
         .replace("\"buy\": [", &format!("{calls} ["));
     let results = simulate(&parse(&scenario));
-    let ((harmed, incidents), failed) =
-        (blame(&results, "shop v2"), results.figure("run", "", "failed").unwrap().value);
+    let (harmed, incidents) = blame(&results, "shop v2");
+    let failed = results.figure("run", "", "failed").unwrap().value;
     assert!(failed > 500.0 && harmed > 0.98 * failed && incidents >= 1.0, "{harmed} of {failed}, {incidents}");
 }
 

@@ -55,7 +55,8 @@ impl Edit<'_> {
 
     /// Adds a fault on the service. `target` narrows the selection, and `rest` has further fields.
     fn inject(&mut self, what: &str, target: &str, rest: &str) -> Places {
-        let (name, at) = (self.service().name, self.at_s);
+        let name = self.service().name;
+        let at = self.at_s;
         let fault = format!("(what: {what}, target: (service: \"{name}\"{target}), when: At(\"{at}s\"){rest})");
         self.system.faults.push(fault);
         self.here()
@@ -71,7 +72,8 @@ impl Edit<'_> {
     }
 
     fn release(&mut self, version: &str) -> Places {
-        let (name, at) = (self.service().name, self.at_s);
+        let name = self.service().name;
+        let at = self.at_s;
         let release = format!("(service: \"{name}\", when: At(\"{at}s\"), version: (name: \"v2\", {version}))");
         self.system.releases.push(release);
         self.here()
@@ -148,7 +150,8 @@ pub(super) const FAULTS: &[Change] = &[
         fits: |system, service| service.link == Link::Direct && is_awaited(system, service),
         apply: |edit| {
             let within_ms = edit.system.workloads[edit.system.services[edit.index].entry].within_ms;
-            let (factor, lasts) = (edit.slowdown().max(2.0 * within_ms / edit.service().work_ms), edit.lasts());
+            let factor = edit.slowdown().max(2.0 * within_ms / edit.service().work_ms);
+            let lasts = edit.lasts();
             edit.inject(&format!("Slow({factor:.1})"), ", count: 1", &lasts)
         },
     },
@@ -217,9 +220,11 @@ pub(super) const FAULTS: &[Change] = &[
         name: "traffic surge",
         fits: |system, service| service.is_cpu_bound && has_one_source(system, service),
         apply: |edit| {
-            let (at, entry) = (edit.at_s, edit.service().entry);
+            let at = edit.at_s;
+            let entry = edit.service().entry;
             let workload = &mut edit.system.workloads[entry];
-            let (base, peak) = (workload.rate, 5.0 * workload.rate);
+            let base = workload.rate;
+            let peak = 5.0 * workload.rate;
             workload.profile = format!("Spike(base: \"{base}/s\", peak: \"{peak}/s\", at: \"{at}s\", hold: \"90s\")");
             vec![workload.name.to_owned()]
         },
@@ -363,7 +368,9 @@ pub(super) const DECOYS: &[fn(&mut Edit<'_>) -> Places] = &[
     |edit| edit.fault("CpuStress(\"10%\")"),
     |edit| edit.release(""),
     |edit| {
-        let (name, to, at) = (edit.service().name, edit.service().replicas + 1, edit.at_s);
+        let name = edit.service().name;
+        let to = edit.service().replicas + 1;
+        let at = edit.at_s;
         edit.system.actions.push(format!("(do: Scale(service: \"{name}\", to: {to}), when: At(\"{at}s\"))"));
         edit.here()
     },

@@ -53,7 +53,8 @@ impl Case {
         let victims: Vec<usize> = healthy.path(index).into_iter().filter(is_bystander).collect();
         let candidates = if !victims.is_empty() && rng.chance(0.5) { victims } else { all };
         let index = if candidates.is_empty() { 0 } else { pick(rng, &candidates) };
-        let (decoy, at_s) = (pick(rng, DECOYS), at_s + 5 - rng.below(25));
+        let decoy = pick(rng, DECOYS);
+        let at_s = at_s + 5 - rng.below(25);
         for system in [&mut harmed, &mut healthy] {
             decoy(&mut Edit { system, rng: &mut rng.clone(), index, at_s });
         }

@@ -134,7 +134,11 @@ pub(super) fn pick<T: Clone>(rng: &mut Rng, options: &[T]) -> T {
 impl Service {
     fn new(name: &'static str, parent: usize, link: Link, entry: usize) -> Service {
         let (also_calls, policies, borrows_twice, fields, pod, extra_endpoints) = Default::default();
-        let (replicas, is_cpu_bound, work_ms, rate, latency_ms) = (2, false, 1.0, 0.0, 0.0);
+        let replicas = 2;
+        let is_cpu_bound = false;
+        let work_ms = 1.0;
+        let rate = 0.0;
+        let latency_ms = 0.0;
         Service {
             name,
             parent,

@@ -20,7 +20,8 @@ fn background_errors_within_the_budget_are_no_incident() {
     ];
     let traffic = [("0.2/s", "1h", 6), ("2/s", "10min", 6), ("20/s", "5min", 4), ("500/s", "1min", 1)];
     for (errors, expect) in cases {
-        let (errors, expect) = (fault(&format!(r#"Errors("{errors}")"#), "0s", ""), format!("expect=[{expect}]"));
+        let errors = fault(&format!(r#"Errors("{errors}")"#), "0s", "");
+        let expect = format!("expect=[{expect}]");
         for (rate, duration, seeds) in traffic {
             for seed in 1..=seeds {
                 let set =

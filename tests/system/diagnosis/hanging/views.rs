@@ -23,7 +23,8 @@ fn a_queue_and_its_consumer_are_degraded_during_a_backlog() {
         let overrides: &[&str] = if file == "rebalance-loop" { &[fault] } else { &[] };
         let results = run(file, overrides);
         let incident = results.troubles.iter().find(|incident| incident.kind == "backlog").expect("a backlog");
-        let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(results.simulated_seconds));
+        let from = incident.from_s.unwrap_or(0.0);
+        let to = incident.to_s.unwrap_or(results.simulated_seconds);
         let rows = unhealthy(&results);
         for subject in subjects {
             let overlaps =

@@ -56,7 +56,8 @@ fn history_is_followed_through_rules_and_applies_to_the_pager() {
 
 #[test]
 fn varying_traffic_needs_a_warm_up_and_a_detector_its_training() {
-    let (rule, drop) = (alert("up < up offset 1m"), r#"workloads.users.rate=Steps([("0s", "3/s"), ("30s", "1/s")])"#);
+    let rule = alert("up < up offset 1m");
+    let drop = r#"workloads.users.rate=Steps([("0s", "3/s"), ("30s", "1/s")])"#;
     assert!(check(&[&rule], &[drop], SILENT).ends_with("`warm_up` must be at least 1min15s"));
     assert_eq!(check(&[&rule], &[drop, "warm_up=90s"], SILENT), "Pass");
     let detector =

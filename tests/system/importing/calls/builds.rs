@@ -5,7 +5,8 @@ use crate::importing::support::files;
 
 /// Imports the first of `repository` from its root.
 fn from_repository(repository: &[(&str, &str)]) -> Imported {
-    let (all, mut options) = (files(repository), import::Options::default());
+    let all = files(repository);
+    let mut options = import::Options::default();
     options.repositories.push(String::new());
     let system = import::read_with(&all[..1], &all.as_slice(), &options).unwrap();
     assert_eq!(system.errors, []);
@@ -180,7 +181,8 @@ impl import::FileSystem for Endless {
 
 #[test]
 fn repository_searches_are_bounded_and_report_their_limits() {
-    let (repository, mut options) = (Endless(0.into()), import::Options::default());
+    let repository = Endless(0.into());
+    let mut options = import::Options::default();
     options.repositories.push(String::new());
     let system = import::read_with(&files(&[("all.yaml", &web("image: acme/web"))]), &repository, &options).unwrap();
     for expected in [

@@ -169,7 +169,8 @@ fn a_mounted_claim_ties_a_deployment_to_a_zone_unless_it_is_shared() {
         let claim = object("v1", "PersistentVolumeClaim", "d", &format!("spec: {{ accessModes: [{mode}] }}"));
         manifests(&[&deployment("api", "replicas: 3", &pod, ""), &claim, &load_balancer()])
     };
-    let (zonal, shared) = (with("ReadWriteOnce"), with("ReadWriteMany"));
+    let zonal = with("ReadWriteOnce");
+    let shared = with("ReadWriteMany");
     assert_reports(&zonal, "persistentVolumeClaim", "attaches to one node");
     assert_complete(&shared);
     assert_eq!([&zonal, &shared].map(|imported| without_zone(imported, 0)), [1.0, 0.0]);

@@ -68,7 +68,8 @@ fn only_a_probe_that_sends_a_request_restarts_a_hung_process() {
         let results = imported.run(&[hang, timeout, "duration=2min", "workloads.customers.rate=5/s"]);
         (error_rate(&results) * 120.0).round()
     };
-    let (http, tcp) = (failures("httpGet: { port: http }", ""), failures("tcpSocket: { port: 80 }", ""));
+    let http = failures("httpGet: { port: http }", "");
+    let tcp = failures("tcpSocket: { port: 80 }", "");
     assert!(tcp > 100.0 && http < 60.0, "{tcp} s and {http} s of failures");
     assert_eq!(failures("httpGet: { port: 9000 }", ""), tcp);
     assert_eq!(failures("exec: { command: [curl, 'localhost:80/up'] }", ""), http);

@@ -10,9 +10,10 @@ fn deployments(names: &[&str]) -> String {
 
 #[test]
 fn tests_tools_and_monitoring_never_replace_the_application() {
-    let (fixture, stack) = (deployments(&["a", "b", "c"]), compose("a", 1));
-    let (monitoring, operator) =
-        (deployments(&["prometheus", "grafana", "loki"]), deployments(&["controller-manager"]));
+    let fixture = deployments(&["a", "b", "c"]);
+    let stack = compose("a", 1);
+    let monitoring = deployments(&["prometheus", "grafana", "loki"]);
+    let operator = deployments(&["controller-manager"]);
     for (file, text) in [
         ("e2e-suite/app.yaml", &*fixture),
         ("ci/app.yaml", &fixture),

@@ -6,7 +6,9 @@ const RULES: &str = "groups:\n  - name: api\n    rules:\n      - alert: Down\n  
 
 #[test]
 fn environments_are_never_merged_and_production_is_chosen() {
-    let (shared, dev, production) = (deployment("auth", 2), deployment("api", 1), deployment("api", 12));
+    let shared = deployment("auth", 2);
+    let dev = deployment("api", 1);
+    let production = deployment("api", 12);
     for (dev_file, production_file) in [
         ("k8s/dev/api.yaml", "k8s/prod/api.yaml"),
         ("k8s/api-dev.yaml", "k8s/api-prod.yaml"),

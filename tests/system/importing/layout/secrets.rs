@@ -10,7 +10,8 @@ const MARKERS: [&str; 2] = ["qzx", "73519"];
 /// Plants each marker in place of `SECRET`, and returns the last output. It must not have the marker or its base64.
 #[track_caller]
 fn import_without_leak(test: &str, code: i32, files: &[(&str, &str)]) -> String {
-    let (scratch, mut output): (Scratch, String) = (repository(test, &[]), String::new());
+    let scratch: Scratch = repository(test, &[]);
+    let mut output: String = String::new();
     for marker in MARKERS {
         files.iter().for_each(|(file, text)| scratch.write(file, &text.replace("SECRET", marker)));
         for options in ["--format json", "--verbose"] {

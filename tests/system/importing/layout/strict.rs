@@ -13,7 +13,8 @@ fn assert_reported(scratch: &Scratch, input: &str, expected: &str) {
 
 #[test]
 fn a_misspelt_manifest_is_reported_wherever_it_is() {
-    let (api, web) = (deployment("api", 2), deployment("web", 2));
+    let api = deployment("api", 2);
+    let web = deployment("web", 2);
     for (from, to, expected) in [
         ("kind: Deployment", "kind: Deploymnet", "its kind must be spelt Deployment"),
         ("kind: Deployment", "kind: deployment", "its kind must be spelt Deployment"),

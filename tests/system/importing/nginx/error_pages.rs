@@ -55,7 +55,8 @@ fn the_pages_of_a_location_replace_all_outer_ones() {
 fn a_named_location_can_fall_back_on_another_service() {
     let conf = "server { location / { proxy_pass http://alpha; error_page 502 = @other; }
         location @other { proxy_pass http://beta; } }";
-    let (alpha, beta) = (down("alpha"), down("beta"));
+    let alpha = down("alpha");
+    let beta = down("beta");
     assert_eq!(reported(&composed(conf)), []);
     assert_eq!(errors(&composed(conf), &[&alpha]), 0.0);
     assert_eq!(errors(&composed(conf), &[&alpha, &beta]), 100.0);

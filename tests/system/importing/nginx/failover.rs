@@ -74,7 +74,8 @@ fn a_backup_is_used_only_when_the_others_are_not_available() {
 
 #[test]
 fn a_server_at_max_conns_is_skipped() {
-    let ([workers, sleep], rate) = (slow("alpha", "1s"), "workloads.customers.rate=20/s");
+    let [workers, sleep] = slow("alpha", "1s");
+    let rate = "workloads.customers.rate=20/s";
     // Erlang's loss formula for 5 connections and 20 erlangs gives 76%.
     assert_near(errors(&pool("zone z 64k; server alpha max_conns=5;", ""), &[&workers, &sleep, rate]), 76.0, 4.0);
     assert_eq!(errors(&pool("zone z 64k; server alpha max_conns=5; server beta;", ""), &[&workers, &sleep, rate]), 0.0);

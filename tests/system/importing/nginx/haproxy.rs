@@ -60,7 +60,8 @@ fn a_stopped_server_fails_requests_until_a_check_or_a_redispatch_avoids_it() {
 
 #[test]
 fn requests_wait_for_a_server_at_its_maxconn_until_the_queue_times_out() {
-    let (alpha, beta) = (slow("alpha", "1s"), slow("beta", "1s"));
+    let alpha = slow("alpha", "1s");
+    let beta = slow("beta", "1s");
     let overrides: Vec<&str> = alpha.iter().chain(&beta).map(String::as_str).collect();
     // Four connections serve 4 of 10 req/s.
     assert_near(errors(&backend("default-server maxconn 2", "check"), &overrides), 60.0, 5.0);

@@ -41,7 +41,8 @@ fn a_sidecar_retries_refused_connections_on_another_pod_without_any_rule() {
 
 #[test]
 fn only_callers_in_the_mesh_get_its_policies() {
-    let (injected, ambient) = (namespace("istio-injection: enabled"), namespace("istio.io/dataplane-mode: ambient"));
+    let injected = namespace("istio-injection: enabled");
+    let ambient = namespace("istio.io/dataplane-mode: ambient");
     let waypoint = namespace("istio.io/dataplane-mode: ambient, istio.io/use-waypoint: waypoint");
     for (labels, more, is_meshed) in [
         (SIDECAR, "", true),

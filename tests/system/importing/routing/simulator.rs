@@ -92,7 +92,8 @@ fn steps_make_the_same_calls_before_and_after_a_mirror_or_a_balance() {
         (0..4).flat_map(|left| (0..steps.len()).flat_map(move |right| [(left, right), (right, left)]))
     {
         let both = format!("{}, {}", steps[first], steps[second]);
-        let (found, expected) = (attempts(&both), [0, 1, 2].map(|at| alone[first][at] + alone[second][at]));
+        let found = attempts(&both);
+        let expected = [0, 1, 2].map(|at| alone[first][at] + alone[second][at]);
         // Two equal `Balance` steps share their round robin, which can move one call.
         let slack = f64::from(u8::from((first, second) == (2, 2)));
         assert!(

@@ -35,7 +35,8 @@ fn every_metric_is_exported_and_every_series_is_covered() {
     ];
     let alerts = [("All", r#"{__name__=~".+"} and on (none) vector(0) < 0"#), ("Kubelet", r#"up{job=~"kube.*"} < 0"#)];
     let loaded = load("catalogue", CLUSTER, &rules(&alerts), &overrides);
-    let (all, exports) = (scraped(&loaded), Exports::of(&loaded.scenario));
+    let all = scraped(&loaded);
+    let exports = Exports::of(&loaded.scenario);
     let exported: BTreeSet<&str> = all.iter().map(|series| &*series.metric).collect();
     let listed: BTreeSet<&str> = all_metrics().map(|(name, ..)| name).collect();
     assert_eq!(exported.symmetric_difference(&listed).collect::<Vec<_>>(), [&""; 0]);

@@ -97,7 +97,8 @@ fn promtool_fires_the_same_alerts_on_the_export() {
 #[test]
 fn an_export_without_rules_has_the_basic_series() {
     let loaded = super::parse(OUTAGE, &[], std::path::Path::new(".")).unwrap();
-    let (all, results) = (scraped(&loaded), crate::support::simulate(&loaded));
+    let all = scraped(&loaded);
+    let results = crate::support::simulate(&loaded);
     assert_eq!(total(&all, "up", &[("job", "shop")]), 2.0);
     let failed = results.metric("workload", "users", "failed").unwrap().value;
     assert_eq!(total(&all, "http_requests_total", &[("code", "500")]), failed);

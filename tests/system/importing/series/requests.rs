@@ -89,7 +89,8 @@ fn servers_count_the_attempts_that_retries_hide() {
         r#"services.shop.endpoints.buy=[Work("0ms")]"#,
     ];
     let loaded = load("retries", OUTAGE, &rules(&[("A", all)]), &overrides);
-    let (all, results) = (scraped(&loaded), simulate(&loaded));
+    let all = scraped(&loaded);
+    let results = simulate(&loaded);
     let failed = results.metric("workload", "users", "failed").unwrap().value;
     let istio = |reporter| total(&all, "istio_requests_total", &[("reporter", reporter), ("response_code", "502")]);
     assert_eq!(istio("source"), failed);
@@ -142,8 +143,8 @@ fn histograms_have_the_bounds_that_rules_name_in_their_spelling() {
 #[test]
 fn a_named_bound_replaces_the_default_spelling_in_quantiles() {
     let metric = "http_request_duration_seconds_bucket";
-    let (quantile, named) =
-        (format!("histogram_quantile(0.9, rate({metric}[1m])) > 9"), format!(r#"{metric}{{le="1"}} < 0"#));
+    let quantile = format!("histogram_quantile(0.9, rate({metric}[1m])) > 9");
+    let named = format!(r#"{metric}{{le="1"}} < 0"#);
     let all = scraped(&load("spelling", OUTAGE, &rules(&[("A", &quantile), ("B", &named)]), &["duration=3min"]));
     assert!(total(&all, metric, &[("le", "1")]) > 0.0);
     assert_eq!(total(&all, metric, &[("le", "1.0")]), 0.0);

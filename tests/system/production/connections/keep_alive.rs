@@ -48,7 +48,8 @@ fn pooled_connections_race_too() {
         ))
     };
     // The pool's connection is idle for the think time plus the user's round trip.
-    let (short, chance) = (run("1s"), libm::exp(-0.8) - libm::exp(-0.9));
+    let short = run("1s");
+    let chance = libm::exp(-0.8) - libm::exp(-0.9);
     assert_near(short.failed() as f64 / short.responses.len() as f64, chance / (1.0 + chance), 0.2);
     assert_eq!(run("2min").failed(), 0);
 }
@@ -87,7 +88,8 @@ fn bursts(client: &str, burst: &str) -> ConnectionRun {
 
 #[test]
 fn keepalive_limits_the_idle_connections_to_all_replicas_together() {
-    let (kept, limited) = (bursts("balancing: L7", "3s"), bursts("balancing: L7, keepalive: 3", "3s"));
+    let kept = bursts("balancing: L7", "3s");
+    let limited = bursts("balancing: L7, keepalive: 3", "3s");
     assert!((8..=9).contains(&kept.stats.open) && kept.stats.opened == kept.stats.open, "{:?}", kept.stats);
     assert_eq!(limited.stats.open, 3);
     assert!(limited.stats.opened >= 3 + 6 * 5, "each of six bursts opens five more: {:?}", limited.stats);

@@ -35,7 +35,8 @@ fn service(manifest: &str) -> Service {
 
 #[test]
 fn a_sidecar_without_a_request_keeps_the_hpa_from_scaling() {
-    let (manifest, ramp) = (manifest("sidecar-no-request"), r#"Ramp([("0s", "5/s"), ("8min", "65/s")])"#);
+    let manifest = manifest("sidecar-no-request");
+    let ramp = r#"Ramp([("0s", "5/s"), ("8min", "65/s")])"#;
     let results = run(&loaded(&manifest, "400ms", ramp));
     assert_eq!(metric(&results, "service", "gateway", "replicas.desired.max"), 5.0);
     assert_eq!(results.checks[0].verdict, Verdict::Fail);
@@ -60,7 +61,8 @@ fn limits_apply_to_each_container_and_an_idle_sidecar_halves_the_utilisation() {
 #[test]
 fn each_container_keeps_its_probes_and_limits() {
     let api = service(&manifest("sidecar-first"));
-    let (own, other) = (api.probes.liveness.unwrap(), api.pod.containers[0].probes.liveness.clone().unwrap());
+    let own = api.probes.liveness.unwrap();
+    let other = api.pod.containers[0].probes.liveness.clone().unwrap();
     assert_eq!((own.period.to_string().as_str(), own.failure_threshold), ("2s", 1));
     assert_eq!((other.period.to_string().as_str(), other.failure_threshold), ("1min", 9));
     assert_eq!((api.pod.cpu.unwrap().as_milli(), api.pod.cpu_limit.unwrap().as_milli()), (250, 500));

@@ -130,7 +130,8 @@ fn containers_share_the_grace_period() {
 
 #[test]
 fn the_effective_request_is_the_larger_of_the_initialisation_and_the_sum() {
-    let (native, init) = (r#"(name: "a", kind: NativeSidecar, cpu: "200m")"#, r#"(name: "b", kind: Init, cpu: "2")"#);
+    let native = r#"(name: "a", kind: NativeSidecar, cpu: "200m")"#;
+    let init = r#"(name: "b", kind: Init, cpu: "2")"#;
     for (containers, expected) in [
         (format!(r#"{native}, (name: "c", cpu_limit: "300m")"#), 1_500),
         (format!("{init}, {native}"), 2_000),

@@ -87,7 +87,8 @@ fn the_main_container_finishes_the_requests_that_a_crashed_proxy_has_reset() {
         let text = if crashes { text.clone() } else { scenario(service, "") };
         run(&text.replace(r#"Work("10ms")"#, r#"Sleep("1950ms"), Call(to: "db/query")"#))
     };
-    let (calm, crashed) = (steps(false), steps(true));
+    let calm = steps(false);
+    let crashed = steps(true);
     assert_near(failed(&crashed), 20.0, 1.0);
     let queries = |results| metric(results, "service", "db", "requests");
     assert_near(queries(&crashed), queries(&calm), 1.0);
@@ -114,7 +115,8 @@ fn calls_through_an_egress_sidecar_fail_while_it_does_not_listen() {
         text.replace(r#"Work("10ms")"#, r#"Call(to: "db/query")"#).replace(r#""2min""#, r#""50s""#)
     };
     let warnings = |text: &str| language::validate::undeclared_egress(&super::load(text).scenario).len();
-    let (ordinary, native) = (text(r#"egress: ["db"]"#, RELEASE), r#"egress: ["db"], kind: NativeSidecar"#);
+    let ordinary = text(r#"egress: ["db"]"#, RELEASE);
+    let native = r#"egress: ["db"], kind: NativeSidecar"#;
     assert_eq!((warnings(&text("", RELEASE)), warnings(&ordinary)), (1, 0));
     let results = run(&ordinary);
     assert!(failed(&results) >= 50.0);

@@ -76,7 +76,8 @@ fn differs(healthy: &Results, faulty: &Results) -> bool {
 
 /// Classifies a fault, or says why its treatment is wrong.
 fn cell(healthy: &Results, fault: &str) -> Result<Cell, String> {
-    let (file, overrides) = (path("fault-matrix.ron"), [format!("faults=[({fault}, when: At(\"1s\"))]")]);
+    let file = path("fault-matrix.ron");
+    let overrides = [format!("faults=[({fault}, when: At(\"1s\"))]")];
     let loaded: Loaded = match gameday_analysis::load(&file, &overrides) {
         Ok(loaded) => loaded,
         Err(errors) if errors.render(false).contains("E007") => return Ok(Cell::Rejected),
@@ -97,7 +98,8 @@ fn cell(healthy: &Results, fault: &str) -> Result<Cell, String> {
 /// Checks all faults against these selectors, and returns how many combinations had an effect.
 fn check_all(selectors: &[String]) -> usize {
     let healthy = crate::support::incidents::run("fault-matrix", &[]);
-    let (mut affected, mut wrong) = (0, Vec::new());
+    let mut affected = 0;
+    let mut wrong = Vec::new();
     for (what, lasts) in FAULTS {
         let lasts = if lasts { r#", lasts: "3s""# } else { "" };
         let mut is_accepted = false;

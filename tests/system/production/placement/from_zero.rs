@@ -72,9 +72,11 @@ fn changes(settings: &Kpa, seconds: u64, concurrency: fn(u64) -> i64) -> Vec<(u6
         sample: None,
     };
     let mut autoscaler = settings.build(&ScaleContext::default());
-    let (mut desired, mut changes) = (0, Vec::new());
+    let mut desired = 0;
+    let mut changes = Vec::new();
     for second in 1..=seconds {
-        let (pods, signals) = (vec![pod; desired as usize], [Some(1_000 * concurrency(second))]);
+        let pods = vec![pod; desired as usize];
+        let signals = [Some(1_000 * concurrency(second))];
         let reading = Reading { desired, current: desired, pods: &pods, signals: &signals };
         let replicas = autoscaler.decide(Time::ZERO + SimDuration::from_secs(second), &reading).replicas;
         changes.extend((replicas != desired).then_some((second, replicas)));

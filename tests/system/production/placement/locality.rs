@@ -73,7 +73,8 @@ fn a_zone_without_replicas_uses_all_of_them() {
 #[test]
 fn queued_calls_retries_and_hedges_stay_in_the_zone() {
     let call = |policy: &str| format!(r#"services.front.endpoints.get=[Call(to: "api/get", policies: [{policy}])]"#);
-    let (retry, hedge) = (call("Retry(attempts: 3, elsewhere: true)"), call(r#"Hedge(after: "10ms")"#));
+    let retry = call("Retry(attempts: 3, elsewhere: true)");
+    let hedge = call(r#"Hedge(after: "10ms")"#);
     for overrides in [&["services.api.proxy=(maxconn: 1)"][..], &[&retry, "services.api.error_rate=20%"], &[&hedge]] {
         let results = light(overrides);
         assert_eq!(taken(&results, 3)[1..], [0.0, 0.0], "{overrides:?}");
@@ -85,7 +86,8 @@ fn queued_calls_retries_and_hedges_stay_in_the_zone() {
 fn an_idle_zone_does_not_serve_the_queue_of_a_busy_one() {
     // The first zone has two of the four callers, and gets 25 req/s for a capacity of 20 req/s.
     let results = light(&["workloads.users.rate=50/s", "services.front.replicas=4", "services.api.proxy=(maxconn: 1)"]);
-    let (taken, quarter) = (taken(&results, 3), metric(&results, "service", "front", "attempts") / 4.0);
+    let taken = taken(&results, 3);
+    let quarter = metric(&results, "service", "front", "attempts") / 4.0;
     assert!(taken[0] <= 200.0 && taken[1..].iter().all(|taken| *taken <= quarter + 1.0), "{taken:?}");
 }
 

@@ -16,7 +16,8 @@ fn share(balancer: &Balancer, settings: SlowStart, age: u64) -> f64 {
     pool.add(1, Place::default(), 1);
     let new = pool.add(1, Place::default(), 2);
     pool.begin_slow_start(Time::ZERO, new);
-    let (now, mut draws) = (Time::ZERO + SimDuration::from_secs(age), RequestRng::new(1));
+    let now = Time::ZERO + SimDuration::from_secs(age);
+    let mut draws = RequestRng::new(1);
     let settled = Settled { outcome: Outcome::Ok, latency: SimDuration::ZERO, from: RegionId(0) };
     let mut count = 0;
     for _ in 0..CALLS {

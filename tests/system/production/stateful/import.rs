@@ -61,7 +61,8 @@ fn the_scope_of_a_volume_is_a_guess_unless_its_storage_class_gives_it() {
             manifest()
         )
     };
-    let (zone, region) = (Some(VolumeScope::Zone), Some(VolumeScope::Region));
+    let zone = Some(VolumeScope::Zone);
+    let region = Some(VolumeScope::Region);
     let cases = [
         (manifest(), zone, "scope: Zone, // guess"),
         (class("provisioner: ebs.csi.aws.com"), zone, "scope: Zone,\n"),

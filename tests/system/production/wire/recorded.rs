@@ -36,7 +36,8 @@ fn grpc_shares(server: &str) -> [[f64; 4]; 2] {
         counts
     };
     [(2, 12), (14, 44)].map(|(from, to)| {
-        let (before, after) = (started(from), started(to));
+        let before = started(from);
+        let after = started(to);
         let counts: [f64; 4] = std::array::from_fn(|server| after[server] - before[server]);
         counts.map(|count| 100.0 * count / counts.iter().sum::<f64>())
     })

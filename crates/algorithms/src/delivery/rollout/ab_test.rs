@@ -160,7 +160,8 @@ impl Settings for AbTest {
     fn demands(&self) -> Vec<Demand> {
         // Two unequal arms have the same power as two equal arms whose size is their harmonic mean.
         let requests = (self.plan().1 / (2.0 - f64::from(self.share) / 50.0)).ceil() as u64;
-        let (percent, interval) = (self.share.into(), self.duration);
+        let percent = self.share.into();
+        let interval = self.duration;
         vec![Demand { place: String::new(), percent, interval, setting: "duration", requests }]
     }
 
@@ -378,7 +379,8 @@ fn dependence(intervals: &[[[u64; 2]; 2]]) -> Option<f64> {
         return None;
     }
     let batches = intervals.chunks(intervals.len().div_ceil(BATCHES));
-    let (mut excess, mut degrees_of_freedom) = (0.0, 0.0);
+    let mut excess = 0.0;
+    let mut degrees_of_freedom = 0.0;
     for arm in 0..2 {
         let sum = |intervals: &[[[u64; 2]; 2]]| {
             intervals.iter().fold([0.0; 2], |sum, arms| [sum[0] + arms[arm][0] as f64, sum[1] + arms[arm][1] as f64])

@@ -122,8 +122,10 @@ mod tests {
     /// and new ones become ready only if `healthy`.
     fn transcript(healthy: bool) -> Vec<String> {
         let mut script = DeployScript { checks: 3, ..DeployScript::default() }.build();
-        let (mut stable, mut canary) = (2, 0);
-        let (seen, mut lines) = (Observed::default(), Vec::new());
+        let mut stable = 2;
+        let mut canary = 0;
+        let seen = Observed::default();
+        let mut lines = Vec::new();
         for second in (0..400).step_by(10) {
             let set = |pods: u32, ready: bool| {
                 let available = if ready { pods } else { 0 };

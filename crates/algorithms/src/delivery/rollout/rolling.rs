@@ -200,7 +200,8 @@ impl RollOut for RollingUpdate {
 
 impl RollingUpdate {
     fn new(settings: &Rolling, held_back: Option<u32>) -> RollingUpdate {
-        let (settings, progress) = (settings.clone(), Progress::default());
+        let settings = settings.clone();
+        let progress = Progress::default();
         RollingUpdate { settings, held_back, replicas: None, progress, undone: None, judged: 0, run: None }
     }
 

@@ -55,7 +55,8 @@ impl FakeCluster {
                 });
                 seen
             };
-            let (stable, canary) = (seen(100, 0), seen(100, self.error_rate));
+            let stable = seen(100, 0);
+            let canary = seen(100, self.error_rate);
             let [stable_set, canary_set] = self.sets;
             let view = View {
                 replicas: self.replicas,
@@ -98,7 +99,8 @@ fn errors(max: f64) -> Vec<Check> {
 #[test]
 fn rolling_update_completes_within_surge_and_unavailability_limits() {
     for (replicas, surge, unavailable) in [(10, 1, 0), (10, 0, 3), (7, 3, 2), (1, 0, 0), (40, 10, 10)] {
-        let (max_surge, max_unavailable) = (Amount::Count(surge), Amount::Count(unavailable));
+        let max_surge = Amount::Count(surge);
+        let max_unavailable = Amount::Count(unavailable);
         let settings = Rolling { max_surge, max_unavailable, ..Rolling::default() };
         let mut cluster = FakeCluster::new(&settings, replicas);
         cluster.run(200);
@@ -234,7 +236,9 @@ fn mann_whitney_detects_only_a_real_shift() {
 fn run_ab_test(rollout: &dyn RollOut, good: [u64; 2], lost: u64, seed: u64) -> (Phase, Option<Reason>, u64) {
     let mut rng = RequestRng::new(seed);
     let full = SetView { spec: 4, pods: 4, ready: 4, available: 4, ending: 0 };
-    let (mut rollout, mut now, mut traffic) = (dyn_clone::clone_box(rollout), Time::ZERO, Traffic::default());
+    let mut rollout = dyn_clone::clone_box(rollout);
+    let mut now = Time::ZERO;
+    let mut traffic = Traffic::default();
     loop {
         let mut seen = [Observed::default(), Observed::default()];
         for _ in 0..200 {

@@ -150,7 +150,8 @@ impl ClusterAutoscaler {
         let groups = Groups::find(&self.settings, &self.pools, &mut self.filters, now, view, zones)?;
         let anywhere = (0..self.pools.len() as u32).map(|index| (PoolId(index), None));
         let in_zones = zones.open.iter().enumerate().map(|(index, (pool, _))| (*pool, Some(index)));
-        let (mut offers, mut places) = (Vec::new(), Vec::new());
+        let mut offers = Vec::new();
+        let mut places = Vec::new();
         for (pool, zone) in anywhere.chain(in_zones) {
             if let Some(offer) = self.offer(now, view, pool, zone.map(|index| zones.open[index].1), &groups) {
                 offers.push(offer);

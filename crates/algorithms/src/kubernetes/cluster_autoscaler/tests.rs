@@ -151,7 +151,8 @@ fn a_node_is_drained_only_if_its_pods_fit_elsewhere_and_budgets_allow() {
     assert_eq!((when, actions), (1_820, vec![Action::Remove { node: NodeId(0) }]));
 
     let mut full = Fixture::new(&[1_000], 2);
-    let (small, large) = (full.class(300), full.class(800));
+    let small = full.class(300);
+    let large = full.class(800);
     full.cluster.bind(PodKey(0), small, NodeId(0), at(0));
     full.cluster.bind(PodKey(1), large, NodeId(1), at(0));
     assert_eq!(full.scan_until(2_000), None, "the small pod fits nowhere else");

@@ -50,7 +50,8 @@ pub fn utilization(
     };
     let share = |amount: fn(Resources) -> u64| {
         let allocatable = amount(cluster.allocatable(node));
-        let (mut requested, mut ignored) = (0, 0);
+        let mut requested = 0;
+        let mut ignored = 0;
         for placed in cluster.pods(node) {
             let requests = amount(cluster.requests(placed.class));
             if is_ignored(cluster.class(placed.class).owner) {

@@ -86,7 +86,8 @@ pub(super) struct Zone {
 
 impl Zone {
     pub(super) fn new(rate: Rate) -> Zone {
-        let (counts, token_at) = (NodeCounts::default(), Time::ZERO);
+        let counts = NodeCounts::default();
+        let token_at = Time::ZERO;
         Zone { state: ZoneState::Initial, counts, rate, token_at, waiting: VecDeque::new() }
     }
 

@@ -158,7 +158,8 @@ mod tests {
 
     /// Returns the restart delay after each of `runs`. Both are in seconds.
     fn waits(settings: &CrashLoopSettings, runs: &[u64]) -> Vec<u64> {
-        let (mut crash_loop, mut started) = (CrashLoop::new(settings), Time::ZERO);
+        let mut crash_loop = CrashLoop::new(settings);
+        let mut started = Time::ZERO;
         let wait = |&run: &u64| {
             let ended = started + SimDuration::from_secs(run);
             started = crash_loop.ended(ended);

@@ -104,7 +104,9 @@ impl ContainerTemplate {
 /// It is the sum over the containers that keep running, or more if an init container needs more together with the
 /// native sidecars that start before it.
 pub fn effective_request(main: u64, others: impl IntoIterator<Item = (ContainerKind, u64)>) -> u64 {
-    let (mut regular, mut native, mut peak) = (main, 0_u64, 0);
+    let mut regular = main;
+    let mut native = 0_u64;
+    let mut peak = 0;
     for (kind, request) in others {
         match kind {
             ContainerKind::Sidecar => regular = regular.saturating_add(request),

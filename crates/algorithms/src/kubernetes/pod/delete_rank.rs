@@ -136,7 +136,9 @@ mod tests {
 
     fn ready(id: u64, age_secs: u64) -> Deletable {
         let since = Some(Time::from_nanos(NOW.as_nanos() - age_secs * 1_000_000_000));
-        let (assigned, phase, ready) = (true, Phase::Running, true);
+        let assigned = true;
+        let phase = Phase::Running;
+        let ready = true;
         Deletable { assigned, phase, ready, cost: 0, colocated: 1, ready_since: since, restarts: 0, created: since, id }
     }
 
@@ -157,7 +159,8 @@ mod tests {
 
     #[test]
     fn ages_are_compared_on_a_log_scale_by_default() {
-        let (rank, pods) = (DeleteRank::default(), [ready(9, 18_000), ready(3, 28_800), ready(5, 90_000)]);
+        let rank = DeleteRank::default();
+        let pods = [ready(9, 18_000), ready(3, 28_800), ready(5, 90_000)];
         assert_eq!(rank.order(NOW, &pods), [1, 0, 2]);
         assert_eq!(DeleteRank { logarithmic: false, ..rank }.order(NOW, &pods), [0, 1, 2]);
     }

@@ -165,11 +165,12 @@ impl PodAutoscaler {
     fn recommend(&mut self, now: Time, ready: u32) -> u32 {
         let settings = &self.settings;
         let ready = f64::from(ready.max(1));
-        let (least, most) =
-            (libm::floor(ready / settings.max_scale_down_rate), libm::ceil(ready * settings.max_scale_up_rate));
+        let least = libm::floor(ready / settings.max_scale_down_rate);
+        let most = libm::ceil(ready * settings.max_scale_up_rate);
         let limited = |count: f64| count.max(least).min(most) as u32;
         let panic_buckets = libm::round(settings.stable_window.as_secs_f64() * settings.panic_window.fraction());
-        let (stable, burst) = (self.needed(self.buckets.len()), self.needed((panic_buckets as usize).max(1)));
+        let stable = self.needed(self.buckets.len());
+        let burst = self.needed((panic_buckets as usize).max(1));
         if burst / ready >= settings.panic_threshold {
             self.panic = Some((now, self.panic.map_or(0, |(_, highest)| highest)));
         }

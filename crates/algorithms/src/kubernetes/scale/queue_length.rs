@@ -131,7 +131,8 @@ impl Settings for QueueLength {
 
     fn build(&self, _: &ScaleContext) -> Box<dyn Scale> {
         let hpa = Controller::new(self.hpa().spec());
-        let (poll_due, sync_due) = (Time::ZERO, Time::ZERO);
+        let poll_due = Time::ZERO;
+        let sync_due = Time::ZERO;
         Box::new(QueueScaler { settings: self.clone(), hpa, unserved: None, last_work: None, poll_due, sync_due })
     }
 }
@@ -199,7 +200,8 @@ impl Scale for QueueScaler {
 
     /// The greatest common divisor of the HPA's sync period and KEDA's polling interval.
     fn period(&self) -> SimDuration {
-        let (mut divisor, mut remainder) = (self.hpa.period().as_nanos(), self.settings.polling.as_nanos());
+        let mut divisor = self.hpa.period().as_nanos();
+        let mut remainder = self.settings.polling.as_nanos();
         while remainder > 0 {
             (divisor, remainder) = (remainder, divisor % remainder);
         }

@@ -38,7 +38,9 @@ fn script(settings: &str, replicas: u32, until: u64, steps: &[(u64, f64, u64)]) 
     let settings: Autoscaler = ron(settings);
     settings.check().unwrap();
     let mut scaler = settings.build(&ScaleContext::default());
-    let (mut now, mut replicas, mut transcript) = (Time::ZERO, replicas, String::new());
+    let mut now = Time::ZERO;
+    let mut replicas = replicas;
+    let mut transcript = String::new();
     while now <= Time::ZERO + SimDuration::from_secs(until) {
         let reached = |&&(from, ..): &&(u64, f64, u64)| Time::ZERO + SimDuration::from_secs(from) <= now;
         let &(_, signal, used) = steps.iter().rfind(reached).expect("the first step is at 0");

@@ -63,7 +63,8 @@ impl Scheduler {
         let share = potential.len() * self.settings.min_candidate_nodes_percentage as usize / 100;
         let wanted = share.max(self.settings.min_candidate_nodes_absolute as usize);
         let offset = self.ties.below(potential.len());
-        let (mut clean, mut violating) = (Vec::new(), Vec::new());
+        let mut clean = Vec::new();
+        let mut violating = Vec::new();
         for &node in potential[offset..].iter().chain(&potential[..offset]) {
             if let Some(candidate) = self.victims_on(pod, class, node) {
                 if candidate.violations == 0 { &mut clean } else { &mut violating }.push(candidate);
@@ -133,7 +134,8 @@ impl Scheduler {
         let mut budgets = self.cluster.budgets_left();
         let (free, protected): (Vec<Placed>, Vec<Placed>) =
             lower_priority.iter().partition(|placed| budgets.take(&self.cluster, placed.class));
-        let (mut victims, mut violations) = (Vec::new(), 0);
+        let mut victims = Vec::new();
+        let mut violations = 0;
         for (is_protected, placed) in
             protected.iter().map(|placed| (true, placed)).chain(free.iter().map(|placed| (false, placed)))
         {

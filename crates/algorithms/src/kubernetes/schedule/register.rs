@@ -313,7 +313,8 @@ impl Cluster {
 /// A pod's effective request for a resource (`resourcehelper.PodRequests`): the sum over its containers and sidecars,
 /// or an init container plus the sidecars before it, whichever is more. An unset request counts as `unset`.
 fn effective_request(spec: &ClassSpec, amount_in: impl Fn(&Requests) -> Option<u64>, unset: u64) -> i64 {
-    let (mut sidecars, mut most) = (0, 0);
+    let mut sidecars = 0;
+    let mut most = 0;
     for init in &spec.init_containers {
         let together = sidecars + amount_in(&init.requests).unwrap_or(unset);
         most = together.max(most);

@@ -109,7 +109,8 @@ impl NodeResourcesFit {
         }
         for &(resource, requested) in &cluster.classes[class.index()].requests {
             let amounts = &cluster.resources[resource];
-            let (used, capacity) = (amounts.requested[index], amounts.allocatable[index]);
+            let used = amounts.requested[index];
+            let capacity = amounts.allocatable[index];
             if requested > capacity - used {
                 let resource = cluster.resource_names[resource].clone();
                 short.push(Insufficient { resource, requested, used, capacity });
@@ -229,7 +230,8 @@ impl Score for NodeResourcesFit {
 /// The weighted mean over the resources that the node has, rounded down.
 #[inline]
 fn mean(scored: &[Scored<'_>], node: usize, score: impl Fn(i64, i64) -> i64) -> i64 {
-    let (mut sum, mut weights) = (0, 0);
+    let mut sum = 0;
+    let mut weights = 0;
     for resource in scored {
         let capacity = resource.allocatable[node];
         if capacity != 0 {
@@ -252,7 +254,8 @@ fn most_allocated(requested: i64, capacity: i64) -> i64 {
 
 /// The weighted mean of the curve's scores, rounded to the nearest integer. Resources that score 0 are ignored.
 fn curve_score(curve: &[(i64, i64)], scored: &[Scored<'_>], node: usize) -> i64 {
-    let (mut sum, mut weights) = (0, 0);
+    let mut sum = 0;
+    let mut weights = 0;
     for resource in scored {
         let capacity = resource.allocatable[node];
         let requested = resource.requested[node] + resource.added;
@@ -274,7 +277,8 @@ fn on_curve(curve: &[(i64, i64)], utilization: i64) -> i64 {
     match curve.iter().position(|&(at, _)| utilization <= at) {
         Some(0) => curve[0].1 * SCALE,
         Some(next) => {
-            let ((from, low), (to, high)) = (curve[next - 1], curve[next]);
+            let (from, low) = curve[next - 1];
+            let (to, high) = curve[next];
             low * SCALE + (high - low) * SCALE * (utilization - from) / (to - from)
         }
         None => curve.last().map_or(0, |&(_, score)| score * SCALE),

@@ -189,7 +189,8 @@ impl SchedulerSettings {
         }
         refuse!(self.pod_initial_backoff == SimDuration::ZERO, "pod_initial_backoff", "must be greater than 0s");
         if self.pod_initial_backoff > self.pod_max_backoff {
-            let (first, most) = (self.pod_initial_backoff, self.pod_max_backoff);
+            let first = self.pod_initial_backoff;
+            let most = self.pod_max_backoff;
             return Err(SettingsError::at(
                 "pod_max_backoff",
                 format_args!("must be at least `pod_initial_backoff` ({first}), found {most}"),

@@ -81,7 +81,8 @@ fn an_unschedulable_pod_reports_reasons_and_binds_when_room_is_freed() {
 #[test]
 fn irrelevant_events_do_not_requeue_parked_pods() {
     let mut scheduler = scheduler(1);
-    let (small, large) = (scheduler.add_class(class("small", 100)), scheduler.add_class(class("large", 2_000)));
+    let small = scheduler.add_class(class("small", 100));
+    let large = scheduler.add_class(class("large", 2_000));
     scheduler.push(Time::ZERO, PodKey(1), small);
     scheduler.push(Time::ZERO, PodKey(2), large);
     assert_eq!(run(&mut scheduler, Time::ZERO).len(), 2);

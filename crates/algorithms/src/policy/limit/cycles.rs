@@ -67,7 +67,8 @@ impl Permits {
     pub fn reserve(&mut self, now: Time, wanted: u32) -> Option<SimDuration> {
         let Cycles { limit, period, timeout } = self.settings;
         let limit = i64::from(limit);
-        let (nanos, period) = (now.as_nanos(), period.as_nanos());
+        let nanos = now.as_nanos();
+        let period = period.as_nanos();
         let passed = nanos / period - self.cycle;
         self.cycle += passed;
         let renewed = i64::try_from(passed).unwrap_or(i64::MAX).saturating_mul(limit);

@@ -98,7 +98,9 @@ fn a_seeded_bug_is_found_and_shrunk() {
 #[ignore = "takes minutes"]
 #[expect(clippy::print_stdout, reason = "its result is a table")]
 fn every_mutant_is_found() {
-    let (first, searches, max_trials) = (number("SEED", 0), number("HUNTS", 5), number("TRIALS", 5_000));
+    let first = number("SEED", 0);
+    let searches = number("HUNTS", 5);
+    let max_trials = number("TRIALS", 5_000);
     let median = |found: &[Found]| {
         found.get(searches as usize / 2).map_or(format!("over {max_trials}"), |result| result.trials.to_string())
     };
@@ -146,7 +148,8 @@ fn skipping_idle_heartbeats_does_not_change_failover_time() {
         (0..1_000).for_each(|seed| failovers.record(failover_ms(rests, seed)));
         (failovers.mean(), failovers.standard_error().expect("a thousand have one"))
     };
-    let ((with, error_with), (without, error_without)) = (mean_and_error(true), mean_and_error(false));
+    let (with, error_with) = mean_and_error(true);
+    let (without, error_without) = mean_and_error(false);
     assert!(
         (with - without).abs() < 3.5 * error_with.hypot(error_without),
         "{with} ms with rests, {without} ms without"

@@ -80,7 +80,8 @@ impl Space for Plans {
     fn draw(&self, rng: &mut RequestRng) -> Plan {
         let voters = 3 + rng.below(3);
         let members = self.members.min(voters + rng.below(3));
-        let (settings, seed) = (rng.next_u64(), rng.next_u64());
+        let settings = rng.next_u64();
+        let seed = rng.next_u64();
         let plan = Plan { settings, seed, members, voters, injections: Vec::new(), clear_at: Time::ZERO };
         let from = Time::ZERO + SimDuration::from_millis(200).scale(rng.unit());
         self.continued(plan, from, vec![Fault::Heal], rng)

@@ -100,7 +100,8 @@ impl Script {
             "transfer" => self.group.step(self.member(target), Input::Transfer(self.member(argument))),
             "voters" => {
                 let (voters, learners) = rest.split_once(" learners ").unwrap_or((rest, ""));
-                let (voters, learners) = (self.members(voters), self.members(learners));
+                let voters = self.members(voters);
+                let learners = self.members(learners);
                 let leader = self.group.leader().expect("only a leader changes the members");
                 self.group.step(leader, Input::Reconfigure { voters, learners });
             }
@@ -157,8 +158,11 @@ impl Script {
         for host in self.group.hosts() {
             let member = host.member();
             let state = if host.is_up() { format!("{:?}", member.role()) } else { "down".to_owned() };
-            let (last, commit, applied) = (member.log().last(), member.commit(), member.applied());
-            let (id, term) = (member.id(), member.term());
+            let last = member.log().last();
+            let commit = member.commit();
+            let applied = member.applied();
+            let id = member.id();
+            let term = member.term();
             shown += &format!("{id} {state}, term {term}, log to {last}, committed {commit}, applied {applied}\n");
         }
         self.transcript += &shown;

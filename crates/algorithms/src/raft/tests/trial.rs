@@ -87,7 +87,9 @@ struct RaftTrial<W> {
 pub(super) fn run<W: Watch>(plan: &Plan, mutant: Option<Mutant>, watch: W) -> (W, Result<usize, Violation>) {
     let settings = settings(plan, mutant);
     settings.raft.check().expect("the settings make sense");
-    let (seed, members, rng) = (plan.seed, plan.members, RequestRng::new(plan.seed).branch(0));
+    let seed = plan.seed;
+    let members = plan.members;
+    let rng = RequestRng::new(plan.seed).branch(0);
     let mut trial = RaftTrial {
         group: Group::new(&settings, Seed::new(seed), (Checks::default(), watch)),
         rng,
@@ -325,7 +327,8 @@ impl<W: Watch> RaftTrial<W> {
             }
         }
         self.stamp += 1;
-        let (number, called) = (self.stamp, self.stamp);
+        let number = self.stamp;
+        let called = self.stamp;
         // Call a random member, the same member as last time, or the current leader.
         let at = match (self.rng.below(5), self.group.leader()) {
             (0, _) | (_, None) => self.random_member(),
@@ -461,7 +464,8 @@ impl<W: Watch> RaftTrial<W> {
             return violation(format!("{} commits nothing", leader.id()));
         }
         if let Some(id) = leader.configuration().members().iter().find(behind) {
-            let (has, progress) = (self.group.member(id).commit(), leader.progress(id));
+            let has = self.group.member(id).commit();
+            let progress = leader.progress(id);
             return violation(format!("{id} has {has} of {}: {progress:?}", leader.commit()));
         }
         if leader.log().term(leader.commit()) != Some(leader.term()) || leader.role() != Role::Leader {

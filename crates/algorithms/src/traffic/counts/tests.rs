@@ -152,7 +152,8 @@ fn arrivals_within_an_interval_follow_its_density() {
 #[test]
 fn arrivals_within_an_interval_are_independent() {
     let runs = 10_000;
-    let (mut sum, mut squares) = (0.0, 0.0);
+    let mut sum = 0.0;
+    let mut squares = 0.0;
     for seed in 0..runs {
         let half = INTERVAL.as_nanos() / 2;
         let early =

@@ -61,7 +61,8 @@ impl<'a> Detections<'a> {
     ///
     /// An alert whose condition first held after a later incident had started is no late detection of this one.
     pub(super) fn alerts_of(&self, incident: &DegradedPeriod) -> (Vec<&Firing<'a>>, Vec<&Firing<'a>>) {
-        let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY));
+        let from = incident.from_s.unwrap_or(0.0);
+        let to = incident.to_s.unwrap_or(f64::INFINITY);
         let next = self.starts.get(self.starts.partition_point(|start| *start <= to));
         let is_in_control = LazyCell::new(|| self.alerts.is_in_control(incident));
         let detects = |firing: &&Firing<'_>| {

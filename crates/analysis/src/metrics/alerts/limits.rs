@@ -74,9 +74,12 @@ fn blind_spot(metric: &Metric, (alerts, incidents): &AlertRun<'_>) -> Option<Str
 
 /// Objects if `metric` exceeds `least` only through alerts that fire without the faults too, or that are uncertain.
 fn too_few(metric: &Metric, runs: &[AlertRun<'_>], least: f64) -> Option<(Verdict, String)> {
-    let (mut caused, mut certain, mut first_doubt) = (0.0, 0.0, None);
+    let mut caused = 0.0;
+    let mut certain = 0.0;
+    let mut first_doubt = None;
     for (alerts, incidents) in runs {
-        let (mut all, mut confirmed) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut confirmed = Vec::new();
         for status in rules(metric, alerts) {
             let fired = alerts.of_rule(status).filter(|alert| alert.firing_since.is_some());
             for alert in fired.filter(|alert| !alerts.fires_without_fault(alert, incidents)) {

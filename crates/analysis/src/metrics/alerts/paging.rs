@@ -20,7 +20,8 @@ const SERVICE_LABELS: &str = "job service service_name app application deploymen
 
 /// Why a `pager.delay` below `limit_s` does not show that every incident pages in time. A failure comes first.
 pub(super) fn objection(layout: &Layout<'_>, runs: &[AlertRun<'_>], limit_s: f64) -> Option<(Verdict, String)> {
-    let (graph, exports) = (Graph::new(layout), Exports::of(layout.scenario));
+    let graph = Graph::new(layout);
+    let exports = Exports::of(layout.scenario);
     let mut doubt = None;
     for (alerts, incidents) in runs {
         let detections = Detections::new(alerts, incidents);
@@ -119,7 +120,8 @@ impl PagingCheck<'_> {
 
     /// Why none of the alerts in `new` is certain to page for `incident` within the limit.
     fn doubt(&self, incident: &DegradedPeriod, new: &[&Firing<'_>]) -> Option<String> {
-        let (alerts, deadline) = (self.detections.alerts, incident.from_s.unwrap_or(0.0) + self.limit_s);
+        let alerts = self.detections.alerts;
+        let deadline = incident.from_s.unwrap_or(0.0) + self.limit_s;
         let called = self.called(incident);
         let mut in_time = Vec::new();
         for firing in new {

@@ -7,7 +7,8 @@ use sim_core::results::DegradedPeriod;
 
 /// Why a longer or later run of the same incidents could make the rule fire more often, if it could.
 pub(super) fn silence_caveat(alerts: &Alerting, status: &Status, incidents: &[DegradedPeriod]) -> Option<String> {
-    let (end, hold) = (alerts.end, status.hold);
+    let end = alerts.end;
+    let hold = status.hold;
     let History { lookback, complete_from, compares_periods, .. } = status.history;
     if Time::ZERO + hold >= end {
         return Some(format!("the run is too short for `for: {hold}`"));
@@ -16,7 +17,8 @@ pub(super) fn silence_caveat(alerts: &Alerting, status: &Status, incidents: &[De
     if let Some(since) = pending().filter(|alert| alert.ended.is_none()).map(|alert| alert.pending_since).min() {
         return Some(format!("pending for {} of the required {hold} when the run ended", end.since(since)));
     }
-    let (needs, earliest) = (format!("it needs {lookback} of history"), (complete_from + hold).since(Time::ZERO));
+    let needs = format!("it needs {lookback} of history");
+    let earliest = (complete_from + hold).since(Time::ZERO);
     if complete_from + hold > end {
         let why = if lookback.as_nanos() == 0 { "it is not evaluated in time" } else { &needs };
         return Some(format!("{why}, so the run must last at least {earliest}"));

@@ -25,7 +25,8 @@ pub(super) struct Incidents<'a> {
 
 /// The kind and name of each part that an incident concerns. The whole run has an empty name.
 fn parts<'a>(layout: &Layout<'a>, incident: &'a DegradedPeriod) -> Vec<(&'static str, &'a str)> {
-    let (scenario, subject) = (layout.scenario, incident.subject.as_str());
+    let scenario = layout.scenario;
+    let subject = incident.subject.as_str();
     match incident.harm() {
         Harm::Requests => Vec::new(),
         Harm::DegradedResponses => vec![("workload", subject), ("run", "")],
@@ -46,7 +47,8 @@ fn parts<'a>(layout: &Layout<'a>, incident: &'a DegradedPeriod) -> Vec<(&'static
 
 impl<'a> Incidents<'a> {
     pub(super) fn new(layout: &'a Layout<'a>, replication: &'a Replication) -> Incidents<'a> {
-        let (all, mut by_part) = (detect_incidents(layout, replication), BTreeMap::<_, Vec<usize>>::new());
+        let all = detect_incidents(layout, replication);
+        let mut by_part = BTreeMap::<_, Vec<usize>>::new();
         for (index, incident) in all.iter().enumerate() {
             for (kind, name) in parts(layout, incident) {
                 by_part.entry((kind, name.to_owned())).or_default().push(index);
@@ -86,7 +88,8 @@ impl<'a> Incidents<'a> {
         let Some(own) = self.by_part.get(&(kind, name.to_owned())) else { return Vec::new() };
         let mut track = vec![None; self.run.steps.len()];
         for incident in own.iter().rev().map(|index| &self.all[*index]) {
-            let (harm, size) = (incident.harm(), incident.size());
+            let harm = incident.harm();
+            let size = incident.size();
             let unit = if size == 1 { harm.unit().trim_end_matches('s') } else { harm.unit() };
             let evidence = format!("{} of {}: {size} {unit}", harm.label(), incident.subject);
             track[self.steps(incident)].fill(Some((State::Degraded, 1.0, evidence)));
@@ -98,7 +101,8 @@ impl<'a> Incidents<'a> {
     fn steps(&self, incident: &DegradedPeriod) -> Range<usize> {
         // Times in seconds are rounded, which must not add a step.
         const ROUNDING: f64 = 1e-6;
-        let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY));
+        let from = incident.from_s.unwrap_or(0.0);
+        let to = incident.to_s.unwrap_or(f64::INFINITY);
         let first = self.run.steps.partition_point(|step| step.end.as_secs_f64() <= from + ROUNDING);
         first..self.run.steps.partition_point(|step| step.start().as_secs_f64() < to - ROUNDING).max(first)
     }

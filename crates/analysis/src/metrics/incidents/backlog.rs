@@ -43,7 +43,8 @@ pub(super) struct Backlog<'a> {
 /// before it.
 pub(super) fn waiting(unprocessed: &Backlog<'_>, busy: &[f64]) -> Vec<f64> {
     let Backlog { times, waiting: level, delays, .. } = unprocessed;
-    let (arrived, delay) = (unprocessed.arrived(), |(count, seconds): &(f64, f64)| seconds / count.max(1.0));
+    let arrived = unprocessed.arrived();
+    let delay = |(count, seconds): &(f64, f64)| seconds / count.max(1.0);
     let mut longest = delays.iter().find(|(count, _)| *count > 0.0).map_or(0.0, delay);
     let step = |at: usize| {
         let since = times[at].0 - 2.0 * longest - WAIT;
@@ -61,7 +62,8 @@ pub(super) fn waiting(unprocessed: &Backlog<'_>, busy: &[f64]) -> Vec<f64> {
 impl Backlog<'_> {
     /// `allowed` is the wait in seconds that a check allows. It can only lower the limit.
     pub(super) fn incidents(&self, subject: &str, allowed: f64) -> Vec<DegradedPeriod> {
-        let (normal, waits) = (self.normal_delay(), self.waits());
+        let normal = self.normal_delay();
+        let waits = self.waits();
         let limit = allowed.min(2.0 * normal + WAIT);
         let periods = self.periods(normal, &waits);
         periods.iter().filter_map(|steps| self.incident(subject, steps, (normal, limit), &waits)).collect()
@@ -98,7 +100,8 @@ impl Backlog<'_> {
         waits: &[f64],
     ) -> Option<DegradedPeriod> {
         let peak = steps.clone().reduce(|a, b| if self.waiting[b] > self.waiting[a] { b } else { a })?;
-        let (size, last) = (self.waiting[peak], steps.end - 1);
+        let size = self.waiting[peak];
+        let last = steps.end - 1;
         let is_open = steps.end == self.times.len();
         // The first messages of the backlog arrived before their wait was noticeable.
         let began = self.middle(steps.start) - waits[steps.start];
@@ -140,12 +143,14 @@ impl Backlog<'_> {
 
     /// Whether the backlog arrived almost at once and then drained without a stall, which is what a queue is for.
     fn is_batch(&self, steps: Range<usize>, grown: usize, stall: f64) -> bool {
-        let (began, ended) = (self.times[steps.start].0, self.times[steps.end - 1].1);
+        let began = self.times[steps.start].0;
+        let ended = self.times[steps.end - 1].1;
         let rise = self.times[grown].1 - began;
         // An outage of consumers with little spare capacity has the same shape, but not the burst of arrivals.
         let rate = |steps: Range<usize>, seconds: f64| self.arrivals[steps].iter().sum::<f64>() / seconds;
         let is_burst = rate(steps.start..grown + 1, rise) > 3.0 * rate(grown + 1..steps.end, ended - began - rise);
-        let (mut lowest, mut since) = (f64::INFINITY, began);
+        let mut lowest = f64::INFINITY;
+        let mut since = began;
         let drains = (grown + 2..steps.end).all(|at| {
             if self.waiting[at] < lowest {
                 (lowest, since) = (self.waiting[at], self.times[at].0);
@@ -162,7 +167,9 @@ impl Backlog<'_> {
 
     /// The delay of a message in the best part of the run, in seconds.
     fn normal_delay(&self) -> f64 {
-        let (mut lowest, mut count, mut seconds) = (f64::INFINITY, 0.0, 0.0);
+        let mut lowest = f64::INFINITY;
+        let mut count = 0.0;
+        let mut seconds = 0.0;
         for step in self.warm_up.iter().chain(self.delays) {
             (count, seconds) = (count + step.0, seconds + step.1);
             if count >= SAMPLES_MIN {

@@ -41,7 +41,8 @@ pub(in crate::metrics) fn drains<'a>(
             false if refused.budget.desired >= refused.budget.expected && refused.unready.is_none() => NEVER_ALLOWED,
             false => UNRESOLVED + startup(service, None),
         };
-        let (from, to) = (refused.first.as_secs_f64(), refused.last.as_secs_f64());
+        let from = refused.first.as_secs_f64();
+        let to = refused.last.as_secs_f64();
         let incident = DegradedPeriod {
             from_s: Some(from),
             to_s: (!refused.is_open(replication.end)).then_some(to),
@@ -61,7 +62,8 @@ pub(in crate::metrics) fn drains<'a>(
     for (service, delayed) in evictions {
         let name = layout.caller(Caller::Service(service));
         for wait in long_waits(delayed) {
-            let (from, to) = (wait.from.as_secs_f64(), wait.until.map(Time::as_secs_f64));
+            let from = wait.from.as_secs_f64();
+            let to = wait.until.map(Time::as_secs_f64);
             let overlaps = |known: &DegradedPeriod| {
                 known.subject == name
                     && known.to_s.is_none_or(|end| from <= end)

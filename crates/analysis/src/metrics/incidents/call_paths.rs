@@ -97,7 +97,9 @@ impl Graph {
 
 /// The `edges` that can be reached from `start`. `far_end` gives the node to which one of them leads.
 fn follow(edges: &BTreeMap<Node, Vec<Edge>>, start: Node, far_end: fn(&Edge) -> Node) -> Vec<Edge> {
-    let (mut seen, mut open, mut found) = (BTreeSet::from([start]), vec![start], Vec::new());
+    let mut seen = BTreeSet::from([start]);
+    let mut open = vec![start];
+    let mut found = Vec::new();
     while let Some(node) = open.pop() {
         for edge in edges.get(&node).into_iter().flatten() {
             found.push(*edge);

@@ -31,10 +31,12 @@ pub(super) fn steps(layout: &Layout<'_>, measure: &Measure, id: ServiceId, queue
     let Autoscaler::QueueLength(scaler) = &service.autoscaler else { return Vec::new() };
     let allowed = scaler.polling.as_secs_f64() + START.0 * startup(service, None) + START.1;
     let is_zero = at_zero(layout, measure, id, queue.times);
-    let (mut phase, mut found) = (Phase::Running, Vec::new());
+    let mut phase = Phase::Running;
+    let mut found = Vec::new();
     let mut stalled_since: Option<f64> = None;
     for (at, &(start, end)) in queue.times.iter().enumerate() {
-        let (level, has_progress) = (queue.waiting[at], queue.delays[at].0 > 0.0);
+        let level = queue.waiting[at];
+        let has_progress = queue.delays[at].0 > 0.0;
         let is_active = level > scaler.activation;
         stalled_since = (level > 0.0 && !has_progress).then(|| stalled_since.unwrap_or(end));
         phase = match phase {

@@ -129,8 +129,10 @@ impl Counts<'_> {
 
     /// The part of `steps` with the most events in excess of the rate `level`.
     fn most_above(&self, level: f64, steps: &Range<usize>) -> Option<Range<usize>> {
-        let (mut best, mut most) = (None, 0.0);
-        let (mut start, mut excess) = (steps.start, 0.0);
+        let mut best = None;
+        let mut most = 0.0;
+        let mut start = steps.start;
+        let mut excess = 0.0;
         for at in steps.clone() {
             excess += self.events[at] - level * self.total[at];
             if excess <= 0.0 {
@@ -154,9 +156,13 @@ impl Counts<'_> {
     /// Whether the rate in `steps` is above the ceiling, or has risen, by more than chance explains.
     fn is_harm(&self, steps: &Range<usize>, limits: &RateThresholds) -> bool {
         let steps = self.widened(steps, limits.window);
-        let (events, total) = (sum(self.events, &steps), sum(self.total, &steps));
-        let (all_events, all) = (sum(self.events, &self.all()), sum(self.total, &self.all()));
-        let (rate, overall, rest) = (events / total, all_events / all, all - total);
+        let events = sum(self.events, &steps);
+        let total = sum(self.total, &steps);
+        let all_events = sum(self.events, &self.all());
+        let all = sum(self.total, &self.all());
+        let rate = events / total;
+        let overall = all_events / all;
+        let rest = all - total;
         if rate < limits.floor {
             return false;
         }

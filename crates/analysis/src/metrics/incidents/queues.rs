@@ -41,8 +41,11 @@ impl<'a> History<'a> {
         let HarmSignal::Backlog { level, arrivals, delay, .. } = signal else { return None };
         let Readings { measure, id } = readings;
         let (name, _) = layout.scenario.components.get_index(usize::from(id.0))?;
-        let (times, consumer, meters) = (step_times(measure), consumer(layout, id), readings.meters(delay));
-        let (mut unprocessed, mut delays) = (readings.series(level), readings.durations(delay));
+        let times = step_times(measure);
+        let consumer = consumer(layout, id);
+        let meters = readings.meters(delay);
+        let mut unprocessed = readings.series(level);
+        let mut delays = readings.durations(delay);
         let queue = Backlog { times: &times, waiting: &unprocessed, arrivals: &[], delays: &delays, warm_up: &[] };
         let cold = consumer.map(|service| cold_starts::steps(layout, measure, service, &queue)).unwrap_or_default();
         let has_processed = delays.iter().any(|(count, _)| *count > 0.0);

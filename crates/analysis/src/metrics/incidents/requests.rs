@@ -76,7 +76,8 @@ pub(in crate::metrics) fn step_counts(meter: &Meter) -> Vec<StepCounts> {
 
 /// The incidents of failed or slow requests in a replication, worst first.
 pub(super) fn incidents(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod> {
-    let (scenario, measure) = (layout.scenario, &replication.measure);
+    let scenario = layout.scenario;
+    let measure = &replication.measure;
     let mut found: Vec<(f64, DegradedPeriod)> = Vec::new();
     let mut add = |kind: &str, subject: &str, weight: f64, stream: Stream<'_>| {
         for steps in stream.periods() {
@@ -215,7 +216,8 @@ impl<'a> Stream<'a> {
     }
 
     fn is_large(&self, steps: Range<usize>) -> bool {
-        let (count, lasted) = (Count::sum(&self.counts[steps.clone()]), self.seconds(steps));
+        let count = Count::sum(&self.counts[steps.clone()]);
+        let lasted = self.seconds(steps);
         let all = self.meter.steps.iter().map(|step| step.begun).sum::<u64>() as f64;
         let is_wide = count.bad >= OF_ALL.min(self.floor) * all;
         let is_deep = count.rate() >= OF_PERIOD.0 && lasted >= OF_PERIOD.1;
@@ -240,7 +242,8 @@ impl<'a> Stream<'a> {
         let outcomes = &self.meter.outcomes[steps.clone()];
         let failed: u64 = outcomes.iter().map(|step| step.failed).sum();
         let late: u64 = self.late[steps.clone()].iter().sum();
-        let (count, limit_s) = (Count::sum(&self.counts[steps.clone()]), self.meter.threshold.as_secs_f64());
+        let count = Count::sum(&self.counts[steps.clone()]);
+        let limit_s = self.meter.threshold.as_secs_f64();
         let worst = self.worst(&mut steps.clone()).unwrap_or(steps.start);
         let is_bad = |at: &usize| self.counts[*at].bad > 0.0 && self.counts[*at].rate() >= self.floor;
         let bad: Vec<usize> = steps.clone().filter(is_bad).collect();
@@ -248,7 +251,8 @@ impl<'a> Stream<'a> {
         let pauses = bad.windows(2).map(|pair| self.seconds(pair[0] + 1..pair[1]) + 1e-9);
         let quiet = pauses.fold(self.two_steps(), f64::max);
         let is_healthy = |outside: Range<usize>, unknown: f64| {
-            let (seconds, requests) = (self.seconds(outside.clone()), Count::sum(&self.counts[outside]));
+            let seconds = self.seconds(outside.clone());
+            let requests = Count::sum(&self.counts[outside]);
             let by_requests = (requests.all - requests.bad) * -libm::log1p(-count.rate().min(0.999));
             let by_time = seconds * count.bad / self.seconds(steps.clone());
             seconds > quiet + unknown && by_requests.max(by_time) >= EXPECTED_MIN
@@ -282,7 +286,8 @@ impl<'a> Stream<'a> {
 /// Clients that wait for each response send nothing while their requests hang, so an outage of any length leaves only
 /// a few bad requests behind.
 fn blocked(outcomes: &[Outcomes]) -> Vec<f64> {
-    let (mut is_blocked, mut requests) = (false, 0);
+    let mut is_blocked = false;
+    let mut requests = 0;
     let blocked = |(at, step): (usize, &Outcomes)| {
         requests += step.all();
         is_blocked = step.overdue > 0 && if step.all() > 0 { step.late + step.failed > 0 } else { is_blocked };

@@ -93,7 +93,9 @@ fn whole_run<'a>(
     metric: &Metric,
     name: &str,
 ) -> Option<&'a Histogram> {
-    let (scenario, measure, subject) = (layout.scenario, &replication.measure, metric.subject.as_str());
+    let scenario = layout.scenario;
+    let measure = &replication.measure;
+    let subject = metric.subject.as_str();
     let readings = match metric.kind.as_str() {
         "service" if name == "wait" => return Some(&measure.services[scenario.services.get_index_of(subject)?].waits),
         "component" => &measure.components[scenario.components.get_index_of(subject)?],
@@ -204,7 +206,8 @@ impl<'a> Sample<'a> {
     }
 
     fn percentile(&self, q: f64) -> Estimate {
-        let (value, tail) = (self.quantile(q), 1.0 - q);
+        let value = self.quantile(q);
+        let tail = 1.0 - q;
         let Some((own, t)) = self.clustering(tail) else { return Estimate::alone(value) };
         let evidence = self.evidence(tail, own);
         // A score interval for the odds of exceeding the percentile, as the factor between its centre and either end.
@@ -238,7 +241,8 @@ impl<'a> Sample<'a> {
 
     fn conclude(&self, value: f64, (low, high): (f64, f64), tail: f64, evidence: &Evidence) -> Estimate {
         let fastest = self.latency.min() as f64 / NANOS_PER_MS;
-        let (below, above) = ((value - low.max(fastest)).max(0.0), (high - value).max(0.0));
+        let below = (value - low.max(fastest)).max(0.0);
+        let above = (high - value).max(0.0);
         let margin = below.max(above);
         let is_narrow = margin <= NARROW * value && self.count >= OBSERVATIONS_MIN.max(TAIL_MIN / tail);
         let support = match evidence.design_effect > CLUSTERED {

@@ -56,7 +56,8 @@ impl Analysis<'_> {
 
     /// The mean number of a service's replicas that can serve requests.
     pub(super) fn serving(&self, id: ServiceId, steps: &Range<usize>) -> f64 {
-        let (running, (desired, ready)) = (self.gauge(id, Gauge::Running, steps), self.desired_and_ready(id, steps));
+        let running = self.gauge(id, Gauge::Running, steps);
+        let (desired, ready) = self.desired_and_ready(id, steps);
         // A container runs while its process is still starting.
         let ready = if desired > 0.0 { ready.min(running) } else { running };
         (ready - self.over(steps.clone()).replicas(id, |states| states.ejected + states.paused)).max(0.0)
@@ -70,7 +71,8 @@ impl Analysis<'_> {
         if last.at.since(first.at).as_secs_f64() < LIKELY * self.seconds(&self.during) {
             return false;
         }
-        let (at, lag) = (Part::Service(id), declined().map(|offer| offer.lag).min().unwrap_or(first.lag));
+        let at = Part::Service(id);
+        let lag = declined().map(|offer| offer.lag).min().unwrap_or(first.lag);
         let claim = format!("the replicas of {} lag too much to replace its primary", name(self.layout, at));
         let lag = lag.count() as f64 / f64::from(1 << 20);
         let seen = format!("the closest is {lag:.1} MiB behind, and `maximum_lag_on_failover` is {}", first.limit);
@@ -125,7 +127,8 @@ impl Analysis<'_> {
     }
 
     fn no_primary(&self, id: ServiceId) -> Option<Cause> {
-        let (scenario, at) = (self.layout.scenario, Part::Service(id));
+        let scenario = self.layout.scenario;
+        let at = Part::Service(id);
         let has_primary = scenario.components.iter().any(|(name, component)| {
             matches!(component, Component::Database(data) if matches!(data.replication, Replication::Leader(_)))
                 && scenario.keeps(self.service(id), name)
@@ -270,7 +273,9 @@ impl Analysis<'_> {
     }
 
     fn explain_rollout(&self, chain: &mut Chain, id: ServiceId) -> bool {
-        let (at, from, to) = (Part::Service(id), self.time(self.during.start), self.time(self.during.end));
+        let at = Part::Service(id);
+        let from = self.time(self.during.start);
+        let to = self.time(self.during.end);
         let mut active = self.measure.releases.releases.iter().filter(|(_, meter)| {
             meter.began.is_some_and(|began| began.as_secs_f64() <= to)
                 && meter.ended.is_none_or(|(ended, _)| ended.as_secs_f64() >= from)

@@ -32,7 +32,8 @@ type Chain = (Why, Option<Part>);
 
 /// The causal chain of `incident`, and the part at its root.
 pub(super) fn explain(mut analysis: Analysis<'_>, replication: &Replication, incident: &DegradedPeriod) -> Chain {
-    let (layout, steps) = (analysis.layout, analysis.measure.run.steps.len());
+    let layout = analysis.layout;
+    let steps = analysis.measure.run.steps.len();
     if steps == 0 {
         return Chain::default();
     }

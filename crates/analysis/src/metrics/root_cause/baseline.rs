@@ -109,7 +109,9 @@ impl<'a> Analysis<'a> {
 
     /// The baseline and the current value of a rate, if it has risen by more than chance explains.
     pub(super) fn risen(&self, rate: &dyn Fn(&Range<usize>) -> f64) -> Option<(f64, f64)> {
-        let (before, during, seconds) = (self.baseline(rate), rate(&self.during), self.seconds(&self.during));
+        let before = self.baseline(rate);
+        let during = rate(&self.during);
+        let seconds = self.seconds(&self.during);
         let noise = (before * seconds).max(1.0).sqrt() / seconds;
         (during > RISEN.0 * before && during - before > RISEN.1 * noise).then_some((before, during))
     }
@@ -129,7 +131,8 @@ impl<'a> Analysis<'a> {
         steps: &Range<usize>,
         value: impl Fn(&Range<usize>) -> f64,
     ) -> Option<Evidence> {
-        let (before, during) = (self.baseline(&value), value(steps));
+        let before = self.baseline(&value);
+        let during = value(steps);
         let is_worse = match better {
             Better::Lower => during > CHANGED * before,
             // A fall from 99% to 90% is a tenfold rise of the remainder.

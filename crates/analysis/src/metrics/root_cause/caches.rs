@@ -31,7 +31,8 @@ impl Analysis<'_> {
         let load = (self.calls(inbound, &self.during) / self.calls(inbound, &recent.during)).max(1.0);
         self.caches(sites).into_iter().any(|(id, share)| {
             let Some(meter) = self.hit_ratio(id) else { return false };
-            let (before, during) = (recent.mean_of(meter), self.mean_of(meter));
+            let before = recent.mean_of(meter);
+            let during = self.mean_of(meter);
             let has_jumped = 100.0 - during > CHANGED * load * (100.0 - before) && before - during >= 1.0;
             has_jumped && self.blame_cold_cache(chain, id, share, change("hit ratio", "%", (before, during)))
         })
@@ -48,7 +49,8 @@ impl Analysis<'_> {
     pub(super) fn explain_misses(&self, chain: &mut Chain, service: ServiceId) -> bool {
         let caches = self.caches(&self.sites_to(service));
         let Some(&(id, share)) = caches.first().filter(|(_, share)| *share >= CERTAIN) else { return false };
-        let (at, cache) = (Part::Component(id), name(self.layout, Part::Component(id)));
+        let at = Part::Component(id);
+        let cache = name(self.layout, Part::Component(id));
         chain.root().evidence.push(Evidence::Share { share, of: format!("of its load is misses of {cache}") });
         let hits = self.hit_ratio(id).map_or(f64::NAN, |meter| self.mean_of(meter));
         if hits.is_nan() || hits >= HIT_RATIO_MIN {

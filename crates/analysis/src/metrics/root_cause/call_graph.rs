@@ -50,7 +50,8 @@ pub(super) fn site_places(layout: &Layout<'_>) -> Vec<SitePlace> {
 
 /// The store that holds the leader lock of a service's database, if it has `Lease` failover.
 pub(in crate::metrics) fn lease_store(layout: &Layout<'_>, id: ServiceId) -> Option<ComponentId> {
-    let (scenario, service) = (layout.scenario, &layout.scenario.services[usize::from(id.0)]);
+    let scenario = layout.scenario;
+    let service = &layout.scenario.services[usize::from(id.0)];
     let mut kept = scenario.components.keys().filter(|name| scenario.keeps(service, name));
     kept.find_map(|name| scenario.division(name)?.elected_by).map(|store| layout.component(store))
 }
@@ -103,7 +104,8 @@ impl Analysis<'_> {
 
     /// By service: whether it is one of `services`, or called by them directly or indirectly.
     pub(super) fn reached_from(&self, services: &[ServiceId]) -> Vec<bool> {
-        let (mut reached, mut open) = (vec![false; self.layout.scenario.services.len()], services.to_vec());
+        let mut reached = vec![false; self.layout.scenario.services.len()];
+        let mut open = services.to_vec();
         while let Some(id) = open.pop() {
             if !std::mem::replace(&mut reached[usize::from(id.0)], true) {
                 open.extend(self.topology.callees(Caller::Service(id)));

@@ -193,7 +193,8 @@ impl<'a> Analysis<'a> {
             is_to_component && from == Some(Caller::Service(caller)) && matches!(cause.at, Part::Service(_))
         };
         if causes.any(|cause| cause.kind == Kind::Network && (cause.at == at || is_other_call(&cause))) {
-            let (user, other) = (name(self.layout, at), name(self.layout, last.at));
+            let user = name(self.layout, at);
+            let other = name(self.layout, last.at);
             let mut root = Cause { at: user.to_owned(), ..chain.root().clone() };
             if is_to_component {
                 root.claim = format!("the network between {user} and {other} delays or drops messages");
@@ -204,7 +205,8 @@ impl<'a> Analysis<'a> {
 
     /// Creates a cause at the part `at`, marked as certain.
     pub(super) fn finding(&self, kind: &str, at: Part, claim: String, evidence: Vec<Evidence>) -> Cause {
-        let (kind, at) = (kind.to_owned(), name(self.layout, at).to_owned());
+        let kind = kind.to_owned();
+        let at = name(self.layout, at).to_owned();
         Cause { kind, at, claim, from_s: None, is_certain: true, evidence }
     }
 }

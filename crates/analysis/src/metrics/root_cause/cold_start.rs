@@ -27,7 +27,8 @@ impl Analysis<'_> {
 
     /// The seconds from the end of an idle time without replicas until one is ready.
     fn cold_start(&self, id: ServiceId) -> Option<f64> {
-        let (service, start) = (self.service(id), self.during.start);
+        let service = self.service(id);
+        let start = self.during.start;
         // Pods that terminate have a problem of their own.
         if !self.layout.scenario.is_scaled(service) || !self.incidents(id, &self.during).is_empty() {
             return None;

@@ -103,7 +103,8 @@ impl Analysis<'_> {
 
     /// Adds a deadlock if the holders of a pool or lock are waiting to acquire it again.
     fn explain_deadlock(&self, chain: &mut Chain, id: ComponentId) -> bool {
-        let (at, pool) = (Part::Component(id), name(self.layout, Part::Component(id)));
+        let at = Part::Component(id);
+        let pool = name(self.layout, Part::Component(id));
         let Some(link) = self.kept_by(Held::Place(at)).filter(|link| link.cause.at == at) else { return false };
         let mut evidence =
             vec![Evidence::Share { share: link.share, of: "of its holders wait for it again".to_owned() }];

@@ -53,7 +53,8 @@ impl<'a> Analysis<'a> {
     /// A more specific cause than `cause`, if a connection mechanism is behind it.
     pub(super) fn connection_cause(&self, cause: &DegradationCause) -> Option<Cause> {
         let Part::Service(id) = cause.at else { return None };
-        let (stats, from) = (self.connection_counts(id), caller(self.layout, cause));
+        let stats = self.connection_counts(id);
+        let from = caller(self.layout, cause);
         match cause.kind {
             Kind::Reset if self.accounts_for(stats.idle_resets, cause) => self.race(id, from, &stats),
             Kind::Reset if stats.expired > 0 && self.incidents(id, &self.during).is_empty() => self.cut_at_max_age(id),
@@ -66,7 +67,8 @@ impl<'a> Analysis<'a> {
                 self.stale_addresses(id, from, calls)
             }
             Kind::Network if self.accounts_for(stats.premature_timeouts, cause) => {
-                let (limit, to) = (self.client(from, id)?.effective_connect_timeout(), name(self.layout, cause.at));
+                let limit = self.client(from, id)?.effective_connect_timeout();
+                let to = name(self.layout, cause.at);
                 let claim =
                     format!("the connect timeout of {limit} from {from} to {to} is shorter than a normal handshake");
                 Some(self.finding("connect timeout", cause.at, claim, Vec::new()))
@@ -78,8 +80,10 @@ impl<'a> Analysis<'a> {
     /// How an unreachable replica shows on the caller's connections. It precedes `cause` in the chain.
     pub(super) fn connection_symptom(&self, cause: &DegradationCause) -> Option<Cause> {
         let (Kind::LostNode | Kind::Network, Part::Service(id)) = (cause.kind, cause.at) else { return None };
-        let (from, to) = (caller(self.layout, cause), name(self.layout, cause.at));
-        let (client, stats) = (self.client(from, id)?, self.connection_counts(id));
+        let from = caller(self.layout, cause);
+        let to = name(self.layout, cause.at);
+        let client = self.client(from, id)?;
+        let stats = self.connection_counts(id);
         if stats.stalled_calls > stats.connect_timeouts {
             let claim = format!("{from} keeps using connections to unreachable replicas of {to}");
             let silent = client.is_multiplexed() && client.ping.is_none();
@@ -93,7 +97,8 @@ impl<'a> Analysis<'a> {
     }
 
     fn race(&self, id: ServiceId, from: &str, stats: &ConnectionStats) -> Option<Cause> {
-        let (timeout, at) = (self.service(id).server.idle_timeout?, Part::Service(id));
+        let timeout = self.service(id).server.idle_timeout?;
+        let at = Part::Service(id);
         let claim = format!("{} closes idle connections just as {from} reuses them", name(self.layout, at));
         let client_timeout = self.client(from, id).map(|client| match client.idle_timeout {
             Some(client_timeout) => format!(", and that of {from} is {client_timeout}"),
@@ -107,14 +112,16 @@ impl<'a> Analysis<'a> {
     }
 
     fn cut_at_max_age(&self, id: ServiceId) -> Option<Cause> {
-        let (grace, at) = (self.service(id).server.max_age_grace?, Part::Service(id));
+        let grace = self.service(id).server.max_age_grace?;
+        let at = Part::Service(id);
         let claim =
             format!("{} closes connections at their maximum age with requests in flight", name(self.layout, at));
         Some(self.finding("connection age", at, claim, vec![Evidence::Seen(format!("the grace period is {grace}"))]))
     }
 
     fn worker_connections(&self, id: ServiceId) -> Option<Cause> {
-        let (limit, at) = (self.service(id).server.worker_connections?, Part::Service(id));
+        let limit = self.service(id).server.worker_connections?;
+        let at = Part::Service(id);
         let claim = format!("{} has used up its worker_connections", name(self.layout, at));
         let evidence = Evidence::Seen(format!("the limit is {limit} per replica, for clients and upstreams together"));
         Some(self.finding("worker connections", at, claim, vec![evidence]))
@@ -122,8 +129,10 @@ impl<'a> Analysis<'a> {
 
     /// The cause for calls that queue in the client because all its streams or connections are in use.
     fn client_queue(&self, id: ServiceId, from: &str) -> Option<Cause> {
-        let (client, at) = (self.client(from, id)?, Part::Service(id));
-        let (connections, to) = (client.effective_max_connections()?, name(self.layout, at));
+        let client = self.client(from, id)?;
+        let at = Part::Service(id);
+        let connections = client.effective_max_connections()?;
+        let to = name(self.layout, at);
         let noun = if connections == 1 { "connection" } else { "connections" };
         let (kind, what, limit) = match self.service(id).server.max_streams.filter(|_| client.is_multiplexed()) {
             Some(streams) => ("stream limit", "stream", format!("{connections} {noun} of {streams} streams")),

@@ -25,7 +25,8 @@ impl Analysis<'_> {
     /// The sidecars and init containers of a service, with their statistics from `lead` steps before the period.
     fn containers(&self, id: ServiceId, lead: usize) -> Vec<(&PodContainer, ContainerStats)> {
         let start = |step: usize| step.checked_sub(1).map_or(Time::ZERO, |before| self.measure.run.steps[before].end);
-        let (from, to) = (start(self.during.start.saturating_sub(lead)), start(self.during.end));
+        let from = start(self.during.start.saturating_sub(lead));
+        let to = start(self.during.end);
         let all = self.service(id).pod.containers.iter().zip(1..);
         all.map(|(container, index)| (container, self.measure.container_stats(id, index, from, to))).collect()
     }
@@ -58,7 +59,8 @@ impl Analysis<'_> {
     /// Returns a cause if an HPA metric fails because a container has no resource request. Load rarely shows in memory,
     /// so memory counts only if it is the sole metric.
     fn missing_request(&self, id: ServiceId, hpa: &Hpa, is_sole: bool) -> Option<Cause> {
-        let (service, at) = (self.service(id), Part::Service(id));
+        let service = self.service(id);
+        let at = Part::Service(id);
         let mut metrics = hpa.resource_metrics();
         metrics.retain(|metric| is_sole || metric.resource == Resource::Cpu);
         let (metric, (_, sidecar)) =
@@ -73,7 +75,8 @@ impl Analysis<'_> {
     }
 
     fn unreachable_target(&self, id: ServiceId, hpa: &Hpa) -> Option<Cause> {
-        let (ceiling, at) = (self.service(id).unreachable_cpu_target(hpa)?, Part::Service(id));
+        let ceiling = self.service(id).unreachable_cpu_target(hpa)?;
+        let at = Part::Service(id);
         let claim = format!("the HPA of {} cannot reach its CPU target", name(self.layout, at));
         let seen = format!("with the requests of the sidecars, utilisation cannot exceed {:.0}%", 100.0 * ceiling);
         Some(self.finding("sidecar request", at, format!("{claim}, because {seen}"), Vec::new()))
@@ -83,7 +86,8 @@ impl Analysis<'_> {
     pub(super) fn explain_proxy(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
         let cause = |(proxy, stats): (&PodContainer, ContainerStats)| {
-            let (title, cpu) = (self.container_title(id, proxy), stats.cpu);
+            let title = self.container_title(id, proxy);
+            let cpu = stats.cpu;
             let pod_seconds = self.gauge(id, Gauge::Running, &self.during) * self.seconds(&self.during);
             let busy = (cpu.used / pod_seconds - proxy.usage.cpu.as_milli() as f64 / 1e3) / proxy.usable_cores();
             let (kind, claim, share, of) = match proxy.cpu_limit {
@@ -126,7 +130,8 @@ impl Analysis<'_> {
 
     /// Replaces the claim that a service refuses connections if the egress sidecar of a caller does.
     fn explain_egress(&self, chain: &mut Chain, id: ServiceId) -> bool {
-        let (to, scenario) = (name(self.layout, Part::Service(id)), self.layout.scenario);
+        let to = name(self.layout, Part::Service(id));
+        let scenario = self.layout.scenario;
         if chain.part() != Part::Service(id) || chain.root().kind != Kind::Refused.label() {
             return false;
         }
@@ -138,8 +143,8 @@ impl Analysis<'_> {
         let mut callers = scenario.services.keys().map(|name| self.layout.service(name));
         let found = callers.find_map(|caller| Some((caller, self.containers(caller, 0).into_iter().find(refuses)?.0)));
         let Some((caller, sidecar)) = found else { return false };
-        let (at, claim) =
-            (Part::Service(caller), format!("{} refuses calls to {to}", self.container_title(caller, sidecar)));
+        let at = Part::Service(caller);
+        let claim = format!("{} refuses calls to {to}", self.container_title(caller, sidecar));
         chain.replace_root(self.finding(Kind::Refused.label(), at, claim, Vec::new()), at);
         self.explain_own_container(chain, caller);
         true

@@ -40,7 +40,8 @@ impl Analysis<'_> {
 
     /// Returns a cause if the service is throttled by its CPU limit.
     pub(super) fn throttling(&self, id: ServiceId) -> Option<Cause> {
-        let (usage, at) = (self.cpu_usage(id, &self.during), Part::Service(id));
+        let usage = self.cpu_usage(id, &self.during);
+        let at = Part::Service(id);
         let limit = self.service(id).pod.cpu_limit.filter(|_| usage.throttled > SIGNIFICANT * usage.used)?;
         let claim = format!("{} is throttled by its CPU limit of {limit}", name(self.layout, at));
         let of = "of its CPU periods are throttled".to_owned();
@@ -49,7 +50,8 @@ impl Analysis<'_> {
 
     /// Returns a cause if the service's nodes are saturated.
     pub(super) fn starvation(&self, id: ServiceId) -> Option<Cause> {
-        let (usage, at) = (self.cpu_usage(id, &self.during), Part::Service(id));
+        let usage = self.cpu_usage(id, &self.during);
+        let at = Part::Service(id);
         (usage.starved > (SIGNIFICANT * usage.used).max(usage.throttled)).then(|| {
             let claim = format!("the nodes of {} are out of CPU", name(self.layout, at));
             let of = "of the time that its threads could run, they wait for a core".to_owned();
@@ -80,7 +82,8 @@ impl Analysis<'_> {
             (usage.used + usage.starved) / self.seconds(steps)
         };
         let cores = |service: ServiceId, steps: &Range<usize>| self.gauge(service, Gauge::Working, steps);
-        let (before, during) = (self.before(|steps| cores(other, steps)), cores(other, &self.during));
+        let before = self.before(|steps| cores(other, steps));
+        let during = cores(other, &self.during);
         let own_before = self.before(|steps| cores(id, steps));
         let is_noisy = match before.is_finite() {
             true => during > CHANGED * before && during - before > cores(id, &self.during) - own_before,

@@ -46,8 +46,8 @@ pub(super) fn deduplicate(chain: &mut [Cause]) {
 impl Analysis<'_> {
     /// The cause as a clause for users.
     pub(super) fn claim(&self, degradation: &DegradationCause) -> String {
-        let (at, caller) =
-            (versioned(self.layout, degradation.at, degradation.version), caller(self.layout, degradation));
+        let at = versioned(self.layout, degradation.at, degradation.version);
+        let caller = caller(self.layout, degradation);
         let is_full = matches!(degradation.at, Part::Service(service) if is_overload(degradation.kind) && self.overloaded(service).is_some());
         let has_contention =
             matches!(degradation.at, Part::Service(service) if self.service(service).contention > SimDuration::ZERO);
@@ -88,7 +88,8 @@ impl Analysis<'_> {
 
     /// Builds the cause for a link, with its evidence. `workload` is the affected workload.
     pub(super) fn cause(&self, link: &Link, workload: Option<WorkloadId>) -> Cause {
-        let (degradation, during) = (&link.cause, &self.during);
+        let degradation = &link.cause;
+        let during = &self.during;
         if let Some(cause) = self.connection_cause(degradation) {
             return Cause { is_certain: link.is_certain, ..cause };
         }
@@ -245,8 +246,8 @@ impl Analysis<'_> {
         let sets = self.layout.pods_of(id).take(self.service(id).groups.len().max(1));
         sets.filter_map(|set| self.measure.cluster.replica_sets.get(usize::from(set.0))).fold((0.0, 0.0), |sum, set| {
             let counts = || set.counts.iter().filter(|(at, ..)| within.contains(&at.as_secs_f64()));
-            let (desired, ready) =
-                (mean(counts().map(|count| f64::from(count.1))), mean(counts().map(|count| f64::from(count.2))));
+            let desired = mean(counts().map(|count| f64::from(count.1)));
+            let ready = mean(counts().map(|count| f64::from(count.2)));
             (sum.0 + desired.max(0.0), sum.1 + ready.max(0.0))
         })
     }
@@ -254,7 +255,8 @@ impl Analysis<'_> {
     /// The fraction of the period in which a consensus group has no leader, if that is large.
     pub(super) fn leaderless(&self, group: ConsensusGroupId) -> Option<Evidence> {
         let log = &self.measure.cluster.leaders.get(&group)?.log.0;
-        let (from, to) = (self.time(self.during.start), self.time(self.during.end));
+        let from = self.time(self.during.start);
+        let to = self.time(self.during.end);
         let at = |index: usize| log.get(index).map_or(to, |(at, _)| at.as_secs_f64().clamp(from, to));
         let without: f64 =
             (0..log.len()).filter(|index| log[*index].1.is_none()).map(|index| at(index + 1) - at(index)).sum();
@@ -279,7 +281,8 @@ impl Analysis<'_> {
         let values = over_time(meter, &self.measure.run.steps);
         let mean_value =
             |steps: &Range<usize>| mean(values[steps.clone()].iter().copied().filter(|value| value.is_finite()));
-        let (name, unit) = (meter.reading.name.replace('_', " "), unit_over_time(meter.reading.kind));
+        let name = meter.reading.name.replace('_', " ");
+        let unit = unit_over_time(meter.reading.kind);
         let what = if let metric_spec::Kind::Level(_) = meter.reading.kind { format!("{name} ({unit})") } else { name };
         // Less than one request, millisecond or percent explains nothing.
         let matters = meter.reading.better == Better::Higher || mean_value(&self.during) >= 1.0;

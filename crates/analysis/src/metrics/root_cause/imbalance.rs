@@ -36,11 +36,13 @@ impl Analysis<'_> {
     }
 
     fn idle_replicas(&self, id: ServiceId) -> Option<Cause> {
-        let (idle, running) = (self.replicas(id, |states| states.idle), self.gauge(id, Gauge::Running, &self.during));
+        let idle = self.replicas(id, |states| states.idle);
+        let running = self.gauge(id, Gauge::Running, &self.during);
         if idle < UNEVEN * running || idle < 0.5 || self.is_saturated(id, &self.during) {
             return None;
         }
-        let (at, service) = (Part::Service(id), name(self.layout, Part::Service(id)));
+        let at = Part::Service(id);
+        let service = name(self.layout, Part::Service(id));
         let are_new = running - self.before(|steps| self.gauge(id, Gauge::Running, steps)) >= idle / 2.0;
         let mut evidence = vec![Evidence::Seen(format!("{idle:.0} of {running:.0} replicas get almost no requests"))];
         let mut pools = self.layout.scenario.components.iter().filter(|(_, pool)| pool.connects_to() == Some(service));
@@ -68,9 +70,11 @@ impl Analysis<'_> {
 
     /// The setting that keeps a service's main caller on some of its replicas.
     fn restriction(&self, id: ServiceId) -> Option<Cause> {
-        let (service, at) = (self.service(id), Part::Service(id));
+        let service = self.service(id);
+        let at = Part::Service(id);
         let (caller, _) = self.callers(id, &self.during).into_iter().next()?;
-        let (from, to) = (self.layout.caller(caller), name(self.layout, at));
+        let from = self.layout.caller(caller);
+        let to = name(self.layout, at);
         // With hashing, a hot key is as likely a reason.
         let is_certain = !matches!(service.balancer, Balancer::ConsistentHash(_) | Balancer::CacheAware(_));
         let client = self.client(from, id);

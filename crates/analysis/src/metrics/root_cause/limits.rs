@@ -44,7 +44,8 @@ impl<'a> Analysis<'a> {
 
     /// Returns a cause if the service has pods that cannot be scheduled.
     pub(super) fn unschedulable(&self, id: ServiceId) -> Option<Cause> {
-        let (pending, at) = (self.replicas(id, |states| states.pending), Part::Service(id));
+        let pending = self.replicas(id, |states| states.pending);
+        let at = Part::Service(id);
         let mut unplaced = self.replication.unplaced.iter();
         let reason = unplaced.find(|(set, ..)| self.layout.pods[usize::from(set.0)].service == id);
         let reason = reason.map(|(.., unfit)| unfit.to_string().trim_end_matches('.').to_owned());
@@ -55,7 +56,8 @@ impl<'a> Analysis<'a> {
 
     /// Returns a cause if the service's autoscaler is at its maximum for much of the period.
     pub(super) fn autoscaler_maximum(&self, id: ServiceId) -> Option<Cause> {
-        let (service, at) = (self.service(id), Part::Service(id));
+        let service = self.service(id);
+        let at = Part::Service(id);
         let within = self.time(self.during.start)..=self.time(self.during.end);
         let at_maximum = |(group, set): (Group, ReplicaSetId)| {
             let Limits { max, .. } = group.autoscaler.as_ref().unwrap_or(&service.autoscaler).limits()?;

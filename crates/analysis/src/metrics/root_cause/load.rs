@@ -141,7 +141,8 @@ impl Analysis<'_> {
                 _ => break,
             }
         }
-        let (mut first, mut by) = (1.0, Vec::new());
+        let mut first = 1.0;
+        let mut by = Vec::new();
         for (service, share) in path.into_iter().rev() {
             let sent = (self.demand(service, steps) * self.seconds(steps)).max(1.0);
             let all = self.measure.causes[steps.clone()].iter().flat_map(|step| &step.repeats);
@@ -231,13 +232,15 @@ impl Analysis<'_> {
     /// The longest period of the incident in which no fault is active and `holds` is true, if it is long enough.
     fn sustained(&self, holds: &dyn Fn(&Range<usize>) -> bool) -> Option<Range<usize>> {
         let is_quiet = |step: usize| {
-            let (from, to) = (self.time(step), self.time(step + 1));
+            let from = self.time(step);
+            let to = self.time(step + 1);
             let mut all = self.measure.chaos.injections.iter();
             all.all(|record| {
                 record.begun.as_secs_f64() >= to || record.ended.is_some_and(|ended| ended.as_secs_f64() <= from)
             })
         };
-        let (mut longest, mut from) = (0..0, self.during.start);
+        let mut longest = 0..0;
+        let mut from = self.during.start;
         for step in self.during.clone() {
             let is_first = from == step;
             let steps = if is_first { step..step + 1 } else { step..(step + SMOOTHED).min(self.during.end) };

@@ -39,7 +39,8 @@ impl Analysis<'_> {
         let rise =
             |site: &SiteId| self.calls(&[*site], &self.during) - self.before(|steps| self.calls(&[*site], steps));
         let Some(&(top, _)) = ranked(sites.iter().map(|site| (*site, rise(site)))).first() else { return false };
-        let (caller, inbound) = (self.layout.sites[usize::from(top.0)].caller, self.sites_into_endpoint_of(top));
+        let caller = self.layout.sites[usize::from(top.0)].caller;
+        let inbound = self.sites_into_endpoint_of(top);
         let is_alike = |site: &&SiteId| {
             self.layout.sites[usize::from(site.0)].caller == caller
                 && (inbound.is_empty() || self.endpoint_of(**site) == self.endpoint_of(top))
@@ -85,7 +86,8 @@ impl Analysis<'_> {
 
     /// Adds why a service makes more calls than before, although it receives no more requests.
     fn blame_caller(&self, chain: &mut Chain, id: ServiceId, site: SiteId, rates: (f64, f64)) -> bool {
-        let (at, callee) = (Part::Service(id), name(self.layout, Part::Service(self.callee(site))));
+        let at = Part::Service(id);
+        let callee = name(self.layout, Part::Service(self.callee(site)));
         let evidence = vec![change(&format!("its call rate to {callee}"), "1/s", rates)];
         let earlier = self.over(self.lead_up(self.during.start));
         let is_catching_up = self.gauge(id, Gauge::Waiting, &earlier.during) >= 1.0
@@ -142,8 +144,10 @@ impl Analysis<'_> {
         let (Some(rates), Some(_)) = (self.risen(&repeats), self.risen(&|steps| self.attempts(sites, steps))) else {
             return false;
         };
-        let (callee, caller) = (Part::Service(self.callee(site)), self.layout.sites[usize::from(site.0)].caller);
-        let (from, to) = (self.layout.caller(caller), name(self.layout, callee));
+        let callee = Part::Service(self.callee(site));
+        let caller = self.layout.sites[usize::from(site.0)].caller;
+        let from = self.layout.caller(caller);
+        let to = name(self.layout, callee);
         if how == Repeat::Shadow {
             let claim = format!("{} receives shadow traffic", versioned(self.layout, callee, None));
             return chain

@@ -50,7 +50,8 @@ impl Analysis<'_> {
     pub(super) fn slower(&self, reached: &[bool], distant: Option<ServiceId>) -> Option<(ServiceId, Cause)> {
         let rise = |id: ServiceId| {
             let each = |steps: &Range<usize>| self.ms_per_request(id, Gauge::Busy, steps);
-            let (before, during) = (self.before(each), each(&self.during));
+            let before = self.before(each);
+            let during = each(&self.during);
             if during.is_finite() && during > CHANGED * before { during - before } else { 0.0 }
         };
         let all = (0..).map(ServiceId).zip(reached).filter(|(_, is_reached)| **is_reached);

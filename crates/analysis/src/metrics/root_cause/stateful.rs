@@ -14,7 +14,8 @@ use crate::metrics::pod_stalls::{describe, kind};
 impl Analysis<'_> {
     /// What held up the pods of a StatefulSet for much of the period, if anything did. Lesser reasons are evidence.
     pub(super) fn stall(&self, id: ServiceId) -> Option<Cause> {
-        let (from, to) = (self.time(self.during.start), self.time(self.during.end));
+        let from = self.time(self.during.start);
+        let to = self.time(self.during.end);
         // A failover ends an outage without any pod being replaced.
         let near_end = self.time(self.during.end.saturating_sub(2))..=to + self.layout.scenario.step().as_secs_f64();
         let mut elections = self.measure.cluster.elected.0.iter();

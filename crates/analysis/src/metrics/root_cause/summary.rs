@@ -18,7 +18,8 @@ const CURVES: usize = 6;
 pub(in crate::metrics) fn table(layout: &Layout<'_>, measure: &Measure) -> Table {
     let mut rows: BTreeMap<[String; 4], (BadRequests, f64, f64)> = BTreeMap::new();
     for (seen, step) in measure.causes.iter().zip(&measure.run.steps) {
-        let (from, to) = (step.end.as_secs_f64() - step.length.as_secs_f64(), step.end.as_secs_f64());
+        let from = step.end.as_secs_f64() - step.length.as_secs_f64();
+        let to = step.end.as_secs_f64();
         for ((cause, (workload, _)), bad) in &seen.bad {
             let workload = layout.caller(Caller::Workload(*workload));
             let key =

@@ -80,7 +80,8 @@ impl Analysis<'_> {
 
     /// Whether a site limits concurrent calls, so that their duration decides how many pass.
     fn limits_concurrency(&self, site: SiteId) -> bool {
-        let (mut next, mut limits) = (0, false);
+        let mut next = 0;
+        let mut limits = false;
         language::layout::each_call(self.layout.scenario, &mut |_, _, policies| {
             limits |= next == site.0 && policies.iter().any(|policy| policy.limits_concurrency());
             next += 1;

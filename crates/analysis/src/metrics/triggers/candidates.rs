@@ -79,8 +79,10 @@ pub(super) fn in_force(scope: &Scope<'_>) -> Vec<String> {
 impl Ranking<'_> {
     /// Scores a candidate, and keeps it if it is the best so far.
     fn add(&mut self, candidate: Candidate, event: &dyn Fn() -> Event) {
-        let (Candidate { precedence, begun, ended, place, fit }, scope) = (candidate, self.scope);
-        let (since, until) = (scope.since, scope.onset + scope.step);
+        let Candidate { precedence, begun, ended, place, fit } = candidate;
+        let scope = self.scope;
+        let since = scope.since;
+        let until = scope.onset + scope.step;
         // The end of an event can also start an incident, as when a paused consumer resumes.
         let is_recent = begun < until && (begun >= since || ended.is_some_and(|ended| (since..until).contains(&ended)));
         let lingers = if scope.incident.harm() == Harm::Requests { 0.0 } else { LINGERS };
@@ -121,7 +123,9 @@ impl Ranking<'_> {
     }
 
     fn add_injection(&mut self, id: FaultId, record: Option<&InjectionRecord>, at: Time, ended: Option<Time>) {
-        let (scope, index, begun) = (self.scope, usize::from(id.0), at.as_secs_f64());
+        let scope = self.scope;
+        let index = usize::from(id.0);
+        let begun = at.as_secs_f64();
         // A long run can have thousands of injections, of which few are near any one incident.
         let is_long_over = ended.is_some_and(|ended| ended.as_secs_f64() < scope.since - LINGERS);
         if is_long_over || begun > 2.0 * scope.onset + scope.step - scope.since {
@@ -147,8 +151,10 @@ impl Ranking<'_> {
 
     /// Adds a release twice: for the defects of its version, and for its rollout.
     fn add_release(&mut self, index: usize) {
-        let (scope, layout) = (self.scope, self.scope.layout);
-        let (release, name) = (&layout.scenario.releases[index], &layout.releases[index]);
+        let scope = self.scope;
+        let layout = self.scope.layout;
+        let release = &layout.scenario.releases[index];
+        let name = &layout.releases[index];
         let services = [layout.service(&release.service)];
         let place = scope.place(Part::Service(services[0]));
         if place == Involvement::Elsewhere {
@@ -178,7 +184,8 @@ impl Ranking<'_> {
         let mut defects = mechanism::of_version(version).iter().map(fit).max().unwrap_or_default();
         defects.explains |= is_blocked;
         let event = self.release_event(index, began);
-        let (precedence, begun) = (Precedence::Fault, changed.as_secs_f64());
+        let precedence = Precedence::Fault;
+        let begun = changed.as_secs_f64();
         self.add(Candidate { precedence, begun, ended: replaced.map(Time::as_secs_f64), place, fit: defects }, &|| {
             event.clone()
         });
@@ -191,8 +198,10 @@ impl Ranking<'_> {
 
     /// A release as the event that started it: its own schedule, a fault, an operator action or a pipeline.
     fn release_event(&self, index: usize, began: Time) -> Event {
-        let (layout, measure) = (self.scope.layout, &self.scope.replication.measure);
-        let (release, name) = (&layout.scenario.releases[index], &layout.releases[index]);
+        let layout = self.scope.layout;
+        let measure = &self.scope.replication.measure;
+        let release = &layout.scenario.releases[index];
+        let name = &layout.releases[index];
         let mut event = release_event(layout, index, began);
         if release.when.is_some() {
             return event;
@@ -214,11 +223,13 @@ impl Ranking<'_> {
     }
 
     fn add_scale_ins(&mut self) {
-        let (scope, layout) = (self.scope, self.scope.layout);
+        let scope = self.scope;
+        let layout = self.scope.layout;
         for (at, scaling) in
             scope.replication.measure.cluster.scalings.0.iter().filter(|(_, scaling)| scaling.to < scaling.from)
         {
-            let (pods, begun) = (&layout.pods[usize::from(scaling.replica_set.0)], at.as_secs_f64());
+            let pods = &layout.pods[usize::from(scaling.replica_set.0)];
+            let begun = at.as_secs_f64();
             let place = scope.place(Part::Service(pods.service));
             let fit = Mechanism::Churn.fit(scope, place, &[pods.service], begun);
             self.add(Candidate { precedence: Precedence::Background, begun, ended: Some(begun), place, fit }, &|| {
@@ -231,7 +242,8 @@ impl Ranking<'_> {
 
     /// Adds the replica counts and settings that GitOps controllers reverted. A version is added as its release.
     fn add_reverts(&mut self) {
-        let (scope, layout) = (self.scope, self.scope.layout);
+        let scope = self.scope;
+        let layout = self.scope.layout;
         for revert in &scope.replication.measure.cluster.reverted {
             let mechanism = match revert.drift {
                 Drift::Replicas(live, in_git) if in_git < live => Mechanism::Outage,
@@ -255,7 +267,8 @@ impl Ranking<'_> {
 
     /// Adds the expiry of service DNS records that an overloaded API server did not renew.
     fn add_dns_expiry(&mut self) {
-        let (scope, measure) = (self.scope, &self.scope.replication.measure);
+        let scope = self.scope;
+        let measure = &self.scope.replication.measure;
         let Some(dns) = scope.layout.scenario.api().and_then(|api| api.dns) else { return };
         for (since, _) in measure.cluster.dns_updates.0.iter().filter(|(_, renewed)| !renewed) {
             let overloads = |record: &&InjectionRecord| {
@@ -279,7 +292,8 @@ impl Ranking<'_> {
 
     /// Adds a sudden rise in a workload's measured traffic or, without one, the increases that its settings define.
     fn add_traffic(&mut self, index: usize) {
-        let (scope, scenario) = (self.scope, self.scope.layout.scenario);
+        let scope = self.scope;
+        let scenario = self.scope.layout.scenario;
         let (name, workload) = scenario.workloads.get_index(index).expect("the workload exists");
         // Clients that reconnect after an incident are not a surge.
         if workload.clients.is_some() {
@@ -320,7 +334,9 @@ fn affected(
     record: Option<&InjectionRecord>,
     at: Time,
 ) -> (Involvement, Vec<ServiceId>) {
-    let (layout, spec, nothing) = (scope.layout, &scope.context.specs[index], (Involvement::Elsewhere, Vec::new()));
+    let layout = scope.layout;
+    let spec = &scope.context.specs[index];
+    let nothing = (Involvement::Elsewhere, Vec::new());
     let of_services = |services: Vec<ServiceId>| {
         (services.iter().map(|id| scope.place(Part::Service(*id))).max().unwrap_or(Involvement::Elsewhere), services)
     };

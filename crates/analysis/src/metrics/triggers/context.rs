@@ -38,7 +38,8 @@ pub(super) struct Context<'a> {
 impl<'a> Context<'a> {
     pub(super) fn new(layout: &'a Layout<'a>, replication: &'a Replication) -> Context<'a> {
         let scenario = layout.scenario;
-        let (mut causes, mut holders) = (vec![Vec::new(); scenario.workloads.len()], BTreeMap::<_, Vec<_>>::new());
+        let mut causes = vec![Vec::new(); scenario.workloads.len()];
+        let mut holders = BTreeMap::<_, Vec<_>>::new();
         for (at, step) in replication.measure.causes.iter().enumerate() {
             for ((cause, (workload, _)), bad) in &step.bad {
                 causes[usize::from(workload.0)].push((at, (cause.at, cause.kind), bad.all()));

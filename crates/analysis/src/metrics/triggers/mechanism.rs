@@ -140,7 +140,8 @@ impl Mechanism {
     /// How well this explains the incident, for an event at `at_s` that affected `services`. `place` is the closest
     /// involvement of what it affected.
     pub(super) fn fit(self, scope: &Scope<'_>, place: Involvement, services: &[ServiceId], at_s: f64) -> Fit {
-        let (harm, is_in_chain) = (scope.incident.harm(), place >= Involvement::Chain);
+        let harm = scope.incident.harm();
+        let is_in_chain = place >= Involvement::Chain;
         let is_overloaded = || harm == Harm::Backlog || scope.shows_anywhere(OVERLOAD);
         let is_disrupted =
             || is_in_chain && (scope.shows(services, DOWN) || scope.shows_anywhere(&[Kind::NoConnection]));

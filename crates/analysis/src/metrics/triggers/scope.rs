@@ -53,7 +53,8 @@ pub(super) struct Scope<'a> {
 impl<'a> Scope<'a> {
     pub(super) fn new(context: &'a Context<'a>, incident: &'a DegradedPeriod) -> Scope<'a> {
         let Context { layout, replication, .. } = *context;
-        let (step, start) = (layout.scenario.step().as_secs_f64(), replication.warm.0.as_secs_f64());
+        let step = layout.scenario.step().as_secs_f64();
+        let start = replication.warm.0.as_secs_f64();
         let onset = incident.from_s.unwrap_or(start);
         // A request waits before it fails, and some effects take time to show.
         let delay = (2.0 * PAUSE.0 * (replication.end.as_secs_f64() - start)).min(2.0 * PAUSE.1).max(2.0 * step);
@@ -114,7 +115,8 @@ impl<'a> Scope<'a> {
     /// components that these clients use.
     fn mark_affected(&mut self) {
         let context = self.context;
-        let (from, to) = (self.onset, self.incident.to_s.unwrap_or(f64::INFINITY));
+        let from = self.onset;
+        let to = self.incident.to_s.unwrap_or(f64::INFINITY);
         let is_affected = |id: &ServiceId| {
             let (bad, ended) = context.calls(*id, from, to);
             bad > 0.0 && bad >= BAD * ended
@@ -135,7 +137,9 @@ impl<'a> Scope<'a> {
 
     /// Marks the subject of an incident that is not about client requests, with its callers and dependencies.
     fn mark_subject(&mut self) {
-        let (layout, topology, subject) = (self.layout, &self.context.topology, &self.incident.subject);
+        let layout = self.layout;
+        let topology = &self.context.topology;
+        let subject = &self.incident.subject;
         let release = layout.releases.iter().position(|name| name == subject);
         let name = release.map_or(subject, |index| &layout.scenario.releases[index].service);
         self.mark_named(name, Involvement::Chain);
@@ -185,7 +189,8 @@ impl<'a> Scope<'a> {
     /// Marks and returns the service or component with this name. For a component, it also marks the services that run
     /// or use it.
     fn mark_named(&mut self, name: &str, place: Involvement) -> Vec<Part> {
-        let (layout, scenario) = (self.layout, self.layout.scenario);
+        let layout = self.layout;
+        let scenario = self.layout.scenario;
         let service = scenario.services.contains_key(name).then(|| Part::Service(layout.service(name)));
         let component = scenario.components.contains_key(name).then(|| layout.component(name));
         for id in component.into_iter().flat_map(|id| self.services_of(id)).collect::<Vec<_>>() {
@@ -198,15 +203,19 @@ impl<'a> Scope<'a> {
 
     /// The services that use a component, and those that it calls or connects to.
     fn services_of(&self, id: ComponentId) -> Vec<ServiceId> {
-        let (layout, topology) = (self.layout, &self.context.topology);
+        let layout = self.layout;
+        let topology = &self.context.topology;
         let server = layout.scenario.components[usize::from(id.0)].connects_to().map(|server| layout.service(server));
         topology.users_of(id).iter().copied().chain(topology.callees(Caller::Component(id))).chain(server).collect()
     }
 
     /// Collects what failed or delayed the affected requests, and the calls and workers in the causal chain.
     fn collect_symptoms(&mut self) {
-        let (context, steps, incident) = (self.context, &self.replication.measure.run.steps, self.incident);
-        let (from, to) = (self.onset - self.step, incident.to_s.unwrap_or(f64::INFINITY));
+        let context = self.context;
+        let steps = &self.replication.measure.run.steps;
+        let incident = self.incident;
+        let from = self.onset - self.step;
+        let to = incident.to_s.unwrap_or(f64::INFINITY);
         let first = steps.partition_point(|step| step.end.as_secs_f64() <= from);
         let during = first..steps.partition_point(|step| step.end.as_secs_f64() - self.step < to);
         // Bad requests have their own first causes, so slow calls are of interest only for other harm.

@@ -111,7 +111,8 @@ impl Surge {
 
     /// The workload's rate before the increase, and its peak up to `until` or the next rise, in requests per second.
     pub(super) fn rates(&self, workload: &Workload, until: SimDuration) -> Option<(f64, f64)> {
-        let (profile, tick) = (workload.rate.as_ref()?, SimDuration::from_nanos(1));
+        let profile = workload.rate.as_ref()?;
+        let tick = SimDuration::from_nanos(1);
         let further =
             for_workload(workload, until).into_iter().filter(|other| self.includes(other)).map(|other| other.from);
         let until = further.fold(until.min(self.to), SimDuration::min).saturating_sub(tick);

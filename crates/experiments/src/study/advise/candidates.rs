@@ -160,7 +160,8 @@ impl Offers {
         let applied = match applied {
             Ok(applied) => applied,
             Err(reason) => {
-                let (change, set) = (label.clone(), settings.clone());
+                let change = label.clone();
+                let set = settings.clone();
                 self.rejected.push(Rejection { change, set, value: None, helps: false, reasons: vec![reason] });
                 return State::Dropped;
             }

@@ -56,7 +56,8 @@ impl CheckRule {
         let read = |bound: &Option<Bound>| bound.as_ref().and_then(|bound| bound.in_unit(&check.unit).ok());
         // An SLO includes its limit, unlike `above`.
         let objective = expect.good.map(|good| (100.0 * good.fraction()).next_down());
-        let (below, above) = (read(&expect.below), objective.or(read(&expect.above)));
+        let below = read(&expect.below);
+        let above = objective.or(read(&expect.above));
         let is_low = above.is_some_and(|limit| below.is_none() || check.value.is_some_and(|value| value <= limit));
         let metric = MetricValue::new(CHECK, "", &check_name(check), &check.unit, 0.0).metric;
         let metric = record(plan, Metric { better: if is_low { Better::Higher } else { Better::Lower }, ..metric });

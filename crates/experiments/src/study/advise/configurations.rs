@@ -48,7 +48,8 @@ impl ConfigurationSet {
     /// An empty set with the same metrics and baseline.
     pub(super) fn emptied(&self) -> ConfigurationSet {
         let plan = Plan { points: Vec::new(), ..self.plan.clone() };
-        let (baseline, template) = (self.baseline.clone(), self.template.clone());
+        let baseline = self.baseline.clone();
+        let template = self.template.clone();
         ConfigurationSet {
             plan,
             configurations: Configurations::default(),

@@ -161,7 +161,8 @@ impl Criteria {
         let failure = self.failure(runner, point);
         let is_within_limits =
             failure.is_none() && !gain.is_nan() && plan.limits.iter().all(|limit| excess(limit) <= 0.0);
-        let (tier, base) = (self.tier(runner, point, after.len()), self.tier(runner, 0, after.len()));
+        let tier = self.tier(runner, point, after.len());
+        let base = self.tier(runner, 0, after.len());
         let is_gone = |harm: &Harm| {
             let (before, after) = runner.paired(point, self.metric_of(*harm));
             mean(&after) <= INDIFFERENCE * mean(&before)
@@ -263,7 +264,8 @@ impl Criteria {
         let (implicit, explicit) = self.checks.split_last().expect("there is an implicit check");
         let is_violated = [0, point].iter().any(|point| runner.mean(*point, implicit.metric) > 0.0);
         let result = |rule: &CheckRule| {
-            let (metric, values) = (&runner.configs.plan.metrics[rule.metric], runner.values(point, rule.metric));
+            let metric = &runner.configs.plan.metrics[rule.metric];
+            let values = runner.values(point, rule.metric);
             let (value, verdict) = rule.judge(&values, self.own);
             CheckResult {
                 name: metric.label(),
@@ -292,7 +294,8 @@ fn is_unprocessed(metric: &Metric) -> bool {
 pub(super) fn increases(before: &[f64], after: &[f64]) -> bool {
     let pairs = before.iter().zip(after).map(|(before, after)| after - before);
     let differences: Welford = pairs.filter(|difference| !difference.is_nan()).collect();
-    let (increase, base) = (differences.mean(), mean(before));
+    let increase = differences.mean();
+    let base = mean(before);
     let is_significant = differences.standard_error().is_some_and(|error| increase > 2.0 * error);
     increase > LARGE * base || (increase > INDIFFERENCE * base && is_significant)
 }

@@ -25,17 +25,20 @@ pub(super) fn reasons(runner: &Runner<'_>, point: usize) -> Vec<Reason> {
             .iter()
             .position(|other| other.kind == of.kind && other.subject == of.subject && other.name == name)?;
         let (before, after) = runner.paired(point, index);
-        let (name, unit) = (metrics[index].label(), metrics[index].unit.clone());
+        let name = metrics[index].label();
+        let unit = metrics[index].unit.clone();
         Some(Shift { name, unit, before: mean(&before), after: mean(&after) })
     };
     let reason = |metric: &Metric| match metric.name.as_str() {
         VICTIMS => {
-            let (injections, victims) = (shift(metric, STRIKES)?, shift(metric, VICTIMS)?);
+            let injections = shift(metric, STRIKES)?;
+            let victims = shift(metric, VICTIMS)?;
             let misses = injections.after > 0.0 && victims.before > 0.0 && victims.after == 0.0;
             misses.then_some(Reason::ChangesTest("faults"))
         }
         DEAD_LETTERS => {
-            let (lost, held) = (shift(metric, DEAD_LETTERS)?, shift(metric, HELD)?);
+            let lost = shift(metric, DEAD_LETTERS)?;
+            let held = shift(metric, HELD)?;
             let saved = lost.before - lost.after;
             // Messages that pile up steadily raise the mean by half of their number.
             let is_postponed = saved > lost.before / 2.0 && held.after - held.before > (saved / 4.0).max(1.0);

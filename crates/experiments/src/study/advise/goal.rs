@@ -20,10 +20,12 @@ const NEARLY_ALL: f64 = 99.9;
 
 /// Sets the goal of the plan, and returns the health of the baseline.
 pub(super) fn choose(runner: &mut Runner<'_>, criteria: &Criteria, baseline: &Results) -> Standing {
-    let (plan, scenario) = (&runner.configs.plan, runner.configs.base());
+    let plan = &runner.configs.plan;
+    let scenario = runner.configs.base();
     let mean = |metric: &Metric| runner.mean(0, plan.index_of(metric));
     let good_share = plan.goal.as_ref().expect("the request has the default goal").metric.clone();
-    let (good, ok) = (mean(&good_share), mean(&success_rate()));
+    let good = mean(&good_share);
+    let ok = mean(&success_rate());
     let worst = baseline.troubles.first().map(DegradedPeriod::harm);
 
     let losses = plan.metrics.iter().filter(|metric| metric.attention == Attention::Loss && mean(metric) > 0.0);

@@ -45,8 +45,10 @@ enum Priority {
 
 pub(super) fn by_cause(offers: &[Offer], configs: &ConfigurationSet, baseline: &Results) -> Ordered {
     let scenario = configs.base();
-    let (at_limit, suspects) = (at_limit(scenario, baseline), suspects::ranks(&configs.plan, scenario, baseline));
-    let (parts, chain) = (parts_by_path(scenario), involved(scenario, baseline));
+    let at_limit = at_limit(scenario, baseline);
+    let suspects = suspects::ranks(&configs.plan, scenario, baseline);
+    let parts = parts_by_path(scenario);
+    let chain = involved(scenario, baseline);
     let limits: BTreeSet<Vec<String>> = scenario.raised_limits().iter().map(|changes| overrides(changes)).collect();
     let shares: BTreeSet<Vec<String>> = scenario.cpu_share_changes().chunks(1).map(overrides).collect();
     let mut causes = baseline.troubles.iter().flat_map(|incident| &incident.why.chain);

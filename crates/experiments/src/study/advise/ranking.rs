@@ -107,7 +107,8 @@ impl CandidateSearch<'_> {
         let plan = Plan { metrics, groups: Vec::new(), ..whole.clone() };
         let project =
             |sample: &Sample| Sample { values: kept.iter().map(|index| sample.values[*index]).collect(), ..*sample };
-        let (is_final, count) = (replications.is_some(), replications.unwrap_or(usize::MAX));
+        let is_final = replications.is_some();
+        let count = replications.unwrap_or(usize::MAX);
         let first = |samples: &Vec<Sample>| samples.iter().take(count).map(project).collect();
         let results = analyse(&plan, &self.runner.samples.iter().map(first).collect::<Vec<_>>());
         let metric = plan.index_of(&goal.metric);
@@ -119,7 +120,8 @@ impl CandidateSearch<'_> {
         let base_hours = self.server_hours(0, &hours);
         let entry = |effect: Comparison| {
             let point = effect.other;
-            let (score, gain) = (self.score(point), goal.score(effect.difference));
+            let score = self.score(point);
+            let gain = goal.score(effect.difference);
             let has_effect = (gain > 0.0 && is_significant(&effect)) || (!is_final && gain > large);
             (score.repairs || has_effect).then(|| Entry {
                 mitigation: Mitigation {
@@ -139,7 +141,8 @@ impl CandidateSearch<'_> {
         let margin = INDIFFERENCE * all.iter().map(|entry| entry.gain).fold(0.0, f64::max);
         // A combination is worth its further changes only if it does better than each of its parts.
         let is_as_good = |part: &Entry, whole: &Entry| {
-            let (few, many) = (&part.mitigation, &whole.mitigation);
+            let few = &part.mitigation;
+            let many = &whole.mitigation;
             let is_close =
                 |gap: &Comparison| (is_final && !is_significant(gap)) || goal.score(gap.difference) >= -margin;
             few.set.len() < many.set.len()

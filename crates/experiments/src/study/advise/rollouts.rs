@@ -63,13 +63,15 @@ impl<'a> Controls<'a> {
 
     /// The releases whose strategy or outcome the candidate changes.
     fn effects(&self, candidates: &Runner<'_>, point: usize) -> Vec<Effect<'_>> {
-        let (base, traits) = (candidates.configs.base(), &candidates.configs.differences[point]);
+        let base = candidates.configs.base();
+        let traits = &candidates.configs.differences[point];
         let means = |metric| {
             let (before, after) = candidates.paired(point, metric);
             (mean(&before), mean(&after))
         };
         let all = self.releases.iter().map(|rule| {
-            let (promoted, rolled_back) = (means(rule.promoted), means(rule.rolled_back));
+            let promoted = means(rule.promoted);
+            let rolled_back = means(rule.rolled_back);
             let release = &base.releases[rule.index];
             let has_new_strategy = traits.new_strategies[rule.index];
             // Without a start time, a release may never begin.

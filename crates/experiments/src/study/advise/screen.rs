@@ -50,7 +50,8 @@ impl CandidateSearch<'_> {
         (before, each): (u64, u32),
         screened: &mut Vec<usize>,
     ) -> io::Result<()> {
-        let (first, least) = (screened.len(), BATCH_MIN * rayon::current_num_threads());
+        let first = screened.len();
+        let least = BATCH_MIN * rayon::current_num_threads();
         while !offers.is_empty() && screened.len() < self.room(before) && !self.runner.is_stopped() {
             // Batches grow as the speed of the runs becomes known, and shrink as the room runs out.
             let room = self.room(before) - screened.len();

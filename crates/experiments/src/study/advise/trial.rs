@@ -52,7 +52,8 @@ impl<'a> CandidateSearch<'a> {
         criteria: Criteria,
         budget: &'a dyn Fn(u64) -> u64,
     ) -> CandidateSearch<'a> {
-        let (controls, runs) = (Controls::new(&runner), budget(runner.runs()));
+        let controls = Controls::new(&runner);
+        let runs = budget(runner.runs());
         CandidateSearch { offers, controls, runner, criteria, budget, runs, order: Vec::new() }
     }
 
@@ -186,7 +187,8 @@ impl<'a> CandidateSearch<'a> {
 
     /// Adds and runs those of the `changes` that are valid and new, with a third of the remaining budget at most.
     fn admit(&mut self, changes: Vec<Level>, each: u32) -> io::Result<Vec<usize>> {
-        let (mut added, room) = (Vec::new(), (self.left() / 3).min(self.spare()) / u64::from(each));
+        let mut added = Vec::new();
+        let room = (self.left() / 3).min(self.spare()) / u64::from(each);
         for change in changes {
             if (added.len() as u64) < room
                 && let Some((point, true)) = self.runner.add(change)
@@ -213,7 +215,8 @@ impl<'a> CandidateSearch<'a> {
     fn combine(&self, pairs: &[(usize, usize)]) -> Vec<Level> {
         let overlap = |a: &String, b: &String| path(a).starts_with(path(b)) || path(b).starts_with(path(a));
         let combined = |&(a, b): &(usize, usize)| {
-            let (a, b) = (self.runner.change(a), self.runner.change(b));
+            let a = self.runner.change(a);
+            let b = self.runner.change(b);
             let are_apart = !a.settings.iter().any(|setting| b.settings.iter().any(|other| overlap(setting, other)));
             are_apart.then(|| Level {
                 label: format!("{}, and {}", a.label, b.label),

@@ -47,7 +47,8 @@ impl Policy {
 
 pub(in crate::kubernetes) fn traffic_policy(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
-    let (breaker, passive) = (spec.key("circuitBreaker"), spec.at("healthCheck.passive"));
+    let breaker = spec.key("circuitBreaker");
+    let passive = spec.at("healthCheck.passive");
     let pool = ConnectionPool {
         connections: limit(breaker.key("maxConnections"))?,
         pending: breaker.key("maxPendingRequests").count_setting()?,
@@ -119,7 +120,8 @@ fn retry(node: &Node) -> Result<Option<RetryPolicy>, ParseError> {
     if node.is_null() {
         return Ok(None);
     }
-    let (triggers, codes) = (node.at("retryOn.triggers").items()?, node.at("retryOn.httpStatusCodes"));
+    let triggers = node.at("retryOn.triggers").items()?;
+    let codes = node.at("retryOn.httpStatusCodes");
     let mut on = Vec::new();
     if triggers.is_empty() {
         on.extend([RetryOn::ConnectFailure, RetryOn::RefusedStream, RetryOn::Grpc(503)].map(default));

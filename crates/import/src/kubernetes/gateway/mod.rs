@@ -47,16 +47,20 @@ fn implementation(name: &str) -> Router {
 }
 
 pub(super) fn class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
-    let (name, controller) = (object.node.at("metadata.name"), object.node.at("spec.controllerName"));
+    let name = object.node.at("metadata.name");
+    let controller = object.node.at("spec.controllerName");
     reading.kubernetes.routing.gateway.classes.insert(name.text_or(""), controller.text_or(""));
     Ok(())
 }
 
 pub(super) fn gateway(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
-    let (name, spec) = (object.name(reading), object.node.key("spec"));
-    let (class, state) = (spec.key("gatewayClassName").text_or(""), &mut reading.kubernetes.routing.gateway);
+    let name = object.name(reading);
+    let spec = object.node.key("spec");
+    let class = spec.key("gatewayClassName").text_or("");
+    let state = &mut reading.kubernetes.routing.gateway;
     let controller = state.classes.get(&class).unwrap_or(&class);
-    let (router, timeout) = (implementation(controller), super::ingress::default_timeout(controller));
+    let router = implementation(controller);
+    let timeout = super::ingress::default_timeout(controller);
     let is_shared =
         |listener: &Node| listener.at("allowedRoutes.namespaces.from").text().is_some_and(|from| from != "Same");
     let is_shared = spec.key("listeners").items()?.iter().any(is_shared);
@@ -79,9 +83,11 @@ pub(super) fn grant(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
 
 /// Reads an HTTPRoute, GRPCRoute, TCPRoute or TLSRoute.
 pub(super) fn route(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
-    let (name, namespace) = (object.name(reading), object.namespace());
+    let name = object.name(reading);
+    let namespace = object.namespace();
     let source = format!("{} {name}", object.kind());
-    let (mut has_gateway, mut services) = (false, BTreeSet::new());
+    let mut has_gateway = false;
+    let mut services = BTreeSet::new();
     for parent in object.node.at("spec.parentRefs").items()? {
         let own = parent.key("namespace").text_or(&namespace);
         let target = reading.qualified_name(&parent.key("name").text_or(""), &own);

@@ -84,7 +84,8 @@ fn backend(
     reading: &Reading<'_>,
     needs_grant: bool,
 ) -> Backend {
-    let (name, own) = (node.key("name").text_or(""), object.namespace());
+    let name = node.key("name").text_or("");
+    let own = object.namespace();
     let namespace = node.key("namespace").text_or(&own);
     node.key("group").accept();
     let host = match node.key("kind").text().unwrap_or("Service") {
@@ -112,7 +113,8 @@ fn mirrored_percent(mirror: &Node) -> Result<Sourced<f64>, ParseError> {
 }
 
 fn request_match(node: &Node) -> Result<RequestMatch, ParseError> {
-    let (value, method) = (node.at("path.value"), node.key("method"));
+    let value = node.at("path.value");
+    let method = node.key("method");
     let text = value.text_or("/");
     let path = match node.at("path.type").text() {
         Some("Exact") => PathMatch::Exact(text),

@@ -63,7 +63,8 @@ pub(super) fn class(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
 
 /// Keeps the data of ingress-nginx's ConfigMap, which has the defaults of the annotations.
 pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
-    let (name, data) = (object.node.at("metadata.name").text_or(""), object.node.key("data"));
+    let name = object.node.at("metadata.name").text_or("");
+    let data = object.node.key("data");
     let is_controller_config = name.ends_with("ingress-nginx-controller") || name == "nginx-configuration";
     if is_controller_config && !data.entries()?.is_empty() {
         // The copy is audited under its own kind, because the keys of ordinary ConfigMaps have no defined meaning.
@@ -86,7 +87,8 @@ fn class_name<'a>(object: &Object<'a>) -> &'a str {
 }
 
 fn router(object: &Object<'_>, state: &State) -> Router {
-    let (class, annotations) = (class_name(object), object.node.at("metadata.annotations"));
+    let class = class_name(object);
+    let annotations = object.node.at("metadata.annotations");
     let has = |prefix: &str| annotations.entries().is_ok_and(|all| all.iter().any(|(key, _)| key.starts_with(prefix)));
     match controller(state.controllers.get(class).map_or(class, String::as_str)) {
         // Classes are often named for their network, as in `internal`.
@@ -149,14 +151,17 @@ fn record(rule: &RouteRule, path: &IngressPath<'_>, object: &Object<'_>, router:
 
 pub(super) fn ingress(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let state = &reading.kubernetes.routing.ingress;
-    let (name, annotations) = (object.name(reading), object.node.at("metadata.annotations"));
-    let (router, config) = (router(object, state), state.config.as_ref().map(|(_, data)| Arc::clone(data)));
+    let name = object.name(reading);
+    let annotations = object.node.at("metadata.annotations");
+    let router = router(object, state);
+    let config = state.config.as_ref().map(|(_, data)| Arc::clone(data));
     if router == Router::IngressNginx && nginx::is_canary(annotations) {
         return Ok(());
     }
     let class = class_name(object);
     let timeout = default_timeout(state.controllers.get(class).map_or(class, String::as_str));
-    let (paths, mut rules) = (paths(object)?, Vec::new());
+    let paths = paths(object)?;
+    let mut rules = Vec::new();
     for path in &paths {
         let backends = vec![backend(path.backend, object, reading)];
         let mut rule = RouteRule { matches: vec![path.condition.clone()], backends, ..RouteRule::default() };
@@ -172,14 +177,16 @@ pub(super) fn ingress(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
     for path in paths.into_iter().filter(|_| router == Router::IngressNginx) {
         reading.kubernetes.routing.ingress.tables.entry((object.namespace(), path.host, path.path)).or_insert(at);
     }
-    let (source, rules) = (format!("Ingress {name}"), mesh::by_precedence(rules));
+    let source = format!("Ingress {name}");
+    let rules = mesh::by_precedence(rules);
     mesh::add_gateway(&mut reading.system, RouteTable { source, router, rules, namespaces: Vec::new() });
     Ok(())
 }
 
 /// Reads a canary of ingress-nginx, which takes a part of the requests of the Ingress with the same host and path.
 pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
-    let (name, annotations) = (object.name(reading), object.node.at("metadata.annotations"));
+    let name = object.name(reading);
+    let annotations = object.node.at("metadata.annotations");
     if router(object, &reading.kubernetes.routing.ingress) != Router::IngressNginx || !nginx::is_canary(annotations) {
         return Ok(());
     }

@@ -63,7 +63,8 @@ pub(in crate::kubernetes) fn traefik(object: &Object<'_>, reading: &mut Reading<
 
 /// Reads an HTTPProxy of Contour.
 pub(in crate::kubernetes) fn contour(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
-    let (tcp, mut rules) = (object.node.at("spec.tcpproxy"), Vec::new());
+    let tcp = object.node.at("spec.tcpproxy");
+    let mut rules = Vec::new();
     for route in object.node.at("spec.routes").items()?.iter().chain([tcp]) {
         let prefix = route.key("conditions").items()?.iter().find_map(|condition| condition.key("prefix").text());
         let condition = RequestMatch { path: PathMatch::prefix(prefix.unwrap_or_default()), ..RequestMatch::default() };

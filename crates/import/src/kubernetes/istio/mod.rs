@@ -52,7 +52,8 @@ pub(super) fn other(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<()
 /// Reads a ServiceEntry: hosts outside the cluster, which get a service if something calls them.
 pub(super) fn service_entry(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     let spec = object.node.key("spec");
-    let (mut ports, mut protocols) = (Vec::new(), Vec::new());
+    let mut ports = Vec::new();
+    let mut protocols = Vec::new();
     for node in spec.key("ports").items()? {
         let port = node.key("number").text_or("");
         let protocol = node.key("protocol").text().and_then(Protocol::named).unwrap_or(Protocol::Opaque);
@@ -89,7 +90,8 @@ pub(super) fn operator(object: &Object<'_>, reading: &mut Reading<'_>) -> Result
 
 /// Reads the MeshConfig in istiod's ConfigMap.
 pub(super) fn config_map(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
-    let (name, node) = (object.name(reading), object.node.at("data.mesh"));
+    let name = object.name(reading);
+    let node = object.node.at("data.mesh");
     let Some(text) = node.text().filter(|_| name == "istio" || name.starts_with("istio-")) else { return Ok(()) };
     node.accept();
     // Pad with blank lines, so that line numbers in the embedded YAML match those in the file.

@@ -20,7 +20,8 @@ pub(in crate::kubernetes) fn destination_rule(
     object: &Object<'_>,
     reading: &mut Reading<'_>,
 ) -> Result<(), ParseError> {
-    let (name, spec) = (object.name(reading), object.node.key("spec"));
+    let name = object.name(reading);
+    let spec = object.node.key("spec");
     let host = destination_of(&spec.key("host").text_or(""), object, reading);
     let top = spec.key("trafficPolicy");
     let mut rule = DestinationRule {
@@ -32,7 +33,8 @@ pub(in crate::kubernetes) fn destination_rule(
     let system = &mut reading.system;
     let mut subsets = Vec::new();
     for node in spec.key("subsets").items()? {
-        let (subset, wanted) = (node.key("name").text_or(""), labels(node.key("labels"))?);
+        let subset = node.key("name").text_or("");
+        let wanted = labels(node.key("labels"))?;
         rule.subsets.insert(subset.clone(), port_policies(node.key("trafficPolicy"))?);
         let behind = system.service(&host).into_iter().flat_map(|service| &service.workloads);
         let has_labels = |name: &&String| {
@@ -87,7 +89,8 @@ pub(super) fn traffic_policy(node: &Node) -> Result<TrafficPolicy, ParseError> {
 }
 
 fn balancing(node: &Node) -> Result<Balancing, ParseError> {
-    let (simple, hash) = (node.key("simple"), node.key("consistentHash"));
+    let simple = node.key("simple");
+    let hash = node.key("consistentHash");
     let mut balancing =
         Balancing { locality: node.at("localityLbSetting.enabled").flag_setting()?, ..Balancing::default() };
     balancing.algorithm = match simple.peek() {
@@ -117,7 +120,8 @@ fn balancing(node: &Node) -> Result<Balancing, ParseError> {
 }
 
 fn pool(node: &Node) -> Result<ConnectionPool, ParseError> {
-    let (tcp, http) = (node.key("tcp"), node.key("http"));
+    let tcp = node.key("tcp");
+    let http = node.key("http");
     let idle = if http.key("idleTimeout").is_null() { tcp.key("idleTimeout") } else { http.key("idleTimeout") };
     Ok(ConnectionPool {
         connections: positive_count(tcp.key("maxConnections"))?,

@@ -17,7 +17,8 @@ pub(in crate::kubernetes) struct State(BTreeMap<String, Vec<RouteRule>>);
 /// Reads a delegate VirtualService, which has no hosts and is used only by other VirtualServices.
 pub(in crate::kubernetes) fn delegate(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(), ParseError> {
     if object.node.at("spec.hosts").items().is_ok_and(<[Node]>::is_empty) {
-        let (name, rules) = (object.name(reading), rules(object, &[], reading)?);
+        let name = object.name(reading);
+        let rules = rules(object, &[], reading)?;
         reading.kubernetes.routing.istio.0.insert(name, rules);
     }
     Ok(())
@@ -31,7 +32,8 @@ pub(in crate::kubernetes) fn virtual_service(object: &Object<'_>, reading: &mut 
         return Ok(());
     }
     let gateways: Vec<&str> = spec.key("gateways").items()?.iter().filter_map(Node::text).collect();
-    let (name, rules) = (object.name(reading), rules(object, &hosts, reading)?);
+    let name = object.name(reading);
+    let rules = rules(object, &hosts, reading)?;
     let source = format!("VirtualService {name}");
     let table = RouteTable { source, router: Router::Istio, rules, namespaces: exported_to(object)? };
     let system = &mut reading.system;
@@ -64,7 +66,8 @@ pub(in crate::kubernetes) fn virtual_service(object: &Object<'_>, reading: &mut 
 /// All rules in order, with delegates expanded inline.
 fn rules(object: &Object<'_>, hosts: &[String], reading: &mut Reading<'_>) -> Result<Vec<RouteRule>, ParseError> {
     let name = object.name(reading);
-    let (source, mut all) = (format!("VirtualService {name}"), Vec::new());
+    let source = format!("VirtualService {name}");
+    let mut all = Vec::new();
     for protocol in ["http", "tls", "tcp"] {
         let mut rules = Vec::new();
         for node in object.node.key("spec").key(protocol).items()? {
@@ -182,7 +185,8 @@ fn status(node: &Node) -> Result<Option<Sourced<u16>>, ParseError> {
 
 /// Reads injected faults. Without a percentage they affect no request.
 fn fault(node: &Node, rule: &mut RouteRule) -> Result<(), ParseError> {
-    let (delay, abort) = (node.key("delay"), node.key("abort"));
+    let delay = node.key("delay");
+    let abort = node.key("abort");
     let none = || Sourced::default_of("Istio", 0.0);
     if let Some(seconds) = delay.key("fixedDelay").seconds_setting()? {
         let share = percentage(delay.at("percentage.value"))?.or(percentage(delay.key("percent"))?);

@@ -39,7 +39,8 @@ pub(super) fn route(object: &Object<'_>, name: String, revisions: Vec<Revision>,
     let labels = object.node.at("metadata.labels");
     let keys = ["networking.knative.dev/visibility", "serving.knative.dev/visibility"];
     let is_public = !keys.iter().any(|key| labels.key(key).text() == Some("cluster-local"));
-    let (system, source) = (&mut reading.system, format!("{KNATIVE} Service {name}"));
+    let system = &mut reading.system;
+    let source = format!("{KNATIVE} Service {name}");
     if is_public {
         expose(system, &workloads, &source);
     }
@@ -57,7 +58,8 @@ pub(super) fn route(object: &Object<'_>, name: String, revisions: Vec<Revision>,
         system.network.gateways.extend(is_public.then(|| table.clone()));
         system.network.mesh_routes.entry(&name).push(table);
     }
-    let (host, namespace) = (object.own_name().to_owned(), object.namespace());
+    let host = object.own_name().to_owned();
+    let namespace = object.namespace();
     reading.known.push(Known { host, namespace, service: name.clone() });
     let ports = vec![Port { port: "80".to_owned(), target_port: "8080".to_owned() }];
     system.add_service(Service { name, kind: "ClusterIP".to_owned(), workloads, ports, subsets, ..Service::default() });

@@ -35,7 +35,8 @@ pub(super) fn read(objects: &[Object<'_>], system: &mut System) {
         }
     }
     for object in objects {
-        let (namespace, own) = (object.namespace(), object.node.at("metadata.name").text_or(""));
+        let namespace = object.namespace();
+        let own = object.node.at("metadata.name").text_or("");
         // An imported name has a namespace suffix if the same name occurs in several namespaces.
         let names = [format!("{own}-{namespace}"), own.clone()];
         if object.kind() == "Service" && object.group().is_empty() {
@@ -58,7 +59,8 @@ pub(super) fn read(objects: &[Object<'_>], system: &mut System) {
 
 /// The label `key` of an object or a pod template, or else its annotation.
 fn label<'a>(node: &'a Node, key: &str) -> &'a Node {
-    let (label, annotation) = (node.at("metadata.labels").key(key), node.at("metadata.annotations").key(key));
+    let label = node.at("metadata.labels").key(key);
+    let annotation = node.at("metadata.annotations").key(key);
     if label.is_null() { annotation } else { label }
 }
 
@@ -73,10 +75,12 @@ fn membership(pod: &Node, namespace: Option<&Node>) -> Option<Sourced<Membership
         // Read every key, so that none is reported as unread.
         keys.iter().filter_map(read).reduce(|first, _| first)
     };
-    let (mut found, mut outside) = (None, None);
+    let mut found = None;
+    let mut outside = None;
     for (mesh, container, keys) in MESHES {
         let proxy = containers.iter().copied().flatten().find(|node| node.key("name").peek() == Some(container));
-        let (own, inherited) = (switch(pod, keys), namespace.and_then(|namespace| switch(namespace, keys)));
+        let own = switch(pod, keys);
+        let inherited = namespace.and_then(|namespace| switch(namespace, keys));
         // Istio injects no sidecar if the Namespace disables injection, or if the pod uses the host network.
         let is_forbidden = inherited.as_ref().is_some_and(|is_on| !is_on.value) && *mesh == Membership::Istio;
         let mut is_on = if is_forbidden { inherited } else { own.or(inherited) };

@@ -47,7 +47,8 @@ pub(super) fn check(system: &System, evidence: &mut Evidence) -> Vec<Omission> {
     let callers = system.workloads.iter().map(|workload| workload.name.as_str());
     let calls: BTreeSet<(&str, &str)> =
         callers.flat_map(|caller| system.called_by(caller).map(move |callee| (caller, callee))).collect();
-    let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut found = Vec::new();
+    let mut seen = BTreeSet::new();
     for address in &system.used_addresses {
         let (Some(caller), Some(service)) = (system.workload(&address.caller), system.service(&address.service)) else {
             continue;

@@ -164,7 +164,8 @@ impl Rule {
 
 /// Whether `pattern`, which can start or end with `*`, matches the identity of `caller`. The trust domain is ignored.
 fn identity(field: &str, pattern: &str, caller: &Workload) -> Match {
-    let (namespace, account) = (caller.namespace.as_str(), caller.service_account.as_str());
+    let namespace = caller.namespace.as_str();
+    let account = caller.service_account.as_str();
     let part = |pattern: &str, own: &str| match (pattern.strip_prefix('*'), pattern.strip_suffix('*')) {
         _ if pattern == "*" => Match::Yes,
         _ if own.is_empty() || super::is_placeholder(pattern) => Match::Maybe,

@@ -82,8 +82,8 @@ fn calls(system: &System) -> Vec<Connection<'_>> {
     let mut all = Vec::new();
     for (caller, callee, origin) in pairs {
         let Some(pod) = system.workload(caller).filter(|pod| !pod.members.is_empty()) else { continue };
-        let (server, known) =
-            (system.workload(callee), addresses.get(&(caller, callee)).map_or(&[][..], Vec::as_slice));
+        let server = system.workload(callee);
+        let known = addresses.get(&(caller, callee)).map_or(&[][..], Vec::as_slice);
         let mut ports = Vec::new();
         if let Some(server) = server {
             // A guess has no port, and must not widen the ports of a stated address.

@@ -41,8 +41,10 @@ pub(super) fn read(objects: &[Object<'_>], reading: &Reading<'_>) -> Policies {
     for object in
         objects.iter().filter(|object| (object.group(), object.kind()) == ("security.istio.io", "PeerAuthentication"))
     {
-        let (spec, scope) = (object.node.key("spec"), scope(object));
-        let (has_namespace, has_selector) = (scope.0.is_some(), !scope.1.is_empty());
+        let spec = object.node.key("spec");
+        let scope = scope(object);
+        let has_namespace = scope.0.is_some();
+        let has_selector = !scope.1.is_empty();
         let mode = |(port, node): (Option<u16>, &Node)| {
             let is_strict = node.key("mode").peek().filter(|mode| *mode != "UNSET")? == "STRICT";
             Some(Mode { place: object.field(&spec.location, reading), is_strict, port, has_selector, has_namespace })

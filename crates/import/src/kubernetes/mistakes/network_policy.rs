@@ -78,7 +78,8 @@ struct PortRange {
 }
 
 pub(super) fn read(objects: &[Object<'_>], reading: &mut Reading<'_>) -> Policies {
-    let (mut directions, mut namespaces) = ([BTreeMap::new(), BTreeMap::new()], BTreeMap::new());
+    let mut directions = [BTreeMap::new(), BTreeMap::new()];
+    let mut namespaces = BTreeMap::new();
     for object in objects {
         match (object.group(), object.kind()) {
             ("", "Namespace") => {

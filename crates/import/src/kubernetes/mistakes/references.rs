@@ -43,7 +43,8 @@ impl<'a> Index<'a> {
         for object in generated.iter().filter(|object| object.kind() == "Secret") {
             index.objects.entry((object.kind(), object.own_name())).or_default().insert(object.namespace(), None);
         }
-        let (mut used, mut is_any_missing) = (BTreeSet::new(), false);
+        let mut used = BTreeSet::new();
+        let mut is_any_missing = false;
         for object in objects {
             for Reference { kind, name, .. } in
                 object.template().into_iter().flat_map(|template| all(template.key("spec")))

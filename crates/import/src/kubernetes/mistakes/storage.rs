@@ -27,7 +27,8 @@ pub(super) enum Local {
 
 pub(super) fn local_volumes(object: &Object<'_>, pod: &Node, reading: &Reading<'_>) -> Option<Local> {
     let mounts = items(pod.key("containers")).iter().flat_map(|container| items(container.key("volumeMounts")));
-    let (mut found, mut may_persist) = (None, false);
+    let mut found = None;
+    let mut may_persist = false;
     for mount in mounts {
         let is_mounted = |volume: &&Node| volume.key("name").peek() == mount.key("name").peek();
         let has_data = mount.key("mountPath").peek().is_some_and(is_data);

@@ -190,7 +190,8 @@ fn resources(node: &Node, found: &mut Findings) {
 
 pub(super) fn service(node: &Node, found: &mut Findings) {
     let spec = node.key("spec");
-    let (ports, kind) = (items(spec.key("ports")), spec.key("type").peek().unwrap_or("ClusterIP"));
+    let ports = items(spec.key("ports"));
+    let kind = spec.key("type").peek().unwrap_or("ClusterIP");
     let is_headless = spec.key("clusterIP").peek() == Some("None");
     found.name(node.at("metadata.name"), 63, "");
     if !matches!(kind, "" | "ClusterIP" | "NodePort" | "LoadBalancer" | "ExternalName") && !is_placeholder(kind) {

@@ -76,7 +76,8 @@ fn needs_nodes(workload: &Workload) -> bool {
 fn without_nodes(system: &mut System) {
     for workload in &mut system.workloads {
         let placement = &mut workload.placement;
-        let (selector, required) = (placement.selector.drain(..), placement.required.drain(..));
+        let selector = placement.selector.drain(..);
+        let required = placement.required.drain(..);
         for origin in selector.map(|setting| setting.origin).chain(required.map(|setting| setting.origin)) {
             system.ledger.accept(&origin);
         }
@@ -195,7 +196,8 @@ fn eligible(pool: &Pool, zones: usize, workload: &Workload) -> u32 {
 
 /// Gives the DaemonSet at `position` a pod on each node that it can run on.
 fn count_daemons(system: &mut System, position: usize) {
-    let (workload, cluster) = (&system.workloads[position], &system.cluster);
+    let workload = &system.workloads[position];
+    let cluster = &system.cluster;
     let mut replicas = Sourced::new(0, Origin::Default(super::settings::KUBERNETES));
     for pool in &cluster.pools {
         let nodes = eligible(pool, cluster.zones.value.len(), workload);

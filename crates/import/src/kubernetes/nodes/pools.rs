@@ -21,7 +21,8 @@ pub(super) fn pools(system: &mut System, machines: &[Machine], blueprints: &[Blu
     let guessed = Blueprint { name: "general".to_owned(), ..Blueprint::default() };
     let blueprints: Vec<&Blueprint> = blueprints.iter().chain([&guessed]).collect();
     let mut added: BTreeMap<(usize, Labels), Vec<Demand>> = BTreeMap::new();
-    let (mut notes, mut unplaced) = (Vec::new(), Vec::new());
+    let mut notes = Vec::new();
+    let mut unplaced = Vec::new();
     for workload in &system.workloads {
         let mut demand = Demand::for_workload(workload, system);
         let is_daemon = workload.kind == "DaemonSet";
@@ -82,7 +83,9 @@ fn from_machines(machines: &[Machine], keys: &BTreeSet<String>, zones: usize) ->
             (cpu_millis.value as u64, memory_bytes.value as u64 >> 26, machine.pods.as_ref().map(|pods| pods.value));
         let position = *positions.entry((&machine.pool, size, labels.clone(), &machine.taints)).or_insert(pools.len());
         if position == pools.len() {
-            let (name, taints, pods) = (machine.pool.clone(), machine.taints.clone(), machine.pods.clone());
+            let name = machine.pool.clone();
+            let taints = machine.taints.clone();
+            let pods = machine.pods.clone();
             let count = Sourced::new(0, machine.origin.clone());
             pools.push(Pool { name, count, cpu_millis, memory_bytes, pods, labels, taints, ..Pool::default() });
         }
@@ -180,7 +183,8 @@ fn add(blueprint: &Blueprint, labels: Labels, demands: &[Demand], daemons: &[Dem
 }
 
 fn make_names_unique(pools: &mut [Pool]) {
-    let (mut taken, mut numbers) = (BTreeSet::new(), BTreeMap::new());
+    let mut taken = BTreeSet::new();
+    let mut numbers = BTreeMap::new();
     for pool in pools {
         let base = pool.name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
         pool.name.clone_from(&base);

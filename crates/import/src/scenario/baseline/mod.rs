@@ -166,7 +166,8 @@ impl<'a> Model<'a> {
                 .map_or(f64::INFINITY, |timeout| timeout * UTILISATION)
                 .min(limits.safe_concurrency() / load)
         };
-        let (mut factors, mut external) = (vec![1.0_f64; self.nodes.len()], 1.0_f64);
+        let mut factors = vec![1.0_f64; self.nodes.len()];
+        let mut external = 1.0_f64;
         for stream in self.streams {
             let factor = budget(&stream.limits, RATE_PER_SECOND).min(SLO_SECONDS * UTILISATION) / self.seconds(stream);
             stream.callees.iter().for_each(|(_, to)| factors[*to] = factors[*to].min(factor));
@@ -227,7 +228,8 @@ impl<'a> Model<'a> {
 impl Node {
     fn new(system: &System, stores: &Stores<'_>, index: usize) -> Node {
         let workload = &system.workloads[index];
-        let (outgoing, routed) = (system.graph.outgoing.get(&workload.name), system.proxy_callees(&workload.name));
+        let outgoing = system.graph.outgoing.get(&workload.name);
+        let routed = system.proxy_callees(&workload.name);
         let positions = |callees: &[(f64, String)], share: f64| -> Vec<(f64, usize)> {
             callees.iter().filter_map(|(part, name)| Some((part * share, system.workload_position(name)?))).collect()
         };

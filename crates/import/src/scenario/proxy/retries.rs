@@ -33,7 +33,8 @@ impl Retries {
         let stays = forward.reconnect.is_some_and(|to| to == Reconnect::SameServer || addresses == 1);
         let same_server_seconds = stays.then(|| forward.connect_timeout_seconds.value.min(1.0));
         let attempts = if stays { tries } else { tries.min(addresses) };
-        let (on, is_idempotent_only) = (forward.retry_on.value.clone(), forward.is_idempotent_only);
+        let on = forward.retry_on.value.clone();
+        let is_idempotent_only = forward.is_idempotent_only;
         let mut retries = Retries { attempts, on, origins, same_server_seconds, is_idempotent_only };
         retries.origins.extend(forward.retry_seconds.iter().map(|limit| limit.origin.clone()));
         // Other failures take almost no time, so the time limit decides only how many attempts can time out.

@@ -34,7 +34,8 @@ pub(super) fn connection(system: &System, cluster: &Cluster, is_workload: bool) 
 fn direct(system: &System, cluster: &Cluster) -> Option<(Vec<Entry>, Vec<String>)> {
     let service = system.service(&cluster.host).filter(|_| cluster.is_multiplexed())?;
     let name = &service.name;
-    let (mut protocol, mut comments) = (setting("protocol", &cluster.protocol, |_| plain("Grpc")), Vec::new());
+    let mut protocol = setting("protocol", &cluster.protocol, |_| plain("Grpc"));
+    let mut comments = Vec::new();
     if service.workloads.len() > 1 {
         let reason = format!("{name} has several workloads; here, a client keeps one connection to each of them");
         comments.push(format!("{reason}."));
@@ -64,8 +65,8 @@ fn proxied(cluster: &Cluster, is_workload: bool) -> Option<(Vec<Entry>, Vec<Stri
     if limits.is_empty() && (is_workload || !cluster.is_multiplexed()) {
         return None;
     }
-    let (mut settings, mut comments) =
-        (Vec::from_iter(pool.upgrades.map(|upgrades| cite(&upgrades.origin))), Vec::new());
+    let mut settings = Vec::from_iter(pool.upgrades.map(|upgrades| cite(&upgrades.origin)));
+    let mut comments = Vec::new();
     let router = &cluster.router.origin;
     if cluster.is_multiplexed() {
         settings.push(setting("protocol", &cluster.protocol, |_| plain("Http2")).origin(router));

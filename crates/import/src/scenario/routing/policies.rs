@@ -74,7 +74,8 @@ fn rate_limit(limit: &RateLimit) -> Entry {
 
 fn retry(policy: &RetryPolicy, cluster: &Cluster) -> Vec<Entry> {
     let RetryPolicy { retries, backoff, backoff_max, avoids_tried, .. } = policy;
-    let (mut classes, mut seen) = (Vec::new(), Vec::new());
+    let mut classes = Vec::new();
+    let mut seen = Vec::new();
     for condition in &policy.on {
         let class = match condition.value {
             RetryOn::Grpc(status) => (cluster.protocol.value == Protocol::Grpc).then_some(RetryOn::Status(status)),

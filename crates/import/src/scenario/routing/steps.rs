@@ -129,7 +129,8 @@ impl<'a> Plan<'a> {
     /// The fields `connection` and `policies` of a workload, if it can stand for the proxy: all requests must be plain
     /// calls with the same settings.
     pub(super) fn workload_fields(&self) -> Option<Vec<Entry>> {
-        let (mut all, mut first) = (Vec::new(), None);
+        let mut all = Vec::new();
+        let mut first = None;
         for route in self.routes() {
             let has_mirror = route.mirrors.iter().any(|(_, legs)| !legs.is_empty());
             let rule = &route.rule;

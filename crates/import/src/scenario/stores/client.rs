@@ -78,7 +78,8 @@ impl Stores<'_> {
     pub(super) fn pool(&self, link: &Link<'_>) -> Option<Entry> {
         let name = link.component.as_ref().filter(|_| link.access == Access::Query)?;
         let application = &self.system.workload(&link.usage.caller)?.application;
-        let (pool, capacity) = (&application.pool, &application.capacity);
+        let pool = &application.pool;
+        let capacity = &application.capacity;
         let threads = capacity.threads.as_ref().and_then(|threads| threads.value);
         let typical = Sourced::guess(threads.unwrap_or(POOL_SIZE).min(POOL_SIZE), "the files give no pool size");
         let by_variable = &pool.max_by_variable;
@@ -128,7 +129,8 @@ impl Stores<'_> {
         };
         let to = field("to", text(format!("{}/{endpoint}", link.usage.store)));
         let mut policies = Vec::from_iter(deadline(caller));
-        let (names, mut timeout) = (self.names_of(link), None);
+        let names = self.names_of(link);
+        let mut timeout = None;
         // The timeouts and retries of a consumer are about its messages, and not about the fetch.
         if link.access != Access::Consume {
             policies.extend(clients::retry(&caller.application.clients, target(link, &names)));

@@ -374,7 +374,8 @@ fn names_cache(usage: &StoreUse) -> bool {
 }
 
 fn reaches(edges: &BTreeMap<String, Vec<String>>, from: &str, to: &str) -> bool {
-    let (mut seen, mut open) = (BTreeSet::new(), vec![from]);
+    let mut seen = BTreeSet::new();
+    let mut open = vec![from];
     while let Some(name) = open.pop() {
         if name == to {
             return true;

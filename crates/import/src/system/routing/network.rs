@@ -139,7 +139,8 @@ impl<T> ByHost<T> {
 impl System {
     /// The name under which the scenario has a host of a ServiceEntry.
     pub(crate) fn external_host(&self, host: &str) -> Option<&str> {
-        let (hosts, host) = (&self.network.external_hosts, host.to_ascii_lowercase());
+        let hosts = &self.network.external_hosts;
+        let host = host.to_ascii_lowercase();
         let suffixes = host.match_indices('.').map(|(at, _)| &host[at..]);
         std::iter::once(host.as_str()).chain(suffixes).find_map(|name| hosts.get(name)).map(String::as_str)
     }

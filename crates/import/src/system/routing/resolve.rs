@@ -121,7 +121,8 @@ pub(super) fn reachable<'a>(
     caller: Caller<'_>,
     port: Option<&str>,
 ) -> Vec<RouteRule> {
-    let (mut earlier, mut found) = (MatchIndex::default(), Vec::new());
+    let mut earlier = MatchIndex::default();
+    let mut found = Vec::new();
     for rule in rules {
         let mut rule = rule.clone();
         if rule.matches.is_empty() {

@@ -153,7 +153,8 @@ impl Backend {
 impl RetryPolicy {
     /// Envoy's backoff, and retries on another host.
     pub(crate) fn envoy(retries: Sourced<u32>, on: Vec<Sourced<RetryOn>>) -> RetryPolicy {
-        let (backoff, avoids_tried) = (Sourced::default_of("Envoy", 0.025), Sourced::default_of("Envoy", true));
+        let backoff = Sourced::default_of("Envoy", 0.025);
+        let avoids_tried = Sourced::default_of("Envoy", true);
         RetryPolicy {
             retries,
             on,

@@ -26,7 +26,8 @@ fn duration(path: &str, value: SimDuration, about: String) -> CandidateChange {
 impl Scenario {
     /// The candidate changes to all connections, with their full paths.
     pub(super) fn connection_changes(&self) -> Vec<CandidateChange> {
-        let (mut all, uses) = (Vec::new(), self.connection_uses());
+        let mut all = Vec::new();
+        let uses = self.connection_uses();
         let mut by_callee: BTreeMap<&str, Vec<&ConnectionUse<'_>>> = BTreeMap::new();
         uses.iter().for_each(|connection| by_callee.entry(connection.to).or_default().push(connection));
         for (name, service) in &self.services {

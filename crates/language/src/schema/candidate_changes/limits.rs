@@ -29,7 +29,8 @@ impl Scenario {
     /// Returns the candidates that raise or remove a limit, in addition to [`Self::candidate_changes`]. Each is a list
     /// of changes that apply together, with full paths. The changed scenario is not validated.
     pub fn raised_limits(&self) -> Vec<Vec<CandidateChange>> {
-        let (mut all, has_cluster) = (Vec::new(), self.has_cluster());
+        let mut all = Vec::new();
+        let has_cluster = self.has_cluster();
         let requested = self.services.values().map(requested_cpu).sum();
         for (name, service) in &self.services {
             all.extend(self.capacity_limits(name, service, requested));

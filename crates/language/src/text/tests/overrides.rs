@@ -22,7 +22,8 @@ fn overrides_change_and_add_values() {
         "name=The \"big\" day",
     ])
     .unwrap();
-    let (shop, stock) = (&scenario.services["shop"], &scenario.services["stock"]);
+    let shop = &scenario.services["shop"];
+    let stock = &scenario.services["stock"];
     assert_eq!(shop.replicas, 7);
     assert_eq!(shop.balancer, Some(Balancer::PowerOfChoices(PowerOfChoices { choices: 3 })));
     assert_eq!(stock.balancer, Some(Balancer::LeastConnections(LeastConnections { weighted: true })));

@@ -48,7 +48,8 @@ fn reused_version_names_must_keep_their_settings() {
         let release = |version: &&str| format!("(service: \"shop\", when: At(\"1min\"), version: ({version}))");
         release_errors(&versions.iter().map(release).collect::<Vec<_>>().join(", "))
     };
-    let (slow, back) = (r#"name: "v2", latency: 2.0"#, r#"name: "v1""#);
+    let slow = r#"name: "v2", latency: 2.0"#;
+    let back = r#"name: "v1""#;
     assert_eq!(errors_for(&[slow, back, r#"name: "v2""#, slow, back]), "");
     assert_eq!(
         errors_for(&[slow, r#"name: "v2", latency: 3.0"#]),

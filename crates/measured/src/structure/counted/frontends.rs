@@ -17,7 +17,8 @@ pub(super) fn report(all: &[RequestStats], model: &mut Model) -> bool {
     let Some((received, behind)) = totals.filter(|(received, behind)| *behind < EXPLAINED_MIN * received) else {
         return false;
     };
-    let (received, behind) = (count(received), count(behind));
+    let received = count(received);
+    let behind = count(behind);
     let limit = format!("a proxy received {received} requests, but the other metrics count only {behind}");
     model.add_doubt("traffic", limit, "add the metrics of all its backends, or its access log");
     true

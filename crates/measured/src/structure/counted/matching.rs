@@ -40,7 +40,8 @@ pub(in crate::structure) fn place(
         (None, Part::HeldOut) => Vec::new(),
         _ => telemetry.metrics.requests(scraped.as_ref(), &resolve),
     };
-    let (first_new, has_unexplained) = (model.endpoints.len(), logs.is_empty() && frontends::report(&metrics, model));
+    let first_new = model.endpoints.len();
+    let has_unexplained = logs.is_empty() && frontends::report(&metrics, model);
     let mut placer = Placer { traced, proxies, names, model, ignored: Vec::new(), keeps_frontends: has_unexplained };
     let mut counted = placer.place(logs, logged.unwrap_or_default(), true);
     let from_metrics = placer.place(metrics, scraped.unwrap_or_default(), false);
@@ -235,7 +236,8 @@ impl Placer<'_, '_, '_> {
         route: &Route,
         Siblings { has_names, is_only, is_rare }: Siblings,
     ) -> Option<Option<usize>> {
-        let (base, bases) = (self.proxies.base, self.proxies.base.endpoints_of(service));
+        let base = self.proxies.base;
+        let bases = self.proxies.base.endpoints_of(service);
         let of_service = |index: &usize| self.model.endpoints[*index].service == service;
         let is_traced = (0..self.traced.by_endpoint.len()).filter(of_service).any(|index| self.traced.count(index) > 0);
         let is_entry = bases.is_empty() || self.proxies.fronts.iter().flatten().any(|front| front.service == service);
@@ -260,7 +262,9 @@ impl Placer<'_, '_, '_> {
             |endpoint: &Endpoint| endpoint.service == service && endpoint.route == route && endpoint.body == Body::Kept;
         let existing = self.model.endpoints.iter().position(is_same);
         // In a traced service, do not derive from the placeholder: the traces have superseded its calls.
-        let (name, description, base) = (routes::name(&route), route.label(), default.filter(|_| !is_traced));
+        let name = routes::name(&route);
+        let description = route.label();
+        let base = default.filter(|_| !is_traced);
         let endpoint = Endpoint { service, name, route, description, base, body: Body::Kept, ..Endpoint::default() };
         Some(Some(existing.unwrap_or_else(|| routes::add(self.model, endpoint))))
     }

@@ -29,7 +29,8 @@ impl Evaluator<'_> {
         if !found.is_empty() {
             return Ok(Vec::new());
         }
-        let (symbols, mut own) = (&mut self.store.symbols, Labels::default());
+        let symbols = &mut self.store.symbols;
+        let mut own = Labels::default();
         for (label, value) in labels {
             own.set(symbols.intern(label), symbols.intern(value));
         }
@@ -61,7 +62,8 @@ impl Evaluator<'_> {
     ) -> Result<Vec<Item>, String> {
         let from = self.store.symbols.intern(from);
         self.relabelled(of, label, part, now, &|symbols, identity| {
-            let (source, mut value) = (symbols.text(symbols.get(identity, from)), String::new());
+            let source = symbols.text(symbols.get(identity, from));
+            let mut value = String::new();
             let Some(captures) = pattern.captures(source) else { return Ok(None) };
             // Each reference can insert the whole source. Expanding is safe while that stays within a few megabytes.
             let longest = to.matches('$').count() * source.len();
@@ -100,7 +102,8 @@ impl Evaluator<'_> {
         value: &dyn Fn(&Symbols, Identity) -> NewValue,
     ) -> Result<Vec<Item>, String> {
         let mut vector = self.vector(of, &mut part.operands[0], now)?;
-        let (label, known) = (self.store.symbols.intern(label), part.relabelled.get_or_insert_default());
+        let label = self.store.symbols.intern(label);
+        let known = part.relabelled.get_or_insert_default();
         for Item { identity, .. } in &mut vector {
             *identity = match known.get(identity) {
                 Some(known) => *known,

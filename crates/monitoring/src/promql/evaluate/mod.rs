@@ -163,7 +163,9 @@ impl Evaluator<'_> {
         now: i64,
     ) -> Result<Value, String> {
         // No function takes more than two numbers, or more than one vector or range.
-        let (mut numbers, mut count, mut of) = ([0.0; 2], 0, None);
+        let mut numbers = [0.0; 2];
+        let mut count = 0;
+        let mut of = None;
         for (argument, operand) in arguments.iter().zip(&mut part.operands) {
             if operand.is_scalar {
                 numbers[count] = self.value(argument, operand, now)?.scalar();
@@ -172,7 +174,8 @@ impl Evaluator<'_> {
                 of = Some((argument, operand));
             }
         }
-        let (numbers, time) = (&numbers[..count], seconds(now));
+        let numbers = &numbers[..count];
+        let time = seconds(now);
         let vector = match (function.evaluation, of) {
             (Evaluation::Each(apply), of) => {
                 let mut vector = match of {

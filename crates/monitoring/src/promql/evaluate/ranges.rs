@@ -44,7 +44,8 @@ impl Evaluator<'_> {
         let Some((selection, count)) = self.select(selector, part) else { return Ok(Vec::new()) };
         self.usage.add(count, self.store)?;
         let to = self.end(selector, now);
-        let (from, mut vector) = (self.begin(to, LOOK_BACK), Vec::with_capacity(count));
+        let from = self.begin(to, LOOK_BACK);
+        let mut vector = Vec::with_capacity(count);
         self.store.visit(selection, |Found { block, columns, identities }| {
             let Some(row) = block.latest(from, to) else { return };
             for (&identity, &value) in identities.iter().zip(&block.row(row)[columns]) {
@@ -66,8 +67,11 @@ impl Evaluator<'_> {
         let Expression::Range { of: selector, length } = range else { return self.subquery(range, part, now, reduce) };
         let Some((selection, count)) = self.select(selector, part) else { return Ok(Vec::new()) };
         let to = self.end(selector, now);
-        let (from, first) = (to - length, self.begin(to, *length));
-        let (mut vector, mut samples, mut read) = (Vec::with_capacity(count), Vec::new(), count);
+        let from = to - length;
+        let first = self.begin(to, *length);
+        let mut vector = Vec::with_capacity(count);
+        let mut samples = Vec::new();
+        let mut read = count;
         self.store.visit(selection, |found| {
             let mut rows = found.block.between(first, to);
             match reads {
@@ -130,8 +134,10 @@ impl Evaluator<'_> {
         let (Expression::Range { of: selector, length }, false) = (range, part.has_worked) else { return };
         let Some((selection, _)) = self.select(selector, part) else { return };
         let to = self.end(selector, now);
-        let (from, needed) = (self.begin(to, *length), function.samples_needed());
-        let (mut has_enough, mut is_old_enough) = (false, false);
+        let from = self.begin(to, *length);
+        let needed = function.samples_needed();
+        let mut has_enough = false;
+        let mut is_old_enough = false;
         self.store.visit(selection, |Found { block, .. }| {
             has_enough |= block.between(from, to).len() + block.ends_between(from, to) >= needed;
             is_old_enough |= block.began_by(from);
@@ -158,7 +164,8 @@ fn changes(
     if rows.len() < 2 {
         return 0;
     }
-    let (first, last) = (rows.start, rows.end - 1);
+    let first = rows.start;
+    let last = rows.end - 1;
     let extrapolation = Extrapolation::new(window, (block.time(first), block.time(last)), rows.len(), is_rate);
     let decreases = if is_counter { block.decreases(&rows) } else { &[] };
     let values = block.row(first)[columns.clone()].iter().zip(&block.row(last)[columns.clone()]);

@@ -68,7 +68,8 @@ fn upgrades_and_probes_are_left_out() {
 
 #[test]
 fn overlapping_files_count_once_and_replicas_add_up() {
-    let (first, second) = (series(600, 10.0, 0.0, &|n| varied(n, 1)), series(600, 10.0, 0.0, &|n| varied(n, 2)));
+    let first = series(600, 10.0, 0.0, &|n| varied(n, 1));
+    let second = series(600, 10.0, 0.0, &|n| varied(n, 2));
     assert_eq!(total(&read(&[&first, &first, &first])), 600.0);
     assert_eq!(total(&read(&[&[first.clone(), first.clone()].concat()])), 600.0);
     let overlapping = read(&[&first[..400], &first[200..]]);
@@ -142,7 +143,8 @@ fn mixed_formats_in_one_log_are_not_deduplicated() {
 
 #[test]
 fn logs_of_different_periods_get_a_note() {
-    let (first, second) = (series(600, 10.0, 0.0, &|n| varied(n, 1)), series(600, 10.0, 0.0, &|n| varied(n, 2)));
+    let first = series(600, 10.0, 0.0, &|n| varied(n, 1));
+    let second = series(600, 10.0, 0.0, &|n| varied(n, 2));
     assert_note(&read(&[&first, &second[..300]]), "only partly covered by 0.log and 1.log");
     let later = series(40, 2.0, 20.0, &|_| ISTIO.replace("shop", "stock"));
     assert_note(&read(&[&lines(ISTIO), &later]), "only partly covered");

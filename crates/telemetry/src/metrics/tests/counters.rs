@@ -42,7 +42,8 @@ fn a_very_low_rate_is_kept() {
 
 #[test]
 fn overlapping_files_count_once() {
-    let (early, late) = ([counter_in(OK, 100.0, 0, 300)], [counter_in(OK, 100.0, 150, 450)]);
+    let early = [counter_in(OK, 100.0, 0, 300)];
+    let late = [counter_in(OK, 100.0, 150, 450)];
     close(only(&files(&[("b.json", &late), ("a.json", &early)])).total, 45_000.0);
     // Another Prometheus replica is five seconds behind.
     let behind = [points(OK, (151..=451).step_by(15).map(|time| (time, 100.0 * f64::from(595 + time))))];

@@ -93,7 +93,8 @@ fn known_families_give_rate_failures_and_latency() {
     for case in KNOWN.split("\n\n") {
         let words: Vec<&str> = case.split_whitespace().collect();
         let [count, duration, labels, status, success, failure, unit, vantage] = words[..] else { panic!("{case}") };
-        let (count, unit) = (count.trim_matches('-'), if unit == "ms" { 1e3 } else { 1.0 });
+        let count = count.trim_matches('-');
+        let unit = if unit == "ms" { 1e3 } else { 1.0 };
         let vantage = if vantage == "Server" { Vantage::Server } else { Vantage::Caller };
         let mut all = Vec::new();
         for (value, rate, mean) in [(success, 80.0, 0.02), (failure, 20.0, 3.0)] {

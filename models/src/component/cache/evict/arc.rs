@@ -55,7 +55,8 @@ impl Evict for Adaptive {
     }
 
     fn returns(&mut self, entries: &Entries, ghost: EntryId) {
-        let (once, often) = (entries.size_of_list(ONCE_GONE) as f64, entries.size_of_list(OFTEN_GONE) as f64);
+        let once = entries.size_of_list(ONCE_GONE) as f64;
+        let often = entries.size_of_list(OFTEN_GONE) as f64;
         self.once_room = if entries.list(ghost) == ONCE_GONE {
             (self.once_room + (often / once).max(1.0)).min(entries.capacity() as f64)
         } else {

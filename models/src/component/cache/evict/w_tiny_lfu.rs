@@ -74,7 +74,8 @@ impl Evict for Tiny {
 
     fn evict(&mut self, entries: &mut Entries, incoming: &IncomingEntry) {
         while let Some(new) = entries.back(WINDOW) {
-            let (key, size) = (entries.key(new), entries.size(new));
+            let key = entries.key(new);
+            let size = entries.size(new);
             let has_room = self.segments.held(entries) + size <= self.main;
             let old = self.segments.last(entries).filter(|_| !has_room);
             let gets_in = old.is_none_or(|old| self.sketch.estimate(key) > self.sketch.estimate(entries.key(old)));

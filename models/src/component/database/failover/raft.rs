@@ -32,7 +32,8 @@ const MEMBERS: RangeInclusive<usize> = 3..=9;
 
 impl Settings for Raft {
     fn validate(&self) -> Result<(), SettingsError> {
-        let (heartbeat, longest) = (self.0.heartbeat, self.0.election_timeout.1);
+        let heartbeat = self.0.heartbeat;
+        let longest = self.0.election_timeout.1;
         self.0.validate()?;
         refuse!(heartbeat < HEARTBEAT_MIN, "heartbeat", "must be at least {HEARTBEAT_MIN}, got {heartbeat}");
         refuse!(longest >= AGE / 10, "election_timeout", "the upper bound must be less than 1min, got {longest}");

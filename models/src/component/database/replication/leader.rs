@@ -357,7 +357,8 @@ impl Replicate for SingleLeader {
     }
 
     fn accepts_lock(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, record_size: Bytes) -> bool {
-        let (now, leader) = (env.now, self.copies.leader());
+        let now = env.now;
+        let leader = self.copies.leader();
         if leader == Some(copy) {
             return true;
         }
@@ -374,7 +375,8 @@ impl Replicate for SingleLeader {
         let ahead: Vec<CopyId> = self.copies.ids().filter(is_ahead).collect();
         let published_at = self.start_race(now).published_at();
         let lag = missing.saturating_sub(self.copies.written_after(published_at));
-        let (lag, race) = (lag.saturating_mul(record_size.count()), self.start_race(now));
+        let lag = lag.saturating_mul(record_size.count());
+        let race = self.start_race(now);
         if let Some(member) = members.get(copy).filter(|_| lag > race.maximum_lag().count()) {
             env.note_declined_failover(member.replica, Bytes::new(lag), race.maximum_lag());
         }

@@ -114,7 +114,8 @@ impl Leaderless {
     fn delays(&self, env: &Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Vec<LinkDelays> {
         let from = members.get(copy).map(|member| member.place);
         let delay = |to: CopyId| {
-            let (from, other) = (from?, members.get(to)?);
+            let from = from?;
+            let other = members.get(to)?;
             if to == copy {
                 return Some((SimDuration::ZERO, SimDuration::ZERO));
             }
@@ -194,14 +195,16 @@ impl Replicate for Leaderless {
     }
 
     fn read(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Option<Read> {
-        let (delays, counts) = (self.delays(env, members, copy, user), self.counts(members, copy));
+        let delays = self.delays(env, members, copy, user);
+        let counts = self.counts(members, copy);
         let need = usize::from(self.settings.read);
         let (at, missed) = self.state.read(env.now, user.key, &delays, |id| counts[id], need)?;
         Some(Read { at, missed })
     }
 
     fn write(&mut self, env: &mut Env<'_, '_>, members: &Members, copy: CopyId, user: &AccessContext) -> Write {
-        let (delays, counts) = (self.delays(env, members, copy, user), self.counts(members, copy));
+        let delays = self.delays(env, members, copy, user);
+        let counts = self.counts(members, copy);
         let clock = self.settings.conflicts.clock(env.clock(user.replica), self.clocks.branch(copy.0.into()));
         let need = usize::from(self.settings.write);
         let written = self.state.write((env.now, clock), user.key, copy.index(), &delays, |id| counts[id], need);

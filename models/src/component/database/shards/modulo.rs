@@ -79,7 +79,8 @@ impl Divide for Remainders {
             return None;
         }
         if self.next == self.modulus && !table.active_shards().eq(self.shards.iter().copied()) {
-            let (before, after) = (self.shards.len() as u64, table.active_shards().count() as u64);
+            let before = self.shards.len() as u64;
+            let after = table.active_shards().count() as u64;
             if after == 0 {
                 return None;
             }
@@ -89,7 +90,8 @@ impl Divide for Remainders {
             self.shards = table.active_shards().collect();
         }
         while self.next < self.modulus {
-            let (remainder, home) = (self.next, self.home(self.next));
+            let remainder = self.next;
+            let home = self.home(self.next);
             self.next += 1;
             if table.shard(remainder) != home {
                 table.cut(remainder);
@@ -102,7 +104,8 @@ impl Divide for Remainders {
 }
 
 fn least_common_multiple(a: u64, b: u64) -> u64 {
-    let (mut divisor, mut rest) = (a, b);
+    let mut divisor = a;
+    let mut rest = b;
     while rest > 0 {
         (divisor, rest) = (rest, divisor % rest);
     }

@@ -73,7 +73,8 @@ fn checksum(bytes: &[u8]) -> u16 {
 
 /// Updates the checksum `sum` with one more byte.
 const fn add(sum: u16, byte: u8) -> u16 {
-    let (mut sum, mut bit) = (sum ^ (byte as u16) << 8, 0);
+    let mut sum = sum ^ (byte as u16) << 8;
+    let mut bit = 0;
     while bit < 8 {
         sum = (sum << 1) ^ if sum & 0x8000 == 0 { 0 } else { 0x1021 };
         bit += 1;
@@ -109,7 +110,9 @@ struct Rebalance {
 
 impl Divide for Rebalance {
     fn position(&self, key: u64, _: u16) -> u64 {
-        let (mut sum, mut digits, mut rest) = (0, 0, key);
+        let mut sum = 0;
+        let mut digits = 0;
+        let mut rest = key;
         while rest > 0 || digits == 0 {
             sum ^= PARTS[digits][(rest % 10) as usize];
             (digits, rest) = (digits + 1, rest / 10);
@@ -127,7 +130,8 @@ impl Divide for Rebalance {
         }
         let slots = slots(table);
         let differs = |by: fn(&u64, &u64) -> bool| slots.iter().zip(&self.goals).position(|(has, goal)| by(has, goal));
-        let (from, to) = (differs(u64::gt)? as u16, differs(u64::lt)? as u16);
+        let from = differs(u64::gt)? as u16;
+        let to = differs(u64::lt)? as u16;
         let first = table.ranges().find(|range| range.shard == from).expect("who has too many slots has one").start;
         table.cut(first + 1);
         Some(Due::Move(table.begin_move(first, to)))

@@ -11,7 +11,8 @@ fn data(records: u64) -> Data {
 
 fn ranges(shards: u16, empty: u16) -> Ranges {
     let max_size = Bytes::new(100 << 20);
-    let (split, balance) = (Split::ConstantSize, Balance::ByCount);
+    let split = Split::ConstantSize;
+    let balance = Balance::ByCount;
     Ranges { shards, empty, hashed: false, max_size, split, load_qps_threshold: None, balance }
 }
 
@@ -115,7 +116,8 @@ fn moving_range_is_not_split_and_blocks_other_moves() {
 fn under_load(rate: u64, mut key: impl FnMut(&mut RequestRng) -> u64) -> Vec<u64> {
     let load_qps_threshold = Some(Rate::per_second(1_000.0));
     let settings = Ranges { load_qps_threshold, max_size: Bytes::new(1 << 40), ..ranges(1, 0) };
-    let (mut shards, mut rng) = (settings.build(&data(1_000)), RequestRng::new(5));
+    let mut shards = settings.build(&data(1_000));
+    let mut rng = RequestRng::new(5);
     for request in 0..60 * rate {
         let now = Time::ZERO + SimDuration::from_nanos(request * 1_000_000_000 / rate);
         shards.asked(now, key(&mut rng));

@@ -70,7 +70,8 @@ impl<'g> Collapsed<'g> {
     /// Collapses a graph. `order` lists its nodes, most important first.
     pub(super) fn new(nodes: &'g [Node<'g>], edges: &'g [GraphEdge], order: &[usize]) -> Collapsed<'g> {
         let calls = by_node(nodes, edges, |edge| edge.from);
-        let (callers, homes) = (callers(nodes, &calls), vec![None; nodes.len()]);
+        let callers = callers(nodes, &calls);
+        let homes = vec![None; nodes.len()];
         let mut graph = Collapsed { nodes, edges, calls, callers, homes, anchors: Vec::new(), groups: Vec::new() };
         if nodes.len() <= WHOLE_MAX {
             (0..nodes.len()).for_each(|node| graph.open(Content::Single, 0, node));
@@ -208,7 +209,8 @@ fn by_node<'g>(nodes: &[Node<'_>], edges: &'g [GraphEdge], end: fn(&GraphEdge) -
 
 /// For each node, whether it calls a subject of an incident, directly or not.
 fn upstream_of_incidents(nodes: &[Node<'_>], edges: &[GraphEdge]) -> Vec<bool> {
-    let (mut is_upstream, incoming) = (vec![false; nodes.len()], by_node(nodes, edges, |edge| edge.to));
+    let mut is_upstream = vec![false; nodes.len()];
+    let incoming = by_node(nodes, edges, |edge| edge.to);
     let mut pending: Vec<usize> = (0..nodes.len()).filter(|node| nodes[*node].position.is_some()).collect();
     while let Some(node) = pending.pop() {
         for edge in &incoming[node] {

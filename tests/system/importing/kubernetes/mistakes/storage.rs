@@ -23,7 +23,8 @@ fn a_redis_needs_a_volume_only_if_it_is_a_queue() {
         let service = object("v1", "Service", "redis", "spec: { selector: { app: redis }, ports: [{ port: 6379 }] }");
         [api, load_balancer(), redis, service].join("\n---\n")
     };
-    let (volume, mount) = ("volumes: [{ name: d, emptyDir: {} }]", "volumeMounts: [{ name: d, mountPath: /data }]");
+    let volume = "volumes: [{ name: d, emptyDir: {} }]";
+    let mount = "volumeMounts: [{ name: d, mountPath: /data }]";
     assert_mistake(&with("QUEUE_URL", volume, mount), "emptyDir", "keeps the queued messages");
     assert_mistake(&with("QUEUE_URL", "", ""), "redis:7", "no volume for its data");
     assert_correct(&with("CACHE_URL", volume, mount));

@@ -36,14 +36,16 @@ pub fn shift(first: &Histogram, second: &Histogram, confidence: f64) -> Shift {
     let midpoints = |sample: &Histogram| -> Vec<(f64, u64)> {
         sample.buckets().map(|bucket| ((bucket.lower as f64 + bucket.upper as f64) / 2.0, bucket.count)).collect()
     };
-    let (first_values, second_values) = (midpoints(first), midpoints(second));
+    let first_values = midpoints(first);
+    let second_values = midpoints(second);
     let mut differences: Vec<(f64, f64)> = Vec::with_capacity(first_values.len() * second_values.len());
     for &(value, count) in &first_values {
         differences
             .extend(second_values.iter().map(|&(base, base_count)| (value - base, count as f64 * base_count as f64)));
     }
     differences.sort_unstable_by(|a, b| a.0.total_cmp(&b.0));
-    let (m, n) = (first.count() as f64, second.count() as f64);
+    let m = first.count() as f64;
+    let n = second.count() as f64;
     let z = normal_quantile(0.5 + confidence / 2.0);
     let reach = z * (m * n / 12.0 * (m + n + 1.0 - ties(first, second) / ((m + n) * (m + n - 1.0)))).max(0.0).sqrt();
     let half = m * n / 2.0;

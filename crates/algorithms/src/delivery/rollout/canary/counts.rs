@@ -25,10 +25,12 @@ pub fn approximate(replicas: u32, weight: u32, weight_max: u32, surge: bool) -> 
     if replicas == 0 {
         return Counts { canary: 0, stable: 0 };
     }
-    let (weight, weight_max) = (u64::from(weight), u64::from(weight_max));
+    let weight = u64::from(weight);
+    let weight_max = u64::from(weight_max);
     let zero_allowed = weight == 0 || weight == weight_max || (replicas == 1 && !surge);
     let replicas = u64::from(replicas);
-    let (floor, ceil) = (replicas * weight / weight_max, (replicas * weight).div_ceil(weight_max));
+    let floor = replicas * weight / weight_max;
+    let ceil = (replicas * weight).div_ceil(weight_max);
     let mut best: Option<(u64, u64)> = None;
     for total in (replicas..).take(if surge { 2 } else { 1 }) {
         let is_tied = 2 * (total * weight % weight_max) == weight_max;

@@ -167,7 +167,9 @@ impl Settings for Canary {
         if !self.router {
             return Vec::new();
         }
-        let (mut demands, mut weight, mut paused) = (Vec::new(), 0, SimDuration::ZERO);
+        let mut demands = Vec::new();
+        let mut weight = 0;
+        let mut paused = SimDuration::ZERO;
         let mut background = self.analysis.as_ref();
         for (index, step) in self.steps.iter().enumerate() {
             match step {

@@ -36,7 +36,9 @@ impl CanaryRollout {
 
 impl RollOut for CanaryRollout {
     fn look(&mut self, now: Time, view: &View<'_>) -> Plan {
-        let (mut phase, mut again, mut reason) = (Phase::Progressing, None, None);
+        let mut phase = Phase::Progressing;
+        let mut again = None;
+        let mut reason = None;
         let stalls = self.end.is_none() && self.watch(now, view);
         if stalls {
             (phase, reason) = (Phase::Stalled, Some(Reason::Inconclusive));

@@ -151,7 +151,8 @@ impl Settings for Progressive {
             // All requests are mirrored.
             (None, _) => 100.0,
         };
-        let (interval, requests) = (self.interval, self.min_requests);
+        let interval = self.interval;
+        let requests = self.min_requests;
         vec![Demand { place: String::new(), percent, interval, setting: "interval", requests }]
     }
 
@@ -257,7 +258,8 @@ impl ProgressiveRollout {
             }
         });
         let failed = verdict.flatten().next();
-        let (seen, before) = (canary.requests, self.ladder.phase);
+        let seen = canary.requests;
+        let before = self.ladder.phase;
         let mut judged = false;
         self.ladder.tick(&self.steps, || {
             judged = true;

@@ -25,7 +25,8 @@ fn verdicts(prober: &mut Prober, pod: &ProbedPod, outcomes: &str) -> String {
 
 fn running(id: u32, started: bool) -> ProbedPod {
     let container = ContainerView { id: ContainerId(id), state: ContainerState::Running(Time::ZERO), started };
-    let (phase, restart_policy) = (Some(Phase::Running), RestartPolicy::Always);
+    let phase = Some(Phase::Running);
+    let restart_policy = RestartPolicy::Always;
     ProbedPod { phase, terminating: false, restart_policy, container: Some(container) }
 }
 
@@ -60,7 +61,8 @@ fn a_restarted_container_gets_the_full_threshold_again() {
 #[test]
 fn ticks_are_skipped_during_a_probe_and_changes_are_reported_once() {
     let mut readiness = Prober::new(ProbeKind::Readiness, ProbeSettings::default());
-    let (pod, now) = (running(1, true), Time::ZERO);
+    let pod = running(1, true);
+    let now = Time::ZERO;
     assert_eq!(readiness.tick(now, &pod), Tick::Probe);
     assert_eq!(readiness.tick(now, &pod), Tick::Skip(Skip::UnderWay));
     let change = ResultChange { kind: ProbeKind::Readiness, from: Verdict::Failure, to: Verdict::Success };

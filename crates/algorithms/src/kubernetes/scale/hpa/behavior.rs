@@ -109,7 +109,8 @@ impl Policy {
     }
 
     fn validate(&self) -> Result<(), SettingsError> {
-        let (low, high) = (POLICY_PERIOD_MIN, POLICY_PERIOD_MAX);
+        let low = POLICY_PERIOD_MIN;
+        let high = POLICY_PERIOD_MAX;
         let is_zero = match *self {
             Policy::Pods { value, .. } => value == 0,
             Policy::Percent { value, .. } => value == Ratio::ZERO,

@@ -166,7 +166,8 @@ impl Scale for Controller {
         reading: &Reading<'_>,
         containers: &[ContainerReading<'_>],
     ) -> Decision {
-        let (current, bounds) = (reading.desired, self.spec.bounds);
+        let current = reading.desired;
+        let bounds = self.spec.bounds;
         self.conditions = Conditions { able: Reason::SucceededGetScale, active: None, limited: None };
         // A newly started controller must observe a whole window before it scales down.
         let first = || Recommendations::new(vec![Recommendation { at: now, replicas: current }]);

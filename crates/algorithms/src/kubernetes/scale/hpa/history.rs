@@ -52,7 +52,9 @@ impl Recommendations {
     /// Stabilises an HPA that has `behavior`: raises `current` to the lowest recommendation in the scale-up window, or
     /// lowers it to the highest in the scale-down window.
     pub fn stabilize_between(&mut self, now: Time, windows: Windows, current: u32, proposed: u32) -> u32 {
-        let (mut lowest, mut highest, mut old) = (proposed, proposed, None);
+        let mut lowest = proposed;
+        let mut highest = proposed;
+        let mut old = None;
         for (slot, &Recommendation { at, replicas }) in self.slots.iter().enumerate() {
             let age = now.since(at);
             if age < windows.up {

@@ -106,7 +106,8 @@ impl HoltWinters {
 
     fn observe_seasonal(&mut self, value: f64) {
         let slot = self.slot(1);
-        let (index, expected) = (self.indices[slot], self.line.ahead(1));
+        let index = self.indices[slot];
+        let expected = self.line.ahead(1);
         let deseasoned = if index < INDEX_MIN { expected } else { value / index };
         self.line.observe(deseasoned, self.smoothing);
         if expected > 0.0 {

@@ -44,7 +44,8 @@ pub(in crate::metrics) fn rollouts(layout: &Layout<'_>, replication: &Replicatio
     let mut found = Vec::new();
     for (release, settings) in (0..).map(ReleaseId).zip(&layout.scenario.releases) {
         let rollout = Rollout { layout, replication, release, service: layout.service(&settings.service) };
-        let (mut stalls, mut waits) = (rollout.own_stalls(), rollout.control_plane_waits());
+        let mut stalls = rollout.own_stalls();
+        let mut waits = rollout.control_plane_waits();
         // A rollout can miss its deadline while it waits for the control plane. The stall that began first is the
         // incident.
         let overlap = |own: &Stall, wait: &Stall| {
@@ -112,7 +113,8 @@ impl Rollout<'_> {
     /// The periods in which the rollout waits for its analysis or for pods.
     fn own_stalls(&self) -> Vec<Stall> {
         let Rollout { layout, replication, release, service } = *self;
-        let (measure, settings) = (&replication.measure, &layout.scenario.releases[usize::from(release.0)]);
+        let measure = &replication.measure;
+        let settings = &layout.scenario.releases[usize::from(release.0)];
         let log: Vec<_> = measure.releases.log.iter().filter(|(_, id, _)| *id == release).collect();
         let is_new = |set: &ReplicaSetId| layout.pods[usize::from(set.0)].version == settings.version.name;
         let sets: Vec<ReplicaSetId> = layout.pods_of(service).filter(is_new).collect();

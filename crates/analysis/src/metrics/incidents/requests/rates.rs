@@ -94,8 +94,10 @@ fn merge(segments: Vec<Segment>, limit: f64) -> Vec<Segment> {
 
 /// Moves the bound between two segments to where they differ most. Merging places it only roughly if events are rare.
 fn refine(counts: &[Count], before: &mut Segment, after: &mut Segment) {
-    let (both, steps) = (before.count + after.count, before.steps.start..after.steps.end);
-    let (mut head, mut best) = (Count::default(), difference(before.count, after.count));
+    let both = before.count + after.count;
+    let steps = before.steps.start..after.steps.end;
+    let mut head = Count::default();
+    let mut best = difference(before.count, after.count);
     let rises = after.count.rate() > before.count.rate();
     for bound in steps.start + 1..steps.end {
         head = head + counts[bound - 1];

@@ -52,14 +52,16 @@ impl<'a> Analysis<'a> {
     }
 
     pub(super) fn why_backlog(&self, id: ComponentId) -> Chain {
-        let ((at, settings), readings) = (self.settings_of(id), self.readings_of(id));
+        let (at, settings) = self.settings_of(id);
+        let readings = self.readings_of(id);
         let series = settings.harms().into_iter().find_map(|signal| match signal {
             HarmSignal::Backlog { arrivals, delay, .. } => Some((readings.series(arrivals), readings.durations(delay))),
             _ => None,
         });
         let Some((arrivals, delays)) = series else { return Chain::default() };
         let (counts, seconds): (Vec<f64>, Vec<f64>) = delays.into_iter().unzip();
-        let (arrived, processed) = (self.rates_of(&arrivals), self.rates_of(&counts));
+        let arrived = self.rates_of(&arrivals);
+        let processed = self.rates_of(&counts);
         let delay_before = 1e3 * self.rates_of(&seconds).0 / processed.0;
         let delay = 1e3 * self.total_of(&seconds) / self.total_of(&counts);
         let symptom = self
@@ -162,15 +164,18 @@ impl<'a> Analysis<'a> {
         let earlier = 0..self.onset;
         let before = 1e3 * self.gauge(id, Gauge::Busy, &earlier) / self.throughput(id, &earlier);
         let during = 1e3 * self.service_seconds(id);
-        let (what, unit) = ("service time".to_owned(), "ms".to_owned());
+        let what = "service time".to_owned();
+        let unit = "ms".to_owned();
         (during > SLOWER * before && during.is_finite()).then_some(Evidence::Changed { what, unit, before, during })
     }
 
     /// What limits the throughput of consumers that work at their normal speed.
     fn consumer_limit(&self, id: ComponentId, service: ServiceId) -> Finding {
-        let ((at, settings), consumer) = (self.settings_of(id), name(self.layout, Part::Service(service)));
+        let (at, settings) = self.settings_of(id);
+        let consumer = name(self.layout, Part::Service(service));
         let gauge = |gauge| self.gauge(service, gauge, &self.during);
-        let (busy, running) = (gauge(Gauge::Busy), gauge(Gauge::Running));
+        let busy = gauge(Gauge::Busy);
+        let running = gauge(Gauge::Running);
         let level = |reading| self.reading(id, reading);
         let of_service = |kind, claim| self.found(kind, Part::Service(service), claim);
         let of_component = |kind, claim| self.found(kind, Part::Component(id), claim);

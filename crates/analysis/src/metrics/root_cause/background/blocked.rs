@@ -44,8 +44,8 @@ impl Analysis<'_> {
         // The longest part of the refusal in which one change to these pods was not applied.
         let delays = self.measure.cluster.delayed.iter().filter(|command| command.service == Some(refused.service));
         let overlap = |command: &DelayedCommand| {
-            let (from, to) =
-                (command.issued.max(refused.first), command.applied.unwrap_or(refused.last).min(refused.last));
+            let from = command.issued.max(refused.first);
+            let to = command.applied.unwrap_or(refused.last).min(refused.last);
             to.as_secs_f64() - from.as_secs_f64()
         };
         if 2.0 * delays.map(overlap).fold(0.0, f64::max) > refused.last.since(refused.first).as_secs_f64() {
@@ -97,7 +97,8 @@ impl Analysis<'_> {
     }
 
     fn waits_for_control_plane(&self, at: Part, what: &str, incident: &DegradedPeriod) -> Chain {
-        let (from, to) = (incident.from_s.unwrap_or(0.0), incident.to_s.unwrap_or(f64::INFINITY));
+        let from = incident.from_s.unwrap_or(0.0);
+        let to = incident.to_s.unwrap_or(f64::INFINITY);
         let is_leaderless = self.measure.cluster.leaders.iter().any(|(group, meter)| {
             let log = &meter.log.0;
             let end = |index: usize| log.get(index + 1).map_or(f64::INFINITY, |(time, _)| time.as_secs_f64());
@@ -115,7 +116,8 @@ impl Analysis<'_> {
 
     fn why_not_ready(&self, replication: &Replication, set: ReplicaSetId, why: Unready) -> Chain {
         let pods = &self.layout.pods[usize::from(set.0)];
-        let (service, set_name) = (pods.service, &pods.name);
+        let service = pods.service;
+        let set_name = &pods.name;
         let finding = |kind, claim| self.found(kind, Part::Service(service), claim);
         let root = |cause| Finding { cause, at: Some(Part::Service(service)) }.root();
         if let Some(cause) = self.stall(service) {

@@ -64,7 +64,8 @@ impl Analysis<'_> {
         let ((at, _), readings) = (self.settings_of(id), self.readings_of(id));
         let hosts = self.hosts(id);
         let (counts, seconds): (Vec<f64>, Vec<f64>) = readings.durations("lag").into_iter().unzip();
-        let (reads, lag) = (self.rates_of(&counts), self.rates_of(&seconds));
+        let reads = self.rates_of(&counts);
+        let lag = self.rates_of(&seconds);
         let lag = rise("replication lag", "ms", (1e3 * lag.0 / reads.0, 1e3 * lag.1 / reads.1));
         let claim = format!("reads of {at} go to replicas that lag behind");
         let symptom = self.found("replica lag", Part::Component(id), claim).with(lag);
@@ -111,7 +112,8 @@ impl Analysis<'_> {
 
     /// The services whose replicas hold the data of a component.
     fn hosts(&self, id: ComponentId) -> Vec<ServiceId> {
-        let (scenario, (at, settings)) = (self.layout.scenario, self.settings_of(id));
+        let scenario = self.layout.scenario;
+        let (at, settings) = self.settings_of(id);
         let mut users = self.users_of(id);
         users.retain(|user| {
             settings.divides(1).is_none() || scenario.keeps(&scenario.services[usize::from(user.0)], at)
@@ -122,7 +124,8 @@ impl Analysis<'_> {
 
     /// Whether a fault or operator action whose named target satisfies `predicate` was applied during the incident.
     fn was_applied(&self, predicate: &dyn Fn(Named<'_>) -> bool) -> bool {
-        let (specs, chaos) = (self.layout.scenario.injections().collect::<Vec<_>>(), &self.measure.chaos);
+        let specs = self.layout.scenario.injections().collect::<Vec<_>>();
+        let chaos = &self.measure.chaos;
         let faults = chaos.injections.iter().map(|record| (record.fault, record.begun));
         let within = self.time(self.during.start)..=self.time(self.during.end);
         let mut all = faults.chain(chaos.actions.iter().map(|action| (action.action, action.done)));
@@ -156,7 +159,8 @@ impl Analysis<'_> {
     /// The name of the last fault that satisfies `predicate`, was active during the incident and can hit `part`.
     fn active_fault(&self, part: Part, predicate: &dyn Fn(Hits) -> bool) -> Option<&str> {
         let specs: Vec<_> = self.layout.scenario.injections().collect();
-        let (at, from) = (name(self.layout, part), self.time(self.during.start));
+        let at = name(self.layout, part);
+        let from = self.time(self.during.start);
         let until = self.time((self.onset + 1).min(self.during.end));
         let record = self.measure.chaos.injections.iter().rfind(|record| {
             let spec = &specs[usize::from(record.fault.0)];

@@ -19,12 +19,14 @@ use crate::metrics::root_cause::{Analysis, name, ranked};
 impl Analysis<'_> {
     pub(super) fn why_redelivered(&self, id: ComponentId) -> Chain {
         let Some(service) = consumer(self.layout, id) else { return Chain::default() };
-        let ((at, settings), consumer) = (self.settings_of(id), name(self.layout, Part::Service(service)));
+        let (at, settings) = self.settings_of(id);
+        let consumer = name(self.layout, Part::Service(service));
         // A failed SQS message returns only after its visibility timeout.
         let hidden = if let Component::Queue(queue) = settings { queue.visibility_timeout } else { None };
         let recent = self.looking_back(LOOKBACK + hidden.unwrap_or_default().as_secs_f64());
         let sites = self.deliveries(id);
-        let (failed, again) = (recent.failed_attempts(&sites), self.redeliveries(id).0);
+        let failed = recent.failed_attempts(&sites);
+        let again = self.redeliveries(id).0;
         let of_service = |kind, claim| self.found(kind, Part::Service(service), claim);
         match settings {
             Component::Stream(stream) if recent.count_of(id, "expelled") > 0.0 => {
@@ -71,13 +73,15 @@ impl Analysis<'_> {
     /// The fault that keeps messages from consumers with spare capacity: one that targets the broker, or a partition
     /// that can separate a stream from its consumers.
     pub(super) fn broker_outage(&self, id: ComponentId, consumer: ServiceId) -> Option<Finding> {
-        let ((at, settings), service) = (self.settings_of(id), name(self.layout, Part::Service(consumer)));
+        let (at, settings) = self.settings_of(id);
+        let service = name(self.layout, Part::Service(consumer));
         if self.utilisation(consumer, &self.during) >= 0.9 {
             return None;
         }
         let has_stopped = matches!(settings, Component::Stream(_)) && self.reading(id, "stopped") > 0.0;
         let specs: Vec<_> = self.layout.scenario.injections().collect();
-        let (from, until) = (self.time(self.during.start), self.time(self.during.end));
+        let from = self.time(self.during.start);
+        let until = self.time(self.during.end);
         let record = self.measure.chaos.injections.iter().rfind(|record| {
             let spec = &specs[usize::from(record.fault.0)];
             let sides = [spec.target, spec.from];
@@ -100,7 +104,8 @@ impl Analysis<'_> {
     }
 
     fn processing_time(&self, service: ServiceId, queue: &Queue) -> Vec<Evidence> {
-        let (each, prefetch) = (self.service_seconds(service), queue.prefetch);
+        let each = self.service_seconds(service);
+        let prefetch = queue.prefetch;
         let workers = self.layout.scenario.services[usize::from(service.0)].workers.filter(|count| *count < prefetch);
         let batch = workers.map(|workers| {
             let last = duration(each * f64::from(prefetch.div_ceil(workers)));

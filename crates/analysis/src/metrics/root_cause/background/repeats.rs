@@ -45,8 +45,10 @@ impl Analysis<'_> {
             .with(no_keys.then(|| Evidence::Seen("it has no idempotency keys".to_owned())));
         let Some(&((site, how), count)) = sources.first() else { return symptom.because(Chain::default()) };
         let is_certain = count >= CERTAIN * sources.iter().map(|(_, count)| count).sum::<f64>();
-        let (caller, callee) = (self.layout.sites[usize::from(site.0)].caller, self.callee(site));
-        let (from, to) = (self.layout.caller(caller), name(self.layout, Part::Service(callee)));
+        let caller = self.layout.sites[usize::from(site.0)].caller;
+        let callee = self.callee(site);
+        let from = self.layout.caller(caller);
+        let to = name(self.layout, Part::Service(callee));
         let (mut why, root) = match (caller, how) {
             (Caller::Component(queue), None) => recent.why_redelivered(queue),
             (_, Some(Repeat::Shadow)) => {
@@ -91,7 +93,8 @@ impl Analysis<'_> {
         let chain = self.explain_calls(&[site]);
         // Several fallbacks often hide the same failing dependency.
         let has_same_root = |other: &SiteId| *other == site || self.explain_calls(&[*other]).1 == chain.1;
-        let (mut same, mut all) = (0.0, 0.0);
+        let mut same = 0.0;
+        let mut all = 0.0;
         for (other, count) in failing.iter().take(5) {
             all += count;
             same += if has_same_root(other) { *count } else { 0.0 };

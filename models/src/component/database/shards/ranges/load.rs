@@ -94,7 +94,8 @@ impl Finder {
 
     fn best(&self) -> Option<u64> {
         let difference = |sample: &Sample| {
-            let (least, most) = (sample.left.min(sample.right), sample.left.max(sample.right));
+            let least = sample.left.min(sample.right);
+            let most = sample.left.max(sample.right);
             // The imbalance in parts per million, as an integer so that it can be ordered.
             (most - least) * 1_000_000 / (most + least)
         };
