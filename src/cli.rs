@@ -11,7 +11,7 @@ use scripting::Failure;
 use crate::args::{Cli, Verb};
 use crate::console::Console;
 use crate::exit::Exit;
-use crate::{Registry, commands, interrupt};
+use crate::{Registry, commands, interrupt, logging};
 
 /// Runs `gameday` with the arguments of this process, and with the strategies of `registry` beside the built-in ones.
 ///
@@ -24,6 +24,9 @@ pub fn main(registry: Registry) -> ExitCode {
     interrupt::start_clock();
     let cli = Cli::parse();
     let console = Console::new(&cli.global);
+    if let Err(error) = logging::start() {
+        console.warning(&format!("{error:#}"));
+    }
     let work = || registry.install().map_err(anyhow::Error::from).and_then(|()| dispatch(&cli.verb, &console));
     let (error, exit) = match Failure::catch(work) {
         Ok(Ok(exit)) => return exit.into(),

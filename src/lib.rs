@@ -42,6 +42,7 @@ mod export;
 mod folder;
 mod importable;
 mod interrupt;
+mod logging;
 mod opener;
 mod progress;
 mod reference;
