@@ -24,7 +24,7 @@
 //! store.append(up, Time::ZERO, 0.0);
 //!
 //! let down = Query::parse("up == 0").unwrap().evaluate(&mut store, &Settings::default(), Time::ZERO).unwrap();
-//! assert_eq!(store.words(&down[0].labels)["job"], "shop");
+//! assert_eq!(store.label_strings(&down[0].labels)["job"], "shop");
 //! ```
 
 pub mod alertmanager;

@@ -78,6 +78,15 @@ pub(crate) fn too_many_flushes(interval: SimDuration, duration: SimDuration) -> 
     })
 }
 
+/// A limit that has stopped a rule.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error("{subject} exceeded the limit of {} {unit}", grouped(*.limit))]
+pub(crate) struct LimitExceeded {
+    subject: &'static str,
+    limit: u64,
+    unit: &'static str,
+}
+
 /// The resources that one rule has used so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Usage {
@@ -88,29 +97,29 @@ pub(crate) struct Usage {
     created: (usize, usize),
     /// The size of the store when it was last counted.
     size: (usize, usize),
-    /// The error message, once the rule has exceeded a limit.
-    exceeded: Option<String>,
+    /// The first limit that the rule has exceeded.
+    exceeded: Option<LimitExceeded>,
 }
 
 impl Usage {
     /// The limit that has stopped the rule, if one has.
-    pub(crate) fn exceeded(&self) -> Option<&String> {
-        self.exceeded.as_ref()
+    pub(crate) fn exceeded(&self) -> Option<LimitExceeded> {
+        self.exceeded
     }
 
     /// Starts an evaluation, unless a limit has been exceeded.
-    pub(crate) fn begin(&mut self, store: &Store) -> Result<(), String> {
+    pub(crate) fn begin(&mut self, store: &Store) -> Result<(), LimitExceeded> {
         self.earlier_samples += std::mem::take(&mut self.samples);
         self.size = store.size();
         if store.is_full() {
             return Err(self.exceed("the stored series", STORED_MAX as u64, "values and timestamps"));
         }
-        self.exceeded.clone().map_or(Ok(()), Err)
+        self.exceeded.map_or(Ok(()), Err)
     }
 
     /// Counts `samples`, and what has been added to the store since the last count.
     #[inline]
-    pub(crate) fn add(&mut self, samples: usize, store: &Store) -> Result<(), String> {
+    pub(crate) fn add(&mut self, samples: usize, store: &Store) -> Result<(), LimitExceeded> {
         let size = store.size();
         self.created = (self.created.0 + size.0 - self.size.0, self.created.1 + size.1 - self.size.1);
         self.size = size;
@@ -134,7 +143,7 @@ impl Usage {
     }
 
     /// Checks the length of a label value.
-    pub(crate) fn check_value(&mut self, bytes: usize) -> Result<(), String> {
+    pub(crate) fn check_value(&mut self, bytes: usize) -> Result<(), LimitExceeded> {
         if bytes > VALUE_BYTES_MAX {
             Err(self.exceed("a label value", VALUE_BYTES_MAX as u64, "bytes"))
         } else {
@@ -143,13 +152,12 @@ impl Usage {
     }
 
     /// Checks the number of alerts that the rule has had.
-    pub(crate) fn check_alerts(&mut self, alerts: usize) -> Result<(), String> {
+    pub(crate) fn check_alerts(&mut self, alerts: usize) -> Result<(), LimitExceeded> {
         if alerts > ALERTS_MAX { Err(self.exceed("the rule", ALERTS_MAX as u64, "alerts per run")) } else { Ok(()) }
     }
 
     #[cold]
-    fn exceed(&mut self, subject: &str, limit: u64, unit: &str) -> String {
-        let message = || format!("{subject} exceeded the limit of {} {unit}", grouped(limit));
-        self.exceeded.get_or_insert_with(message).clone()
+    fn exceed(&mut self, subject: &'static str, limit: u64, unit: &'static str) -> LimitExceeded {
+        *self.exceeded.get_or_insert(LimitExceeded { subject, limit, unit })
     }
 }

@@ -148,7 +148,7 @@ impl Objective {
                 "  - {kind}: {name}\n    expr: {}\n    labels: {{ slo: {slo}{labels} }}\n{more}",
                 quoted(expression)
             )
-            .expect("strings take everything");
+            .expect("writing to a String cannot fail");
         };
         for window in windows {
             add("record", &recorded(window), &ratio(window), &[], "");

@@ -17,7 +17,7 @@ use serde_saphyr::Spanned;
 use sim_core::SimDuration;
 
 use super::{Labels, Matchers};
-use crate::matcher::{Comparison, Matcher};
+use crate::matcher::{Comparison, InvalidPattern, Matcher};
 use crate::rules::{Duration, Problem};
 
 /// A parsed Alertmanager configuration.
@@ -80,7 +80,7 @@ impl FromStr for Config {
             receivers: BTreeMap::new(),
         };
         for rule in file.inhibit_rules.iter().flatten() {
-            config.inhibitions.push(rule.value.read().map_err(|message| problem(rule, message))?);
+            config.inhibitions.push(rule.value.read().map_err(|error| problem(rule, error.to_string()))?);
         }
         for receiver in &file.receivers {
             let Receiver { name, .. } = &receiver.value;
@@ -110,6 +110,19 @@ impl FromStr for Config {
     }
 }
 
+/// An invalid setting of a route or inhibition rule.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SettingError {
+    #[error("invalid matcher {part:?}: expected a form such as severity=\"page\"")]
+    InvalidMatcher { part: String },
+    #[error(transparent)]
+    Pattern(#[from] InvalidPattern),
+    #[error("group_interval and repeat_interval must be greater than 0")]
+    ZeroInterval,
+    #[error("group_by: \"...\" cannot be combined with other labels")]
+    WildcardWithLabels,
+}
+
 /// Creates a problem at the line of `part`.
 fn problem<T>(part: &Spanned<T>, message: String) -> Problem {
     Problem { line: part.referenced.line() as usize, message }
@@ -118,7 +131,7 @@ fn problem<T>(part: &Spanned<T>, message: String) -> Problem {
 impl Config {
     /// Adds a route and its descendants, and returns its index.
     fn add(&mut self, node: &Spanned<Node>, parent: &Route) -> Result<usize, Problem> {
-        let mut route = node.value.read(parent).map_err(|message| problem(node, message))?;
+        let mut route = node.value.read(parent).map_err(|error| problem(node, error.to_string()))?;
         let Route { receiver, .. } = &route;
         if !self.receivers.contains_key(receiver) {
             return Err(problem(node, format!("undefined receiver {receiver:?}")));
@@ -228,7 +241,7 @@ struct Node {
 }
 
 impl Node {
-    fn read(&self, parent: &Route) -> Result<Route, String> {
+    fn read(&self, parent: &Route) -> Result<Route, SettingError> {
         let route = Route {
             matchers: matchers(&self.matchers, &self.equal, &self.match_re)?,
             has_time_intervals: !self.mute_time_intervals.is_empty() || !self.active_time_intervals.is_empty(),
@@ -241,19 +254,17 @@ impl Node {
             repeat_interval: self.repeat_interval.map_or(parent.repeat_interval, |interval| interval.0),
         };
         if [route.group_interval, route.repeat_interval].contains(&SimDuration::ZERO) {
-            return Err("group_interval and repeat_interval must be greater than 0".to_owned());
+            return Err(SettingError::ZeroInterval);
         }
         Ok(route)
     }
 
     /// The labels to group by, or `None` for all labels.
-    fn group_by(&self, parent: &Route) -> Result<Option<BTreeSet<String>>, String> {
+    fn group_by(&self, parent: &Route) -> Result<Option<BTreeSet<String>>, SettingError> {
         match self.group_by.as_deref() {
             None => Ok(parent.group_by.clone()),
             Some([all]) if all == "..." => Ok(None),
-            Some(names) if names.iter().any(|name| name == "...") => {
-                Err("group_by: \"...\" cannot be combined with other labels".to_owned())
-            }
+            Some(names) if names.iter().any(|name| name == "...") => Err(SettingError::WildcardWithLabels),
             Some(names) => Ok(Some(names.iter().cloned().collect())),
         }
     }
@@ -274,7 +285,7 @@ struct Rule {
 }
 
 impl Rule {
-    fn read(&self) -> Result<Inhibition, String> {
+    fn read(&self) -> Result<Inhibition, SettingError> {
         Ok(Inhibition {
             source: matchers(&self.source_matchers, &self.source_match, &self.source_match_re)?,
             target: matchers(&self.target_matchers, &self.target_match, &self.target_match_re)?,
@@ -288,14 +299,14 @@ fn matchers(
     texts: &[String],
     equal: &BTreeMap<String, String>,
     regexes: &BTreeMap<String, String>,
-) -> Result<Matchers, String> {
+) -> Result<Matchers, SettingError> {
     let mut all = Vec::new();
     for text in texts {
-        all.extend(text.parse::<Matchers>()?.0);
+        all.extend(Matchers::parse(text)?.0);
     }
     for (comparison, pairs) in [(Comparison::Equal, equal), (Comparison::Like, regexes)] {
         for (label, value) in pairs {
-            all.push(Matcher::new(label, comparison, value)?);
+            all.push(Matcher::compile(label, comparison, value)?);
         }
     }
     Ok(Matchers(all))

@@ -7,6 +7,7 @@
 
 use std::str::FromStr;
 
+use super::config::SettingError;
 use super::{Labels, value_of};
 use crate::matcher::{Comparison, Matcher};
 
@@ -19,31 +20,35 @@ impl Matchers {
     pub fn hold(&self, labels: &Labels) -> bool {
         self.0.iter().all(|matcher| matcher.matches(value_of(labels, &matcher.label)))
     }
+
+    pub(super) fn parse(text: &str) -> Result<Matchers, SettingError> {
+        let inner = text.trim();
+        let inner = inner.strip_prefix('{').unwrap_or(inner);
+        let inner = inner.strip_suffix('}').unwrap_or(inner);
+        let mut matchers = Matchers::default();
+        for part in parts(inner) {
+            let invalid = || SettingError::InvalidMatcher { part: part.to_owned() };
+            let at = part.find(['=', '!']).ok_or_else(invalid)?;
+            let name = part[..at].trim();
+            let rest = &part[at..];
+            let (sign, comparison) =
+                Comparison::LIST.into_iter().find(|(sign, _)| rest.starts_with(sign)).ok_or_else(invalid)?;
+            let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == ':';
+            if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) || !name.chars().all(is_name) {
+                return Err(invalid());
+            }
+            let value = value(rest[sign.len()..].trim()).ok_or_else(invalid)?;
+            matchers.0.push(Matcher::compile(name, comparison, &value)?);
+        }
+        Ok(matchers)
+    }
 }
 
 impl FromStr for Matchers {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Matchers, String> {
-        let inner = text.trim();
-        let inner = inner.strip_prefix('{').unwrap_or(inner);
-        let inner = inner.strip_suffix('}').unwrap_or(inner);
-        let mut matchers = Matchers::default();
-        for part in parts(inner) {
-            let unfit = || format!("invalid matcher {part:?}: expected a form such as severity=\"page\"");
-            let at = part.find(['=', '!']).ok_or_else(unfit)?;
-            let name = part[..at].trim();
-            let rest = &part[at..];
-            let (sign, comparison) =
-                Comparison::LIST.into_iter().find(|(sign, _)| rest.starts_with(sign)).ok_or_else(unfit)?;
-            let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == ':';
-            if name.is_empty() || name.starts_with(|c: char| c.is_ascii_digit()) || !name.chars().all(is_name) {
-                return Err(unfit());
-            }
-            let value = value(rest[sign.len()..].trim()).ok_or_else(unfit)?;
-            matchers.0.push(Matcher::new(name, comparison, &value)?);
-        }
-        Ok(matchers)
+        Matchers::parse(text).map_err(|error| error.to_string())
     }
 }
 

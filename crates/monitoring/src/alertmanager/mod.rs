@@ -178,7 +178,7 @@ impl Alertmanager {
     /// Flushes a group: sends the notifications that are due, and removes its resolved alerts.
     fn flush(&mut self, now: Time, key: GroupKey, sent: &mut Vec<Notification>) {
         let route = &self.config.routes[key.0];
-        let group = self.groups.get_mut(&key).expect("who speaks is there");
+        let group = self.groups.get_mut(&key).expect("a group that is due for a flush exists");
         let alerts = std::mem::take(&mut group.alerts);
         let (resolved, firing): (BTreeSet<_>, BTreeSet<_>) =
             alerts.into_iter().partition(|labels| self.alerts[labels].has_ended(now));

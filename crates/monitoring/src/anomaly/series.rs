@@ -6,7 +6,7 @@ use sim_core::{SimDuration, Time};
 
 use super::{Detector, Watch};
 use crate::memo::Memo;
-use crate::promql::{Query, QueryState, Settings};
+use crate::promql::{EvaluationError, Query, QueryState, Settings};
 use crate::rules::Alert;
 use crate::series::{Identity, Store};
 
@@ -55,10 +55,10 @@ impl Anomalies {
             }
         }
         let before = self.alerts.len();
-        let is_within_limit = self.state.usage.check_alerts(before);
+        let is_within_limit = self.state.usage.check_alerts(before).map_err(EvaluationError::from);
         let elements = is_within_limit.and_then(|()| self.query.evaluate_with(store, settings, now, &mut self.state));
         for element in elements.unwrap_or_else(|error| {
-            self.last_error = Some(error);
+            self.last_error = Some(error.to_string());
             Vec::new()
         }) {
             let new = || Watch::new(self.by.build(settings.evaluation_interval), self.threshold, self.silence);

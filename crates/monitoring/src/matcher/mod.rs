@@ -50,6 +50,10 @@ impl Matcher {
     ///
     /// The regular expression is invalid.
     pub fn new(label: &str, comparison: Comparison, value: &str) -> Result<Matcher, String> {
+        Matcher::compile(label, comparison, value).map_err(|error| error.to_string())
+    }
+
+    pub(crate) fn compile(label: &str, comparison: Comparison, value: &str) -> Result<Matcher, InvalidPattern> {
         let is_regex = matches!(comparison, Comparison::Like | Comparison::Unlike);
         let is_list = value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"|-_/:".contains(&byte));
         let regex = if is_regex && !is_list { Some(anchored(value)?) } else { None };
@@ -80,26 +84,50 @@ impl fmt::Display for Matcher {
     }
 }
 
+/// A regular expression that cannot be compiled.
+#[derive(Debug, thiserror::Error)]
+#[error("invalid regular expression {pattern:?}: {cause}")]
+pub(crate) struct InvalidPattern {
+    pattern: String,
+    cause: RegexError,
+}
+
+/// Why a regular expression cannot be compiled.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RegexError {
+    #[error("invalid nested repetition operator")]
+    NestedRepetition,
+    #[error("unexpected )")]
+    UnmatchedParenthesis,
+    #[error("invalid escape sequence or flag")]
+    InvalidEscape,
+    #[error("invalid repeat count")]
+    InvalidRepeatCount,
+    #[error("it must have at most {REGEX_GROUPS_MAX} capture groups")]
+    TooManyGroups,
+    #[error("{cause} of {} MiB", REGEX_BYTES_MAX >> 20)]
+    TooLarge { cause: regex_lite::Error },
+    #[error(transparent)]
+    Syntax(regex_lite::Error),
+}
+
 /// Compiles a regular expression that is anchored at both ends.
 ///
 /// # Errors
 ///
 /// The pattern is invalid or too large.
-pub(crate) fn anchored(pattern: &str) -> Result<Regex, String> {
-    let invalid = |error: &dyn fmt::Display| format!("invalid regular expression {pattern:?}: {error}");
-    let translated = re2::translate(pattern).map_err(|error| invalid(&error))?;
-    compile(&format!("^(?s:{translated})$")).map_err(|error| invalid(&error))
+pub(crate) fn anchored(pattern: &str) -> Result<Regex, InvalidPattern> {
+    let invalid = |cause| InvalidPattern { pattern: pattern.to_owned(), cause };
+    let translated = re2::translate(pattern).map_err(invalid)?;
+    compile(&format!("^(?s:{translated})$")).map_err(invalid)
 }
 
 /// Compiles a pattern in the syntax of `regex-lite`, within the size limits.
-pub(crate) fn compile(pattern: &str) -> Result<Regex, String> {
-    let regex = RegexBuilder::new(pattern).size_limit(REGEX_BYTES_MAX).build().map_err(|error| error.to_string());
-    match regex {
-        Ok(regex) if regex.captures_len() > REGEX_GROUPS_MAX + 1 => {
-            Err(format!("it must have at most {REGEX_GROUPS_MAX} capture groups"))
-        }
-        Err(error) if error.contains("size limit") => Err(format!("{error} of {} MiB", REGEX_BYTES_MAX >> 20)),
-        other => other,
+pub(crate) fn compile(pattern: &str) -> Result<Regex, RegexError> {
+    match RegexBuilder::new(pattern).size_limit(REGEX_BYTES_MAX).build() {
+        Ok(regex) if regex.captures_len() > REGEX_GROUPS_MAX + 1 => Err(RegexError::TooManyGroups),
+        Err(cause) if cause.to_string().contains("size limit") => Err(RegexError::TooLarge { cause }),
+        other => other.map_err(RegexError::Syntax),
     }
 }
 

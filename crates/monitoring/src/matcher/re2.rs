@@ -3,6 +3,8 @@
 //! In RE2, a brace that does not start a repetition is literal, `\Q...\E` quotes text, any punctuation can be escaped,
 //! and character classes have no nesting and no set operators.
 
+use super::RegexError;
+
 /// The largest count of a repetition in RE2.
 const REPEAT_MAX: u32 = 1_000;
 
@@ -17,7 +19,7 @@ pub(crate) fn has_unicode_class(pattern: &str) -> bool {
 /// # Errors
 ///
 /// A mistake that RE2 rejects and `regex-lite` would accept.
-pub(crate) fn translate(pattern: &str) -> Result<String, &'static str> {
+pub(crate) fn translate(pattern: &str) -> Result<String, RegexError> {
     let mut translated = String::new();
     let mut rest = pattern;
     let mut follows_repetition = false;
@@ -25,15 +27,16 @@ pub(crate) fn translate(pattern: &str) -> Result<String, &'static str> {
     while let Some(first) = rest.chars().next() {
         let repetition = repetition(rest)?;
         if repetition.is_some() && follows_repetition {
-            return Err("invalid nested repetition operator");
+            return Err(RegexError::NestedRepetition);
         }
         follows_repetition = repetition.is_some();
-        depth =
-            depth.checked_add_signed(isize::from(first == '(') - isize::from(first == ')')).ok_or("unexpected )")?;
+        depth = depth
+            .checked_add_signed(isize::from(first == '(') - isize::from(first == ')'))
+            .ok_or(RegexError::UnmatchedParenthesis)?;
         let mut flags =
             rest.strip_prefix("(?").unwrap_or_default().chars().take_while(|c| c.is_alphabetic() || *c == '-');
         if rest.starts_with("\\u") || rest.starts_with("\\U") || flags.any(|flag| !"imsUP-".contains(flag)) {
-            return Err("invalid escape sequence or flag");
+            return Err(RegexError::InvalidEscape);
         }
         rest = if let Some(length) = repetition {
             translated.push_str(&rest[..length]);
@@ -52,7 +55,7 @@ pub(crate) fn translate(pattern: &str) -> Result<String, &'static str> {
 }
 
 /// The length of the repetition operator that `text` starts with, including the `?` of a lazy one.
-fn repetition(text: &str) -> Result<Option<usize>, &'static str> {
+fn repetition(text: &str) -> Result<Option<usize>, RegexError> {
     let length = if text.starts_with(['*', '+', '?']) {
         1
     } else {
@@ -62,7 +65,7 @@ fn repetition(text: &str) -> Result<Option<usize>, &'static str> {
             return Ok(None);
         }
         if [least, most].iter().any(|count| !count.is_empty() && count.parse().unwrap_or(u32::MAX) > REPEAT_MAX) {
-            return Err("invalid repeat count");
+            return Err(RegexError::InvalidRepeatCount);
         }
         counts.len() + 2
     };

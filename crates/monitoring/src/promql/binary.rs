@@ -4,8 +4,8 @@
 //! comparison filters elements, or returns 1 or 0 with `bool`. NaN (0/0) compares false, so an alert on a ratio does
 //! not fire when there is no traffic.
 
-use super::Item;
 use super::expression::{Grouping, Matching, Side};
+use super::{EvaluationError, Item};
 use crate::memo::{Memo, Positions};
 use crate::series::{Identity, Symbol, Symbols};
 
@@ -216,7 +216,7 @@ impl Join {
         [left, right]: [Vec<Item>; 2],
         matching: &Matching,
         symbols: &mut Symbols,
-    ) -> Result<Vec<Item>, String> {
+    ) -> Result<Vec<Item>, EvaluationError> {
         // As in Prometheus, duplicates on one side are no error while the other is empty.
         if left.is_empty() || right.is_empty() {
             return Ok(Vec::new());
@@ -226,7 +226,7 @@ impl Join {
         let included = matching.many.iter().flat_map(|(_, labels)| labels);
         self.included.get_or_insert_with(|| included.map(|label| symbols.intern(label)).collect());
         if !self.index(&one_side, symbols) {
-            return Err("found duplicate series on the \"one\" side of the match".to_owned());
+            return Err(EvaluationError::DuplicatesOnOneSide);
         }
         self.matched.clear();
         let has_many = matching.many.is_some();
@@ -238,11 +238,7 @@ impl Join {
             let identity = self.result(own, other.identity, has_many, symbols);
             // Several elements may share a match only with a group modifier, and their result labels must differ.
             if !self.matched.insert((signature, if has_many { identity } else { Identity::NONE }), 0) {
-                return Err(
-                    "multiple matches for the same labels: many-to-one matching needs group_left or group_right, and \
-                     unique result labels"
-                        .to_owned(),
-                );
+                return Err(EvaluationError::MultipleMatches);
             }
             let (left, right) = if is_swapped { (other.value, item.value) } else { (item.value, other.value) };
             results.extend(operator.value(is_bool, left, right).map(|value| Item { identity, value }));

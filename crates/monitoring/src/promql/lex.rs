@@ -46,7 +46,7 @@ pub(super) fn tokens(text: &str) -> Result<Vec<(usize, Token<'_>)>, ParseError> 
             let length = rest.find(|c| !is_name(c)).unwrap_or(rest.len());
             (length, Token::Name(&rest[..length]))
         } else if matches!(first, '"' | '\'' | '`') {
-            let (length, value) = string(rest).map_err(|message| ParseError::new(at, message))?;
+            let (length, value) = string(rest).map_err(|error| ParseError::new(at, error.to_string()))?;
             (length, Token::Text(value))
         } else if let Some(sign) = SIGNS.into_iter().find(|sign| rest.starts_with(sign)) {
             is_in_brackets = sign == "[" || (is_in_brackets && sign != "]");
@@ -104,8 +104,17 @@ pub(crate) fn duration(text: &str) -> Option<i64> {
     (!text.is_empty()).then_some(total)
 }
 
+/// An error in a Go string literal.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StringError {
+    #[error("invalid escape sequence in string")]
+    InvalidEscape,
+    #[error("unclosed string")]
+    Unclosed,
+}
+
 /// The length and the value of the Go string literal that `text` starts with.
-pub(crate) fn string(text: &str) -> Result<(usize, String), String> {
+pub(crate) fn string(text: &str) -> Result<(usize, String), StringError> {
     let mut characters = text.char_indices();
     let (_, quote) = characters.next().expect("the caller has seen the quote");
     let mut value = String::new();
@@ -138,7 +147,7 @@ pub(crate) fn string(text: &str) -> Result<(usize, String), String> {
             }
             None => None,
         };
-        value.push(escaped.ok_or("invalid escape sequence in string")?);
+        value.push(escaped.ok_or(StringError::InvalidEscape)?);
     }
-    Err("unclosed string".to_owned())
+    Err(StringError::Unclosed)
 }

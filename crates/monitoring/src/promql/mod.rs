@@ -34,7 +34,7 @@ use sim_core::{SimDuration, Time};
 use self::expression::Expression;
 pub use self::selector::{NoSeries, Selector};
 pub(crate) use self::state::QueryState;
-use crate::limits;
+use crate::limits::{self, LimitExceeded};
 use crate::series::{Identity, Labels, Store, millis};
 
 /// Prometheus' lookback delta, in milliseconds: how long the latest sample of a series stays visible.
@@ -94,6 +94,30 @@ impl fmt::Display for ParseError {
     }
 }
 
+/// Why the evaluation of a query or rule failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum EvaluationError {
+    #[error(transparent)]
+    Limit(#[from] LimitExceeded),
+    #[error("{}", .0.message)]
+    Unsupported(ParseError),
+    #[error("the result contains several series with the same labels")]
+    DuplicateResults,
+    #[error("found duplicate series on the \"one\" side of the match")]
+    DuplicatesOnOneSide,
+    #[error(
+        "multiple matches for the same labels: many-to-one matching needs group_left or group_right, and \
+         unique result labels"
+    )]
+    MultipleMatches,
+    #[error("several alerts have the same labels")]
+    DuplicateAlerts,
+    #[error("several recorded series have the same labels")]
+    DuplicateRecordedSeries,
+    #[error("{count} results exceed the group's limit of {limit}")]
+    GroupLimit { count: usize, limit: usize },
+}
+
 /// One element of a query's result vector.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Element {
@@ -136,11 +160,6 @@ impl Query {
         parse::parse(text)
     }
 
-    /// Why the query cannot be evaluated, if it uses an unsupported feature.
-    pub(crate) fn unsupported(&self) -> Option<&str> {
-        self.unsupported.as_ref().map(|error| &*error.message)
-    }
-
     /// The metrics that it selects by name.
     pub fn metrics(&self) -> Vec<&str> {
         self.selectors().into_iter().filter_map(Selector::metric).collect()
@@ -170,7 +189,8 @@ impl Query {
     ///
     /// Evaluation failed, for example because a vector match is ambiguous.
     pub fn evaluate(&self, store: &mut Store, settings: &Settings, now: Time) -> Result<Vec<Element>, String> {
-        let items = self.evaluate_with(store, settings, now, &mut QueryState::default())?;
+        let items =
+            self.evaluate_with(store, settings, now, &mut QueryState::default()).map_err(|error| error.to_string())?;
         let element = |Item { identity, value }| Element { labels: store.symbols.labels(identity), value };
         Ok(items.into_iter().map(element).collect())
     }
@@ -182,9 +202,9 @@ impl Query {
         settings: &Settings,
         now: Time,
         state: &mut QueryState,
-    ) -> Result<Vec<Item>, String> {
-        match self.unsupported() {
-            Some(reason) => Err(reason.to_owned()),
+    ) -> Result<Vec<Item>, EvaluationError> {
+        match &self.unsupported {
+            Some(feature) => Err(EvaluationError::Unsupported(feature.clone())),
             None => evaluate::evaluate(&self.expression, store, settings, now, state),
         }
     }

@@ -5,19 +5,32 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sim_core::SimDuration;
+
 use super::Item;
 use super::binary::Join;
 use super::expression::Expression;
 use crate::series::{Labels, Symbols};
 
+/// Why a part of a query cannot turn its input into a result.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum Obstacle {
+    #[error("a join never matches, because only one side has the label {label}")]
+    LabelOnOneSide { label: String },
+    #[error("a join never matches, because its sides have different values of {}", .labels.join(", "))]
+    DifferentValues { labels: Vec<String> },
+    #[error("a range of {length} holds too few samples of {selector}")]
+    TooFewSamples { length: SimDuration, selector: String },
+}
+
 /// Whether a part worked in one evaluation, or why it could not. `None` if it had no input.
-pub(super) type Finding = Option<Result<(), String>>;
+pub(super) type Finding = Option<Result<(), Obstacle>>;
 
 /// What the evaluations of one query have shown so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Obstacles {
     /// By the part's position in [`Expression::each`]. A part that has worked once is not examined again.
-    parts: BTreeMap<usize, Result<(), String>>,
+    parts: BTreeMap<usize, Result<(), Obstacle>>,
     /// The highest finite bound of a histogram, if a quantile has reached it.
     ceiling: Option<f64>,
     /// Whether `histogram_quantile` was given series without a bound.
@@ -28,7 +41,10 @@ impl Obstacles {
     /// Why a part of the query has never worked.
     pub(crate) fn blocked(&self) -> Option<String> {
         let lacks_buckets = || "the input of histogram_quantile has no label le".to_owned();
-        self.parts.values().find_map(|part| part.clone().err()).or(self.lacks_buckets.then(lacks_buckets))
+        self.parts
+            .values()
+            .find_map(|part| part.as_ref().err().map(Obstacle::to_string))
+            .or(self.lacks_buckets.then(lacks_buckets))
     }
 
     /// Returns a warning if a quantile was capped by the highest simulated bucket.
@@ -72,9 +88,9 @@ pub(super) fn join(sides: &[Expression; 2], vectors: [&[Item]; 2], join: &mut Jo
     Some(if names(&left).is_disjoint(&names(&right)) {
         let mut differing = of_left.iter().chain(&of_right);
         let label = differing.find(|name| !of_left.contains(name) || !of_right.contains(name))?;
-        Err(format!("a join never matches, because only one side has the label {label}"))
+        Err(Obstacle::LabelOnOneSide { label: label.to_string() })
     } else if left.is_disjoint(&right) && !sides.iter().any(is_filtered) {
-        Err(format!("a join never matches, because its sides have different values of {}", of_left.join(", ")))
+        Err(Obstacle::DifferentValues { labels: of_left.into_iter().map(str::to_owned).collect() })
     } else {
         Ok(())
     })

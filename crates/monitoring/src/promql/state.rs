@@ -8,11 +8,11 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 use sim_core::order::Order;
 
-use super::Item;
 use super::binary::{GroupingLabels, Join};
 use super::expression::{Expression, Kind};
 use super::histogram::Histograms;
 use super::obstacles::Obstacles;
+use super::{EvaluationError, Item};
 use crate::limits::Usage;
 use crate::memo::{Memo, Mixed, Positions};
 use crate::series::{Identity, Sample, SelectionId, Symbols};
@@ -56,7 +56,7 @@ impl Part {
     }
 
     /// Removes the names of the metrics, since the values now mean something else.
-    pub(super) fn unnamed(&mut self, mut vector: Vec<Item>) -> Result<Vec<Item>, String> {
+    pub(super) fn unnamed(&mut self, mut vector: Vec<Item>) -> Result<Vec<Item>, EvaluationError> {
         let Some(name) = vector.first().map(|item| item.identity.name) else { return Ok(vector) };
         let mut have_one_name = true;
         for item in &mut vector {
@@ -68,11 +68,11 @@ impl Part {
     }
 
     /// Checks that no two elements have the same labels.
-    pub(super) fn distinct(&mut self, vector: Vec<Item>) -> Result<Vec<Item>, String> {
+    pub(super) fn distinct(&mut self, vector: Vec<Item>) -> Result<Vec<Item>, EvaluationError> {
         let seen = self.distinct.get_or_insert_default();
         seen.clear();
         if !vector.iter().all(|item| seen.insert(item.identity, 0)) {
-            return Err("the result contains several series with the same labels".to_owned());
+            return Err(EvaluationError::DuplicateResults);
         }
         Ok(vector)
     }

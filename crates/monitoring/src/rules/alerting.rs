@@ -8,7 +8,7 @@ use sim_core::{SimDuration, Time};
 use super::Alert;
 use crate::limits::Usage;
 use crate::memo::{Memo, Positions};
-use crate::promql::Item;
+use crate::promql::{EvaluationError, Item};
 use crate::series::{Identity, Store, Symbol};
 use crate::template::Template;
 
@@ -71,7 +71,7 @@ impl Alerting {
         results: &[Item],
         store: &mut Store,
         usage: &mut Usage,
-    ) -> Result<Vec<Triggered>, String> {
+    ) -> Result<Vec<Triggered>, EvaluationError> {
         self.triggered.clear();
         let mut triggered = Vec::new();
         let has_templates = !results.is_empty() && labels.iter().any(|(_, template)| !template.is_plain());
@@ -86,7 +86,7 @@ impl Alerting {
                 }
             };
             if !self.triggered.insert(own, triggered.len()) {
-                return Err("several alerts have the same labels".to_owned());
+                return Err(EvaluationError::DuplicateAlerts);
             }
             triggered.push(Triggered { labels: own, result });
         }

@@ -313,7 +313,7 @@ impl<'a> Recordings<'a> {
                 Some(format!("in recording rule {}, {}", rule.name, rule.state.obstacles.blocked()?))
             }),
             capped: affected(files, |rule| rule.state.obstacles.capped()),
-            stopped: affected(files, |rule| rule.state.usage.exceeded().cloned()),
+            stopped: affected(files, |rule| rule.state.usage.exceeded().map(|limit| limit.to_string())),
         }
     }
 }

@@ -32,7 +32,7 @@ pub use self::history::History;
 use self::record::{Recording, Writer};
 use crate::limits;
 use crate::promql::coverage::{Coverage, Data};
-use crate::promql::{Query, QueryState, Selector, Settings, lex};
+use crate::promql::{EvaluationError, Query, QueryState, Selector, Settings, lex};
 use crate::series::{Retention, Store, millis};
 use crate::template::Template;
 
@@ -67,13 +67,22 @@ impl fmt::Display for Problem {
 #[serde(try_from = "String")]
 pub(crate) struct Duration(pub(crate) SimDuration);
 
+/// Why a text is not a [`Duration`].
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DurationError {
+    #[error("invalid duration {text:?}: expected a form such as 5m or 1h30m")]
+    Invalid { text: String },
+    #[error("duration {text:?} must be at most 292y")]
+    TooLong { text: String },
+}
+
 impl TryFrom<String> for Duration {
-    type Error = String;
-    fn try_from(text: String) -> Result<Duration, String> {
+    type Error = DurationError;
+    fn try_from(text: String) -> Result<Duration, DurationError> {
         let millis = if text == "0" { Some(0) } else { lex::duration(&text) };
-        let millis = millis.ok_or_else(|| format!("invalid duration {text:?}: expected a form such as 5m or 1h30m"))?;
+        let millis = millis.ok_or_else(|| DurationError::Invalid { text: text.clone() })?;
         // Prometheus counts nanoseconds in an i64.
-        let nanos = millis.checked_mul(1_000_000).ok_or_else(|| format!("duration {text:?} must be at most 292y"))?;
+        let nanos = millis.checked_mul(1_000_000).ok_or(DurationError::TooLong { text })?;
         Ok(Duration(SimDuration::from_nanos(nanos.unsigned_abs())))
     }
 }
@@ -88,11 +97,24 @@ pub struct Rules {
     pub(crate) first_scrape: Time,
 }
 
+/// A line number in a rule file.
+///
+/// `Debug` omits the number. Stored runs are identified by a hash of the `Debug` text of their [`Rules`], which must be
+/// the same for a file and its [`extract`].
+#[derive(Clone, Copy)]
+struct Line(usize);
+
+impl fmt::Debug for Line {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Line")
+    }
+}
+
 #[derive(Clone, Debug)]
 struct Group {
     name: String,
     /// Its line in the file.
-    line: usize,
+    line: Line,
     interval: SimDuration,
     next: Time,
     query_offset: SimDuration,
@@ -105,7 +127,7 @@ struct Group {
 struct Rule {
     name: String,
     /// The line of its expression in the file.
-    line: usize,
+    line: Line,
     query: Query,
     labels: Vec<(String, Template)>,
     kind: Kind,
@@ -225,7 +247,7 @@ impl Rules {
             for rule in group.rules.iter_mut().filter(|rule| rule.is_evaluated(has_samples)) {
                 if let Err(error) = rule.evaluate(store, &self.settings, (Time::from_nanos(at), group.limit), &mut tick)
                 {
-                    rule.last_error = Some(error);
+                    rule.last_error = Some(error.to_string());
                 }
             }
         }
@@ -236,7 +258,7 @@ impl Rules {
     pub(crate) fn excesses(&self, duration: SimDuration) -> Vec<Problem> {
         let mut problems = Vec::new();
         for group in &self.groups {
-            let problem = |name: &str, line, steps| {
+            let problem = |name: &str, Line(line), steps| {
                 let excess = limits::too_much_work(steps, group.interval, duration)?;
                 Some(Problem { line, message: format!("{name}: {excess}") })
             };
@@ -279,15 +301,15 @@ impl Rules {
     }
 }
 
-fn within_limit(count: usize, limit: Option<usize>) -> Result<(), String> {
+fn within_limit(count: usize, limit: Option<usize>) -> Result<(), EvaluationError> {
     match limit {
-        Some(limit) if count > limit => Err(format!("{count} results exceed the group's limit of {limit}")),
+        Some(limit) if count > limit => Err(EvaluationError::GroupLimit { count, limit }),
         _ => Ok(()),
     }
 }
 
 impl Rule {
-    fn new(name: &str, line: usize, query: Query, labels: Vec<(String, Template)>, kind: Kind) -> Rule {
+    fn new(name: &str, line: Line, query: Query, labels: Vec<(String, Template)>, kind: Kind) -> Rule {
         let coverage = query.coverage(&[], &mut |_| Coverage::new(Data::Simulated));
         let (recording, writer, state, last_error, history, alerts) = Default::default();
         let name = name.to_owned();
@@ -330,7 +352,7 @@ impl Rule {
         settings: &Settings,
         (at, limit): (Time, Option<usize>),
         tick: &mut Tick<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), EvaluationError> {
         let results = self.query.evaluate_with(store, settings, at, &mut self.state)?;
         let own = (&*self.name, &*self.labels);
         let usage = &mut self.state.usage;
@@ -350,7 +372,7 @@ impl Rule {
         };
         self.writer.write(&written, store, at);
         usage.check_alerts(self.alerts.len())?;
-        usage.add(0, store)
+        Ok(usage.add(0, store)?)
     }
 }
 
@@ -407,6 +429,17 @@ groups:
         assert_eq!(down.labels["team"], "red");
         assert_eq!(down.annotations["summary"], "api has 0 servers");
         assert_eq!(down.annotations["runbook"], "");
+    }
+
+    #[test]
+    fn a_file_and_its_extract_have_the_same_debug_text() {
+        // An unsupported function is stored with its offset in the query.
+        let unsupported =
+            "  - alert: Wave\n    expr: >\n      1 +\n        sin(up)\n    labels: {tier: 1.0, page: no}\n";
+        let file = format!("# A comment\n{FILE}{unsupported}---\nkind: Service\n---{FILE}");
+        let debug = |text: &str| format!("{:?}", Rules::parse(text, Settings::default()).unwrap());
+        assert_eq!(debug(&file), debug(&extract(&file)));
+        assert_ne!(debug(&file), debug(&file.replace("== 0", "== 1")));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sim_core::{SimDuration, Time};
 
 use super::yaml::Node;
-use super::{Alerting, Duration, Group, Kind, Problem, Rule, find};
+use super::{Alerting, Duration, Group, Kind, Line, Problem, Rule, find};
 use crate::promql::{Query, Settings};
 use crate::template::Template;
 
@@ -68,7 +68,7 @@ impl Reader<'_> {
         }
         Ok(Group {
             name: name.to_owned(),
-            line: group.key("name").line,
+            line: Line(group.key("name").line),
             interval: if interval == SimDuration::ZERO { self.settings.evaluation_interval } else { interval },
             next: Time::ZERO,
             query_offset: duration(group.key("query_offset"))?,
@@ -104,7 +104,7 @@ impl Reader<'_> {
         } else {
             Kind::Recording
         };
-        Ok(Rule::new(name, rule.key("expr").line, query, labels, kind))
+        Ok(Rule::new(name, Line(rule.key("expr").line), query, labels, kind))
     }
 
     fn query(&self, rule: &Node) -> Result<Query, Problem> {
@@ -124,7 +124,9 @@ impl Reader<'_> {
 fn duration(node: &Node) -> Result<SimDuration, Problem> {
     match node.text()? {
         "" => Ok(SimDuration::ZERO),
-        text => Duration::try_from(text.to_owned()).map(|Duration(span)| span).map_err(|message| node.problem(message)),
+        text => Duration::try_from(text.to_owned())
+            .map(|Duration(span)| span)
+            .map_err(|error| node.problem(error.to_string())),
     }
 }
 
@@ -144,7 +146,7 @@ fn templates(entries: &BTreeMap<&str, &Node>, are_plain: bool) -> Result<Vec<(St
     let mut templates = Vec::new();
     for (name, node) in entries {
         let template = if are_plain { Ok(Template::plain(node.text()?)) } else { Template::parse(node.text()?) };
-        templates.push(((*name).to_owned(), template.map_err(|message| node.problem(format!("{name}: {message}")))?));
+        templates.push(((*name).to_owned(), template.map_err(|error| node.problem(format!("{name}: {error}")))?));
     }
     Ok(templates)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use sim_core::Time;
 
 use crate::memo::{Memo, Positions};
-use crate::promql::Item;
+use crate::promql::{EvaluationError, Item};
 use crate::series::{Identity, SeriesId, Store, Symbol};
 use crate::template::Template;
 
@@ -26,7 +26,7 @@ impl Recording {
         (name, labels): (&str, &[(String, Template)]),
         mut results: Vec<Item>,
         store: &mut Store,
-    ) -> Result<Vec<Item>, String> {
+    ) -> Result<Vec<Item>, EvaluationError> {
         let symbols = &mut store.symbols;
         if self.changes.is_empty() {
             self.changes.push((Symbol::NAME, symbols.intern(name)));
@@ -38,7 +38,7 @@ impl Recording {
         for Item { identity, .. } in &mut results {
             *identity = *self.labelled.get_or(*identity, || symbols.with(*identity, &self.changes));
             if !self.distinct.insert(*identity, 0) {
-                return Err("several recorded series have the same labels".to_owned());
+                return Err(EvaluationError::DuplicateRecordedSeries);
             }
         }
         Ok(results)

@@ -155,7 +155,7 @@ impl Collector {
             return held.is_kept;
         }
         if self.traces.len() == self.capacity {
-            let oldest = self.traces.pop_front().expect("there is room for one");
+            let oldest = self.traces.pop_front().expect("the capacity is at least 1");
             self.sequence_numbers.remove(&oldest.trace.id);
             self.forgotten += u64::from(self.processed == self.evicted);
             self.evicted += 1;

@@ -82,7 +82,7 @@ impl Default for Symbols {
 }
 
 fn number(index: usize) -> u32 {
-    u32::try_from(index).expect("memory ends before four billion strings or label sets")
+    u32::try_from(index).expect("fewer than 2^32 strings or label sets fit in memory")
 }
 
 impl Symbols {

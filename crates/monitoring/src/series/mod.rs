@@ -122,7 +122,7 @@ impl Store {
             self.add_table(&[identity]);
             self.series.len() - 1
         });
-        SeriesId(u32::try_from(number).expect("memory ends before four billion series"))
+        SeriesId(u32::try_from(number).expect("fewer than 2^32 series fit in memory"))
     }
 
     fn add_table(&mut self, identities: &[Identity]) -> usize {
@@ -228,5 +228,5 @@ impl Store {
 
 /// Converts a time to a Prometheus timestamp, in milliseconds.
 pub(crate) fn millis(time: Time) -> i64 {
-    i64::try_from(time.as_nanos() / 1_000_000).expect("u64 nanoseconds are fewer milliseconds")
+    i64::try_from(time.as_nanos() / 1_000_000).expect("any time in milliseconds fits in an i64")
 }

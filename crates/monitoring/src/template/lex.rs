@@ -1,5 +1,6 @@
 //! Splits a Go template into text and the tokens of its actions.
 
+use super::error::TemplateError;
 use crate::promql::lex::string;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -18,9 +19,7 @@ pub(super) enum Token<'a> {
     Sign(&'static str),
 }
 
-const UNCLOSED: &str = "unclosed {{ in template";
-
-pub(super) fn tokens(template: &str) -> Result<Vec<Token<'_>>, String> {
+pub(super) fn tokens(template: &str) -> Result<Vec<Token<'_>>, TemplateError> {
     let mut tokens = Vec::new();
     let mut rest = template;
     while let Some((text, action)) = rest.split_once("{{") {
@@ -29,8 +28,8 @@ pub(super) fn tokens(template: &str) -> Result<Vec<Token<'_>>, String> {
         let action = trimmed.map_or(action, str::trim_start);
         rest = match action.strip_prefix("/*") {
             Some(comment) => {
-                let (_, after) = comment.split_once("*/").ok_or("unclosed comment in template")?;
-                close(after).ok_or("a comment in a template must end with */}}")?
+                let (_, after) = comment.split_once("*/").ok_or(TemplateError::UnclosedComment)?;
+                close(after).ok_or(TemplateError::TextAfterComment)?
             }
             None => self::action(action, &mut tokens)?,
         };
@@ -46,7 +45,7 @@ fn close(text: &str) -> Option<&str> {
 }
 
 /// Reads the action that `rest` starts with, and returns the text after it.
-fn action<'a>(mut rest: &'a str, tokens: &mut Vec<Token<'a>>) -> Result<&'a str, String> {
+fn action<'a>(mut rest: &'a str, tokens: &mut Vec<Token<'a>>) -> Result<&'a str, TemplateError> {
     tokens.push(Token::Open);
     loop {
         if let Some(after) = close(rest) {
@@ -55,7 +54,7 @@ fn action<'a>(mut rest: &'a str, tokens: &mut Vec<Token<'a>>) -> Result<&'a str,
         }
         let is_attached = !rest.starts_with(char::is_whitespace);
         rest = rest.trim_start();
-        let first = rest.chars().next().ok_or(UNCLOSED)?;
+        let first = rest.chars().next().ok_or(TemplateError::UnclosedAction)?;
         if rest.starts_with("}}") {
             continue;
         }
@@ -71,12 +70,12 @@ fn action<'a>(mut rest: &'a str, tokens: &mut Vec<Token<'a>>) -> Result<&'a str,
 }
 
 /// The token that `text` starts with, and its length.
-fn token(text: &str, first: char) -> Result<(usize, Token<'_>), String> {
+fn token(text: &str, first: char) -> Result<(usize, Token<'_>), TemplateError> {
     if matches!(first, '"' | '`' | '\'') {
-        let (length, value) = string(text).map_err(|message| format!("{message} in template"))?;
+        let (length, value) = string(text)?;
         return match (first, value.chars().count()) {
             ('\'', 1) => Ok((length, Token::Number(value.chars().map(|c| f64::from(u32::from(c))).sum()))),
-            ('\'', _) => Err("a string in a template needs double quotes".to_owned()),
+            ('\'', _) => Err(TemplateError::SingleQuotes),
             _ => Ok((length, Token::Quoted(value))),
         };
     }
@@ -88,14 +87,17 @@ fn token(text: &str, first: char) -> Result<(usize, Token<'_>), String> {
     if word.trim_start_matches(['+', '-', '.']).starts_with(|c: char| c.is_ascii_digit()) {
         let hexadecimal = || u64::from_str_radix(word.strip_prefix("0x")?, 16).ok().map(|value| value as f64);
         let value = word.replace('_', "").parse().ok().or_else(hexadecimal);
-        return Ok((length, Token::Number(value.ok_or_else(|| format!("invalid number {word} in template"))?)));
+        return Ok((
+            length,
+            Token::Number(value.ok_or_else(|| TemplateError::InvalidNumber { word: word.to_owned() })?),
+        ));
     }
     let is_allowed = |c: char| c.is_alphanumeric() || matches!(c, '_' | '.');
     let is_field = |field: &str| field.starts_with(|c: char| !c.is_ascii_digit());
     match word.strip_prefix('$').unwrap_or(word).chars().find(|c| !is_allowed(*c)) {
-        None if word.is_empty() => Err(format!("unexpected character {first:?} in template")),
+        None if word.is_empty() => Err(TemplateError::UnexpectedCharacter(first)),
         None if word == "." || word.split('.').skip(1).all(is_field) => Ok((length, Token::Word(word))),
-        None => Err(format!("invalid field name in {word} in template")),
-        Some(other) => Err(format!("unexpected character {other:?} in template")),
+        None => Err(TemplateError::InvalidField { word: word.to_owned() }),
+        Some(other) => Err(TemplateError::UnexpectedCharacter(other)),
     }
 }

@@ -4,6 +4,7 @@
 //! evaluated: `query`, named templates, `break`, `continue`, and the functions for times and links. A template that
 //! reaches one of them expands to its own text.
 
+mod error;
 mod expand;
 mod lex;
 mod numbers;
@@ -11,6 +12,7 @@ mod parse;
 
 use std::collections::BTreeMap;
 
+use self::error::TemplateError;
 use self::parse::Node;
 
 /// A parsed template.
@@ -26,7 +28,7 @@ impl Template {
     /// # Errors
     ///
     /// The first syntax error, undefined variable or unknown function.
-    pub(crate) fn parse(text: &str) -> Result<Template, String> {
+    pub(crate) fn parse(text: &str) -> Result<Template, TemplateError> {
         Ok(Template { text: text.to_owned(), nodes: parse::parse(text)? })
     }
 
@@ -94,7 +96,7 @@ mod tests {
             ("x{{ end }}", "unexpected {{ end }} in template"),
             ("{{ }}", "missing value in template"),
         ] {
-            assert_eq!(Template::parse(text).unwrap_err(), message);
+            assert_eq!(Template::parse(text).unwrap_err().to_string(), message);
         }
     }
 

@@ -3,6 +3,7 @@
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
+use super::error::TemplateError;
 use super::lex::{self, Token};
 
 /// Go's built-in functions, and those that Prometheus adds.
@@ -12,7 +13,7 @@ const FUNCTIONS: &str = "and call eq ge gt html index js le len lt ne not or pri
     tableLink title toDuration toLower toTime toUpper urlQueryEscape value";
 const VARIABLES: [&str; 5] = ["$", "$labels", "$value", "$externalLabels", "$externalURL"];
 /// Bounds the recursion of the parser and of the expansion.
-const DEPTH_MAX: usize = 50;
+pub(super) const DEPTH_MAX: usize = 50;
 
 #[derive(Clone, Debug)]
 pub(super) enum Node {
@@ -64,13 +65,13 @@ enum Ending {
     Else,
 }
 
-pub(super) fn parse(text: &str) -> Result<Vec<Node>, String> {
+pub(super) fn parse(text: &str) -> Result<Vec<Node>, TemplateError> {
     let mut parser =
         Parser { tokens: lex::tokens(text)?.into_iter().peekable(), variables: VARIABLES.into(), depth: 0, loops: 0 };
     match parser.nodes()? {
         (nodes, Ending::Input) => Ok(nodes),
-        (_, Ending::End) => Err("unexpected {{ end }} in template".to_owned()),
-        (_, Ending::Else) => Err("unexpected {{ else }} in template".to_owned()),
+        (_, Ending::End) => Err(TemplateError::UnexpectedEnd),
+        (_, Ending::Else) => Err(TemplateError::UnexpectedElse),
     }
 }
 
@@ -88,16 +89,16 @@ impl<'a> Parser<'a> {
         self.tokens.next_if_eq(token).is_some()
     }
 
-    fn close(&mut self) -> Result<(), String> {
-        if self.takes(&Token::Close) { Ok(()) } else { Err("expected }} in template".to_owned()) }
+    fn close(&mut self) -> Result<(), TemplateError> {
+        if self.takes(&Token::Close) { Ok(()) } else { Err(TemplateError::ExpectedClose) }
     }
 
-    fn descend(&mut self) -> Result<(), String> {
+    fn descend(&mut self) -> Result<(), TemplateError> {
         self.depth += 1;
-        if self.depth > DEPTH_MAX { Err(format!("template is nested more than {DEPTH_MAX} deep")) } else { Ok(()) }
+        if self.depth > DEPTH_MAX { Err(TemplateError::TooDeep) } else { Ok(()) }
     }
 
-    fn nodes(&mut self) -> Result<(Vec<Node>, Ending), String> {
+    fn nodes(&mut self) -> Result<(Vec<Node>, Ending), TemplateError> {
         let mut nodes = Vec::new();
         while let Some(token) = self.tokens.next() {
             if let Token::Text(text) = token {
@@ -114,7 +115,7 @@ impl<'a> Parser<'a> {
         Ok((nodes, Ending::Input))
     }
 
-    fn action(&mut self) -> Result<Node, String> {
+    fn action(&mut self) -> Result<Node, TemplateError> {
         let keyword = |token: &Token<'_>| {
             matches!(
                 token,
@@ -127,7 +128,7 @@ impl<'a> Parser<'a> {
             Some(Token::Word("range")) => self.block(Block::Range),
             Some(Token::Word("define" | "block")) => self.block(Block::If).map(|_| Node::Unsupported),
             Some(Token::Word(word @ ("break" | "continue"))) if self.loops == 0 => {
-                Err(format!("{word} outside a range in template"))
+                Err(TemplateError::OutsideRange { word: word.to_owned() })
             }
             Some(Token::Word("break" | "continue")) => self.close().map(|()| Node::Unsupported),
             keyword => {
@@ -139,7 +140,7 @@ impl<'a> Parser<'a> {
     }
 
     /// The rest of a block, after its keyword.
-    fn block(&mut self, kind: Block) -> Result<Node, String> {
+    fn block(&mut self, kind: Block) -> Result<Node, TemplateError> {
         self.descend()?;
         let scope = self.variables.len();
         let pipeline = self.pipeline(if kind == Block::Range { 2 } else { 1 })?;
@@ -156,7 +157,7 @@ impl<'a> Parser<'a> {
             ending => (Vec::new(), ending),
         };
         if ending != Ending::End {
-            return Err("missing {{ end }} in template".to_owned());
+            return Err(TemplateError::MissingEnd);
         }
         self.variables.truncate(scope);
         self.depth -= 1;
@@ -164,7 +165,7 @@ impl<'a> Parser<'a> {
     }
 
     /// A pipeline that can declare up to `variables_max` variables.
-    fn pipeline(&mut self, variables_max: usize) -> Result<Pipeline, String> {
+    fn pipeline(&mut self, variables_max: usize) -> Result<Pipeline, TemplateError> {
         let mut words = Vec::new();
         while let Some(Token::Word(word)) =
             self.tokens.next_if(|token| matches!(token, Token::Word(word) if word.starts_with('$')))
@@ -180,7 +181,7 @@ impl<'a> Parser<'a> {
             self.variables.extend(&words);
         } else if !assigns {
             if words.len() > 1 {
-                return Err("unexpected \",\" in template".to_owned());
+                return Err(TemplateError::UnexpectedComma);
             }
             command.extend(words.pop().map(|word| self.word(word)).transpose()?);
         }
@@ -193,9 +194,9 @@ impl<'a> Parser<'a> {
             match command.first() {
                 // Go allows a trailing pipe.
                 None if !has_more && !commands.is_empty() => {}
-                None => return Err("missing value in template".to_owned()),
+                None => return Err(TemplateError::MissingValue),
                 Some(Operand::Text(_) | Operand::Number(_) | Operand::Bool(_)) if !commands.is_empty() => {
-                    return Err("expected a function after | in template".to_owned());
+                    return Err(TemplateError::ExpectedFunction);
                 }
                 Some(_) => commands.push(std::mem::take(&mut command)),
             }
@@ -206,7 +207,7 @@ impl<'a> Parser<'a> {
     }
 
     /// The next operand, or `None` at the end of the command.
-    fn operand(&mut self) -> Result<Option<Operand>, String> {
+    fn operand(&mut self) -> Result<Option<Operand>, TemplateError> {
         Ok(Some(match self.tokens.next_if(|token| !matches!(token, Token::Close | Token::Sign("|" | ")"))) {
             None => return Ok(None),
             Some(Token::Quoted(text)) => Operand::Text(text),
@@ -217,27 +218,27 @@ impl<'a> Parser<'a> {
                 let pipeline = self.pipeline(1)?;
                 self.depth -= 1;
                 if !self.takes(&Token::Sign(")")) {
-                    return Err("unclosed ( in template".to_owned());
+                    return Err(TemplateError::UnclosedParenthesis);
                 }
                 match self.tokens.next_if(|token| matches!(token, Token::Fields(_))) {
                     Some(Token::Fields(word)) => Operand::Group(pipeline, fields(word)),
                     _ => Operand::Group(pipeline, Vec::new()),
                 }
             }
-            Some(_) => return Err("unexpected =, := or comma in template".to_owned()),
+            Some(_) => return Err(TemplateError::UnexpectedSign),
         }))
     }
 
-    fn word(&self, word: &str) -> Result<Operand, String> {
+    fn word(&self, word: &str) -> Result<Operand, TemplateError> {
         match word.split('.').next().unwrap_or_default() {
             "true" | "false" => Ok(Operand::Bool(word == "true")),
             "nil" => Ok(Operand::Text(String::new())),
             name if name.is_empty() || self.variables.contains(&name) => {
                 Ok(Operand::Variable(name.to_owned(), fields(word)))
             }
-            name if name.starts_with('$') => Err(format!("undefined template variable {name}")),
+            name if name.starts_with('$') => Err(TemplateError::UndefinedVariable { name: name.to_owned() }),
             name if FUNCTIONS.split(' ').any(|known| known == name) => Ok(Operand::Function(word.to_owned())),
-            name => Err(format!("unknown template function {name}")),
+            name => Err(TemplateError::UnknownFunction { name: name.to_owned() }),
         }
     }
 }

@@ -29,7 +29,8 @@ const QUERIES: [&str; 14] = [
 type Results = Result<Vec<(BTreeMap<String, String>, u64)>, String>;
 
 fn results(query: &Query, store: &mut Store, seconds: u64, state: &mut QueryState) -> Results {
-    let items = query.evaluate_with(store, &Settings::default(), at(seconds), state)?;
+    let items =
+        query.evaluate_with(store, &Settings::default(), at(seconds), state).map_err(|error| error.to_string())?;
     Ok(items.iter().map(|item| (store.label_strings_of(item.identity), item.value.to_bits())).collect())
 }
 

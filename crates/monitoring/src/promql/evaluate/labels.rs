@@ -7,7 +7,7 @@ use crate::limits::VALUE_BYTES_MAX;
 use crate::promql::expression::{Expression, Kind};
 use crate::promql::functions::Reads;
 use crate::promql::state::Part;
-use crate::promql::{Item, format_number};
+use crate::promql::{EvaluationError, Item, format_number};
 use crate::series::{Identity, Labels, Symbol, Symbols};
 
 /// The new value of a label. `Ok(None)` leaves the label as it is, and `Err` has the length of a value that is too long
@@ -21,7 +21,7 @@ impl Evaluator<'_> {
         labels: &[(String, String)],
         part: &mut Part,
         now: i64,
-    ) -> Result<Vec<Item>, String> {
+    ) -> Result<Vec<Item>, EvaluationError> {
         let found = match of.kind() {
             Kind::Range => self.over(of, &mut part.operands[0], now, Reads::Newest, &|_| Some(1.0))?,
             _ => self.vector(of, &mut part.operands[0], now)?,
@@ -43,7 +43,7 @@ impl Evaluator<'_> {
         label: &str,
         part: &mut Part,
         now: i64,
-    ) -> Result<Vec<Item>, String> {
+    ) -> Result<Vec<Item>, EvaluationError> {
         let mut vector = self.vector(of, &mut part.operands[0], now)?;
         let label = self.store.symbols.intern(label);
         for item in &mut vector {
@@ -59,7 +59,7 @@ impl Evaluator<'_> {
         pattern: &Regex,
         part: &mut Part,
         now: i64,
-    ) -> Result<Vec<Item>, String> {
+    ) -> Result<Vec<Item>, EvaluationError> {
         let from = self.store.symbols.intern(from);
         self.relabelled(of, label, part, now, &|symbols, identity| {
             let source = symbols.text(symbols.get(identity, from));
@@ -82,7 +82,7 @@ impl Evaluator<'_> {
         from: &[String],
         part: &mut Part,
         now: i64,
-    ) -> Result<Vec<Item>, String> {
+    ) -> Result<Vec<Item>, EvaluationError> {
         let from: Vec<Symbol> = from.iter().map(|label| self.store.symbols.intern(label)).collect();
         self.relabelled(of, label, part, now, &|symbols, identity| {
             let values: Vec<&str> = from.iter().map(|label| symbols.text(symbols.get(identity, *label))).collect();
@@ -100,7 +100,7 @@ impl Evaluator<'_> {
         part: &mut Part,
         now: i64,
         value: &dyn Fn(&Symbols, Identity) -> NewValue,
-    ) -> Result<Vec<Item>, String> {
+    ) -> Result<Vec<Item>, EvaluationError> {
         let mut vector = self.vector(of, &mut part.operands[0], now)?;
         let label = self.store.symbols.intern(label);
         let known = part.relabelled.get_or_insert_default();
@@ -116,7 +116,7 @@ impl Evaluator<'_> {
         part.distinct(vector)
     }
 
-    fn with_label(&mut self, identity: Identity, label: Symbol, value: NewValue) -> Result<Identity, String> {
+    fn with_label(&mut self, identity: Identity, label: Symbol, value: NewValue) -> Result<Identity, EvaluationError> {
         let length = value.as_ref().map_or_else(|length| *length, |value| value.as_ref().map_or(0, String::len));
         self.usage.check_value(length)?;
         let Ok(Some(value)) = value else { return Ok(identity) };

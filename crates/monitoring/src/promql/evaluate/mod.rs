@@ -13,7 +13,7 @@ use super::functions::{Evaluation, Function, Reads, SpecialFunction, seconds};
 use super::histogram::Histograms;
 use super::obstacles::{self, Obstacles};
 use super::state::{Groups, Part, QueryState};
-use super::{Item, Settings};
+use super::{EvaluationError, Item, Settings};
 use crate::limits::Usage;
 use crate::series::{Identity, Store, millis};
 
@@ -33,7 +33,7 @@ impl Value {
     fn scalar(self) -> f64 {
         match self {
             Value::Scalar(value) => value,
-            Value::Vector(_) => unreachable!("the parser lets only numbers stand where one is needed"),
+            Value::Vector(_) => unreachable!("the parser requires a scalar here"),
         }
     }
 }
@@ -44,7 +44,7 @@ pub(super) fn evaluate(
     settings: &Settings,
     now: Time,
     QueryState { parts, obstacles, usage }: &mut QueryState,
-) -> Result<Vec<Item>, String> {
+) -> Result<Vec<Item>, EvaluationError> {
     usage.begin(store)?;
     parts.take_if(|(known, _)| !Arc::ptr_eq(known, expression));
     let (_, part) = parts.get_or_insert_with(|| (Arc::clone(expression), Part::new(expression, &mut 0)));
@@ -61,25 +61,25 @@ struct Evaluator<'a> {
 }
 
 impl Evaluator<'_> {
-    fn vector(&mut self, expression: &Expression, part: &mut Part, now: i64) -> Result<Vec<Item>, String> {
+    fn vector(&mut self, expression: &Expression, part: &mut Part, now: i64) -> Result<Vec<Item>, EvaluationError> {
         self.value(expression, part, now).map(Value::vector)
     }
 
     #[inline]
-    fn value(&mut self, expression: &Expression, part: &mut Part, now: i64) -> Result<Value, String> {
+    fn value(&mut self, expression: &Expression, part: &mut Part, now: i64) -> Result<Value, EvaluationError> {
         match expression {
             Expression::Number(value) => Ok(Value::Scalar(*value)),
             _ => self.computed(expression, part, now),
         }
     }
 
-    fn computed(&mut self, expression: &Expression, part: &mut Part, now: i64) -> Result<Value, String> {
+    fn computed(&mut self, expression: &Expression, part: &mut Part, now: i64) -> Result<Value, EvaluationError> {
         Ok(Value::Vector(match expression {
             Expression::Number(value) => return Ok(Value::Scalar(*value)),
             Expression::Empty => Vec::new(),
             Expression::Select(selector) => self.latest(selector, part, now, false)?,
             Expression::Range { .. } | Expression::Subquery { .. } => {
-                unreachable!("the parser lets ranges stand only where a function takes them")
+                unreachable!("the parser accepts ranges only as function arguments")
             }
             Expression::Negative(of) => match self.value(of, &mut part.operands[0], now)? {
                 Value::Scalar(value) => return Ok(Value::Scalar(-value)),
@@ -120,7 +120,7 @@ impl Evaluator<'_> {
         matching: &Matching,
         part: &mut Part,
         now: i64,
-    ) -> Result<Value, String> {
+    ) -> Result<Value, EvaluationError> {
         let left = self.value(&sides[0], &mut part.operands[0], now)?;
         // Short-circuit on an empty left side. That is the common case: no errors to divide by the total, or no results
         // to join.
@@ -132,7 +132,7 @@ impl Evaluator<'_> {
         let (vector, number, side) = match (left, self.value(&sides[1], &mut part.operands[1], now)?) {
             (Value::Scalar(left), Value::Scalar(right)) => {
                 let value = operator.value(is_bool, left, right);
-                return Ok(Value::Scalar(value.expect("the parser wants bool where numbers are compared")));
+                return Ok(Value::Scalar(value.expect("the parser requires bool in a scalar comparison")));
             }
             (Value::Vector(left), Value::Vector(right)) => {
                 let symbols = &mut self.store.symbols;
@@ -161,7 +161,7 @@ impl Evaluator<'_> {
         arguments: &[Expression],
         part: &mut Part,
         now: i64,
-    ) -> Result<Value, String> {
+    ) -> Result<Value, EvaluationError> {
         // No function takes more than two numbers, or more than one vector or range.
         let mut numbers = [0.0; 2];
         let mut count = 0;
@@ -213,7 +213,7 @@ impl Evaluator<'_> {
                 return last.map(Value::Vector);
             }
             (Evaluation::Special(SpecialFunction::Sort), Some((of, operand))) => return self.value(of, operand, now),
-            (_, None) => unreachable!("the parser has seen a vector or a range"),
+            (_, None) => unreachable!("the parser requires a vector or range here"),
         };
         part.unnamed(vector).map(Value::Vector)
     }

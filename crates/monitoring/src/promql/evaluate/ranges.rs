@@ -5,8 +5,9 @@ use sim_core::SimDuration;
 use super::Evaluator;
 use crate::promql::expression::Expression;
 use crate::promql::functions::{Extrapolation, Function, Reads, Window, seconds};
+use crate::promql::obstacles::Obstacle;
 use crate::promql::state::Part;
-use crate::promql::{Item, LOOK_BACK, Selector, Windows};
+use crate::promql::{EvaluationError, Item, LOOK_BACK, Selector, Windows};
 use crate::series::{Found, Sample, SelectionId};
 
 /// Reduces a window to a value.
@@ -40,7 +41,7 @@ impl Evaluator<'_> {
         part: &mut Part,
         now: i64,
         is_time: bool,
-    ) -> Result<Vec<Item>, String> {
+    ) -> Result<Vec<Item>, EvaluationError> {
         let Some((selection, count)) = self.select(selector, part) else { return Ok(Vec::new()) };
         self.usage.add(count, self.store)?;
         let to = self.end(selector, now);
@@ -63,7 +64,7 @@ impl Evaluator<'_> {
         now: i64,
         reads: Reads,
         reduce: Reduce<'_>,
-    ) -> Result<Vec<Item>, String> {
+    ) -> Result<Vec<Item>, EvaluationError> {
         let Expression::Range { of: selector, length } = range else { return self.subquery(range, part, now, reduce) };
         let Some((selection, count)) = self.select(selector, part) else { return Ok(Vec::new()) };
         let to = self.end(selector, now);
@@ -101,9 +102,9 @@ impl Evaluator<'_> {
         part: &mut Part,
         now: i64,
         reduce: Reduce<'_>,
-    ) -> Result<Vec<Item>, String> {
+    ) -> Result<Vec<Item>, EvaluationError> {
         let Expression::Subquery { of: inner, length, step, offset, is_pinned } = of else {
-            unreachable!("the parser lets only ranges stand where one is needed")
+            unreachable!("the parser requires a range here")
         };
         let step = step.unwrap_or(self.settings.default_step());
         let to = if *is_pinned { self.instant } else { now } - offset;
@@ -144,7 +145,7 @@ impl Evaluator<'_> {
         });
         let too_few = || {
             let length = SimDuration::from_millis(length.unsigned_abs());
-            Err(format!("a range of {length} holds too few samples of {selector}"))
+            Err(Obstacle::TooFewSamples { length, selector: selector.to_string() })
         };
         let finding = if has_enough { Some(Ok(())) } else { is_old_enough.then(too_few) };
         part.has_worked = self.obstacles.record(part.position, finding);

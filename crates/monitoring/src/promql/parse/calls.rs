@@ -42,7 +42,7 @@ impl Parser<'_> {
         if let Grouping::By(labels) = &mut grouping {
             labels.push(label.clone());
         }
-        let aggregation = aggregate::find("count").expect("it is one");
+        let aggregation = aggregate::find("count").expect("count is an aggregation");
         let of = Box::new(Expression::ValueToLabel { of: Box::new(of), label });
         Ok(Expression::Aggregate { aggregation, number: Box::new(Expression::Number(0.0)), of, grouping })
     }
@@ -73,8 +73,8 @@ impl Parser<'_> {
                 match matcher::anchored(&self.text()?) {
                     Ok(pattern) => Expression::Replace { of, label, to, from, pattern },
                     // Prometheus loads such a rule, and fails to evaluate it.
-                    Err(message) => {
-                        self.unsupported(at, message);
+                    Err(error) => {
+                        self.unsupported(at, error.to_string());
                         *of
                     }
                 }

@@ -148,8 +148,7 @@ impl<'a> Parser<'a> {
             let matching = self.matching(operator)?;
             // `^` is right-associative: 2 ^ 3 ^ 2 is 2 ^ 9.
             let right = self.expression(if operator == Operator::Power { precedence - 1 } else { precedence })?;
-            left =
-                binary(operator, [left, right], is_bool, matching).map_err(|message| ParseError::new(at, message))?;
+            left = binary(at, operator, [left, right], is_bool, matching)?;
         }
     }
 
@@ -160,7 +159,7 @@ impl<'a> Parser<'a> {
         if !is_negative && !self.takes("+") {
             return self.modified();
         }
-        let (power, _) = Operator::find("^").expect("it is one");
+        let (power, _) = Operator::find("^").expect("^ is an operator");
         let of = self.expression(power - 1)?;
         match of {
             of if of.kind() == Kind::Range => {
@@ -280,7 +279,9 @@ impl<'a> Parser<'a> {
 
     fn selector(&mut self, metric: Option<&str>) -> Result<Expression, ParseError> {
         let at = self.at();
-        let name = |metric: &str| Matcher::new("__name__", Comparison::Equal, metric).expect("it is no expression");
+        let name = |metric: &str| {
+            Matcher::new("__name__", Comparison::Equal, metric).expect("an equality matcher is always valid")
+        };
         let mut matchers: Vec<Matcher> = metric.map(name).into_iter().collect();
         if self.takes("{") {
             while !self.takes("}") {
@@ -397,29 +398,31 @@ fn modifiers(of: &mut Expression) -> Option<(&mut i64, &mut bool)> {
 }
 
 fn binary(
+    at: usize,
     operator: Operator,
     sides: [Expression; 2],
     is_bool: bool,
     matching: Option<Matching>,
-) -> Result<Expression, String> {
+) -> Result<Expression, ParseError> {
     let kinds = sides.each_ref().map(Expression::kind);
     let are_vectors = kinds == [Kind::Vector; 2];
     if kinds.contains(&Kind::Range) {
-        return Err(
-            "a binary operator cannot be applied to a range vector: use a function such as rate(metric[5m])".to_owned()
-        );
+        return Err(ParseError::new(
+            at,
+            "a binary operator cannot be applied to a range vector: use a function such as rate(metric[5m])",
+        ));
     }
     if operator.is_set_operator() && !are_vectors {
-        return Err("and, or and unless require an instant vector on both sides".to_owned());
+        return Err(ParseError::new(at, "and, or and unless require an instant vector on both sides"));
     }
     if matching.is_some() && !are_vectors {
-        return Err("on and ignoring require an instant vector on both sides".to_owned());
+        return Err(ParseError::new(at, "on and ignoring require an instant vector on both sides"));
     }
     if is_bool && !operator.is_comparison() {
-        return Err("bool can only be used with comparison operators".to_owned());
+        return Err(ParseError::new(at, "bool can only be used with comparison operators"));
     }
     if operator.is_comparison() && kinds == [Kind::Scalar; 2] && !is_bool {
-        return Err("a comparison between scalars requires bool, as in 1 > bool 0".to_owned());
+        return Err(ParseError::new(at, "a comparison between scalars requires bool, as in 1 > bool 0"));
     }
     let matching = matching.unwrap_or(Matching { labels: Grouping::Without(Vec::new()), many: None });
     Ok(Expression::Binary { operator, sides: Box::new(sides), is_bool, matching })
