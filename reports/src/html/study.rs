@@ -304,8 +304,9 @@ mod tests {
             level.label.push_str(evil);
         }
         results.points.iter_mut().for_each(|point| point.label.push_str(evil));
-        results.metrics[0].label().push_str(evil);
+        results.metrics[0].name.push_str(&format!("marker{evil}"));
         let page = study(&results, None, evil, evil);
+        assert!(page.contains("marker&lt;/code"), "the page shows the name of the metric");
         super::super::tests::well_formed(&page);
     }
 
