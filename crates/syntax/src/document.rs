@@ -11,6 +11,7 @@ use crate::source::Source;
 /// A source to which overrides are applied.
 #[derive(Clone, Debug)]
 pub struct Document {
+    /// The text, with the overrides applied so far.
     pub source: Source,
     /// The outline of the current text. `None` until it is needed, or after an edit that is not valid RON.
     root: Option<Node>,
@@ -66,7 +67,7 @@ impl Document {
 
 impl Node {
     /// Each field or map entry, with its bytes up to the next one or to the closing bracket.
-    fn extents(&self) -> impl Iterator<Item = (&Entry, Range<usize>)> {
+    pub fn extents(&self) -> impl Iterator<Item = (&Entry, Range<usize>)> {
         let entries = match &self.kind {
             Kind::Group(Group { body: Body::Struct(entries) | Body::Map(entries), .. }) => &entries[..],
             _ => &[],

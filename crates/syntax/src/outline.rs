@@ -34,7 +34,9 @@ pub struct Member {
 /// A value's byte range and contents.
 #[derive(Clone, Debug)]
 pub struct Node {
+    /// The bytes of the value.
     pub span: Range<usize>,
+    /// Its kind, with any nested values.
     pub kind: Kind,
 }
 
@@ -56,6 +58,7 @@ pub struct Group {
     pub name: Range<usize>,
     /// Where the opening bracket is.
     pub open: usize,
+    /// The values between the brackets.
     pub body: Body,
 }
 
@@ -75,9 +78,11 @@ pub enum Body {
 /// A field or a map entry.
 #[derive(Clone, Debug)]
 pub struct Entry {
+    /// The bytes of the key, including any quotes.
     pub key: Range<usize>,
     /// The key as paths write it: without quotes.
     pub name: String,
+    /// The value after the colon.
     pub value: Node,
 }
 
@@ -90,6 +95,7 @@ impl Entry {
 /// A value found by its path.
 #[derive(Clone, Debug)]
 pub struct Hit<'a> {
+    /// The value.
     pub node: &'a Node,
     /// The byte range of the key, if the value belongs to a field or map entry.
     pub key: Option<Range<usize>>,
