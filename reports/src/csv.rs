@@ -124,8 +124,8 @@ impl Table {
     }
 
     fn text(self) -> String {
-        let bytes = self.0.into_inner().expect("memory needs no flush");
-        String::from_utf8(bytes).expect("made of strings")
+        let bytes = self.0.into_inner().expect("writing to memory cannot fail");
+        String::from_utf8(bytes).expect("all fields are UTF-8")
     }
 }
 

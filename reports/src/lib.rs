@@ -18,10 +18,10 @@
 //!
 //! # Example
 //!
-//! Results normally come from the `scenarios` crate. These are built directly, to keep the example self-contained.
+//! Results normally come from a simulation. These are built directly, to keep the example self-contained.
 //!
 //! ```
-//! use sim_core::figure::MetricValue;
+//! use sim_core::metric_value::MetricValue;
 //! use sim_core::metric;
 //! use sim_core::results::Results;
 //!

@@ -118,7 +118,7 @@ mod tests {
         let all = files(&results).expect("written to memory");
         assert_eq!(all.len(), 1 + results.series.len());
         let rows = |name: &str| {
-            let (_, bytes) = all.iter().find(|(file, _)| file == name).expect("such a file");
+            let (_, bytes) = all.iter().find(|(file, _)| file == name).expect("the file is exported");
             let reader = SerializedFileReader::new(bytes::Bytes::from(bytes.clone())).expect("a Parquet file");
             let rows: Vec<Vec<Field>> = reader
                 .get_row_iter(None)
@@ -137,6 +137,6 @@ mod tests {
         assert_eq!(latency.len(), 3 * 180);
         let gaps = latency.iter().filter(|row| row[4] == Field::Null).count();
         assert_eq!(gaps, 30, "payments answered nothing during the outage");
-        assert_eq!(files(&results).expect("again"), all);
+        assert_eq!(files(&results).expect("the second export succeeds"), all);
     }
 }

@@ -85,8 +85,8 @@ pub fn compare_across_releases(
     tolerance: f64,
     possible: &[Metric],
 ) -> Result<(Comparison, Vec<String>), String> {
-    let golden = Snapshot::read(golden)?;
-    let now = Snapshot::read(now)?;
+    let golden = Snapshot::read(golden).map_err(|error| error.to_string())?;
+    let now = Snapshot::read(now).map_err(|error| error.to_string())?;
     let mut comparison = Comparison { figures: golden.metrics.len(), ..Comparison::default() };
     for (name, was) in golden.settings.iter().filter(|(name, _)| **name != "digest") {
         let is = now.settings.get(name).copied().unwrap_or("not recorded");

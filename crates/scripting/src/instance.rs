@@ -41,7 +41,7 @@ impl Instance {
             };
             scope.push_dynamic(name.as_str(), value);
         }
-        let ast = Rc::new(script.text.parse(&scope).expect("it has been compiled before"));
+        let ast = Rc::new(script.text.parse(&scope).expect("the script compiled when it was loaded"));
         Instance { script: Arc::clone(script), ast, scope, evaluations: 0, now: None }
     }
 

@@ -12,6 +12,19 @@ use crate::instance::FIRST;
 use crate::operators::COMPARISONS;
 use crate::program::Text;
 
+/// A mistake in a script that compiles. [`Text::describe`] formats it.
+#[derive(Debug)]
+pub(crate) struct LintError {
+    pub(crate) position: Position,
+    pub(crate) message: String,
+}
+
+impl LintError {
+    pub(crate) fn new(position: Position, message: impl Into<String>) -> LintError {
+        LintError { position, message: message.into() }
+    }
+}
+
 /// The functions that the interpreter evaluates itself.
 const KEYWORD_FUNCTIONS: [&str; 6] = ["Fn", "call", "contains", "is_def_fn", "is_def_var", "type_of"];
 /// The functions of arrays, maps and function pointers that can return `()`.
@@ -130,7 +143,7 @@ impl ScriptAnalysis {
     }
 
     /// Rejects a call of a function that does not exist, or that takes another number of arguments.
-    pub(crate) fn check_functions(&self, text: &Text, ast: &AST, role: Role) -> Result<(), String> {
+    pub(crate) fn check_functions(&self, text: &Text, ast: &AST, role: Role) -> Result<(), LintError> {
         let built_in = ENGINE.with(|engine| {
             engine.collect_fn_metadata(
                 None,
@@ -161,25 +174,25 @@ impl ScriptAnalysis {
                 "1" => format!("the function{name} takes 1 argument, found {arguments}"),
                 _ => format!("the function{name} takes {counts} arguments, found {arguments}"),
             };
-            return Err(text.describe(*at, &message));
+            return Err(LintError::new(*at, message));
         }
         Ok(())
     }
 
     /// Rejects a comparison of `outcome` with a string that is no outcome.
-    pub(crate) fn check_outcomes(&self, text: &Text) -> Result<(), String> {
+    pub(crate) fn check_outcomes(&self) -> Result<(), LintError> {
         let known = Outcome::ALL.map(Outcome::label);
         // The tree has only the hashes of cases, so those of the known outcomes come from a `switch` on them all.
         let all = format!("switch {OUTCOME} {{ {} }}", known.map(|label| format!("{label:?} => 0")).join(", "));
         let mut scope = Scope::new();
         scope.push_dynamic(OUTCOME, Dynamic::UNIT);
         let all = ScriptAnalysis::from_ast(
-            &ENGINE.with(|engine| engine.compile_with_scope(&scope, all)).expect("it is valid"),
+            &ENGINE.with(|engine| engine.compile_with_scope(&scope, all)).expect("the generated switch is valid"),
         );
         let compared = self.outcomes.iter().filter(|(name, _)| !known.contains(&name.as_str())).map(|(_, at)| at);
         let cases = self.cases.iter().filter(|(hash, _)| all.cases.iter().all(|(known, _)| known != hash));
         match compared.chain(cases.map(|(_, at)| at)).next() {
-            Some(at) => Err(text.describe(*at, &format!("unknown outcome (known: {})", known.join(", ")))),
+            Some(at) => Err(LintError::new(*at, format!("unknown outcome (known: {})", known.join(", ")))),
             None => Ok(()),
         }
     }

@@ -12,7 +12,7 @@ use rhai::{AST, Dynamic, ParseError, ParseErrorType, Position, Scope};
 
 use crate::engine::{DISABLED, ENGINE};
 use crate::instance::{COMMON, Instance, STATE, constant};
-use crate::lint::ScriptAnalysis;
+use crate::lint::{LintError, ScriptAnalysis};
 use crate::result::check_result;
 use crate::{autoscaler, balancer, retry, verdict};
 
@@ -106,19 +106,20 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
         text.parse(&scope)
     };
     let ast = parse_without("").map_err(|error| syntax_error(&text, &error, &all))?;
+    let describe = |error: LintError| text.describe(error.position, &error.message);
     let analysis = ScriptAnalysis::from_ast(&ast);
-    analysis.check_functions(&text, &ast, script.role)?;
+    analysis.check_functions(&text, &ast, script.role).map_err(describe)?;
     // Variables are strict, so a script does not compile without one that it reads.
     let used: Vec<String> =
         all.iter().filter(|name| parse_without(name).is_err()).map(|name| name.to_string()).collect();
     if let Some(name) = own.iter().find(|name| !used.iter().any(|variable| variable == *name)) {
         return Err(format!("{} does not use `{name}`, so that setting would have no effect", text.name));
     }
-    check_assignments(&text, &used)?;
+    check_assignments(&text, &used).map_err(describe)?;
     if script.role == Role::Retry {
-        analysis.check_outcomes(&text)?;
+        analysis.check_outcomes().map_err(describe)?;
     }
-    check_result(&text, &ast)?;
+    check_result(&text, &ast).map_err(describe)?;
     // Only a balancer runs often enough for the speed of its operators to matter.
     let needs_strict_operators = script.role != Role::Balancer
         || analysis.needs_strict_operators()
@@ -129,7 +130,7 @@ pub fn compile(script: &Script<'_>, text: Text) -> Result<Arc<dyn Program>, Stri
 }
 
 /// Rejects an assignment to an input or a parameter, which would not change the simulation.
-fn check_assignments(text: &Text, used: &[String]) -> Result<(), String> {
+fn check_assignments(text: &Text, used: &[String]) -> Result<(), LintError> {
     // They are declared on the script's first line, which keeps its line numbers.
     let constants: String =
         used.iter().filter(|name| *name != STATE).map(|name| format!("const {name} = 0; ")).collect();
@@ -140,7 +141,7 @@ fn check_assignments(text: &Text, used: &[String]) -> Result<(), String> {
         Err(error) if matches!(error.err_type(), ParseErrorType::AssignmentToConstant(_)) => {
             let message = "inputs and parameters are read-only; the decision is the script's last value, and `state` \
                            keeps values";
-            Err(text.describe(error.position(), message))
+            Err(LintError::new(error.position(), message))
         }
         _ => Ok(()),
     }

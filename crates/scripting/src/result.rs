@@ -2,12 +2,13 @@
 
 use rhai::{AST, ASTFlags, ASTNode, Expr, Position, Stmt};
 
+use crate::lint::LintError;
 use crate::program::Text;
 
 /// Rejects a script that can never have a result, or that discards a value which looks like one.
-pub(crate) fn check_result(text: &Text, ast: &AST) -> Result<(), String> {
+pub(crate) fn check_result(text: &Text, ast: &AST) -> Result<(), LintError> {
     if let Some(at) = discarded(ast.statements(), true) {
-        return Err(text.describe(at, "this value is not used; add `return` before it, or `else` after its block"));
+        return Err(LintError::new(at, "this value is not used; add `return` before it, or `else` after its block"));
     }
     // `throw` is a `Return` with the flag `BREAK`.
     let returns =
@@ -15,7 +16,7 @@ pub(crate) fn check_result(text: &Text, ast: &AST) -> Result<(), String> {
     if ends_in_value(ast.statements()) || ast.statements().iter().any(|statement| has_statement(statement, returns)) {
         return Ok(());
     }
-    Err(text.describe(text.end(), "the script has no result; end it with the value of its decision"))
+    Err(LintError::new(text.end(), "the script has no result; end it with the value of its decision"))
 }
 
 /// Whether the last of `statements` can have a value.

@@ -4,6 +4,7 @@
 //! [`metrics::Metrics`]. These hide the differences between formats and semantic conventions. The crate knows nothing
 //! about scenarios; `measured` fits one to its results.
 
+mod error;
 mod input;
 pub mod logs;
 pub mod metrics;
@@ -71,6 +72,6 @@ impl Telemetry {
     ///
     /// If the file cannot be read or has no recognised record. The message names the file, and any line.
     pub fn read(&mut self, file: &str, input: &mut dyn Read, options: &ReadOptions) -> Result<FileReport, String> {
-        input::read(self, file, input, options)
+        input::read(self, file, input, options).map_err(|error| error.to_string())
     }
 }

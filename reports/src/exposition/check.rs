@@ -23,6 +23,51 @@ impl fmt::Display for ParseError {
 
 impl std::error::Error for ParseError {}
 
+/// Why a line is rejected.
+#[derive(Debug, thiserror::Error)]
+enum LineError {
+    #[error("unexpected end of input")]
+    MissingNewline,
+    #[error("invalid metric name in comment")]
+    InvalidNameInComment,
+    #[error("second HELP line for metric name {name:?}")]
+    DuplicateHelp { name: String },
+    #[error("second TYPE line for metric name {name:?}, or TYPE reported after samples")]
+    MisplacedType { name: String },
+    #[error("unknown metric type {0:?}")]
+    UnknownType(String),
+    #[error("invalid metric name")]
+    InvalidMetricName,
+    #[error("expected float as value, got {value:?}")]
+    InvalidValue { value: String },
+    #[error("a histogram count must be at least 0, got {value}")]
+    InvalidCount { value: f64 },
+    #[error("expected integer as timestamp, got {timestamp:?}")]
+    InvalidTimestamp { timestamp: String },
+    #[error("spurious string after timestamp: {word:?}")]
+    TrailingText { word: String },
+    #[error("invalid label name")]
+    InvalidLabelName,
+    #[error("label name {name:?} is reserved")]
+    ReservedLabel { name: String },
+    #[error("expected '=' after label name")]
+    ExpectedEquals,
+    #[error("expected '\"' at start of label value")]
+    ExpectedQuote,
+    #[error("expected float as value for {name:?} label, got {value:?}")]
+    InvalidBound { name: String, value: String },
+    #[error("duplicate label name {name:?}")]
+    DuplicateLabel { name: String },
+    #[error("unexpected end of label value")]
+    ExpectedComma,
+    #[error("invalid escape sequence '\\{0}'")]
+    InvalidEscape(char),
+    #[error("incomplete escape sequence at the end of the line")]
+    IncompleteEscape,
+    #[error("label value {value:?} contains unescaped new-line")]
+    UnclosedValue { value: String },
+}
+
 /// The parser's state for one metric family.
 #[derive(Debug, Default)]
 struct Family {
@@ -48,18 +93,18 @@ enum Kind {
 pub fn check(text: &str) -> Result<(), ParseError> {
     let mut families: BTreeMap<String, Family> = BTreeMap::new();
     for (index, line) in text.split_inclusive('\n').enumerate() {
-        let error = |reason: String| ParseError { line: index + 1, reason };
+        let error = |reason: LineError| ParseError { line: index + 1, reason: reason.to_string() };
         // A value that a line break cuts short is reported on its own line.
         let (line, ended) = line.strip_suffix('\n').map_or((line, false), |line| (line, true));
         statement(line, &mut families).map_err(error)?;
         if !ended {
-            return Err(error("unexpected end of input".to_owned()));
+            return Err(error(LineError::MissingNewline));
         }
     }
     Ok(())
 }
 
-fn statement(line: &str, families: &mut BTreeMap<String, Family>) -> Result<(), String> {
+fn statement(line: &str, families: &mut BTreeMap<String, Family>) -> Result<(), LineError> {
     let line = line.trim_start_matches(BLANKS);
     if line.is_empty() {
         return Ok(());
@@ -73,7 +118,7 @@ fn statement(line: &str, families: &mut BTreeMap<String, Family>) -> Result<(), 
 const BLANKS: [char; 2] = [' ', '\t'];
 
 /// Parses HELP and TYPE lines. Other comments are ignored.
-fn comment(comment: &str, families: &mut BTreeMap<String, Family>) -> Result<(), String> {
+fn comment(comment: &str, families: &mut BTreeMap<String, Family>) -> Result<(), LineError> {
     let (word, rest) = comment.split_once(BLANKS).unwrap_or((comment, ""));
     if word != "HELP" && word != "TYPE" {
         return Ok(());
@@ -85,13 +130,13 @@ fn comment(comment: &str, families: &mut BTreeMap<String, Family>) -> Result<(),
     let (name, rest) = split_name(rest, ':');
     let name_is_terminated = rest.is_empty() || rest.starts_with(BLANKS);
     if name.is_empty() || !name_is_terminated {
-        return Err("invalid metric name in comment".to_owned());
+        return Err(LineError::InvalidNameInComment);
     }
     let family = families.entry(name.to_owned()).or_default();
     let rest = rest.trim_start_matches(BLANKS);
     if word == "HELP" {
         if std::mem::replace(&mut family.help, true) {
-            return Err(format!("second HELP line for metric name {name:?}"));
+            return Err(LineError::DuplicateHelp { name: name.to_owned() });
         }
         return escapes(rest, false).map(drop);
     }
@@ -99,7 +144,7 @@ fn comment(comment: &str, families: &mut BTreeMap<String, Family>) -> Result<(),
         return Ok(());
     }
     if family.kind.is_some() || family.sampled {
-        return Err(format!("second TYPE line for metric name {name:?}, or TYPE reported after samples"));
+        return Err(LineError::MisplacedType { name: name.to_owned() });
     }
     family.kind = Some(match rest.trim_end_matches(BLANKS).to_ascii_lowercase().as_str() {
         "counter" => Kind::Counter,
@@ -107,7 +152,7 @@ fn comment(comment: &str, families: &mut BTreeMap<String, Family>) -> Result<(),
         "untyped" => Kind::Untyped,
         "summary" => Kind::Summary,
         "histogram" => Kind::Histogram,
-        other => return Err(format!("unknown metric type {other:?}")),
+        other => return Err(LineError::UnknownType(other.to_owned())),
     });
     Ok(())
 }
@@ -121,10 +166,10 @@ fn split_name(text: &str, extra: char) -> (&str, &str) {
     text.split_at(end)
 }
 
-fn sample(line: &str, families: &mut BTreeMap<String, Family>) -> Result<(), String> {
+fn sample(line: &str, families: &mut BTreeMap<String, Family>) -> Result<(), LineError> {
     let (name, rest) = split_name(line, ':');
     if name.is_empty() {
-        return Err("invalid metric name".to_owned());
+        return Err(LineError::InvalidMetricName);
     }
     let (family, part) = family_of(name, families);
     let kind = families.entry(family).or_default();
@@ -134,20 +179,20 @@ fn sample(line: &str, families: &mut BTreeMap<String, Family>) -> Result<(), Str
     let rest = match rest.strip_prefix('{') {
         Some(rest) => labels(rest, kind)?,
         None if rest.len() < line.len() - name.len() => rest,
-        None => return Err("invalid metric name".to_owned()),
+        None => return Err(LineError::InvalidMetricName),
     };
     let mut words = rest.split(BLANKS).filter(|word| !word.is_empty());
     let value = words.next().unwrap_or_default();
-    let value = float(value).ok_or_else(|| format!("expected float as value, got {value:?}"))?;
+    let value = float(value).ok_or_else(|| LineError::InvalidValue { value: value.to_owned() })?;
     if kind == Kind::Histogram && part == Part::Count && (value < 0.0 || value.is_nan()) {
-        return Err(format!("a histogram count must be at least 0, got {value}"));
+        return Err(LineError::InvalidCount { value });
     }
     if let Some(timestamp) = words.next()
         && timestamp.parse::<i64>().is_err()
     {
-        return Err(format!("expected integer as timestamp, got {timestamp:?}"));
+        return Err(LineError::InvalidTimestamp { timestamp: timestamp.to_owned() });
     }
-    words.next().map_or(Ok(()), |word| Err(format!("spurious string after timestamp: {word:?}")))
+    words.next().map_or(Ok(()), |word| Err(LineError::TrailingText { word: word.to_owned() }))
 }
 
 /// The role of a sample in its family.
@@ -172,7 +217,7 @@ fn family_of(name: &str, families: &BTreeMap<String, Family>) -> (String, Part) 
 }
 
 /// Parses the labels after an opening brace, and returns the text after the closing one.
-fn labels(text: &str, kind: Kind) -> Result<&str, String> {
+fn labels(text: &str, kind: Kind) -> Result<&str, LineError> {
     let mut seen: Vec<&str> = Vec::new();
     let mut rest = text.trim_start_matches(BLANKS);
     loop {
@@ -181,34 +226,33 @@ fn labels(text: &str, kind: Kind) -> Result<&str, String> {
         }
         let (name, after) = split_name(rest, '_');
         if name.is_empty() {
-            return Err("invalid label name".to_owned());
+            return Err(LineError::InvalidLabelName);
         }
         if name == "__name__" {
-            return Err(format!("label name {name:?} is reserved"));
+            return Err(LineError::ReservedLabel { name: name.to_owned() });
         }
-        let after = after.trim_start_matches(BLANKS).strip_prefix('=').ok_or("expected '=' after label name")?;
-        let after =
-            after.trim_start_matches(BLANKS).strip_prefix('"').ok_or("expected '\"' at start of label value")?;
+        let after = after.trim_start_matches(BLANKS).strip_prefix('=').ok_or(LineError::ExpectedEquals)?;
+        let after = after.trim_start_matches(BLANKS).strip_prefix('"').ok_or(LineError::ExpectedQuote)?;
         let (value, after) = escapes(after, true)?;
         let is_bound = (kind == Kind::Histogram && name == "le") || (kind == Kind::Summary && name == "quantile");
         if is_bound && float(&value).is_none() {
-            return Err(format!("expected float as value for {name:?} label, got {value:?}"));
+            return Err(LineError::InvalidBound { name: name.to_owned(), value });
         }
         if seen.contains(&name) {
-            return Err(format!("duplicate label name {name:?}"));
+            return Err(LineError::DuplicateLabel { name: name.to_owned() });
         }
         seen.push(name);
         rest = after.trim_start_matches(BLANKS);
         rest = match rest.strip_prefix(',') {
             Some(rest) => rest.trim_start_matches(BLANKS),
             None if rest.starts_with('}') => rest,
-            None => return Err("unexpected end of label value".to_owned()),
+            None => return Err(LineError::ExpectedComma),
         };
     }
 }
 
 /// Unescapes `text`, up to the closing quote if `quoted` is set. Returns the value and the remaining text.
-fn escapes(text: &str, quoted: bool) -> Result<(String, &str), String> {
+fn escapes(text: &str, quoted: bool) -> Result<(String, &str), LineError> {
     let mut value = String::new();
     let mut letters = text.char_indices();
     while let Some((at, letter)) = letters.next() {
@@ -218,13 +262,13 @@ fn escapes(text: &str, quoted: bool) -> Result<(String, &str), String> {
                 Some((_, '\\')) => value.push('\\'),
                 Some((_, 'n')) => value.push('\n'),
                 Some((_, '"')) if quoted => value.push('"'),
-                Some((_, other)) => return Err(format!("invalid escape sequence '\\{other}'")),
-                None => return Err("incomplete escape sequence at the end of the line".to_owned()),
+                Some((_, other)) => return Err(LineError::InvalidEscape(other)),
+                None => return Err(LineError::IncompleteEscape),
             },
             other => value.push(other),
         }
     }
-    if quoted { Err(format!("label value {value:?} contains unescaped new-line")) } else { Ok((value, "")) }
+    if quoted { Err(LineError::UnclosedValue { value }) } else { Ok((value, "")) }
 }
 
 /// Parses a number as Go does, except for hexadecimal numbers and underscores, which the format does not allow.

@@ -58,7 +58,7 @@ mod tests {
         }
         let index = Index::new(&results);
         for MetricValue { metric, .. } in &results.figures {
-            let found = index.metric((&metric.kind, &metric.subject), &metric.name).expect("it is there");
+            let found = index.metric((&metric.kind, &metric.subject), &metric.name).expect("the metric is indexed");
             assert!(std::ptr::eq(found, results.figure(&metric.kind, &metric.subject, &metric.name).unwrap()));
         }
         assert!(index.has((&first.kind, &first.subject)) && !index.has(("service", "unknown")));

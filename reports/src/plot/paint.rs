@@ -39,7 +39,7 @@ pub(crate) fn svg(width: f64, height: f64, paint: impl FnOnce(&Sheet<'_>)) -> St
         let sheet = Sheet { area };
         sheet.rectangle(Area { left: 0.0, top: 0.0, right: width, bottom: height }, PAPER);
         paint(&sheet);
-        sheet.area.present().expect("a string takes everything");
+        sheet.area.present().expect("writing to a String cannot fail");
     }
     let drawn = format!("<svg width=\"{}\" height=\"{}\" ", scaled(width), scaled(height));
     let shown = format!(
@@ -63,12 +63,12 @@ impl<'a> Sheet<'a> {
     /// Draws a translucent rectangle.
     pub(crate) fn tint(&self, area: Area, color: RGBColor, opacity: f64) {
         let corners = [(scaled(area.left), scaled(area.top)), (scaled(area.right), scaled(area.bottom))];
-        self.area.draw(&Rectangle::new(corners, color.mix(opacity).filled())).expect("a string takes everything");
+        self.area.draw(&Rectangle::new(corners, color.mix(opacity).filled())).expect("writing to a String cannot fail");
     }
 
     pub(crate) fn line(&self, points: &[(f64, f64)], color: RGBColor, width: f64) {
         let points: Vec<(i32, i32)> = points.iter().map(|(x, y)| (scaled(*x), scaled(*y))).collect();
-        self.area.draw(&PathElement::new(points, pen(color, 1.0, width))).expect("a string takes everything");
+        self.area.draw(&PathElement::new(points, pen(color, 1.0, width))).expect("writing to a String cannot fail");
     }
 
     /// Draws a horizontal error bar at the height `y`.
@@ -82,7 +82,7 @@ impl<'a> Sheet<'a> {
     /// A disc around `(x, y)`.
     pub(crate) fn disc(&self, x: f64, y: f64, radius: f64, color: RGBColor) {
         let disc = Circle::new((scaled(x), scaled(y)), scaled(radius), color.filled());
-        self.area.draw(&disc).expect("a string takes everything");
+        self.area.draw(&disc).expect("writing to a String cannot fail");
     }
 
     /// A rectangle's outline.
@@ -94,7 +94,7 @@ impl<'a> Sheet<'a> {
     /// Draws a translucent polygon.
     pub(crate) fn shape(&self, outline: &[(f64, f64)], color: RGBColor, opacity: f64) {
         let outline: Vec<(i32, i32)> = outline.iter().map(|(x, y)| (scaled(*x), scaled(*y))).collect();
-        self.area.draw(&Polygon::new(outline, color.mix(opacity))).expect("a string takes everything");
+        self.area.draw(&Polygon::new(outline, color.mix(opacity))).expect("writing to a String cannot fail");
     }
 
     /// Writes `text` with its baseline at `y`.
@@ -102,7 +102,9 @@ impl<'a> Sheet<'a> {
         // What plotters calls the top of a text is 0.76 em above its baseline.
         let top = y - 0.76 * face.size;
         let position = (scaled(x), scaled(top));
-        self.area.draw_text(&format::printable(text), &face.font(anchor), position).expect("a string takes everything");
+        self.area
+            .draw_text(&format::printable(text), &face.font(anchor), position)
+            .expect("writing to a String cannot fail");
     }
 }
 
@@ -116,7 +118,7 @@ pub(crate) struct Plane<'a> {
 impl Plane<'_> {
     pub(crate) fn curve(&self, points: &[(f64, f64)], color: RGBColor, opacity: f64, width: f64) {
         let path = PathElement::new(points, pen(color, opacity, width));
-        self.area.draw(&path).expect("a string takes everything");
+        self.area.draw(&path).expect("writing to a String cannot fail");
     }
 
     /// Tints the space between the lower and the upper ends of `band`.
@@ -125,7 +127,7 @@ impl Plane<'_> {
             let upper = known.iter().map(|point| (point.0, point.2));
             let lower = known.iter().rev().map(|point| (point.0, point.1));
             let outline: Vec<(f64, f64)> = upper.chain(lower).collect();
-            self.area.draw(&Polygon::new(outline, color.mix(opacity))).expect("a string takes everything");
+            self.area.draw(&Polygon::new(outline, color.mix(opacity))).expect("writing to a String cannot fail");
         }
     }
 
@@ -135,7 +137,7 @@ impl Plane<'_> {
         let mut outline = vec![(first.0, self.floor)];
         outline.extend_from_slice(points);
         outline.push((last.0, self.floor));
-        self.area.draw(&Polygon::new(outline, color.mix(opacity))).expect("a string takes everything");
+        self.area.draw(&Polygon::new(outline, color.mix(opacity))).expect("writing to a String cannot fail");
     }
 }
 

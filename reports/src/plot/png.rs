@@ -29,7 +29,7 @@ pub fn png(plot: &Plot) -> Vec<u8> {
     // Most rows of a chart repeat the one above. Trying every filter on each row would double the time.
     encoder.set_filter(Filter::Up);
     let written = encoder.write_header().and_then(|mut writer| writer.write_image_data(pixmap.data()));
-    written.expect("memory takes everything");
+    written.expect("writing to memory cannot fail");
     file
 }
 

@@ -146,7 +146,7 @@ impl Font {
     /// The room that `text` needs in pixels, even in a browser that lacks the font.
     pub(crate) fn width(self, text: &str) -> f64 {
         let font = self.font(Anchor::Start).font;
-        let box_ = font.layout_box(text).expect("the embedded font measures everything");
+        let box_ = font.layout_box(text).expect("the embedded font can measure any text");
         f64::from(box_.1.0) / SCALE * (INTER_HEIGHT / PLOTTERS_EM) * SUBSTITUTE
     }
 
@@ -201,7 +201,7 @@ impl Font {
         for word in text.split_whitespace() {
             let joined = lines.last().map(|line| format!("{line} {word}"));
             match joined.filter(|joined| self.width(joined) <= width) {
-                Some(joined) => *lines.last_mut().expect("it was joined to a line") = joined,
+                Some(joined) => *lines.last_mut().expect("a joined word has a previous line") = joined,
                 None => lines.push(self.fitted(word, width)),
             }
         }

@@ -42,6 +42,15 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.trim_start_matches('\u{feff}').lines().map(str::trim)
 }
 
+/// Why a snapshot cannot be parsed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SnapshotError {
+    #[error(transparent)]
+    Format(#[from] FormatError),
+    #[error("line {number} is not part of a snapshot: {text}")]
+    InvalidLine { number: usize, text: String },
+}
+
 /// A parsed snapshot.
 #[derive(Debug, Default)]
 pub(super) struct Snapshot<'a> {
@@ -55,12 +64,12 @@ pub(super) struct Snapshot<'a> {
 }
 
 impl<'a> Snapshot<'a> {
-    pub(super) fn read(text: &'a str) -> Result<Snapshot<'a>, String> {
-        let marker = check_format(text).map_err(|error| error.to_string())?;
+    pub(super) fn read(text: &'a str) -> Result<Snapshot<'a>, SnapshotError> {
+        let marker = check_format(text)?;
         let mut snapshot = Snapshot::default();
         let mut section = None;
         for (number, line) in lines(text).enumerate().filter(|(_, line)| !line.is_empty()) {
-            let invalid = || format!("line {} is not part of a snapshot: {line}", number + 1);
+            let invalid = || SnapshotError::InvalidLine { number: number + 1, text: line.to_owned() };
             if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
                 section = Some(name);
             } else if let Some(section) = section {

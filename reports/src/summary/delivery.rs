@@ -72,7 +72,7 @@ fn pipeline(results: &Results, name: &str, pushes: f64) -> String {
     if let Some(rate) = value(metric::CHANGE_FAILURE_RATE) {
         let distance = |(_, typical): &&(&str, f64)| (typical - rate).abs();
         let nearest = FAILURES.iter().min_by(|level, other| distance(level).total_cmp(&distance(other)));
-        let place = nearest.expect("there are levels").0;
+        let place = nearest.expect("FAILURES is not empty").0;
         text.push_str(&format!(", change failure rate {} ({place})", format::percent(rate)));
     }
     if let Some(restore) = value("restore") {

@@ -66,7 +66,8 @@ impl Replay {
     /// reached or the simulation has halted.
     pub(super) fn seek(&mut self, branches: &mut [Branch], to: Time, should_yield: &dyn Fn() -> bool) -> bool {
         let branch = &mut branches[self.branch];
-        let nearest = self.checkpoints.iter().rfind(|clone| clone.now() <= to).expect("one is of the beginning");
+        let nearest =
+            self.checkpoints.iter().rfind(|clone| clone.now() <= to).expect("there is a checkpoint at time zero");
         if !(nearest.now()..=to).contains(&self.now()) {
             self.sim = nearest.clone();
         }

@@ -60,7 +60,7 @@ impl Trials<'_> {
 
     /// The service that is called at `site`.
     pub(super) fn called(&self, site: usize) -> usize {
-        self.scenario.resolve(&self.sites[site].1).expect("it has been checked").0
+        self.scenario.resolve(&self.sites[site].1).expect("call targets are validated").0
     }
 
     /// All services that a call at `site` can reach, directly or indirectly.
@@ -86,7 +86,8 @@ impl Trials<'_> {
     pub(super) fn client_label(&self, site: usize) -> String {
         let (caller, to) = &self.sites[site];
         let Caller::Workload(id) = caller else { return to.clone() };
-        let (name, workload) = self.scenario.workloads.get_index(usize::from(id.0)).expect("it has customers");
+        let (name, workload) =
+            self.scenario.workloads.get_index(usize::from(id.0)).expect("the calling workload exists");
         if workload.targets().len() > 1 { format!("{name} at {to}") } else { name.clone() }
     }
 

@@ -131,7 +131,8 @@ impl TrialObserver<'_> {
     fn limit(&self, site: usize) -> SimDuration {
         match self.layout.sites[site].caller {
             Caller::Workload(id) => {
-                let (name, _) = self.layout.scenario.workloads.get_index(usize::from(id.0)).expect("it has customers");
+                let (name, _) =
+                    self.layout.scenario.workloads.get_index(usize::from(id.0)).expect("the calling workload exists");
                 self.layout.scenario.limit(name).unwrap_or(LIMIT_DEFAULT)
             }
             Caller::Service(_) | Caller::Probes | Caller::Component(_) => SimDuration::MAX,

@@ -458,7 +458,7 @@ fn fallback(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
 fn chaos(trials: &Trials<'_>, run: &Results) -> PrincipleResult {
     let injections = run.entries("faults", ["fault"]).len();
     let is_judged = !run.checks.is_empty() || !trials.scenario.steady_state.is_empty();
-    let (name, _) = trials.scenario.workloads.get_index(0).expect("somebody asks");
+    let (name, _) = trials.scenario.workloads.get_index(0).expect("the scenario has a workload");
     let objective = format!("expect=[(slo: \"{name}\", good: \"99%\", within: \"1s\")]");
     let service = trials.name(0);
     let fault =
@@ -527,7 +527,7 @@ fn observability(trials: &Trials<'_>, _: &Results) -> PrincipleResult {
         .max()
         .map_or(String::new(), |latest| format!(", the slowest after {:.0} s", latest.as_secs_f64()));
     let finding = format!("probes and steady-state checks detected {detected} of {all} incidents{latest}");
-    let (name, _) = trials.scenario.workloads.get_index(0).expect("somebody asks");
+    let (name, _) = trials.scenario.workloads.get_index(0).expect("the scenario has a workload");
     let check = format!("steady_state={{{name:?}: (workload: {name:?}, good: \"99%\", within: \"1s\")}}");
     PrincipleResult::new(of_places(detected, all), finding, advice::set(&check))
 }

@@ -134,9 +134,8 @@ pub fn across_metrics(
     if !names.is_empty() {
         let has_nodes = metrics.iter().any(|known| known.name == metric::NODE_HOURS);
         let shared = Catalogue::new(metrics, has_nodes);
-        let missing = |unclear| {
-            format!("sweeps are compared by the metrics that all of them recorded: {}", String::from(unclear))
-        };
+        let missing =
+            |error| format!("sweeps are compared by the metrics that all of them recorded: {}", String::from(error));
         metrics = names.iter().map(|name| shared.find(name).cloned().map_err(missing)).collect::<Result<_, _>>()?;
     }
     // An earlier release may not have known which direction is better, and could then never show a regression.
@@ -155,8 +154,13 @@ pub fn across_metrics(
             if let Some(baseline) = baselines.get(&point.label).copied().filter(|_| index > 0) {
                 pairs.push((baseline, points.len()));
             }
-            let number =
-                |metric| study.metrics.iter().position(|known| known.measures_same(metric)).expect("all have it");
+            let number = |metric| {
+                study
+                    .metrics
+                    .iter()
+                    .position(|known| known.measures_same(metric))
+                    .expect("every study has the shared metrics")
+            };
             let estimates = metrics.iter().map(|metric| study.points[at].estimates[number(metric)].clone()).collect();
             let label = if study.points.len() == 1 { name.clone() } else { format!("{name}: {}", point.label) };
             points.push(Point { label, levels: Vec::new(), estimates, ..point.clone() });

@@ -3,7 +3,7 @@
 //! A constraint has exactly one comparison. Names refer to factors, quantities include their units, and `+ - * /` must
 //! be surrounded by spaces. Strategies can be compared with `==` and `!=`.
 
-use super::factor::{Factor, Level, find};
+use super::factor::{Factor, Level, UnknownFactor, find};
 use super::quantity::magnitude;
 
 /// A parsed constraint.
@@ -29,17 +29,36 @@ enum Term {
     Word(String),
 }
 
+/// Why a constraint cannot be parsed or evaluated.
+#[derive(Debug, PartialEq, thiserror::Error)]
+pub(super) enum ConstraintError {
+    #[error("constraint `{text}` needs a comparison, such as `replicas <= 3 * workers`")]
+    NoComparison { text: String },
+    #[error("constraint `{text}` must refer to a factor (known: {})", .known.join(", "))]
+    NoFactor { text: String, known: Vec<String> },
+    #[error("expected an operator before `{word}`")]
+    MissingOperator { word: String },
+    #[error("an operator or comparison is missing an operand")]
+    MissingOperand,
+    #[error("`{word}` is not a number or a quantity")]
+    NonNumericWord { word: String },
+    #[error("`{label}` is not a number")]
+    NonNumericLevel { label: String },
+    #[error(transparent)]
+    UnknownFactor(UnknownFactor),
+}
+
 impl Constraint {
     /// Reads a constraint on `factors`.
-    pub(super) fn parse(text: &str, factors: &[Factor]) -> Result<Constraint, String> {
+    pub(super) fn parse(text: &str, factors: &[Factor]) -> Result<Constraint, ConstraintError> {
         let Some((at, sign)) = SIGNS.into_iter().find_map(|sign| Some((text.find(sign)?, sign))) else {
-            return Err(format!("constraint `{text}` needs a comparison, such as `replicas <= 3 * workers`"));
+            return Err(ConstraintError::NoComparison { text: text.to_owned() });
         };
         let side = |side: &str| Sum::parse(side, factors);
         let constraint = Constraint { left: side(&text[..at])?, sign, right: side(&text[at + sign.len()..])? };
         if !constraint.names_a_factor() {
-            let known: Vec<&str> = factors.iter().map(|factor| factor.name.as_str()).collect();
-            return Err(format!("constraint `{text}` must refer to a factor (known: {})", known.join(", ")));
+            let known = factors.iter().map(|factor| factor.name.clone()).collect();
+            return Err(ConstraintError::NoFactor { text: text.to_owned(), known });
         }
         Ok(constraint)
     }
@@ -50,7 +69,7 @@ impl Constraint {
     }
 
     /// Whether the constraint holds at `point`. Fails if a non-numeric value is used as a number.
-    pub(super) fn holds(&self, point: &[Level]) -> Result<bool, String> {
+    pub(super) fn holds(&self, point: &[Level]) -> Result<bool, ConstraintError> {
         if let (Some(left), Some(right)) = (self.left.word(point), self.right.word(point)) {
             match self.sign {
                 "==" => return Ok(left == right),
@@ -74,11 +93,11 @@ impl Constraint {
 }
 
 impl Sum {
-    fn parse(text: &str, factors: &[Factor]) -> Result<Sum, String> {
+    fn parse(text: &str, factors: &[Factor]) -> Result<Sum, ConstraintError> {
         let mut sum = vec![(1.0, Vec::new())];
         let mut operation = Some('*');
         for word in text.split_whitespace() {
-            let product = &mut sum.last_mut().expect("never empty").1;
+            let product = &mut sum.last_mut().expect("the sum starts with one product").1;
             match (word, operation) {
                 ("+" | "-", None) => {
                     sum.push((if word == "+" { 1.0 } else { -1.0 }, Vec::new()));
@@ -89,16 +108,16 @@ impl Sum {
                     product.push((before, Term::parse(word, factors)?));
                     operation = None;
                 }
-                (word, None) => return Err(format!("expected an operator before `{word}`")),
+                (word, None) => return Err(ConstraintError::MissingOperator { word: word.to_owned() }),
             }
         }
         match operation {
             None => Ok(Sum(sum)),
-            Some(_) => Err("an operator or comparison is missing an operand".to_owned()),
+            Some(_) => Err(ConstraintError::MissingOperand),
         }
     }
 
-    fn amount(&self, point: &[Level]) -> Result<f64, String> {
+    fn amount(&self, point: &[Level]) -> Result<f64, ConstraintError> {
         let mut sum = 0.0;
         for (sign, product) in &self.0 {
             let mut amount = *sign;
@@ -125,31 +144,31 @@ impl Sum {
 }
 
 impl Term {
-    fn parse(word: &str, factors: &[Factor]) -> Result<Term, String> {
+    fn parse(word: &str, factors: &[Factor]) -> Result<Term, ConstraintError> {
         if let Some(number) = magnitude(word) {
             return Ok(Term::Number(number));
         }
         match find(factors, word) {
             Ok(index) => Ok(Term::Factor(index)),
             // Otherwise the word must be a value of some factor, such as the name of a strategy.
-            Err(message) => {
+            Err(unknown) => {
                 let settings = factors.iter().filter_map(Factor::grid).flatten();
                 settings
                     .into_iter()
                     .find(|level| level.label == word)
                     .map(|_| Term::Word(word.to_owned()))
-                    .ok_or(message)
+                    .ok_or(ConstraintError::UnknownFactor(unknown))
             }
         }
     }
 
-    fn amount(&self, point: &[Level]) -> Result<f64, String> {
+    fn amount(&self, point: &[Level]) -> Result<f64, ConstraintError> {
         match self {
             Term::Number(number) => Ok(*number),
-            Term::Factor(index) => {
-                point[*index].magnitude().ok_or_else(|| format!("`{}` is not a number", point[*index].label))
-            }
-            Term::Word(word) => Err(format!("`{word}` is not a number or a quantity")),
+            Term::Factor(index) => point[*index]
+                .magnitude()
+                .ok_or_else(|| ConstraintError::NonNumericLevel { label: point[*index].label.clone() }),
+            Term::Word(word) => Err(ConstraintError::NonNumericWord { word: word.clone() }),
         }
     }
 }
@@ -181,7 +200,7 @@ mod tests {
             ("replicas 2 < 3", "operator"),
             ("balancer < 3", "not a number"),
         ] {
-            let message = holds(text).unwrap_err();
+            let message = holds(text).unwrap_err().to_string();
             assert!(message.contains(why), "{text}: {message}");
         }
     }

@@ -11,8 +11,31 @@ use super::quantity::POINTS_MAX;
 use super::schema::Design;
 use super::sobol::{DIMENSIONS_MAX, sobol};
 
-/// Generates the points of a design, each with one level per factor. An error holds the invalid path and a message.
-pub(super) fn points(design: &Design, factors: &[Factor], seed: u64) -> Result<Vec<Vec<Level>>, (String, String)> {
+/// Why a design cannot generate its points.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum DesignError {
+    #[error("a Sobol design supports at most {DIMENSIONS_MAX} factors")]
+    TooManyFactors,
+    #[error("`points` must be from 1 to {POINTS_MAX}, found {points}")]
+    PointCount { points: usize },
+    #[error("the full factorial design exceeds {POINTS_MAX} points")]
+    TooManyCombinations,
+    #[error("this design requires a number of steps: write LOW..HIGH:STEPS")]
+    MissingSteps { factor: String },
+}
+
+impl DesignError {
+    /// The path of the invalid setting in the study file.
+    pub(super) fn path(&self) -> String {
+        match self {
+            DesignError::MissingSteps { factor } => format!("factors.{}", language::text::key(factor)),
+            _ => "design".to_owned(),
+        }
+    }
+}
+
+/// Generates the points of a design, each with one level per factor.
+pub(super) fn points(design: &Design, factors: &[Factor], seed: u64) -> Result<Vec<Vec<Level>>, DesignError> {
     match *design {
         Design::Full => full(&grids(factors)?),
         Design::OneAtATime => Ok(one_at_a_time(&grids(factors)?)),
@@ -28,16 +51,14 @@ pub(super) fn points(design: &Design, factors: &[Factor], seed: u64) -> Result<V
         Design::Sobol { points } if factors.len() <= DIMENSIONS_MAX => {
             Ok(sobol(factors.len(), counted(points)?).iter().map(|row| at(factors, row)).collect())
         }
-        Design::Sobol { .. } => {
-            Err(("design".to_owned(), format!("a Sobol design supports at most {DIMENSIONS_MAX} factors")))
-        }
+        Design::Sobol { .. } => Err(DesignError::TooManyFactors),
     }
 }
 
-fn counted(points: u32) -> Result<usize, (String, String)> {
+fn counted(points: u32) -> Result<usize, DesignError> {
     match points as usize {
         points @ 1..=POINTS_MAX => Ok(points),
-        points => Err(("design".to_owned(), format!("`points` must be from 1 to {POINTS_MAX}, found {points}"))),
+        points => Err(DesignError::PointCount { points }),
     }
 }
 
@@ -45,21 +66,16 @@ fn at(factors: &[Factor], shares: &[f64]) -> Vec<Level> {
     factors.iter().zip(shares).map(|(factor, share)| factor.at(*share)).collect()
 }
 
-fn grids(factors: &[Factor]) -> Result<Vec<Vec<Level>>, (String, String)> {
-    let grid = |factor: &Factor| {
-        factor.grid().ok_or_else(|| {
-            let path = format!("factors.{}", language::text::key(&factor.path));
-            (path, "this design requires a number of steps: write LOW..HIGH:STEPS".to_owned())
-        })
-    };
+fn grids(factors: &[Factor]) -> Result<Vec<Vec<Level>>, DesignError> {
+    let grid = |factor: &Factor| factor.grid().ok_or_else(|| DesignError::MissingSteps { factor: factor.path.clone() });
     factors.iter().map(grid).collect()
 }
 
 /// All combinations, the last factor changing fastest.
-fn full(grids: &[Vec<Level>]) -> Result<Vec<Vec<Level>>, (String, String)> {
+fn full(grids: &[Vec<Level>]) -> Result<Vec<Vec<Level>>, DesignError> {
     let count = grids.iter().map(Vec::len).try_fold(1_usize, |all, levels| all.checked_mul(levels));
     if count.is_none_or(|count| count > POINTS_MAX) {
-        return Err(("design".to_owned(), format!("the full factorial design exceeds {POINTS_MAX} points")));
+        return Err(DesignError::TooManyCombinations);
     }
     let extend = |points: Vec<Vec<Level>>, levels: &Vec<Level>| {
         let with = |point: &Vec<Level>| {
@@ -135,9 +151,9 @@ mod tests {
 
     #[test]
     fn invalid_designs_are_rejected_and_random_ones_are_reproducible() {
-        let (path, why) = points(&Design::Full, &factors(&["a.b=1..3"]), 1).unwrap_err();
-        assert_eq!((path.as_str(), why.contains("STEPS")), ("factors.\"a.b\"", true));
-        assert_eq!(points(&Design::Random { points: 0 }, &factors(&["a=1,2"]), 1).unwrap_err().0, "design");
+        let error = points(&Design::Full, &factors(&["a.b=1..3"]), 1).unwrap_err();
+        assert_eq!((error.path().as_str(), error.to_string().contains("STEPS")), ("factors.\"a.b\"", true));
+        assert_eq!(points(&Design::Random { points: 0 }, &factors(&["a=1,2"]), 1).unwrap_err().path(), "design");
         let drawn = points(&Design::Random { points: 20 }, &factors(&["a=1..3", "b=x,y"]), 1).unwrap();
         assert_eq!(drawn, points(&Design::Random { points: 20 }, &factors(&["a=1..3", "b=x,y"]), 1).unwrap());
     }

@@ -5,7 +5,7 @@ use ron::value::RawValue;
 use serde::{Deserialize, Serialize};
 use sim_core::study;
 
-use super::quantity::{Range, magnitude};
+use super::quantity::{Range, RangeError, magnitude};
 
 /// A parameter that a study varies.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,22 +49,49 @@ impl Level {
     }
 }
 
+/// Why the definition of a factor is invalid.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum FactorError {
+    #[error("{message}")]
+    Syntax { message: String },
+    #[error(transparent)]
+    Range(#[from] RangeError),
+    #[error("`{label}` must be a list of overrides: [\"path=value\"]")]
+    InvalidOverrides { label: String },
+    #[error("a factor must be a list, a range in quotes, or a map")]
+    WrongType,
+    #[error("a factor must have at least one value")]
+    Empty,
+    #[error("invalid parameter `{argument}`: write path=a,b,c or path=1..5:3")]
+    InvalidArgument { argument: String },
+    #[error("duplicate value `{label}`")]
+    Duplicate { label: String },
+}
+
+/// A name that matches no factor.
+#[derive(Debug, PartialEq, thiserror::Error)]
+#[error("unknown factor `{name}`: {help}")]
+pub(super) struct UnknownFactor {
+    name: String,
+    help: String,
+}
+
 impl Factor {
     /// Parses a factor from a study file.
-    pub(super) fn read(path: &str, text: &RawValue) -> Result<Factor, String> {
+    pub(super) fn read(path: &str, text: &RawValue) -> Result<Factor, FactorError> {
         let text = text.get_ron().trim();
-        let outline = Outline::parse(text).map_err(|error| error.message)?;
+        let outline = Outline::parse(text).map_err(|error| FactorError::Syntax { message: error.message })?;
         let level = |(label, value): (Option<String>, &str)| {
             let Some(label) = label else { return Ok(Level::new(path, value)) };
             let settings = ron::from_str::<Vec<String>>(value);
-            let settings = settings.map_err(|_| format!("`{label}` must be a list of overrides: [\"path=value\"]"))?;
+            let settings = settings.map_err(|_| FactorError::InvalidOverrides { label: label.clone() })?;
             Ok(Level { label, settings })
         };
         let domain = match outline.parts() {
-            Some(parts) => Domain::Levels(parts.into_iter().map(level).collect::<Result<_, String>>()?),
+            Some(parts) => Domain::Levels(parts.into_iter().map(level).collect::<Result<_, FactorError>>()?),
             None => {
                 let range = ron::from_str::<String>(text);
-                let range = range.map_err(|_| "a factor must be a list, a range in quotes, or a map".to_owned())?;
+                let range = range.map_err(|_| FactorError::WrongType)?;
                 Domain::Range(Range::parse(&range)?)
             }
         };
@@ -77,13 +104,16 @@ impl Factor {
     ///
     /// A message that explains why the argument is invalid.
     pub fn parse(argument: &str) -> Result<Factor, String> {
-        let (path, values) = argument
-            .split_once('=')
-            .ok_or_else(|| format!("invalid parameter `{argument}`: write path=a,b,c or path=1..5:3"))?;
+        Factor::from_argument(argument).map_err(|error| error.to_string())
+    }
+
+    fn from_argument(argument: &str) -> Result<Factor, FactorError> {
+        let (path, values) =
+            argument.split_once('=').ok_or_else(|| FactorError::InvalidArgument { argument: argument.to_owned() })?;
         let path = path.trim();
         let values = values.trim();
         if path.is_empty() || values.is_empty() {
-            return Err(format!("invalid parameter `{argument}`: write path=a,b,c or path=1..5:3"));
+            return Err(FactorError::InvalidArgument { argument: argument.to_owned() });
         }
         let pieces = split_outside(values, ',');
         let domain = match pieces[..] {
@@ -93,13 +123,13 @@ impl Factor {
         Factor::new(path, domain)
     }
 
-    fn new(path: &str, domain: Domain) -> Result<Factor, String> {
+    fn new(path: &str, domain: Domain) -> Result<Factor, FactorError> {
         if let Domain::Levels(levels) = &domain {
             if levels.is_empty() {
-                return Err("a factor must have at least one value".to_owned());
+                return Err(FactorError::Empty);
             }
-            if let Some(twice) = levels.iter().enumerate().find(|(at, level)| levels[..*at].contains(level)) {
-                return Err(format!("duplicate value `{}`", twice.1.label));
+            if let Some((_, level)) = levels.iter().enumerate().find(|(at, level)| levels[..*at].contains(level)) {
+                return Err(FactorError::Duplicate { label: level.label.clone() });
             }
         }
         Ok(Factor { name: path.to_owned(), path: path.to_owned(), domain })
@@ -120,7 +150,7 @@ impl Factor {
         match (self.grid(), &self.domain) {
             (Some(levels), _) => levels[((share * levels.len() as f64) as usize).min(levels.len() - 1)].clone(),
             (None, Domain::Range(range)) => Level::new(&self.path, &range.at(share)),
-            (None, Domain::Levels(_)) => unreachable!("a list is its own grid"),
+            (None, Domain::Levels(_)) => unreachable!("a list of levels always has a grid"),
         }
     }
 
@@ -148,11 +178,11 @@ pub(super) fn name(factors: &mut [Factor]) {
 }
 
 /// The index of the factor whose name or path is `name`.
-pub(super) fn find(factors: &[Factor], name: &str) -> Result<usize, String> {
+pub(super) fn find(factors: &[Factor], name: &str) -> Result<usize, UnknownFactor> {
     let found = factors.iter().position(|factor| factor.name == name || factor.path == name);
     found.ok_or_else(|| {
         let known = factors.iter().map(|factor| factor.name.as_str());
-        format!("unknown factor `{name}`: {}", did_you_mean(name, known))
+        UnknownFactor { name: name.to_owned(), help: did_you_mean(name, known) }
     })
 }
 
@@ -203,6 +233,6 @@ mod tests {
         let names: Vec<_> = factors.iter().map(|factor| factor.name.as_str()).collect();
         assert_eq!(names, ["shop.replicas", "stock.replicas", "rate"]);
         assert_eq!(find(&factors, "rate"), Ok(2));
-        assert!(find(&factors, "rat").unwrap_err().contains("did you mean `rate`"));
+        assert!(find(&factors, "rat").unwrap_err().to_string().contains("did you mean `rate`"));
     }
 }

@@ -1,9 +1,22 @@
 //! Parses the goal and the limits of a study, such as `min cost` and `p99 < 250ms`.
 
-use gameday_analysis::metrics::Catalogue;
+use gameday_analysis::metrics::{Catalogue, NameError};
 use language::schema::Bound;
 use serde::{Deserialize, Serialize};
 use sim_core::metric_value::Metric;
+
+/// Why a goal or limit is invalid.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ObjectiveError {
+    #[error("invalid goal `{text}`: write `min METRIC` or `max METRIC`, such as `min cost`")]
+    InvalidGoal { text: String },
+    #[error("invalid limit `{text}`: write a metric, < or > and a value, such as `p99 < 250ms`")]
+    InvalidLimit { text: String },
+    #[error("{}", String::from(.0.clone()))]
+    UnknownMetric(NameError),
+    #[error("{message}")]
+    InvalidBound { message: String },
+}
 
 /// The metric that a study optimises.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -16,14 +29,14 @@ pub struct Goal {
 
 impl Goal {
     /// Reads `min cost` or `max ok_share`.
-    pub(super) fn parse(text: &str, known: &Catalogue) -> Result<Goal, String> {
+    pub(super) fn parse(text: &str, known: &Catalogue) -> Result<Goal, ObjectiveError> {
         let (way, metric) = text.trim().split_once(' ').unwrap_or(("", ""));
         let least = match way {
             "min" => true,
             "max" => false,
-            _ => return Err(format!("invalid goal `{text}`: write `min METRIC` or `max METRIC`, such as `min cost`")),
+            _ => return Err(ObjectiveError::InvalidGoal { text: text.to_owned() }),
         };
-        Ok(Goal { metric: known.find(metric.trim())?.clone(), least })
+        Ok(Goal { metric: known.find(metric.trim()).map_err(ObjectiveError::UnknownMetric)?.clone(), least })
     }
 
     /// Converts a metric value to a score for which higher is better.
@@ -47,13 +60,13 @@ pub struct Limit {
 
 impl Limit {
     /// Reads `p99 < 250ms`.
-    pub(super) fn parse(text: &str, known: &Catalogue) -> Result<Limit, String> {
-        let at = text.find(['<', '>']).ok_or_else(|| {
-            format!("invalid limit `{text}`: write a metric, < or > and a value, such as `p99 < 250ms`")
-        })?;
-        let metric = known.find(text[..at].trim())?.clone();
+    pub(super) fn parse(text: &str, known: &Catalogue) -> Result<Limit, ObjectiveError> {
+        let at = text.find(['<', '>']).ok_or_else(|| ObjectiveError::InvalidLimit { text: text.to_owned() })?;
+        let metric = known.find(text[..at].trim()).map_err(ObjectiveError::UnknownMetric)?.clone();
         let amount = text[at + 1..].trim_start_matches('=').trim();
-        let value = Bound(amount.to_owned()).in_unit(&metric.unit)?;
+        let value = Bound(amount.to_owned())
+            .in_unit(&metric.unit)
+            .map_err(|message| ObjectiveError::InvalidBound { message })?;
         Ok(Limit { metric, below: text[at..].starts_with('<'), value, text: text.trim().to_owned() })
     }
 
@@ -85,8 +98,8 @@ mod tests {
         let limit = Limit::parse("ok_share >= 99%", &known()).unwrap();
         assert_eq!((limit.value, limit.below), (99.0, false));
         for (text, why) in [("p99", "invalid limit"), ("p99 < 5/s", "250ms"), ("p98 < 5ms", "did you mean")] {
-            assert!(Limit::parse(text, &known()).unwrap_err().contains(why), "{text}");
+            assert!(Limit::parse(text, &known()).unwrap_err().to_string().contains(why), "{text}");
         }
-        assert!(Goal::parse("cost", &known()).unwrap_err().contains("invalid goal"));
+        assert!(Goal::parse("cost", &known()).unwrap_err().to_string().contains("invalid goal"));
     }
 }

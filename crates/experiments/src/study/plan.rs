@@ -80,7 +80,7 @@ impl Plan {
     ///
     /// If the plan does not include the metric.
     pub(super) fn index_of(&self, metric: &Metric) -> usize {
-        self.metrics.iter().position(|known| known == metric).expect("a plan looks at what it aims for")
+        self.metrics.iter().position(|known| known == metric).expect("the plan includes its goal and limit metrics")
     }
 }
 

@@ -17,7 +17,7 @@ use sim_core::stats::mser;
 use sim_core::{SimDuration, metric};
 
 use super::configurations::{Configurations, in_parallel};
-use super::constraint::Constraint;
+use super::constraint::{Constraint, ConstraintError};
 use super::design;
 use super::factor::{self, Level};
 use super::plan::{Plan, PlannedPoint};
@@ -105,7 +105,9 @@ impl Request {
 
     /// As [`study`](Request::study), but `stop` only ends the search for the warm-up.
     pub(super) fn whole_study(&self, stop: &AtomicBool) -> Result<Study, Diagnostics> {
-        Ok(self.study_until(Stops { runs: stop, all: &AtomicBool::new(false) })?.expect("it cannot be stopped"))
+        Ok(self
+            .study_until(Stops { runs: stop, all: &AtomicBool::new(false) })?
+            .expect("the flag that stops the study is never set"))
     }
 
     /// As [`study`](Request::study), with the scenario of each of the `variants` already loaded.
@@ -141,7 +143,7 @@ impl Request {
             Arc::new(Template::read(&self.scenario, &self.set).map_err(|found| self.relocate_all(found, &[]))?);
         let base = template.load(&[]).map_err(|found| self.relocate_all(found, &[]))?;
         let rows = design::points(&self.design, &self.factors, base.scenario.seed)
-            .map_err(|(path, message)| self.error_at(Code::InvalidValue, &path, message))?;
+            .map_err(|error| self.error_at(Code::InvalidValue, &error.path(), error.to_string()))?;
         let rows = self.constrained(rows)?;
         let settings = |levels: &Vec<Level>| levels.iter().flat_map(|level| level.settings.clone()).collect();
         let overrides: Vec<Vec<String>> = rows.iter().map(settings).collect();
@@ -241,7 +243,9 @@ impl Request {
     fn constrained(&self, rows: Vec<Vec<Level>>) -> Result<Vec<Vec<Level>>, Diagnostics> {
         let mut kept = rows;
         for (index, text) in self.constraints.iter().enumerate() {
-            let fail = |message| self.error_at(Code::InvalidValue, &format!("constraints[{index}]"), message);
+            let fail = |error: ConstraintError| {
+                self.error_at(Code::InvalidValue, &format!("constraints[{index}]"), error.to_string())
+            };
             let constraint = Constraint::parse(text, &self.factors).map_err(fail)?;
             let holds: Vec<bool> =
                 kept.iter().map(|levels| constraint.holds(levels)).collect::<Result<_, _>>().map_err(fail)?;
@@ -291,7 +295,7 @@ impl Request {
         let compared = match &self.compare {
             Some(name) => Some(
                 factor::find(&self.factors, name)
-                    .map_err(|message| self.error_at(Code::UnknownReference, "compare", message))?,
+                    .map_err(|error| self.error_at(Code::UnknownReference, "compare", error.to_string()))?,
             ),
             None => self.factors.iter().position(|factor| !factor.is_numeric()),
         };

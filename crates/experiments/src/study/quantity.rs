@@ -39,11 +39,25 @@ enum Unit {
     Span,
 }
 
+/// Why a text is not a [`Range`].
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RangeError {
+    #[error("invalid range `{text}`: write LOW..HIGH or LOW..HIGH:STEPS, such as \"1000/s..5000/s:5\"")]
+    Syntax { text: String },
+    #[error("the bounds of `{text}` have incompatible units")]
+    IncompatibleUnits { text: String },
+    #[error("the upper bound of `{text}` must be greater than its lower bound")]
+    Empty { text: String },
+    #[error("the logarithmic range `{text}` must start above zero")]
+    NotPositive { text: String },
+    #[error("the range `{text}` must have 2 to {POINTS_MAX} steps")]
+    StepCount { text: String },
+}
+
 impl Range {
     /// Parses `LOW..HIGH` or `LOW..HIGH:STEPS`, optionally followed by ` log`.
-    pub(crate) fn parse(text: &str) -> Result<Range, String> {
-        let form =
-            || format!("invalid range `{text}`: write LOW..HIGH or LOW..HIGH:STEPS, such as \"1000/s..5000/s:5\"");
+    pub(crate) fn parse(text: &str) -> Result<Range, RangeError> {
+        let form = || RangeError::Syntax { text: text.to_owned() };
         let (body, log) = match text.trim().strip_suffix("log") {
             Some(body) => (body.trim_end(), true),
             None => (text.trim(), false),
@@ -55,16 +69,15 @@ impl Range {
         };
         let low = split(low.trim()).ok_or_else(form)?;
         let high = split(high.trim()).ok_or_else(form)?;
-        let range =
-            Range::between(low, high).ok_or_else(|| format!("the bounds of `{text}` have incompatible units"))?;
+        let range = Range::between(low, high).ok_or_else(|| RangeError::IncompatibleUnits { text: text.to_owned() })?;
         if range.low >= range.high {
-            return Err(format!("the upper bound of `{text}` must be greater than its lower bound"));
+            return Err(RangeError::Empty { text: text.to_owned() });
         }
         if log && range.low <= 0.0 {
-            return Err(format!("the logarithmic range `{text}` must start above zero"));
+            return Err(RangeError::NotPositive { text: text.to_owned() });
         }
         if steps.is_some_and(|steps| !(2..=POINTS_MAX).contains(&steps)) {
-            return Err(format!("the range `{text}` must have 2 to {POINTS_MAX} steps"));
+            return Err(RangeError::StepCount { text: text.to_owned() });
         }
         Ok(Range { log, steps, ..range })
     }
@@ -183,7 +196,7 @@ mod tests {
             ("1/s..5ms", "units"),
             ("a..b", "invalid range"),
         ] {
-            let message = Range::parse(text).unwrap_err();
+            let message = Range::parse(text).unwrap_err().to_string();
             assert!(message.contains(why), "{text}: {message}");
         }
     }

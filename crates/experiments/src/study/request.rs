@@ -104,8 +104,12 @@ impl Request {
         for (path, text) in &study.varied {
             match Factor::read(path, text) {
                 Ok(factor) => study.factors.push(factor),
-                Err(message) => {
-                    problems.push(Problem::new(Code::InvalidValue, format!("factors.{}", key(path)), message));
+                Err(error) => {
+                    problems.push(Problem::new(
+                        Code::InvalidValue,
+                        format!("factors.{}", key(path)),
+                        error.to_string(),
+                    ));
                 }
             }
         }

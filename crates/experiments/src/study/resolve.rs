@@ -36,13 +36,13 @@ impl Request {
     pub(super) fn resolved_goal(&self, known: &Catalogue) -> Result<Option<Goal>, Diagnostics> {
         let Some(text) = &self.goal else { return Ok(None) };
         let goal = Goal::parse(text, known);
-        Ok(Some(goal.map_err(|message| self.error_at(Code::UnknownReference, "goal", message))?))
+        Ok(Some(goal.map_err(|error| self.error_at(Code::UnknownReference, "goal", error.to_string()))?))
     }
 
     pub(super) fn resolved_limits(&self, known: &Catalogue) -> Result<Vec<Limit>, Diagnostics> {
         let limit = |(index, text): (usize, &String)| {
             let path = format!("subject_to[{index}]");
-            Limit::parse(text, known).map_err(|message| self.error_at(Code::UnknownReference, &path, message))
+            Limit::parse(text, known).map_err(|error| self.error_at(Code::UnknownReference, &path, error.to_string()))
         };
         self.limits.iter().enumerate().map(limit).collect()
     }

@@ -4,7 +4,7 @@ use models::traffic::CountTrace;
 use sim_core::{SimDuration, Time};
 
 use super::rows::{Rows, is_same};
-use super::{REQUESTS_MAX, UNITS, cells, check_order, time};
+use super::{FileError, REQUESTS_MAX, UNITS, cells, check_order, time};
 use crate::files::DataFiles;
 
 /// The names of a column with dates.
@@ -45,13 +45,16 @@ pub(crate) fn read_counts(folder: DataFiles<'_>, file: &str, column: &str) -> Re
     let period = period(&mut rows, values, matches!(clock, Clock::Dates(_)))?;
     let counts = counts(&mut rows, values, period, interval)?;
     if interval * counts.len() as u64 == SimDuration::MAX {
-        return Err(rows.error_at(None, "the trace is longer than 584 years"));
+        return Err(rows.error_at(None, "the trace is longer than 584 years").into());
     }
     Ok(CountTrace { interval, counts })
 }
 
 /// The time between two rows, which must be the same throughout.
-fn interval(rows: &mut Rows, start: &mut dyn FnMut(&Rows) -> Result<Time, String>) -> Result<SimDuration, String> {
+fn interval(
+    rows: &mut Rows,
+    start: &mut dyn FnMut(&Rows) -> Result<Time, FileError>,
+) -> Result<SimDuration, FileError> {
     let mut interval = None;
     let mut last = None;
     rows.rewind();
@@ -74,7 +77,7 @@ fn interval(rows: &mut Rows, start: &mut dyn FnMut(&Rows) -> Result<Time, String
 }
 
 /// The interval between dates. Whether the day or the month comes first follows from which gives equal intervals.
-fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, String> {
+fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, FileError> {
     let mut read = |is_day_first| {
         let mut first = None;
         interval(rows, &mut |rows| {
@@ -101,7 +104,7 @@ fn date_interval(rows: &mut Rows, index: usize) -> Result<SimDuration, String> {
 }
 
 /// The period of a column's rates, in seconds. `None` if the values are counts per interval.
-fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>, String> {
+fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>, FileError> {
     let name = rows.header[index].to_ascii_lowercase();
     let mut period = cells::period(&name);
     let mut is_whole = true;
@@ -127,14 +130,14 @@ fn period(rows: &mut Rows, index: usize, has_dates: bool) -> Result<Option<f64>,
 }
 
 /// The value of a cell, and the period of its unit.
-fn value(rows: &Rows, index: usize) -> Result<(f64, Option<f64>), String> {
+fn value(rows: &Rows, index: usize) -> Result<(f64, Option<f64>), FileError> {
     let (number, unit) = rows.quantity(index, "count")?;
     let (factor, period) = cells::unit(unit).ok_or_else(|| rows.not_a_number(index))?;
     Ok((number * factor, period))
 }
 
 /// The requests of each interval. Fractions carry over to the next one.
-fn counts(rows: &mut Rows, index: usize, period: Option<f64>, interval: SimDuration) -> Result<Vec<u64>, String> {
+fn counts(rows: &mut Rows, index: usize, period: Option<f64>, interval: SimDuration) -> Result<Vec<u64>, FileError> {
     // Prometheus extrapolates `increase`, so that it has fractions.
     let is_exact = period.is_none() && !rows.header[index].contains("increase(");
     let mut counts = Vec::new();

@@ -50,13 +50,13 @@ pub(crate) fn read_tokens(
     let columns = (rows.column(prompt)?, rows.column(output)?);
     let mut tokens = Vec::new();
     while rows.advance()? {
-        let count = |index| Ok::<u32, String>(rows.count(index)?.clamp(1, 1 << 30) as u32);
+        let count = |index| Ok::<u32, FileError>(rows.count(index)?.clamp(1, 1 << 30) as u32);
         tokens.push((count(columns.0)?, count(columns.1)?));
     }
     Ok(tokens)
 }
 
-fn read_column(folder: DataFiles<'_>, file: &str, column: Option<&str>, sorted: bool) -> Result<Vec<Time>, String> {
+fn read_column(folder: DataFiles<'_>, file: &str, column: Option<&str>, sorted: bool) -> Result<Vec<Time>, FileError> {
     let mut rows =
         Rows::open(folder, file, &|name| column.map_or(unit(name).is_some(), |column| is_same(name, column)))?;
     let index = column.map_or(Ok(0), |column| rows.column(column))?;
@@ -82,31 +82,48 @@ fn unit(column: &str) -> Option<u64> {
     UNITS.iter().find(|(suffix, _)| column.ends_with(suffix)).map(|&(_, nanos)| nanos)
 }
 
-/// An error about a line of `file`, counted from 1 with the header, or about the file as a whole.
-fn file_error(file: &str, line: Option<u64>, message: &str) -> String {
-    line.map_or_else(|| format!("{file}: {message}"), |line| format!("{file}:{line}: {message}"))
+/// An error in a data file.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{file}{}: {message}", .line.map(|line| format!(":{line}")).unwrap_or_default())]
+pub(crate) struct FileError {
+    file: String,
+    /// Counted from 1, including the header. `None` if the error concerns the whole file.
+    line: Option<u64>,
+    message: String,
+}
+
+impl FileError {
+    fn new(file: &str, line: Option<u64>, message: impl Into<String>) -> FileError {
+        FileError { file: file.to_owned(), line, message: message.into() }
+    }
+}
+
+impl From<FileError> for String {
+    fn from(error: FileError) -> String {
+        error.to_string()
+    }
 }
 
 /// Reads a text file, such as rules; messages about its content may quote it only if the second value is true.
 pub(crate) fn read_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), String> {
-    folder.cached(format_args!("text {file:?}"), || decode_text(folder, file))
+    folder.cached(format_args!("text {file:?}"), || decode_text(folder, file)).map_err(String::from)
 }
 
-fn decode_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), String> {
+fn decode_text(folder: DataFiles<'_>, file: &str) -> Result<(String, bool), FileError> {
     let opened = open(folder, file)?;
     let may_quote = folder.may_quote(file);
     let file = folder.path(file).display().to_string();
-    let unreadable = |cause| file_error(&file, None, &format!("cannot be read: {cause}"));
+    let unreadable = |cause| FileError::new(&file, None, format!("cannot be read: {cause}"));
     let mut bytes = Vec::new();
     opened.take(TEXT_MAX).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() as u64 == TEXT_MAX {
-        return Err(file_error(&file, None, &format!("the file exceeds the limit of {} MiB", TEXT_MAX >> 20)));
+        return Err(FileError::new(&file, None, format!("the file exceeds the limit of {} MiB", TEXT_MAX >> 20)));
     }
     Ok((sim_core::text::decode(bytes).map_err(unreadable)?, may_quote))
 }
 
 /// The time in column `index` of the current row, which is in units of `nanos`.
-fn time(rows: &Rows, index: usize, nanos: u64) -> Result<Time, String> {
+fn time(rows: &Rows, index: usize, nanos: u64) -> Result<Time, FileError> {
     let text = rows.cell(index);
     let time = match text.parse::<u64>() {
         Ok(whole) => whole.checked_mul(nanos).map(Time::from_nanos),
@@ -118,14 +135,14 @@ fn time(rows: &Rows, index: usize, nanos: u64) -> Result<Time, String> {
     time.ok_or_else(|| rows.row_error(format!("{} is too large: over 584 years", rows.quote(text))))
 }
 
-fn check_order(rows: &Rows, last: Time, time: Time) -> Result<(), String> {
+fn check_order(rows: &Rows, last: Time, time: Time) -> Result<(), FileError> {
     if time >= last { Ok(()) } else { Err(rows.row_error(format!("not sorted: {time} comes after {last}"))) }
 }
 
-fn open(folder: DataFiles<'_>, file: &str) -> Result<Box<dyn Read>, String> {
+fn open(folder: DataFiles<'_>, file: &str) -> Result<Box<dyn Read>, FileError> {
     folder.open(file).map_err(|cause| {
         let prefix = if cause.kind() == io::ErrorKind::InvalidInput { "" } else { "cannot be read: " };
-        format!("{}: {prefix}{cause}", folder.path(file).display())
+        FileError::new(&folder.path(file).display().to_string(), None, format!("{prefix}{cause}"))
     })
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use csv::{Reader, StringRecord};
 
 use super::cells::{self, Decimal, NotNumber};
-use super::{REQUESTS_MAX, file_error, open};
+use super::{FileError, REQUESTS_MAX, open};
 use crate::files::DataFiles;
 
 /// The largest recording that is read, in bytes: 256 MiB. In memory it may take four times as much.
@@ -34,18 +34,18 @@ pub(super) struct Rows {
 
 impl Rows {
     /// Opens a file whose header is the first row with a name for which `is_wanted` holds, or else its first row.
-    pub(super) fn open(folder: DataFiles<'_>, file: &str, is_wanted: &dyn Fn(&str) -> bool) -> Result<Rows, String> {
+    pub(super) fn open(folder: DataFiles<'_>, file: &str, is_wanted: &dyn Fn(&str) -> bool) -> Result<Rows, FileError> {
         let opened = open(folder, file)?;
         let may_quote = folder.may_quote(file);
         let file = folder.path(file).display().to_string();
-        let unreadable = |cause| file_error(&file, None, &format!("cannot be read: {cause}"));
+        let unreadable = |cause| FileError::new(&file, None, format!("cannot be read: {cause}"));
         let mut bytes = Vec::new();
         opened.take(SIZE_MAX).read_to_end(&mut bytes).map_err(unreadable)?;
         if bytes.len() as u64 == SIZE_MAX {
-            return Err(file_error(
+            return Err(FileError::new(
                 &file,
                 None,
-                &format!("the file exceeds the limit of {} MiB for a recording", SIZE_MAX >> 20),
+                format!("the file exceeds the limit of {} MiB for a recording", SIZE_MAX >> 20),
             ));
         }
         let text: Arc<[u8]> = sim_core::text::decode(bytes).map_err(unreadable)?.into_bytes().into();
@@ -101,7 +101,7 @@ impl Rows {
     }
 
     /// Moves on to the next row; false at the end.
-    pub(super) fn advance(&mut self) -> Result<bool, String> {
+    pub(super) fn advance(&mut self) -> Result<bool, FileError> {
         loop {
             let more =
                 self.reader.read_record(&mut self.row).map_err(|cause| self.error_at(None, cause.to_string()))?;
@@ -131,26 +131,26 @@ impl Rows {
         self.row.get(index).unwrap_or_default()
     }
 
-    pub(super) fn column(&self, name: &str) -> Result<usize, String> {
+    pub(super) fn column(&self, name: &str) -> Result<usize, FileError> {
         let exact = self.header.iter().position(|header| header == name);
         let found = exact.or_else(|| self.header.iter().position(|header| is_same(header, name)));
         found.ok_or_else(|| self.missing(&format!("no column {name:?}")))
     }
 
     /// An error about a column that the header lacks.
-    pub(super) fn missing(&self, what: &str) -> String {
+    pub(super) fn missing(&self, what: &str) -> FileError {
         let names: Vec<&str> = self.header.iter().map(|name| self.quote(name)).collect();
         self.header_error(format!("{what}; the header has {}", names.join(", ")))
     }
 
     /// The count in column `index` of the current row.
-    pub(super) fn count(&self, index: usize) -> Result<u64, String> {
+    pub(super) fn count(&self, index: usize) -> Result<u64, FileError> {
         let text = self.cell(index);
         text.parse().or_else(|_| self.whole(index, self.number(index, "count")?))
     }
 
     /// Converts `value`, read from column `index`, to a count.
-    pub(super) fn whole(&self, index: usize, value: f64) -> Result<u64, String> {
+    pub(super) fn whole(&self, index: usize, value: f64) -> Result<u64, FileError> {
         let text = self.quote(self.cell(index));
         match value {
             _ if value.fract() != 0.0 => Err(self.row_error(format!("the count {text} is not a whole number"))),
@@ -160,7 +160,7 @@ impl Rows {
     }
 
     /// The non-negative number in column `index`. `what` names the quantity in error messages.
-    pub(super) fn number(&self, index: usize, what: &str) -> Result<f64, String> {
+    pub(super) fn number(&self, index: usize, what: &str) -> Result<f64, FileError> {
         match self.quantity(index, what)? {
             (number, "") => Ok(number),
             _ => Err(self.not_a_number(index)),
@@ -168,7 +168,7 @@ impl Rows {
     }
 
     /// As [`Rows::number`], with the unit that follows it.
-    pub(super) fn quantity(&self, index: usize, what: &str) -> Result<(f64, &str), String> {
+    pub(super) fn quantity(&self, index: usize, what: &str) -> Result<(f64, &str), FileError> {
         let cell = self.cell(index);
         let text = self.quote(self.cell(index));
         let plain = cell.parse().ok().filter(|number: &f64| number.is_finite() && self.decimal == Decimal::Point);
@@ -183,23 +183,23 @@ impl Rows {
         }
     }
 
-    pub(super) fn not_a_number(&self, index: usize) -> String {
+    pub(super) fn not_a_number(&self, index: usize) -> FileError {
         let text = self.quote(self.cell(index));
         let column = self.quote(&self.header[index]);
         self.row_error(format!("{text:?} in column {column:?} is not a number"))
     }
 
     /// An error about the current row.
-    pub(super) fn row_error(&self, message: String) -> String {
+    pub(super) fn row_error(&self, message: String) -> FileError {
         self.error_at(Some(self.line_of(&self.row)), message)
     }
 
-    pub(super) fn header_error(&self, message: String) -> String {
+    pub(super) fn header_error(&self, message: String) -> FileError {
         self.error_at(Some(self.header_line), message)
     }
 
-    pub(super) fn error_at(&self, line: Option<u64>, message: impl AsRef<str>) -> String {
-        file_error(&self.file, line, message.as_ref())
+    pub(super) fn error_at(&self, line: Option<u64>, message: impl Into<String>) -> FileError {
+        FileError::new(&self.file, line, message)
     }
 
     /// The line number of `row`. The CSV reader's position is that of any empty lines before it, so these are skipped.

@@ -21,7 +21,8 @@ impl Check<'_> {
     pub(super) fn analyses(&mut self) {
         let scenario = self.scenario;
         for (index, release) in scenario.releases.iter().enumerate() {
-            let (number, name, service) = scenario.services.get_full(&release.service).expect("names are known");
+            let (number, name, service) =
+                scenario.services.get_full(&release.service).expect("references are validated first");
             let (path, rollout) = match (&release.rollout, &service.rollout) {
                 (Some(rollout), _) => (format!("releases[{index}].rollout"), rollout),
                 (None, Some(rollout)) => (format!("services.{}.rollout", key(name)), rollout),
@@ -118,7 +119,7 @@ impl Visits<'_> {
     }
 
     fn of_endpoint(&mut self, to: &str) -> f64 {
-        let at = self.scenario.resolve(to).expect("names are known");
+        let at = self.scenario.resolve(to).expect("references are validated first");
         if let Some((_, visits)) = self.known.iter().find(|(known, _)| *known == at) {
             return *visits;
         }

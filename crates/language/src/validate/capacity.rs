@@ -211,7 +211,7 @@ impl<'a> Traffic<'a> {
     }
 
     fn resolve(&self, to: &str) -> Endpoint {
-        self.scenario.resolve(to).expect("names are known")
+        self.scenario.resolve(to).expect("references are validated first")
     }
 
     fn visit(&self, at: Endpoint, known: &Known<'a>) -> Visit<'a> {

@@ -89,7 +89,7 @@ impl Check<'_> {
                 [(first, _), (second, _), ..] => {
                     format!("only one service can host {name:?}, but both {first:?} and {second:?} read or write it")
                 }
-                _ => unreachable!("one is as it should be"),
+                _ => unreachable!("a single host is valid"),
             };
             let help = format!(
                 "put steps such as `Use(of: {name:?}, to: \"write\")` in one service, and call it from the others"

@@ -46,6 +46,6 @@ pub(super) fn warnings(scenario: &Scenario, in_progress: &[f64]) -> Vec<Problem>
 fn streams(scenario: &Scenario) -> impl Iterator<Item = (&Stream, Endpoint)> {
     scenario.components.values().filter_map(|component| {
         let Component::Stream(stream) = component else { return None };
-        Some((stream, scenario.resolve(&stream.to).expect("names are known")))
+        Some((stream, scenario.resolve(&stream.to).expect("references are validated first")))
     })
 }

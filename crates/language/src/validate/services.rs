@@ -129,7 +129,7 @@ impl Check<'_> {
 
 /// The path of the step after the one at `path`, which ends with its index.
 fn following(path: &str) -> String {
-    let (list, number) = path.rsplit_once('[').expect("steps are numbered");
-    let number: usize = number.trim_end_matches(']').parse().expect("steps are numbered");
+    let (list, number) = path.rsplit_once('[').expect("the path of a step ends in its index");
+    let number: usize = number.trim_end_matches(']').parse().expect("the path of a step ends in its index");
     format!("{list}[{}]", number + 1)
 }

@@ -7,6 +7,8 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
+use super::stream::MAX_RECORD;
+
 /// The deepest nesting of arrays and objects.
 pub(super) const MAX_DEPTH: usize = 100;
 /// The maximum number of keys and values in one record, which bounds the size of its index.
@@ -22,13 +24,15 @@ pub(super) struct Token {
 }
 
 /// Why a value cannot be parsed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Problem {
-    /// The input ends in the middle of the value.
+    #[error("invalid JSON: the file ends within a value")]
     CutOff,
+    #[error("a record must have at most {} MiB and a million values", MAX_RECORD >> 20)]
     TooLarge,
+    #[error("JSON must be nested at most {MAX_DEPTH} levels deep")]
     TooDeep,
-    /// Something else was expected.
+    #[error("invalid JSON: expected {0}")]
     Expected(&'static str),
 }
 

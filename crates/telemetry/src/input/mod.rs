@@ -13,12 +13,12 @@ mod tests;
 use std::io::Read;
 
 use flate2::read::MultiGzDecoder;
-pub(crate) use json::Node;
-use json::{MAX_DEPTH, Problem};
+pub(crate) use json::{Node, Problem};
 use records::Records;
+use stream::MAX_SKIPPED;
 pub(crate) use stream::{Fault, Stream};
-use stream::{MAX_RECORD, MAX_SKIPPED};
 
+use crate::error::ReadError;
 use crate::{FileReport, ReadOptions, Telemetry, logs, metrics};
 
 const GZIP: &[u8] = &[0x1f, 0x8b];
@@ -72,9 +72,9 @@ pub(crate) fn read(
     file: &str,
     input: &mut dyn Read,
     options: &ReadOptions,
-) -> Result<FileReport, String> {
+) -> Result<FileReport, ReadError> {
     let mut start = Vec::new();
-    (&mut *input).take(2).read_to_end(&mut start).map_err(|error| format!("{file}: cannot be read: {error}"))?;
+    (&mut *input).take(2).read_to_end(&mut start).map_err(|error| ReadError::Io { file: file.to_owned(), error })?;
     let mut input = start.as_slice().chain(input);
     let input: &mut dyn Read = if start == GZIP { &mut MultiGzDecoder::new(input) } else { &mut input };
     let records = Records::new(telemetry, file, options);
@@ -89,12 +89,12 @@ struct File<'a> {
     complete: u64,
     /// Whether the last complete JSON value was on one line.
     has_json_lines: bool,
-    /// The first fault in JSON, with its message.
-    fault: Option<(Problem, String)>,
+    /// The first fault in JSON, with the error that reports it.
+    fault: Option<(Problem, ReadError)>,
 }
 
 impl File<'_> {
-    fn read(mut self) -> Result<FileReport, String> {
+    fn read(mut self) -> Result<FileReport, ReadError> {
         let mut first = None;
         while self.records.error.is_none() && self.stream.peek().is_some() {
             if self.stream.ahead(BOM.len()) == BOM {
@@ -109,7 +109,7 @@ impl File<'_> {
             }
             if starts_json(start) { self.json(line) } else { self.text(line) }
         }
-        let name = self.name;
+        let file = self.name.to_owned();
         let is_truncated = self.stream.is_truncated();
         if is_truncated && self.records.report.broken == 0 {
             self.records.broken(self.stream.position().0);
@@ -118,22 +118,20 @@ impl File<'_> {
         let Records { report, error, unsupported, has_reply, .. } = self.records;
         let is_empty = report.count == 0 && !has_reply;
         if let Some(error) = self.stream.error.filter(|_| is_empty || !is_truncated) {
-            return Err(format!("{name}: cannot be read: {error}"));
+            return Err(ReadError::Io { file, error });
         }
         let is_fatal = |problem| self.complete == 0 && (is_empty || problem != Problem::CutOff);
-        let fault = self.fault.filter(|(problem, _)| is_fatal(*problem)).map(|(_, message)| message);
-        if let Some(message) = error.or(fault) {
-            return Err(message);
+        let fault = self.fault.filter(|(problem, _)| is_fatal(*problem)).map(|(_, error)| error);
+        if let Some(error) = error.or(fault) {
+            return Err(error);
         }
         if !is_empty {
             return Ok(report);
         }
         let (line, found) = first.unwrap_or_else(|| (1, "an empty file".to_owned()));
         Err(match unsupported {
-            Some(message) => format!("{name}: {message}"),
-            None => {
-                format!("{name}:{line}: expected an access log entry, a trace or Prometheus metrics, found {found}")
-            }
+            Some(message) => ReadError::Unsupported { file, message },
+            None => ReadError::UnknownFormat { file, line, found },
         })
     }
 
@@ -163,9 +161,9 @@ impl File<'_> {
 
     fn skip_line(&mut self, line: u64) {
         if !self.stream.skip_line() {
-            let too_long = || format!("{}:{line}: the line is longer than {} MiB", self.name, MAX_SKIPPED >> 20);
+            let too_long = || ReadError::LongLine { file: self.name.to_owned(), line, limit_mib: MAX_SKIPPED >> 20 };
             let fault = self.fault.take().filter(|_| self.complete == 0);
-            self.records.error = Some(fault.map_or_else(too_long, |(_, message)| message));
+            self.records.error = Some(fault.map_or_else(too_long, |(_, error)| error));
         }
     }
 
@@ -195,13 +193,8 @@ impl File<'_> {
     fn recover(&mut self, fault: Fault, first_line: u64) {
         self.stream.advance(fault.ahead);
         let (line, column) = self.stream.position();
-        let message = match fault.problem {
-            Problem::CutOff => "invalid JSON: the file ends within a value".to_owned(),
-            Problem::Expected(what) => format!("invalid JSON: expected {what}"),
-            Problem::TooDeep => format!("JSON must be nested at most {MAX_DEPTH} levels deep"),
-            Problem::TooLarge => format!("a record must have at most {} MiB and a million values", MAX_RECORD >> 20),
-        };
-        self.fault.get_or_insert((fault.problem, format!("{}:{line}:{column}: {message}", self.name)));
+        let error = ReadError::Json { file: self.name.to_owned(), line, column, problem: fault.problem };
+        self.fault.get_or_insert((fault.problem, error));
         self.records.broken(if column == 1 { line - u64::from(line > first_line) } else { line });
         if line == first_line || column > 1 {
             self.skip_line(line);

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::error::ReadError;
 use crate::logs::{self, Logs};
 use crate::metrics::{self, Metrics};
 use crate::{FileReport, ReadOptions, Telemetry};
@@ -10,15 +11,15 @@ pub(super) struct Records<'a> {
     pub(super) telemetry: &'a mut Telemetry,
     options: &'a ReadOptions,
     pub(super) report: FileReport,
-    /// An error that ends the reading, with the file name.
-    pub(super) error: Option<String>,
+    /// An error that ends the reading.
+    pub(super) error: Option<ReadError>,
     /// A message about unsupported content. It becomes the file's error if the file has no records.
     pub(super) unsupported: Option<String>,
     /// Whether the file has a valid reply of Prometheus, which may be empty.
     pub(super) has_reply: bool,
     /// The line on which the current record starts.
     pub(super) line: u64,
-    /// Whether a comment has said that IIS wrote the file.
+    /// Whether a comment states that IIS wrote the file.
     is_iis: bool,
     has_started_logs: bool,
     has_started_metrics: bool,
@@ -45,7 +46,12 @@ impl<'a> Records<'a> {
 
     fn logs(&mut self) -> &mut Logs {
         if !std::mem::replace(&mut self.has_started_logs, true) {
-            self.error = self.telemetry.logs.start_file(file_name(&self.report.file), self.options).err();
+            self.error = self
+                .telemetry
+                .logs
+                .start_file(file_name(&self.report.file), self.options)
+                .err()
+                .map(ReadError::Options);
         }
         self.telemetry.logs.set_line(self.line);
         &mut self.telemetry.logs
@@ -122,8 +128,7 @@ impl<'a> Records<'a> {
     pub(super) fn reply(&mut self, envelope: &Value) {
         match self.metrics().reply(envelope) {
             Ok(()) => (self.has_reply, self.report.what) = (true, "series"),
-            Err(message) if message.starts_with(&format!("{}:", self.report.file)) => self.error = Some(message),
-            Err(message) => self.error = Some(format!("{}: {message}", self.report.file)),
+            Err(error) => self.error = Some(ReadError::Reply { file: self.report.file.clone(), error }),
         }
     }
 

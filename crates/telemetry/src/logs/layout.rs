@@ -3,6 +3,7 @@
 use super::fields::{Fields, Name, Role};
 use super::record::Parsed;
 use super::tokens;
+use crate::error::OptionError;
 
 /// A variable and the literal text after it.
 #[derive(Debug)]
@@ -19,7 +20,7 @@ pub(super) struct Layout(Vec<Segment>);
 
 impl Layout {
     /// Compiles a format string, or the whole directive that contains it.
-    pub(super) fn new(format: &str) -> Result<Self, String> {
+    pub(super) fn new(format: &str) -> Result<Self, OptionError> {
         let format = format_string(format);
         let is_nginx = format.contains('$');
         let mut segments = Vec::new();
@@ -55,7 +56,7 @@ impl Layout {
             ([Role::Status; 2], "the status, such as $status or %>s"),
         ] {
             if !segments.iter().any(|segment| roles.iter().any(|role| segment.has(*role))) {
-                return Err(format!("--log-format must contain {what}"));
+                return Err(OptionError::MissingField { what });
             }
         }
         Ok(Self(segments))
@@ -140,11 +141,11 @@ fn nginx_variable(text: &str) -> (&str, &str) {
 }
 
 /// Splits the text after `%` into the name of the field that the directive stands for, and the rest.
-fn apache_directive(text: &str) -> Result<(&str, &str), String> {
+fn apache_directive(text: &str) -> Result<(&str, &str), OptionError> {
     let text = text.trim_start_matches(|c: char| c.is_ascii_digit() || "<>!,".contains(c));
     let (argument, text) = text.strip_prefix('{').and_then(|text| text.split_once('}')).unwrap_or(("", text));
     let length = if text.starts_with('^') { 3 } else { 1 };
-    let (letter, rest) = text.split_at_checked(length).ok_or("--log-format must have a letter after each %")?;
+    let (letter, rest) = text.split_at_checked(length).ok_or(OptionError::IncompleteDirective)?;
     let name = match (letter, argument) {
         ("t", "") => "[%t]",
         ("t", "msec_frac" | "usec_frac") => "",

@@ -11,6 +11,7 @@ use super::layout::Layout;
 use super::record::{Format, Parsed, Record, Timing};
 use super::store::{self, Entry, METHODS, Recent};
 use super::{Logs, Stream, fields, text, tokens};
+use crate::error::OptionError;
 use crate::{ReadOptions, route};
 
 /// The number of requests from which the duration's field and unit are decided.
@@ -54,10 +55,10 @@ pub(crate) fn is_line(text: &str) -> bool {
 
 impl Logs {
     /// Starts a file. Fails if `options` are invalid.
-    pub(crate) fn start_file(&mut self, file: &str, options: &ReadOptions) -> Result<(), String> {
+    pub(crate) fn start_file(&mut self, file: &str, options: &ReadOptions) -> Result<(), OptionError> {
         self.decide();
         if options.duration_unit.is_some_and(|unit| !(unit > 0.0 && unit.is_finite())) {
-            return Err("--duration-unit must be positive".to_owned());
+            return Err(OptionError::InvalidDurationUnit);
         }
         let layout = options.log_format.as_deref().map(Layout::new).transpose()?.map(Arc::new);
         self.file = File { name: file.into(), layout, unit: options.duration_unit, ..File::default() };

@@ -10,6 +10,7 @@ use super::known::Role;
 use super::labels::Labels;
 use super::series::Series;
 use super::store::Name;
+use crate::error::ReplyError;
 
 impl Metrics {
     /// Reads one element of `data.result`, and returns whether it is a series.
@@ -43,14 +44,15 @@ impl Metrics {
     /// # Errors
     ///
     /// If the query failed, or its result is not a set of series.
-    pub(crate) fn reply(&mut self, envelope: &Value) -> Result<(), String> {
+    pub(crate) fn reply(&mut self, envelope: &Value) -> Result<(), ReplyError> {
         self.file.is_reply = true;
         if envelope["status"] == "error" {
-            let kind = envelope["errorType"].as_str().map(|kind| format!(" ({kind})")).unwrap_or_default();
-            return Err(format!("the query failed{kind}: {}", envelope["error"].as_str().unwrap_or("no reason given")));
+            let kind = envelope["errorType"].as_str().map(str::to_owned);
+            let reason = envelope["error"].as_str().unwrap_or("no reason given").to_owned();
+            return Err(ReplyError::Failed { kind, reason });
         }
         if let Some(kind @ ("scalar" | "string" | "streams")) = envelope["data"]["resultType"].as_str() {
-            return Err(format!("the result must be a matrix or a vector, but its type is {kind}"));
+            return Err(ReplyError::WrongType { kind: kind.to_owned() });
         }
         for warning in envelope["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
             let warning = warning.trim_end_matches('.');

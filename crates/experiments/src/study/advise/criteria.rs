@@ -127,7 +127,7 @@ impl Criteria {
     }
 
     pub(super) fn metric_of(&self, harm: Harm) -> usize {
-        self.harms[Harm::ALL.iter().position(|known| *known == harm).expect("the list is complete")]
+        self.harms[Harm::ALL.iter().position(|known| *known == harm).expect("Harm::ALL lists every kind")]
     }
 
     /// The first replication of the baseline that has an incident.

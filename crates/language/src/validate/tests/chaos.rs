@@ -8,7 +8,7 @@ const FAULT: &str = "(what: Drain, target: (pool: \"small\", count: 1), when: At
 /// Asserts that replacing [`FAULT`] with `fault` gives an error with `message` at the relative path `at`.
 #[track_caller]
 fn assert_rejected(fault: &str, at: &str, message: &str) {
-    let output = rendered_errors(&GOOD.replace(FAULT, fault)).unwrap_or_else(|| panic!("{fault} should be wrong"));
+    let output = rendered_errors(&GOOD.replace(FAULT, fault)).unwrap_or_else(|| panic!("{fault} should be rejected"));
     assert!(format!("{output}\n").contains(&format!("at faults[2]{at}\n")) || at.is_empty(), "{output}");
     assert!(output.contains(message), "{output}");
 }
@@ -130,7 +130,7 @@ fn greedy_agents_require_valid_api_server_settings() {
         ("patience: \"0s\"", "patience", "must be greater than 0s"),
         ("dns: (ttl: \"0s\")", "dns.ttl", "must be greater than 0s"),
     ] {
-        let output = api(invalid).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        let output = api(invalid).unwrap_or_else(|| panic!("{invalid} should be rejected"));
         assert!(output.contains(message) && output.contains(&format!("at cluster.api.{field}")), "{output}");
     }
 }
@@ -150,7 +150,7 @@ fn lose_members_requires_a_raft_control_plane() {
         ("target: (service: \"shop\"), when: At(\"1min\")", "accepts only `component`, `region`, `zone` and `count`"),
         ("when: Monkey(level: 0.1, every: \"1min\")", "Monkey selects targets at random"),
     ] {
-        let output = members(fault(invalid)).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        let output = members(fault(invalid)).unwrap_or_else(|| panic!("{invalid} should be rejected"));
         assert!(output.contains(message), "{output}");
     }
 }
@@ -247,7 +247,7 @@ fn fault_names_must_be_unique_and_not_empty() {
 #[test]
 fn zone_and_region_loss_require_regions() {
     let (before, rest) = GOOD.split_once("    regions:").expect("there are regions");
-    let (_, after) = rest.split_once('\n').expect("they are one line");
+    let (_, after) = rest.split_once('\n').expect("the regions are on one line");
     let nowhere = format!("{before}{after}").replace(", regions: [\"eu\"]", "").replace("region: \"eu\", zone: 1", "");
     assert_eq!(rendered_errors(&nowhere), None);
     for what in ["LoseZone", "LoseRegion"] {
@@ -321,7 +321,7 @@ fn steady_state_checks_are_validated() {
         ("steady_state: { \"a\": (service: \"shop\") }", "a service check requires `ready`"),
         ("steady_state: { \"a\": (service: \"shop\", ready: 1, good: \"9%\") }", "use a separate check"),
     ] {
-        let output = rendered_errors(&with(invalid)).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        let output = rendered_errors(&with(invalid)).unwrap_or_else(|| panic!("{invalid} should be rejected"));
         assert!(output.contains(message), "{output}");
     }
 }

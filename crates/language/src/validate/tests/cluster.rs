@@ -198,7 +198,7 @@ fn control_plane_raft_settings_are_validated() {
         ("Raft(raft: (election_timeout: (\"1s\", \"2min\")))", "raft.election_timeout", "must be at most 50s"),
         ("Raft(raft: (trailing: 9))", "raft.trailing", "not supported for the control plane"),
     ] {
-        let output = with(invalid).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        let output = with(invalid).unwrap_or_else(|| panic!("{invalid} should be rejected"));
         assert!(format!("{output}\n").contains(&format!("{at}\n")) && output.contains(message), "{output}");
     }
 }

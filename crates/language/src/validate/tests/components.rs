@@ -75,7 +75,7 @@ fn invalid_components_and_uses_are_rejected() {
         (r#"do: Reshard("rows")"#, r#"do: Restore("rows")"#),
     ] {
         assert_eq!(GOOD.matches(from).count(), 1, "{from} must be unique");
-        let output = rendered_errors(&GOOD.replace(from, to)).unwrap_or_else(|| panic!("{to} should be wrong"));
+        let output = rendered_errors(&GOOD.replace(from, to)).unwrap_or_else(|| panic!("{to} should be rejected"));
         writeln!(all, "{output}\n").unwrap();
     }
     insta::assert_snapshot!(all);
@@ -116,7 +116,7 @@ fn invalid_gpu_sharing_is_rejected() {
         ),
         (r#""gpus": Gpus()"#, r#""gpus": Gpus(), "idle": Gpus()"#, "no model runs on these GPUs"),
     ] {
-        let output = rendered_errors(&MODELS.replace(from, to)).unwrap_or_else(|| panic!("{to} should be wrong"));
+        let output = rendered_errors(&MODELS.replace(from, to)).unwrap_or_else(|| panic!("{to} should be rejected"));
         assert!(output.contains(expected), "{to}: {output}");
     }
 }

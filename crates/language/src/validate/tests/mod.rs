@@ -32,7 +32,7 @@ fn errors_after(changes: &[(&str, &str)]) -> String {
     let mut all = String::new();
     for (from, to) in changes {
         assert_eq!(GOOD.matches(from).count(), 1, "{from} must be unique");
-        let output = rendered_errors(&GOOD.replace(from, to)).unwrap_or_else(|| panic!("{to} should be wrong"));
+        let output = rendered_errors(&GOOD.replace(from, to)).unwrap_or_else(|| panic!("{to} should be rejected"));
         writeln!(all, "{output}\n").unwrap();
     }
     all

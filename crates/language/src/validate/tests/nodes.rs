@@ -209,7 +209,7 @@ fn provider_capacity_and_reservations_are_validated() {
         ("reserved: (count: 0, price: 0.1)", "omit `reserved` to reserve no nodes"),
         ("reserved: (count: 2, price: -1.0)", "the price per node-hour must be between 0 and"),
     ] {
-        let output = nodes(invalid).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        let output = nodes(invalid).unwrap_or_else(|| panic!("{invalid} should be rejected"));
         assert!(output.contains(message), "{output}");
     }
     let provider =
@@ -218,7 +218,7 @@ fn provider_capacity_and_reservations_are_validated() {
     for (invalid, field, message) in
         [("launches: \"0/s\"", "launches", "must be greater than 0/s"), ("burst: 0", "burst", "must be at least 1")]
     {
-        let output = provider(invalid).unwrap_or_else(|| panic!("{invalid} should be wrong"));
+        let output = provider(invalid).unwrap_or_else(|| panic!("{invalid} should be rejected"));
         assert!(output.contains(message) && output.contains(&format!("at cluster.provider.{field}")), "{output}");
     }
 }

@@ -169,7 +169,7 @@ fn a_log_format_fixes_the_layout() {
         check(pattern, &options, known("shop"), field);
     }
     let options = ReadOptions { log_format: Some("$msec $request".to_owned()), ..ReadOptions::default() };
-    let error = Logs::default().start_file("a", &options);
+    let error = Logs::default().start_file("a", &options).map_err(|error| error.to_string());
     assert_eq!(error, Err("--log-format must contain the status, such as $status or %>s".to_owned()));
 }
 

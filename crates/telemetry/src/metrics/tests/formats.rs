@@ -55,7 +55,8 @@ fn replies_report_errors_and_warnings() {
     let mut metrics = Metrics::default();
     metrics.start_file("a.json");
     let failed = json!({ "status": "error", "errorType": "bad_data", "error": "exceeded maximum resolution" });
-    assert_eq!(metrics.reply(&failed), Err("the query failed (bad_data): exceeded maximum resolution".into()));
+    let error = metrics.reply(&failed).unwrap_err();
+    assert_eq!(error.to_string(), "the query failed (bad_data): exceeded maximum resolution");
     assert!(metrics.reply(&json!({ "data": { "resultType": "scalar" } })).is_err());
     assert!(!metrics.series(&json!(1.5)) && !metrics.series(&json!({ "metric": {} })));
     assert_eq!(metrics.reply(&json!({ "status": "success", "warnings": ["store is down"] })), Ok(()));
