@@ -13,6 +13,9 @@
 //! The `measured` crate replaces placeholders with values from telemetry. See `docs/guides/import.md` for usage and
 //! `docs/limitations.md` for what is not modelled.
 //!
+//! `RUST_LOG=import=debug` shows the decisions of the heuristics. Events have only names, locations and rules: never
+//! the value of a variable, an address or other file content, any of which can be a secret.
+//!
 //! # Example
 //!
 //! ```
@@ -33,6 +36,7 @@ mod compose;
 mod connections;
 mod draft;
 mod files;
+mod format;
 mod haproxy;
 mod kubernetes;
 pub mod layout;
@@ -42,6 +46,8 @@ mod misspelt;
 mod mounts;
 mod nginx;
 mod origin;
+mod outline;
+mod pipeline;
 mod proxy;
 mod reading;
 mod ron;
@@ -56,10 +62,10 @@ mod yaml;
 
 use std::fmt;
 
-pub use draft::{Draft, DraftValue};
+pub use draft::Draft;
 pub use files::FileSystem;
 pub use ledger::Omission;
-pub use origin::{Location, Origin, Origins, Sourced};
+pub use origin::{DraftValue, Location, Origin, Origins, Sourced};
 use reading::Reading;
 pub use system::*;
 
@@ -131,7 +137,7 @@ pub fn read(files: &[File]) -> Result<System, ImportError> {
 ///
 /// If no input can be read.
 pub fn read_with(inputs: &[File], files: &dyn FileSystem, options: &Options) -> Result<System, ImportError> {
-    reading::read(inputs, files, options, &|file| yaml::documents(&file.name, &file.text))
+    pipeline::read(inputs, files, options, &|file| yaml::documents(&file.name, &file.text))
 }
 
 #[doc(hidden)]

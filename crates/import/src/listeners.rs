@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::ledger::Omission;
 use crate::origin::{Origin, Sourced};
-use crate::proxy::image::name_and_tag;
-use crate::system::{Engine, Program, System, Workload};
+use crate::system::{Engine, Program, System, UsedAddress, Workload, name_and_tag, serving_targets};
 
 /// The default ports of stock images, keyed by the last word of the image name.
 const STOCK: [(&[&str], &[u16]); 6] = [
@@ -112,7 +111,7 @@ fn target_ports(system: &System, workload: &Workload) -> Option<Omission> {
     let own = store_port(workload).map(|port| port.map(|port| BTreeSet::from([port])));
     let own = own.or_else(|| workload.process.listens.clone())?;
     let (service, target) = system.services_of(&workload.name).find_map(|service| {
-        let targets = crate::kubernetes::serving_targets(service, workload)?;
+        let targets = serving_targets(service, workload)?;
         let is_missed = !service.access.is_headless && targets.iter().all(|port| !own.value.contains(port));
         Some((&service.name, *targets.first().filter(|_| is_missed)?))
     })?;
@@ -142,7 +141,7 @@ fn known_ports(store: &Workload, wanted: u16) -> Option<Vec<u16>> {
 
 /// Reports Compose store addresses that use the wrong port, such as the port published on the host.
 fn compose_addresses(system: &System) -> Vec<Omission> {
-    let report = |address: &crate::kubernetes::UsedAddress| {
+    let report = |address: &UsedAddress| {
         let caller = system.workload(&address.caller)?;
         let port = address.port?;
         let name = &address.service;

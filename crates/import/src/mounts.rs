@@ -14,6 +14,8 @@ const ENDINGS: [&str; 11] =
 const DEPTH_MAX: usize = 2;
 const FILES_MAX: usize = 64;
 const FOLDERS_MAX: usize = 5_000;
+/// A target in `/etc/nginx` with this many path segments is taken for a file, even without an extension.
+const NGINX_FILE_DEPTH: usize = 4;
 
 pub(crate) fn mounted(path: String, text: &str, start: Location) -> MountedFile {
     MountedFile { path, text: Arc::from(text), origin: Origin::File(start), secret: None }
@@ -115,7 +117,7 @@ impl<'a> Mounts<'a> {
             || (name.contains('.')
                 && !file_name(target).contains('.')
                 && target.starts_with("/etc/nginx")
-                && target.matches('/').count() < 4);
+                && target.matches('/').count() < NGINX_FILE_DEPTH);
         let path = if is_folder { join(target, name) } else { target.to_owned() };
         let is_configuration = path.starts_with("/etc/") || ENDINGS.iter().any(|ending| name.ends_with(ending));
         if !(is_configuration && !is_key(name) && self.file(source, &path)) {

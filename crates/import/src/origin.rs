@@ -85,6 +85,16 @@ impl Origin {
         matches!(self, Origin::Guess(_))
     }
 
+    /// The origin for log events. It omits the reason for a guess, which can quote the input.
+    pub(crate) fn redacted(&self) -> String {
+        match self {
+            Origin::File(location) => location.to_string(),
+            Origin::Default(product) => format!("default of {product}"),
+            Origin::Measurement(_) => "measurement".to_owned(),
+            Origin::Guess(_) => "guess".to_owned(),
+        }
+    }
+
     /// The position of a value that a file states.
     pub fn location(&self) -> Option<&Location> {
         match self {
@@ -186,5 +196,26 @@ impl Origins {
     /// Each field with its origin.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Origin)> {
         self.0.iter().map(|(name, origin)| (name.as_str(), origin))
+    }
+}
+
+/// A value of the scenario.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct DraftValue {
+    /// The value's path, in the syntax of `--set`.
+    pub path: String,
+    /// The value in RON.
+    pub value: String,
+    /// The sources of the value. Empty only for structural values, such as the name of the scenario.
+    pub origins: Vec<Origin>,
+    /// False if the file omits the value because it equals the scenario language's default.
+    pub is_written: bool,
+}
+
+impl DraftValue {
+    /// Whether any part of the value is a guess.
+    pub fn is_guess(&self) -> bool {
+        self.origins.iter().any(Origin::is_guess)
     }
 }

@@ -3,9 +3,8 @@
 //! Values that fit stay on one line, and comments go above the value that they describe. An entry without an origin
 //! has that of its parent.
 
-use crate::draft::DraftValue;
 use crate::ledger::Citations;
-use crate::origin::{Origin, Sourced};
+use crate::origin::{DraftValue, Origin, Sourced};
 
 /// The maximum line length.
 const WIDTH: usize = 120;
@@ -75,7 +74,7 @@ pub(crate) fn field(name: &str, value: Ron) -> Entry {
 
 /// An entry of a map.
 pub(crate) fn entry(name: &str, value: Ron) -> Entry {
-    let Ron::Plain(name) = text(name) else { unreachable!("text is plain") };
+    let Ron::Plain(name) = text(name) else { unreachable!("`text` returns a plain value") };
     field(&name, value)
 }
 
@@ -188,6 +187,18 @@ impl Entry {
             _ => citations.modelled.extend(locations),
         }
         self.children().iter().for_each(|entry| entry.citations(citations));
+    }
+
+    /// Logs the path of each guess. A map key can come from an address, so it is shown only if it names a workload.
+    pub(crate) fn log_guesses(&self, parent: &str, is_workload: &dyn Fn(&str) -> bool) {
+        let name = self.key.trim_end_matches(": ").trim_matches('"');
+        let name = if self.key.starts_with('"') && !is_workload(name) { "*" } else { name };
+        let path = format!("{parent}.{name}");
+        let path = path.trim_matches('.');
+        if self.origins.iter().any(Origin::is_guess) {
+            tracing::debug!(path, "value guessed");
+        }
+        self.children().iter().filter(|entry| entry.is_value()).for_each(|entry| entry.log_guesses(path, is_workload));
     }
 
     /// Collects the largest values that have one set of origins, and each group that is a guess as a whole.

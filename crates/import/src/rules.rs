@@ -15,6 +15,9 @@ use crate::units::seconds;
 use crate::yaml::{Node, ParseError, Value};
 use crate::{File, Reading};
 
+/// The maximum number of errors reported per rule document.
+const PROBLEMS_MAX: usize = 3;
+
 /// Whether a document is a plain rule file or the specification of an SLO.
 pub(crate) fn is_document(document: &Node) -> bool {
     let is_rule_file = document.key("kind").is_null() && !document.key("groups").is_null();
@@ -89,7 +92,7 @@ fn embed(text: &str, node: &Node, first_line: Option<u64>, system: &mut System) 
         Ok(_) => system.embedded_rules.push(EmbeddedRules { text: rules::extract(text), origin: node.place() }),
         Err(problems) => {
             node.omit("Prometheus would reject these rules");
-            for Problem { line, message } in problems.iter().take(3) {
+            for Problem { line, message } in problems.iter().take(PROBLEMS_MAX) {
                 let line = first_line.map_or(node.line(), |first| first + line.saturating_sub(1) as u64);
                 system.note(
                     "",

@@ -47,6 +47,8 @@ const ENDINGS: [(ClientOption, &str); 8] = [
          POOL_CONNECTION_TIMEOUT POOL_CHECKOUT_TIMEOUT CONNECTION_POOL_TIMEOUT WAIT_QUEUE_TIMEOUT",
     ),
 ];
+/// A larger number is not taken for a pool size or a retry count.
+const PLAUSIBLE_COUNT_MAX: u32 = 1_000_000;
 /// The last word of each ending.
 static LAST_WORDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
     ENDINGS.iter().flat_map(|(_, all)| all.split(' ')).filter_map(|ending| ending.rsplit('_').next()).collect()
@@ -112,7 +114,7 @@ fn is_general(prefix: &[String]) -> bool {
 fn parse_value(option: ClientOption, unit: Option<f64>, name: &str, text: &str) -> Option<(f64, Option<String>)> {
     let seconds_max = match option {
         ClientOption::Retries | ClientOption::Attempts | ClientOption::PoolSize => {
-            let count = text.parse::<u32>().ok().filter(|count| unit.is_none() && *count <= 1_000_000)?;
+            let count = text.parse::<u32>().ok().filter(|count| unit.is_none() && *count <= PLAUSIBLE_COUNT_MAX)?;
             let is_unclear = name.to_ascii_uppercase().ends_with("RETRY_ATTEMPTS");
             let assumption = is_unclear.then(|| format!("{name} is assumed to include the first attempt"));
             return (count > 0 || option != ClientOption::PoolSize).then_some((count.into(), assumption));

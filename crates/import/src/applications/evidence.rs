@@ -198,5 +198,15 @@ pub(super) fn identify(workload: &Workload, launch: &Launch<'_>) -> (Option<Matc
     let is_runtime = |found: &&Match| found.product.has("threads");
     let is_own = |found: &&Match| found.product.engine().is_none();
     let runtime = role.into_iter().chain(servers.chain(strong()).chain(&variables).filter(is_own)).find(is_runtime);
+    for (decides, found) in [("role", role), ("runtime", runtime)] {
+        let Some(found) = found else { continue };
+        let rule = match &found.origin {
+            _ if found.command.is_some() => "its command",
+            // `weak` builds this text from names only.
+            Origin::Guess(reason) => reason.as_str(),
+            _ => "its image",
+        };
+        tracing::debug!(workload = workload.name, product = found.product.name, decides, rule, "product recognised");
+    }
     (role.cloned(), runtime.cloned())
 }

@@ -5,6 +5,9 @@ use super::evidence::Launch;
 use crate::origin::Origin;
 use crate::system::MountedFile;
 
+/// A longer word is not taken for the name of a setting.
+const NAME_LENGTH_MAX: usize = 80;
+
 /// A named value.
 #[derive(Clone, Debug)]
 pub(super) struct Input {
@@ -47,7 +50,8 @@ impl Input {
 }
 
 fn is_name(text: &str) -> bool {
-    (1..=80).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
+    (1..=NAME_LENGTH_MAX).contains(&text.len())
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
 }
 
 /// The options and properties of a command line.

@@ -61,19 +61,32 @@ fn application(workload: &Workload, is_job: bool, has_routes: bool, report: &mut
     let role = product.as_ref().and_then(|found| Some(Sourced::new(found.product.role()?, found.origin.clone())));
     let is_queue = |trigger: &String| QUEUE_TRIGGERS.iter().any(|part| trigger.contains(part));
     let is_scaled_by_queue = workload.triggers.iter().any(is_queue);
-    let role = match role {
-        _ if is_job => Sourced::default_of("Compose", Role::Job),
+    let (role, rule) = match role {
+        _ if is_job => (Sourced::default_of("Compose", Role::Job), "a service waits for it to complete"),
         // The proxy in front of a store can have the name and the port of that store.
-        Some(role) if has_routes && role.value.is_store() => Sourced::guess(Role::Proxy, "it has a proxy's routes"),
-        Some(role) if role.value != Role::Server => role,
-        _ if is_scaled_by_queue && workload.exposed.is_empty() => Sourced::default_of("KEDA", Role::Worker),
-        Some(role) => role,
-        None => Sourced::guess(Role::Server, "nothing suggests another role"),
+        Some(role) if has_routes && role.value.is_store() => {
+            (Sourced::guess(Role::Proxy, "it has a proxy's routes"), "it has routes")
+        }
+        Some(role) if role.value != Role::Server => (role, "its product"),
+        _ if is_scaled_by_queue && workload.exposed.is_empty() => {
+            (Sourced::default_of("KEDA", Role::Worker), "it is scaled by a queue")
+        }
+        Some(role) => (role, "its product"),
+        None => (Sourced::guess(Role::Server, "nothing suggests another role"), "default"),
     };
+    tracing::debug!(workload = workload.name, role = ?role.value, rule, "role assigned");
     let sidecars = workload.process.containers.iter().skip(1).filter(|program| !program.is_init);
     let is_sentinel = |program: &Program| program.name.contains("sentinel") || program.image.contains("sentinel");
     let mut settings = Settings::new(&launch, runtime.as_ref());
     let mut application = describe(role, &mut settings, sidecars.clone().any(is_sentinel));
+    tracing::debug!(
+        workload = workload.name,
+        runtime = application.runtime,
+        processes_from = application.capacity.processes.as_ref().map(|count| count.origin.redacted()),
+        threads_from = application.capacity.threads.as_ref().map(|count| count.origin.redacted()),
+        limit_from = application.capacity.limit.as_ref().map(|count| count.origin.redacted()),
+        "worker count derived"
+    );
     application.is_task_queue = product.is_some_and(|found| found.product.has("is_task_queue"));
     if is_on_request_path(application.role.value) {
         report.add(workload, &settings.inputs);

@@ -85,7 +85,9 @@ fn broker_pools<'a>(objects: &[&'a Node]) -> BTreeMap<(String, String), Vec<&'a 
 }
 
 fn expand(resource: &Node, entry: &Node, templates: &[Node], pools: Option<&Vec<&Node>>) -> Vec<Node> {
-    let [stateful_set, service, secret, config_map, mounts] = templates else { unreachable!("`OBJECTS` has five") };
+    let [stateful_set, service, secret, config_map, mounts] = templates else {
+        unreachable!("`OBJECTS` has five documents")
+    };
     let mut values = Values { resource, entry, extra: BTreeMap::new() };
     let mut container = values.fill(entry.key("container"));
     set(&mut container, "name", values.plain(&resource.at("metadata.name").text_or("")));

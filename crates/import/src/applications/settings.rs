@@ -10,6 +10,8 @@ use crate::system::MountedFile;
 /// The extensions of the mounted files that are read for a product without `files`.
 const CONFIGURATION: [&str; 7] =
     ["*.conf", "*.cnf", "*.ini", "*.properties", "server.xml", "application*.y*ml", "config"];
+/// A larger number is not taken for a count.
+const PLAUSIBLE_COUNT_MAX: u32 = 1_000_000;
 
 /// The inputs of one process, and the product that reads them.
 pub(super) struct Settings {
@@ -150,6 +152,8 @@ fn is_source(source: &str, input: &Input) -> bool {
 
 /// A number, or the larger of a range such as Puma's `5:16` and Celery's `10,3`. Sizes beyond a million are mistakes.
 pub(super) fn count(text: &str) -> Option<u32> {
-    let parts = text.split([':', ',']).map(|part| part.trim().parse::<u32>().ok().filter(|count| *count <= 1_000_000));
+    let parts = text
+        .split([':', ','])
+        .map(|part| part.trim().parse::<u32>().ok().filter(|count| *count <= PLAUSIBLE_COUNT_MAX));
     parts.reduce(|left, right| Some(left?.max(right?)))?
 }

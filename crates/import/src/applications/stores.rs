@@ -19,6 +19,8 @@ const MANAGED: [(&str, &str); 7] = [
     (".confluent.cloud", "kafka"),
     (".kafka.", "kafka"),
 ];
+/// The maximum number of characters of a host that go into the name of an external store.
+const LABEL_LENGTH_MAX: usize = 40;
 
 /// `has_sentinel` is whether Redis Sentinel runs in the same pod.
 pub(super) fn store(engine: Engine, settings: &mut Settings, has_sentinel: bool) -> Store {
@@ -94,7 +96,8 @@ pub(crate) fn external_store(
     }
     let label = host.split('.').next().filter(|label| label.starts_with(|c: char| c.is_ascii_alphabetic()));
     let label = label.unwrap_or(product.list("names")[0]);
-    let label: String = label.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '-').take(40).collect();
+    let label: String =
+        label.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '-').take(LABEL_LENGTH_MAX).collect();
     let is_free = |name: &String| {
         let is_taken = system.workload(name).is_some() || system.service(name).is_some();
         !is_taken

@@ -11,16 +11,15 @@ use std::sync::Arc;
 
 pub(crate) use self::code::is_auxiliary;
 use self::search::Build;
-use crate::Reading;
 use crate::applications::role_of_image;
 use crate::files::FileSystem;
 use crate::mounts::Mounts;
 use crate::origin::Sourced;
-use crate::system::Program;
+use crate::system::{Program, System};
 
 /// Adds the Dockerfile, the files that it copies and the source code to each container for which they are found.
-pub(crate) fn attach(reading: &mut Reading<'_>) {
-    let programs = reading.system.workloads.iter().flat_map(|workload| &workload.process.containers);
+pub(crate) fn attach(system: &mut System, repositories: &[String], files: &dyn FileSystem) {
+    let programs = system.workloads.iter().flat_map(|workload| &workload.process.containers);
     let has_builds = programs.clone().any(|program| program.dockerfile.is_some());
     let unbuilt = programs.filter(|program| program.dockerfile.is_none() && !program.is_init);
     let images: BTreeSet<&str> = unbuilt.map(|program| search::repository(&program.image)).collect();
@@ -28,20 +27,21 @@ pub(crate) fn attach(reading: &mut Reading<'_>) {
     let is_own = |image: &&str| !image.is_empty() && (image.contains('/') || role_of_image(image).is_none());
     let images: Vec<&str> = images.into_iter().filter(is_own).collect();
     let mut limits = Vec::new();
-    let builds = search::builds(&images, has_builds, &reading.options.repositories, reading.files, &mut limits);
-    limits.into_iter().for_each(|text| reading.system.note("", text));
+    let builds = search::builds(&images, has_builds, repositories, files, &mut limits);
+    limits.into_iter().for_each(|text| system.note("", text));
 
     let mut code = CodeCache::new();
     let mut notes = Vec::new();
-    for workload in &mut reading.system.workloads {
+    for workload in &mut system.workloads {
         for program in workload.process.containers.iter_mut().filter(|program| !program.is_init) {
             let build = builds.get(search::repository(&program.image)).filter(|_| program.dockerfile.is_none());
             if let Some(build) = build {
+                tracing::debug!(workload = workload.name, file = build.file, "image matched to a build");
                 notes.push((
                     workload.name.clone(),
                     format!("the image of {} is assumed to be built from {}", workload.name, build.file),
                 ));
-                let skipped = add_dockerfile(program, build, reading.files);
+                let skipped = add_dockerfile(program, build, files);
                 notes.extend(skipped.into_iter().map(|text| (workload.name.clone(), text)));
             }
             let file = program.dockerfile.as_ref().and_then(|file| file.origin.location()).map(|at| at.file());
@@ -49,14 +49,14 @@ pub(crate) fn attach(reading: &mut Reading<'_>) {
                 continue;
             };
             let lines = code.entry(folder).or_insert_with_key(|folder| {
-                let found = code::read(folder, reading.files);
+                let found = code::read(folder, files);
                 notes.extend(found.notes.into_iter().map(|text| (workload.name.clone(), text)));
                 found.lines.into()
             });
             program.code = Some(Arc::clone(lines));
         }
     }
-    notes.into_iter().for_each(|(about, text)| reading.system.note(&about, text));
+    notes.into_iter().for_each(|(about, text)| system.note(&about, text));
 }
 
 /// The lines of each folder that has been searched.

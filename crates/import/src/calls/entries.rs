@@ -37,7 +37,7 @@ pub(super) fn traffic(survey: &Survey<'_>, nodes: &[Node], clues: &[Vec<Clue>]) 
         let is_called = called.contains(&index);
         let is_behind = is_called || (has_front && !is_front(&index));
         let is_inner = (is_behind && are_ports_for_developers) || proxied.contains(&index);
-        match survey.exposure[index] {
+        let arrival = match survey.exposure[index] {
             _ if is_called && is_store_proxy(index) => None,
             Exposure::Public => Some(Arrival::Exposed),
             Exposure::Port if !is_inner && (!nodes[index].is_sink || is_called) => Some(Arrival::Exposed),
@@ -49,7 +49,17 @@ pub(super) fn traffic(survey: &Survey<'_>, nodes: &[Node], clues: &[Vec<Clue>]) 
                 }
                 None => Some(Arrival::Background),
             },
-        }
+        };
+        tracing::debug!(
+            workload = survey.workload(index).name,
+            ?arrival,
+            exposure = ?survey.exposure[index],
+            is_called,
+            is_inner,
+            is_telemetry_sink = nodes[index].is_sink,
+            "entry point decided"
+        );
+        arrival
     };
     survey.serving().filter_map(|index| Some((index, arrival(index)?))).collect()
 }

@@ -10,6 +10,7 @@ use super::names::Name;
 use crate::applications::role_of_image;
 use crate::origin::{Origin, Sourced};
 use crate::system::{MountedFile, Program, Role, Variable, Workload};
+use crate::yaml::shown_key;
 
 /// URL schemes whose host is not a server on the request path.
 const NOT_NETWORK: [&str; 9] = ["file", "git", "unix", "sqlite", "s3", "gs", "classpath", "sm", "vault"];
@@ -171,6 +172,11 @@ fn declared(workload: &Workload) -> Vec<Mention> {
 }
 
 impl Mention {
+    /// Logs that this address does not become a call. The address itself can be a secret.
+    pub(super) fn log_rejection(&self, caller: &str, rule: &'static str) {
+        tracing::debug!(caller, by = shown_key(&self.by), at = self.origin.redacted(), rule, "call rejected");
+    }
+
     pub(super) fn new(target: Target, by: &str, origin: &Origin) -> Mention {
         Mention {
             target,

@@ -125,13 +125,13 @@ impl Builder<'_> {
         let mention = &clue.mention;
         let callee = match &mention.target {
             Target::Service(host) => self.service(host, clue),
-            _ if mention.is_telemetry => None,
+            _ if mention.is_telemetry => self.reject(clue, "telemetry"),
             _ if is_mail_server(mention) => {
                 let by = &mention.by;
                 self.remark(format!(
                     "Has the address of a mail server ({by}), but requests are assumed not to need it."
                 ));
-                None
+                self.reject(clue, "mail server")
             }
             Target::SecretHost | Target::SecretStore => Some(Callee::Outside),
             Target::Outside { host, is_internal, .. } => self.outside(host, *is_internal, clue),
@@ -148,15 +148,21 @@ impl Builder<'_> {
         let own = &self.survey.names[self.index];
         let is_own_domain = !is_internal && host.split('.').next() == Some(&self.survey.workload(self.index).name);
         let is_own_address = (Name::new(by).is_about(own) || is_own_domain) && Name::new(by).engines().is_empty();
-        if is_own_address || clue.strength == Strength::Startup || !self.seen.insert(Err(clue.mention.target.clone())) {
-            return None;
+        if is_own_address {
+            return self.reject(clue, "own address");
+        }
+        if clue.strength == Strength::Startup {
+            return self.reject(clue, "needed only at startup");
+        }
+        if !self.seen.insert(Err(clue.mention.target.clone())) {
+            return self.reject(clue, "duplicate");
         }
         // A cluster can have Services that are not in the files, but a Compose network cannot.
         if is_internal && self.survey.workload(self.index).kind == "Container" {
             self.remark(format!("Has the address of {host} ({by}), which is not started, so no call is imported."));
             let reason = || "no service that is started has the name in this address, so calls fail".to_owned();
             self.node.mistakes.extend((clue.strength == Strength::Own).then(|| (Rc::clone(&clue.mention), reason())));
-            return None;
+            return self.reject(clue, "the Compose service is not started");
         }
         Some(Callee::Outside)
     }
@@ -181,8 +187,14 @@ impl Builder<'_> {
         if is_bootstrap && Name::new(host).is_bootstrap() && self.seen.insert(key.clone()) {
             self.remark(format!("Is assumed to need {host} only when it starts."));
         }
-        if backends.contains(&self.index) || is_order || is_bootstrap || is_inherited {
-            return None;
+        if backends.contains(&self.index) {
+            return self.reject(clue, "own address");
+        }
+        if is_order || is_bootstrap {
+            return self.reject(clue, "needed only at startup");
+        }
+        if is_inherited {
+            return self.reject(clue, "store address inherited by an HTTP proxy");
         }
         let is_sink = backends.iter().any(|index| survey.role(*index) == Role::Telemetry && !survey.serves[*index]);
         if clue.mention.is_telemetry || is_sink {
@@ -190,10 +202,10 @@ impl Builder<'_> {
                 self.sinks.extend(backends);
                 self.remark(format!("Sends telemetry to {host}; requests do not wait for it, so no call is imported."));
             }
-            return None;
+            return self.reject(clue, "telemetry");
         }
         if !self.seen.insert(key) {
-            return None;
+            return self.reject(clue, "duplicate");
         }
         if let Some(store) = store {
             return Some(Callee::Store(store));
@@ -202,7 +214,7 @@ impl Builder<'_> {
             if clue.strength < Strength::Startup {
                 self.remark(format!("Has the address of {host} ({by}), but requests are assumed not to need it."));
             }
-            return None;
+            return self.reject(clue, "the callee serves no requests");
         }
         if system.is_routed(caller, host) {
             return Some(callee(survey, self.index, host));
@@ -213,6 +225,12 @@ impl Builder<'_> {
                 .remark(format!("Has the address of {host} ({by}), but no workload backs it, so no call is imported.")),
             None => {}
         }
+        self.reject(clue, "no workload or route behind the address")
+    }
+
+    /// Logs the rule by which `clue` has no callee.
+    fn reject(&self, clue: &Clue, rule: &'static str) -> Option<Callee> {
+        clue.mention.log_rejection(&self.survey.workload(self.index).name, rule);
         None
     }
 

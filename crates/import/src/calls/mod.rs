@@ -30,10 +30,10 @@ pub(crate) use self::hosts::{Host, Hosts, Known};
 use self::links::{Callee, Link, Node};
 use self::workload_index::{Exposure, Survey};
 use crate::applications::external_store;
-use crate::kubernetes::{UsedAddress, default_port};
 use crate::ledger::Omission;
 use crate::origin::Origin;
-use crate::system::{Call, CallGraph, Edge, EntryPoint, Outgoing, Role, StoreUse, System};
+use crate::system::{Call, CallGraph, Edge, EntryPoint, Outgoing, Role, StoreUse, System, UsedAddress, default_port};
+use crate::yaml::shown_key;
 
 /// Caps the entries of [`System::calls`] that come from variable lists. A shared list of N services gives N² calls.
 const POSSIBLE_CALLS_MAX: usize = 20_000;
@@ -70,8 +70,8 @@ pub(crate) fn infer(system: &mut System, known: &[Known]) {
         entries.extend(survey.serving().filter(is_front));
     }
     entries.sort_by_key(|index| !survey.names[*index].is_front());
-    shape::break_cycles(&mut nodes, &entries);
-    shape::drop_shortcuts(&mut nodes);
+    shape::break_cycles(&survey, &mut nodes, &entries);
+    shape::drop_shortcuts(&survey, &mut nodes);
     let traffic = entries::traffic(&survey, &nodes, &clues);
     let periods = shape::sampling(&survey, &nodes, &traffic.iter().map(|(index, _)| *index).collect::<Vec<_>>());
 
@@ -177,6 +177,14 @@ fn record(system: &mut System, index: usize, node: Node, period: u32, clues: &[C
     let (edges, stores) = Default::default();
     let mut outgoing = Outgoing { edges, stores, is_router: node.is_router, period, remarks: node.remarks };
     for link in node.links {
+        tracing::debug!(
+            caller,
+            callee = callee_names(system, &link),
+            by = shown_key(&link.mention.by),
+            at = link.mention.origin.redacted(),
+            evidence = ?link.strength,
+            "call inferred"
+        );
         let mut origins = vec![link.mention.origin.clone()];
         origins.extend(link.doubt().map(Origin::Guess));
         let origin = origins[origins.len() - 1].clone();
@@ -232,6 +240,16 @@ fn record(system: &mut System, index: usize, node: Node, period: u32, clues: &[C
         }
     }
     system.graph.outgoing.insert(caller, outgoing);
+}
+
+/// The callees of `link` for log events. An external host is part of a variable's value, so it is not named.
+fn callee_names(system: &System, link: &Link) -> String {
+    let name = |index: usize| system.workloads[index].name.as_str();
+    match link.callee {
+        Callee::Workloads(..) => link.workloads().map(name).collect::<Vec<_>>().join(", "),
+        Callee::Store(store) => name(store).to_owned(),
+        Callee::Outside => "(external)".to_owned(),
+    }
 }
 
 /// The ports on which a workload with these `clues` calls the external host in `mention`.

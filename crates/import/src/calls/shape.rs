@@ -16,7 +16,7 @@ pub(super) fn successors(nodes: &[Node]) -> Successors {
 }
 
 /// Removes the calls that close a cycle: the weakest, and of those the farthest from the `entries`.
-pub(super) fn break_cycles(nodes: &mut [Node], entries: &[usize]) {
+pub(super) fn break_cycles(survey: &Survey<'_>, nodes: &mut [Node], entries: &[usize]) {
     let graph = successors(nodes);
     let components = order::components(&graph);
     let mut cyclic = Vec::new();
@@ -35,6 +35,7 @@ pub(super) fn break_cycles(nodes: &mut [Node], entries: &[usize]) {
     let mut dropped = vec![Nodes::default(); nodes.len()];
     for (_, from, at, inside) in cyclic {
         if order::reaches(&kept, &inside, from) {
+            nodes[from].links[at].mention.log_rejection(&survey.workload(from).name, "closes a cycle");
             dropped[from].insert(at);
         } else {
             kept[from].extend(inside);
@@ -51,7 +52,7 @@ pub(super) fn break_cycles(nodes: &mut [Node], entries: &[usize]) {
 }
 
 /// Removes the weak calls to services that the caller reaches anyway. `depends_on` often lists those too.
-pub(super) fn drop_shortcuts(nodes: &mut [Node]) {
+pub(super) fn drop_shortcuts(survey: &Survey<'_>, nodes: &mut [Node]) {
     let graph = successors(nodes);
     let mut reached = vec![Nodes::default(); nodes.len()];
     for from in order::topological(&graph).into_iter().rev() {
@@ -60,6 +61,9 @@ pub(super) fn drop_shortcuts(nodes: &mut [Node]) {
         if !nodes[from].is_router {
             let is_shortcut =
                 |_, link: &Link| link.strength >= Strength::Startup && link.workloads().any(|to| indirect.contains(to));
+            for (_, link) in nodes[from].links.iter().enumerate().filter(|(at, link)| is_shortcut(*at, link)) {
+                link.mention.log_rejection(&survey.workload(from).name, "reached through other calls");
+            }
             let calls = remove(&mut nodes[from], is_shortcut).join(", ");
             let remark =
                 (!calls.is_empty()).then(|| format!("Is assumed to reach {calls} only through its other calls."));
@@ -101,6 +105,11 @@ pub(super) fn sampling(survey: &Survey<'_>, nodes: &[Node], roots: &[usize]) -> 
         let calls = node.links.iter().filter(|link| matches!(link.callee, Callee::Workloads(..))).count();
         if per_request > VISITS_MAX && calls > 0 && !survey.system.is_proxy(&survey.workload(from).name) {
             periods[from] = per_request.round() as u32;
+            tracing::debug!(
+                caller = survey.workload(from).name,
+                one_in = periods[from],
+                "calls sampled to limit fan-out"
+            );
         }
         let each = visits[from] / f64::from(periods[from]) / if node.is_router { calls as f64 } else { 1.0 };
         for link in &node.links {

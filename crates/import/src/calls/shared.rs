@@ -17,6 +17,8 @@ const SHORT_LIST: usize = 2;
 /// The maximum number of inferred callers for each service in a longer list.
 const CALLERS_MAX: usize = 4;
 const HTTP_PORTS: [u16; 6] = [80, 443, 3000, 8000, 8080, 8443];
+/// This many workloads can have the same addresses without sharing a list.
+const COINCIDENT_HOLDERS_MAX: usize = 2;
 
 /// How likely a holder is to call the services in its list, most likely first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,12 +60,13 @@ pub(super) fn mark(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
         own_sets.push(both);
     }
     let shared_flags = clues.iter().zip(&own_sets).map(|(own, own_sets)| {
-        let is_identical = own_sets.iter().any(|set| sets[set].len() > 2);
+        let is_identical = own_sets.iter().any(|set| sets[set].len() > COINCIDENT_HOLDERS_MAX);
         let is_shared = |clue: &Clue| {
             let Mention { origin, by, .. } = &*clue.mention;
             let holders = clue.mention.service().and_then(|to| Some((to, variables.get(&(by.as_str(), to))?)));
             // A service has no use for its own address, unless it was given the same variables as the others.
-            let is_copied = holders.is_some_and(|(to, all)| is_identical || (all.len() > 2 && all.contains(to)));
+            let is_copied = holders
+                .is_some_and(|(to, all)| is_identical || (all.len() > COINCIDENT_HOLDERS_MAX && all.contains(to)));
             let has_others = origin.location().and_then(|place| places.get(place)).is_some_and(|all| all.len() > 1);
             is_address(clue) && (is_copied || has_others)
         };
@@ -100,9 +103,22 @@ pub(super) fn check_against_code(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
             mentioned.insert(clue.mention.by.clone());
         }
     }
-    for own in clues {
-        own.retain(|clue| !is_spread(clue) || !mentioned.contains(&clue.mention.by));
+    for (index, own) in clues.iter_mut().enumerate() {
+        retain(own, &survey.workload(index).name, "only the code of other workloads reads the variable", |clue| {
+            !is_spread(clue) || !mentioned.contains(&clue.mention.by)
+        });
     }
+}
+
+/// Removes the clues that are not kept, and logs `rule` for each.
+fn retain(clues: &mut Vec<Clue>, caller: &str, rule: &'static str, is_kept: impl Fn(&Clue) -> bool) {
+    clues.retain(|clue| {
+        let keep = is_kept(clue);
+        if !keep {
+            clue.mention.log_rejection(caller, rule);
+        }
+        keep
+    });
 }
 
 fn is_address(clue: &Clue) -> bool {
@@ -145,8 +161,11 @@ pub(super) fn prune(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) -> Vec<usize> 
     }
     let lost = lists.iter().zip(&kept).map(|(list, kept)| list.len() - kept.len()).collect();
     let are_short: Vec<bool> = lists.iter().map(|list| list.len() <= SHORT_LIST).collect();
-    for ((own, kept), is_short) in clues.iter_mut().zip(kept).zip(are_short) {
-        own.retain(|clue| !is_spread(&clue) || kept.contains(&clue.mention.target));
+    for (index, (own, kept)) in clues.iter_mut().zip(kept).enumerate() {
+        let is_short = are_short[index];
+        retain(own, &survey.workload(index).name, "shared list: another holder ranks higher", |clue| {
+            !is_spread(&clue) || kept.contains(&clue.mention.target)
+        });
         own.iter_mut().filter(|clue| is_short && is_spread(&&**clue)).for_each(|clue| clue.strength = Strength::Listed);
     }
     keep_own_stores(survey, clues);
@@ -208,7 +227,9 @@ fn keep_own_stores(survey: &Survey<'_>, clues: &mut [Vec<Clue>]) {
     for (index, own) in clues.iter_mut().enumerate() {
         let is_owned = |clue: &Clue| store(clue).map(|store| &stems[store]).filter(|stem| owned.contains(stem));
         if own.iter().filter_map(is_owned).collect::<BTreeSet<_>>().len() > 1 {
-            own.retain(|clue| is_owned(clue).is_none_or(|stem| stems[index].starts_with(stem)));
+            retain(own, &survey.workload(index).name, "shared list: the store of another service", |clue| {
+                is_owned(clue).is_none_or(|stem| stems[index].starts_with(stem))
+            });
         }
     }
 }

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::ledger::shown_key;
 use crate::units;
-use crate::yaml::{Node, Value};
+use crate::yaml::{Node, Value, shown_key};
 
 /// A step from a node to one of its children.
 #[derive(Clone, Debug, PartialEq, Eq)]

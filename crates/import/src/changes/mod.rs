@@ -18,7 +18,7 @@ use self::objects::Documents;
 use self::revert::Edit;
 use crate::layout::Snapshot;
 use crate::summary::Position;
-use crate::{File, ImportError, Location, Omission, System, reading};
+use crate::{File, ImportError, Location, Omission, System, pipeline};
 
 /// A field or a line that differs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -153,7 +153,7 @@ fn by_key<'a>(side: &'a Snapshot, texts: &'a BTreeMap<String, String>) -> Texts<
 /// The changes in the files that are not compared as YAML.
 fn text_changes(base: &Snapshot, head: &Snapshot) -> Vec<(Change, Edit)> {
     let [mut old, new] = [base, head].map(|side| {
-        let inputs = side.files.iter().filter(|file| !reading::is_yaml(file));
+        let inputs = side.files.iter().filter(|file| !pipeline::is_yaml(file));
         let inputs: Texts<'_> = inputs.map(|file| (side.key(&file.name), (&*file.name, &*file.text))).collect();
         [inputs, by_key(side, &side.skipped), by_key(side, &side.opened)]
     });

@@ -6,10 +6,12 @@ use super::fields::{self, Difference, Step};
 use super::revert::Edit;
 use super::{Action, Change};
 use crate::yaml::{self, Node, Value};
-use crate::{File, kubernetes, ledger, reading};
+use crate::{File, kubernetes, ledger, pipeline};
 
 /// The maximum number of (removed, added) object pairs compared during rename detection.
 const RENAMES_MAX: usize = 40_000;
+/// An object counts as renamed if at most one in this many of its values differs.
+const RENAME_VALUES_PER_DIFFERENCE: usize = 3;
 
 /// The documents of all YAML files, each with the index of its file. Lists of objects are replaced by their items.
 #[derive(Debug)]
@@ -18,7 +20,7 @@ pub(super) struct Documents(pub(super) Vec<(usize, Node)>);
 impl Documents {
     pub(super) fn from_files(files: &[File]) -> Documents {
         let mut all = Vec::new();
-        for (index, file) in files.iter().enumerate().filter(|(_, file)| reading::is_yaml(file)) {
+        for (index, file) in files.iter().enumerate().filter(|(_, file)| pipeline::is_yaml(file)) {
             for document in yaml::documents(&file.name, &file.text).unwrap_or_default() {
                 let is_list = document.key("kind").peek().is_some_and(|kind| kind.ends_with("List"));
                 match &document.key("items").value {
@@ -87,7 +89,7 @@ fn distance(old: &Node, new: &Node) -> Option<usize> {
     };
     let others =
         fields::differences(Some(old), Some(new)).iter().filter(|difference| !is_due_to_name(difference)).count();
-    (3 * others <= scalars(old).min(scalars(new))).then_some(others)
+    (RENAME_VALUES_PER_DIFFERENCE * others <= scalars(old).min(scalars(new))).then_some(others)
 }
 
 fn scalars(node: &Node) -> usize {

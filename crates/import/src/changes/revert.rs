@@ -9,7 +9,7 @@ use sim_core::order::Order;
 use super::Comparison;
 use super::fields::{self, Step};
 use crate::yaml::Node;
-use crate::{File, FileSystem, ImportError, System, reading};
+use crate::{File, FileSystem, ImportError, System, pipeline};
 
 /// How to undo a change.
 #[derive(Debug)]
@@ -61,7 +61,7 @@ pub(super) fn read(comparison: &Comparison<'_>, edits: &[&Edit]) -> Result<Syste
         Some(documents) => Ok(documents.clone()),
         None => crate::yaml::documents(&file.name, &file.text),
     };
-    reading::read(&files, &Overlay { comparison, edits }, &head.options, &parse)
+    pipeline::read(&files, &Overlay { comparison, edits }, &head.options, &parse)
 }
 
 fn with_old_lines(name: &str, text: String, edits: &[&Edit]) -> String {

@@ -7,6 +7,9 @@ use super::{Change, Texts, by_key, fields, objects};
 use crate::layout::Snapshot;
 use crate::yaml;
 
+/// Words up to this length are too common to relate two changes.
+const SHORT_WORD_LENGTH: usize = 2;
+
 pub(super) fn attribute(changes: &mut [Change], base: &Snapshot, head: &Snapshot) {
     let [old, new] = [base, head].map(|side| by_key(side, &side.sources));
     let settings = changed_settings(&old, &new);
@@ -59,7 +62,10 @@ fn changed_settings(old: &Texts<'_>, new: &Texts<'_>) -> Vec<Change> {
 /// Scores the similarity of two changes: the number of shared words in their names, plus the number of equal values.
 fn similarity(change: &Change, setting: &Change) -> usize {
     let rendered = format!("{} {}", change.object, change.field).to_ascii_lowercase();
-    let words = setting.field.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| word.len() > 2);
+    let words = setting
+        .field
+        .split(|letter: char| !letter.is_ascii_alphanumeric())
+        .filter(|word| word.len() > SHORT_WORD_LENGTH);
     // The first word of `replicaCount` is in `replicas`.
     let stem = |word: &str| word[..word[1..].find(char::is_uppercase).map_or(word.len(), |at| at + 1)].to_lowercase();
     let is_equal = |(left, right): (&Option<String>, &Option<String>)| left.is_some() && left == right;

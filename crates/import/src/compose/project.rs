@@ -18,7 +18,27 @@ use crate::{File, Reading};
 const DEPTH_MAX: usize = 32;
 /// Endings of the sample that a repository keeps in place of a file with secrets.
 const SAMPLES: [&str; 4] = [".example", ".sample", ".template", ".dist"];
-const REMOTE: &str = "a remote file is not fetched; import the output of `docker compose config`";
+
+/// Why an `extends` or `include` cannot be followed.
+#[derive(Debug, thiserror::Error)]
+enum LoadError {
+    #[error("it names no service")]
+    NoService,
+    #[error("it names no file")]
+    NoFile,
+    #[error("the service {name} does not exist")]
+    UnknownService { name: String },
+    #[error("a remote file is not fetched; import the output of `docker compose config`")]
+    Remote,
+    #[error("it leads back to itself")]
+    Cycle,
+    #[error("it is nested more than {DEPTH_MAX} levels deep")]
+    TooDeep,
+    #[error("cannot read {path}: {error}")]
+    Read { path: String, error: std::io::Error },
+    #[error("{path}:{}: {}", .error.line, .error.message)]
+    Syntax { path: String, error: ParseError },
+}
 
 /// The merged files.
 pub(super) struct Project {
@@ -114,7 +134,7 @@ impl Loader<'_, '_> {
                 for include in one_or_more(&includes).unwrap_or_default() {
                     match self.include(include, home, variables) {
                         Ok(included) => merge(&mut whole, included, ""),
-                        Err(reason) => self.omit(include, "", "include", reason),
+                        Err(reason) => self.omit(include, "", "include", reason.to_string()),
                     }
                 }
             }
@@ -153,15 +173,15 @@ impl Loader<'_, '_> {
                 base
             }
             Err(reason) => {
-                self.omit(&extends, name, "extends", reason);
+                self.omit(&extends, name, "extends", reason.to_string());
                 service
             }
         }
     }
 
-    fn base(&mut self, extends: &Node, services: &Node, home: &str, variables: &Variables) -> Result<Node, String> {
-        let name = extends.peek().or(extends.key("service").peek()).ok_or("it names no service")?;
-        let missing = || format!("the service {name} does not exist");
+    fn base(&mut self, extends: &Node, services: &Node, home: &str, variables: &Variables) -> Result<Node, LoadError> {
+        let name = extends.peek().or(extends.key("service").peek()).ok_or(LoadError::NoService)?;
+        let missing = || LoadError::UnknownService { name: name.to_owned() };
         let Some(path) = extends.key("file").peek() else {
             return if services.key(name).is_null() {
                 Err(missing())
@@ -170,7 +190,7 @@ impl Loader<'_, '_> {
             };
         };
         if is_remote(path) {
-            return Err(REMOTE.to_owned());
+            return Err(LoadError::Remote);
         }
         let path = join(home, path);
         if !self.bases.contains_key(&path) {
@@ -186,16 +206,16 @@ impl Loader<'_, '_> {
     }
 
     /// An included project, with its own folder and variables. Those of the including project take precedence.
-    fn include(&mut self, include: &Node, home: &str, outer: &Variables) -> Result<Node, String> {
+    fn include(&mut self, include: &Node, home: &str, outer: &Variables) -> Result<Node, LoadError> {
         let paths = |node: &Node| -> Vec<String> {
             one_or_more(node).unwrap_or_default().iter().filter_map(Node::peek).map(str::to_owned).collect()
         };
         let files = paths(if include.peek().is_some() { include } else { include.key("path") });
         if files.iter().any(|path| is_remote(path)) {
-            return Err(REMOTE.to_owned());
+            return Err(LoadError::Remote);
         }
         let files: Vec<String> = files.iter().map(|path| join(home, path)).collect();
-        let first = files.first().ok_or("it names no file")?;
+        let first = files.first().ok_or(LoadError::NoFile)?;
         let directory =
             include.key("project_directory").peek().map_or_else(|| folder(first).to_owned(), |path| join(home, path));
         let mut env_files: Vec<String> = paths(include.key("env_file")).iter().map(|path| join(home, path)).collect();
@@ -223,12 +243,16 @@ impl Loader<'_, '_> {
         })
     }
 
-    fn nested(&mut self, id: String, load: impl FnOnce(&mut Self) -> Result<Node, String>) -> Result<Node, String> {
+    fn nested(
+        &mut self,
+        id: String,
+        load: impl FnOnce(&mut Self) -> Result<Node, LoadError>,
+    ) -> Result<Node, LoadError> {
         if self.open.contains(&id) {
-            return Err("it leads back to itself".to_owned());
+            return Err(LoadError::Cycle);
         }
         if self.open.len() >= DEPTH_MAX {
-            return Err(format!("it is nested more than {DEPTH_MAX} levels deep"));
+            return Err(LoadError::TooDeep);
         }
         self.open.push(id);
         let loaded = load(self);
@@ -236,9 +260,9 @@ impl Loader<'_, '_> {
         loaded
     }
 
-    fn documents(&self, path: &str) -> Result<Vec<Node>, String> {
-        let text = self.reading.files.read(path).map_err(|error| format!("cannot read {path}: {error}"))?;
-        yaml::documents(path, &text).map_err(|error| format!("{path}:{}: {}", error.line, error.message))
+    fn documents(&self, path: &str) -> Result<Vec<Node>, LoadError> {
+        let text = self.reading.files.read(path).map_err(|error| LoadError::Read { path: path.to_owned(), error })?;
+        yaml::documents(path, &text).map_err(|error| LoadError::Syntax { path: path.to_owned(), error })
     }
 
     fn omit(&mut self, node: &Node, name: &str, field: &str, reason: String) {

@@ -15,7 +15,7 @@ use crate::origin::{Location, Sourced};
 use crate::proxy::directive::{COUNT, Directive, Format, Recorder, Usage, printable};
 use crate::proxy::image::{self, Environment};
 use crate::proxy::servers::{self, Resolver};
-use crate::system::{Allowance, Product, Proxy, ProxyEndpoint, ProxyLimit, System};
+use crate::system::{Allowance, Product, Proxy, ProxyEndpoint, ProxyLimit, System, name_and_tag};
 use crate::{File, Reading};
 
 /// Supported directives and parameters. An unread occurrence is overridden or has no effect, so it is not reported.
@@ -103,7 +103,7 @@ pub(crate) fn read(inputs: &[&File], reading: &mut Reading<'_>) {
     let mut configurations = Vec::new();
     let mut used = Vec::new();
     let mut seen = BTreeSet::new();
-    let runs_haproxy = |image: &str| image::name_and_tag(image).0.starts_with("haproxy");
+    let runs_haproxy = |image: &str| name_and_tag(image).0.starts_with("haproxy");
     let mut free = Vec::new();
     for workload in &reading.system.workloads {
         let environment = Environment::new(workload.process.main());

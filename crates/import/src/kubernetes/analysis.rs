@@ -10,7 +10,7 @@ use super::argo::ARGO;
 use super::settings::{OrDefault, count, from, number, seconds, unmodelled};
 use crate::Reading;
 use crate::origin::{Origin, Sourced};
-use crate::system::{Analysis, Check, Schedule, System, Workload};
+use crate::system::{Analysis, Check, Schedule, System, Workload, namespaces_match};
 use crate::yaml::{Node, ParseError};
 
 /// The namespace under which ClusterAnalysisTemplates are kept; no real one has this name.
@@ -171,9 +171,9 @@ fn find(reference: &Node, namespace: &str, templates: &mut Templates) -> Option<
     let all = templates.all.get(name)?;
     let (scope, template) = match reference.key("clusterScope").is_true() {
         true => all.get_key_value(CLUSTER_SCOPE),
-        false => all.get_key_value(namespace).or_else(|| {
-            all.iter().find(|(scope, _)| *scope != CLUSTER_SCOPE && super::namespaces_match(scope, namespace))
-        }),
+        false => all
+            .get_key_value(namespace)
+            .or_else(|| all.iter().find(|(scope, _)| *scope != CLUSTER_SCOPE && namespaces_match(scope, namespace))),
     }?;
     templates.used.insert((name.to_owned(), scope.clone()));
     Some(template.clone())

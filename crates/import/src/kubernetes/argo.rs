@@ -7,14 +7,10 @@ use super::settings::{OrDefault, count, from, only, unmodelled};
 use super::strategy::bounds;
 use crate::Reading;
 use crate::origin::Sourced;
-use crate::system::{Step, Strategy, Workload};
+use crate::system::{BY_REPLICA_COUNT, MATCH_TRAFFIC, Step, Strategy, Workload};
 use crate::yaml::{Node, ParseError};
 
 pub(super) const ARGO: &str = "Argo Rollouts";
-/// The value of `traffic_routing` for a canary without a traffic router.
-pub(crate) const BY_REPLICA_COUNT: &str = "by replica count";
-/// The name of the step that lets the canary's size follow its weight again.
-pub(crate) const MATCH_TRAFFIC: &str = "setCanaryScale";
 
 /// Reads the strategy in the `spec` of a Rollout.
 pub(super) fn read(spec: &Node, workload: &mut Workload, reading: &mut Reading<'_>) -> Result<(), ParseError> {

@@ -5,35 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use super::probes::{ProbeDetails, Script, hooks, probes};
+use super::probes::{Script, hooks, probes};
 use super::settings::choice;
 use super::{KNATIVE_SERVICE, resources};
 use crate::Reading;
 use crate::connections::is_multiplexed;
 use crate::origin::Origins;
-use crate::system::{Container, System, Workload};
+use crate::system::{Container, ContainerRole, Member, System, Workload};
 use crate::yaml::{Node, ParseError};
 
-/// Proxies that receive the pod's requests, by the name of their container or image.
-const PROXIES: &[&str] = &[
-    "istio-proxy",
-    "proxyv2",
-    "linkerd-proxy",
-    "envoy",
-    "envoy-sidecar",
-    "consul-dataplane",
-    "kuma-sidecar",
-    "kuma-dp",
-    "queue-proxy",
-    "oauth2-proxy",
-    "oauth-proxy",
-    "nginx",
-    "nginx-unprivileged",
-    "haproxy",
-];
-/// Proxies through which the application reaches a database.
-const EGRESS_PROXIES: &[&str] =
-    &["cloud-sql-proxy", "cloudsql-proxy", "gce-proxy", "alloydb-auth-proxy", "pgbouncer", "proxysql"];
 /// Words in the names of containers and images that assist an application.
 const HELPERS: &[&str] = &[
     "sidecar",
@@ -67,62 +47,7 @@ const HELPERS: &[&str] = &[
     "backup",
 ];
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
-    Main,
-    Sidecar,
-    NativeSidecar,
-    Init,
-}
-
-/// A container of a pod template, with details that the public [`Container`] does not expose.
-#[derive(Clone, Debug)]
-pub(crate) struct Member {
-    pub(crate) container: Container,
-    pub(crate) role: Role,
-    pub(crate) image: String,
-    pub(crate) pre_stop_seconds: f64,
-    /// How long an init container's command sleeps, in seconds.
-    pub(crate) sleep_seconds: Option<f64>,
-    /// The numbers of the ports that are named for gRPC or HTTP/2.
-    pub(crate) multiplexed_ports: Vec<String>,
-    /// The Services that the application calls through this sidecar.
-    pub(crate) egress: Vec<String>,
-    /// Probe details, keyed by probe kind.
-    pub(crate) probes: BTreeMap<&'static str, ProbeDetails>,
-    /// The origins of `role`, `pre_stop`, `requests.cpu`, `readiness.period` and so on.
-    pub(crate) origins: Origins,
-}
-
 impl Member {
-    /// The name of its image, without the registry, the tag and the digest.
-    fn image_name(&self) -> &str {
-        let name = self.image.split('@').next().and_then(|path| path.rsplit('/').next());
-        name.and_then(|name| name.split(':').next()).unwrap_or_default()
-    }
-
-    fn is_one_of(&self, names: &[&str]) -> bool {
-        names.contains(&self.container.name.as_str()) || names.contains(&self.image_name())
-    }
-
-    fn is_known_proxy(&self) -> bool {
-        self.is_one_of(PROXIES)
-    }
-
-    /// Whether this is a sidecar through which the application reaches a database.
-    pub(crate) fn is_egress_proxy(&self) -> bool {
-        matches!(self.role, Role::Sidecar | Role::NativeSidecar) && self.is_one_of(EGRESS_PROXIES)
-    }
-
-    /// Whether requests pass through this sidecar on their way to the main container.
-    pub(crate) fn is_proxy(&self) -> bool {
-        matches!(self.role, Role::Sidecar | Role::NativeSidecar) && self.is_known_proxy()
-    }
-
-    pub(crate) fn is_istio(&self) -> bool {
-        self.container.name == "istio-proxy" || self.image_name() == "proxyv2"
-    }
-
     /// Whether the container's name or image suggests that it is the workload's application.
     fn resembles(&self, workload: &str) -> bool {
         let has_words = |whole: &str, part: &str| format!("-{whole}-").contains(&format!("-{part}-"));
@@ -167,7 +92,7 @@ pub(super) fn members(
         members.push(member);
     }
     if let Some(main) = find_main(template, &workload.name, &members[init.len()..], regular) {
-        members[init.len() + main].role = Role::Main;
+        members[init.len() + main].role = ContainerRole::Main;
     }
     note_injection(template, &workload.name, &members, &mut reading.system);
     Ok(members)
@@ -179,11 +104,11 @@ fn member(node: &Node, is_init: bool, workload: &Workload, reading: &mut Reading
     let role = match restart.map(|policy| origins.keep("role", policy)) {
         Some("OnFailure" | "Never") if !is_init => {
             node.key("restartPolicy").omit("containers are always restarted");
-            Role::Sidecar
+            ContainerRole::Sidecar
         }
-        _ if !is_init => Role::Sidecar,
-        Some("Always") => Role::NativeSidecar,
-        _ => Role::Init,
+        _ if !is_init => ContainerRole::Sidecar,
+        Some("Always") => ContainerRole::NativeSidecar,
+        _ => ContainerRole::Init,
     };
     let name = node.key("name").text_or("");
     let (requests, limits) = resources::read(node.key("resources"), &workload.namespace, &mut origins, reading)?;
@@ -198,7 +123,7 @@ fn member(node: &Node, is_init: bool, workload: &Workload, reading: &mut Reading
         container.probes.insert(kind, probe);
         details.insert(kind, more);
     }
-    let script = (role == Role::Init).then(|| Script::parse(&[node.key("command"), node.key("args")]));
+    let script = (role == ContainerRole::Init).then(|| Script::parse(&[node.key("command"), node.key("args")]));
     if script.as_ref().is_some_and(|script| script.has_loop) {
         let name = &container.name;
         let text = format!("the init container {name} waits in a loop; if it waits for a service, add `pod.needs`");
@@ -254,26 +179,5 @@ fn note_injection(template: &Node, workload: &str, members: &[Member], system: &
             let text = format!("the injected sidecar {mesh} is not in the files; import the output of `{command}`");
             system.note(workload, text);
         }
-    }
-}
-
-impl Workload {
-    /// The container that runs the application.
-    pub(crate) fn main(&self) -> Option<&Container> {
-        self.main_member().map(|member| &member.container).or(self.containers.first())
-    }
-
-    pub(crate) fn main_member(&self) -> Option<&Member> {
-        self.members.iter().find(|member| member.role == Role::Main)
-    }
-
-    /// The origins of the settings of its main container.
-    pub(crate) fn main_origins(&self) -> &Origins {
-        self.main_member().map_or(&self.origins, |main| &main.origins)
-    }
-
-    /// The main container or the sidecar with this name.
-    pub(crate) fn running(&self, name: &str) -> Option<&Member> {
-        self.members.iter().find(|member| member.role != Role::Init && member.container.name == name)
     }
 }

@@ -3,7 +3,7 @@
 //! Source: Flagger 1.44. Of its metrics, the two built-in ones are modelled. Webhooks are reported.
 
 use super::settings::{OrDefault, count, from, number, only, unmodelled};
-use super::workload::target;
+use super::workload::{MissingTarget, target};
 use super::{Object, expose};
 use crate::Reading;
 use crate::calls::Known;
@@ -23,7 +23,7 @@ pub(super) fn canary(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<(
     let position = match target(spec.key("targetRef"), &object.namespace(), reading) {
         Ok(position) if reading.system.workloads[position].stateful.is_none() => position,
         Ok(_) => return Err(spec.at("targetRef.kind").error("Deployment or DaemonSet")),
-        Err(missing) => {
+        Err(MissingTarget { name: missing }) => {
             reading.system.note(&name, format!("the Canary {name} targets {missing}, which is not in the files"));
             spec.omit("its target is not in the files");
             return Ok(());

@@ -3,12 +3,14 @@
 //! Source: Kubernetes 1.33, `autoscaling/v1`, `v2beta1` and `v2`. What a custom metric measures is guessed from its
 //! name. An autoscaler without a metric that can be imported still keeps its minimum.
 
+use super::Object;
 use super::settings::{KUBERNETES, OrDefault, choice, count, from, seconds};
-use super::workload::{REPLICAS_MAX, target};
-use super::{Object, Role};
+use super::workload::{MissingTarget, REPLICAS_MAX, target};
 use crate::Reading;
 use crate::origin::{Origin, Origins, Sourced};
-use crate::system::{Autoscaler, Behavior, Measure, Metric, Pace, Rules, ScalerDetails, System, Target, Workload};
+use crate::system::{
+    Autoscaler, Behavior, ContainerRole, Measure, Metric, Pace, Rules, ScalerDetails, System, Target, Workload,
+};
 use crate::units::quantity;
 use crate::yaml::{Node, ParseError};
 
@@ -43,8 +45,8 @@ pub(super) fn autoscaler(object: &Object<'_>, reading: &mut Reading<'_>) -> Resu
 pub(super) fn target_name(reference: &Node, object: &Object<'_>, reading: &Reading<'_>) -> String {
     match target(reference, &object.namespace(), reading) {
         Ok(position) => reading.system.workloads[position].name.clone(),
-        Err(name) if reading.system.workload(&name).is_none() => name,
-        Err(name) => format!("the {} {name}", reference.key("kind").text_or("Deployment")),
+        Err(MissingTarget { name }) if reading.system.workload(&name).is_none() => name,
+        Err(MissingTarget { name }) => format!("the {} {name}", reference.key("kind").text_or("Deployment")),
     }
 }
 
@@ -93,7 +95,7 @@ pub(super) fn add(autoscaler: Autoscaler, details: ScalerDetails, spec: &Node, s
 fn failing(workload: &Workload, metric: &Metric) -> Option<String> {
     let what = &metric.metric;
     let mut running =
-        workload.members.iter().filter(|member| member.role != Role::Init).map(|member| &member.container);
+        workload.members.iter().filter(|member| member.role != ContainerRole::Init).map(|member| &member.container);
     let needs_all = metric.kind == "Resource" && metric.target.average_utilization.is_some();
     let name = &running.find(|container| needs_all && !container.has_request(what))?.name;
     Some(format!("targets {what} utilisation, which has no effect because container {name} has no {what} request"))

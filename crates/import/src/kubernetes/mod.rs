@@ -34,12 +34,7 @@ mod workload;
 
 use std::collections::BTreeMap;
 
-pub(crate) use argo::{BY_REPLICA_COUNT, MATCH_TRAFFIC};
-pub(crate) use containers::{Member, Role};
-pub(crate) use mistakes::{PodPorts, UsedAddress, check_traffic, default_port, serving_targets};
-pub(crate) use probes::ProbeDetails;
-pub(crate) use stateful::{Reach, Sharing, Stateful, Volume};
-pub(crate) use strategy::is_zero;
+pub(crate) use mistakes::check_traffic;
 
 use self::knative::KNATIVE_SERVICE;
 use self::objects::Object;
@@ -202,9 +197,4 @@ fn expose(system: &mut System, workloads: &[String], source: &str) {
             exposed.push(source.to_owned());
         }
     }
-}
-
-/// Whether objects in these two namespaces can refer to each other. An empty namespace matches any other.
-pub(crate) fn namespaces_match(first: &str, second: &str) -> bool {
-    first == second || first.is_empty() || second.is_empty()
 }

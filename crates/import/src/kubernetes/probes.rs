@@ -8,23 +8,13 @@ use std::collections::BTreeMap;
 
 use super::settings::{KUBERNETES, OrDefault, from, seconds, unmodelled};
 use crate::origin::{Origins, Sourced};
-use crate::system::Probe;
+use crate::system::{Probe, ProbeDetails, is_side_port};
 use crate::yaml::{Node, ParseError};
 
 const KINDS: [(&str, &str); 3] =
     [("startup", "startupProbe"), ("readiness", "readinessProbe"), ("liveness", "livenessProbe")];
-/// Name fragments of ports that are served separately from application requests.
-const SIDE_PORTS: &[&str] = &["metric", "admin", "manage", "health", "debug", "prom", "status", "probe", "monitor"];
 /// Programs with which a probe sends a request.
 const CLIENTS: &[&str] = &["curl", "wget", "grpc_health_probe", "grpc-health-probe"];
-
-/// The settings of a probe that the public [`Probe`] lacks.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ProbeDetails {
-    /// Whether the probe is a request to the port that serves traffic.
-    pub(crate) is_request: Sourced<bool>,
-    pub(crate) grace_seconds: Option<Sourced<f64>>,
-}
 
 /// Reads the probes of `container` by their kind. Their origins are recorded as `KIND.FIELD`.
 pub(super) fn probes(
@@ -77,11 +67,6 @@ fn timing(node: &Node, kind: &str, probe: &mut Probe, origins: &mut Origins) -> 
         probe.success_threshold = 1;
     }
     Ok(())
-}
-
-/// Whether the name of a port suggests metrics, health checks or administration.
-pub(super) fn is_side_port(name: &str) -> bool {
-    SIDE_PORTS.iter().any(|part| name.contains(part))
 }
 
 /// Whether the `handler` of a probe sends a request to the server that handles the traffic of `container`.

@@ -5,9 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use super::namespaces_match;
 use crate::Reading;
-use crate::system::{Operator, Requirement, Workload};
+use crate::system::{Operator, Requirement, Workload, namespaces_match};
 use crate::yaml::{Node, ParseError};
 
 /// The labels by which a StatefulSet tells its pods apart.

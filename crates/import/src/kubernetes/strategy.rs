@@ -5,7 +5,7 @@
 use super::settings::{KUBERNETES, OrDefault, amount, choice, from, seconds};
 use crate::Reading;
 use crate::origin::Origins;
-use crate::system::{Strategy, Workload};
+use crate::system::{Strategy, Workload, is_zero};
 use crate::yaml::{Node, ParseError};
 
 /// Reads the strategy and the release timing in the `spec` of a workload.
@@ -101,8 +101,4 @@ pub(super) fn bounds(
         return Ok(defaults.map(str::to_owned));
     }
     Ok([origins.keep("max_surge", max_surge), origins.keep("max_unavailable", max_unavailable)])
-}
-
-pub(crate) fn is_zero(pods: &str) -> bool {
-    pods.trim_end_matches('%') == "0"
 }

@@ -3,13 +3,13 @@
 //! Sources: Kubernetes 1.33 (`apps/v1`, `core/v1`) and OpenShift's `DeploymentConfig`. Jobs, and pods that run to
 //! completion, are one-shot work: they are reported, and get no traffic.
 
-use super::containers::{Role, members};
+use super::containers::members;
 use super::settings::{KUBERNETES, OrDefault, count, only, unmodelled};
-use super::{Object, labels, namespaces_match, placement, strategy};
+use super::{Object, labels, placement, strategy};
 use crate::Reading;
 use crate::ledger::Omission;
 use crate::origin::Sourced;
-use crate::system::Workload;
+use crate::system::{ContainerRole, PodPorts, Workload, namespaces_match};
 use crate::yaml::{Node, ParseError};
 
 /// The maximum number of replicas of a service in a scenario.
@@ -98,7 +98,7 @@ pub(super) fn with_pods(
         restart: "always".to_owned(),
         progress_deadline_seconds: 600.0,
         placement: placement::read(pod, reading)?,
-        ports: super::PodPorts::read(pod),
+        ports: PodPorts::read(pod),
         service_account: pod.key("serviceAccountName").text_or(pod.key("serviceAccount").peek().unwrap_or("default")),
         ..Workload::default()
     };
@@ -106,7 +106,9 @@ pub(super) fn with_pods(
     let grace = pod.key("terminationGracePeriodSeconds").seconds_setting()?.or_default_of(KUBERNETES, 30.0);
     workload.termination_grace_period_seconds = workload.origins.keep("termination_grace_period_seconds", grace);
     workload.members = members(template, &workload, reading)?;
-    for member in workload.members.iter().filter(|member| matches!(member.role, Role::Main | Role::Sidecar)) {
+    for member in
+        workload.members.iter().filter(|member| matches!(member.role, ContainerRole::Main | ContainerRole::Sidecar))
+    {
         workload.containers.push(member.container.clone());
         workload.pre_stop_seconds = member.pre_stop_seconds.max(workload.pre_stop_seconds);
     }
@@ -138,7 +140,7 @@ fn free_name(object: &Object<'_>, kind: &str, reading: &Reading<'_>) -> String {
     let with_kind = format!("{name}-{}", kind.to_lowercase());
     let numbered = (2..).map(|number| format!("{with_kind}-{number}"));
     let mut names = [name, with_kind.clone()].into_iter().chain(numbered);
-    names.find(|name| reading.system.workload(name).is_none()).expect("there are endlessly many names")
+    names.find(|name| reading.system.workload(name).is_none()).expect("the sequence of names is infinite")
 }
 
 /// Takes over the pods of the Deployment that a Rollout refers to, which then runs none of its own.
@@ -161,8 +163,13 @@ fn adopt(object: &Object<'_>, position: usize, reading: &mut Reading<'_>) -> Wor
     workload
 }
 
-/// The index of the workload that a `name` and `kind` reference points to. The error is the missing name.
-pub(super) fn target(reference: &Node, namespace: &str, reading: &Reading<'_>) -> Result<usize, String> {
+/// A reference to a workload that is not in the files.
+pub(super) struct MissingTarget {
+    pub(super) name: String,
+}
+
+/// The index of the workload that a `name` and `kind` reference points to.
+pub(super) fn target(reference: &Node, namespace: &str, reading: &Reading<'_>) -> Result<usize, MissingTarget> {
     let name = reading.qualified_name(&reference.key("name").text_or(""), namespace);
     let kind = reference.key("kind").text();
     reference.key("apiVersion").accept();
@@ -173,5 +180,5 @@ pub(super) fn target(reference: &Node, namespace: &str, reading: &Reading<'_>) -
             kind.is_none_or(|kind| kind == workload.kind) && namespaces_match(&workload.namespace, namespace);
         is_match.then_some(position)
     };
-    find(&name).or_else(|| find(&format!("{name}-{}", kind?.to_lowercase()))).ok_or(name)
+    find(&name).or_else(|| find(&format!("{name}-{}", kind?.to_lowercase()))).ok_or(MissingTarget { name })
 }

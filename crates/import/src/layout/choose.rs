@@ -3,18 +3,43 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use super::outline::{Outline, missing_config_maps};
 use super::paths::{is_within, quoted, real, shown};
 use super::project::{Kind, Part, Project, Role};
 use super::repository::Repository;
 use super::walk::Found;
-use super::{Deployment, Inputs, Request, SkipKind, Skipped, helm, kustomize};
-use crate::File;
+use super::{Deployment, Inputs, Request, SkipKind, Skipped, failure, helm, kustomize};
+use crate::outline::{Outline, missing_config_maps};
+use crate::{File, ImportError};
 
 /// The maximum number of projects tried per folder, and of values files tried for a hint.
 const MAX_ATTEMPTS: usize = 8;
 /// The maximum number of commands or files listed in an error.
 const MAX_LISTED: usize = 20;
+
+/// Why a project cannot be imported.
+#[derive(Debug, thiserror::Error)]
+enum ProjectError {
+    #[error("cannot render the Helm chart in {folder}: {error}")]
+    Helm { folder: String, error: helm::HelmError },
+    #[error("cannot render the kustomization in {folder}: {error}")]
+    Kustomize { folder: String, error: kustomize::KustomizeError },
+    #[error("the output of `{command}` has no workloads")]
+    NoWorkloads { command: String },
+    #[error("{file} starts its application only with a profile. Choose one:{commands}")]
+    NeedsProfile { file: String, commands: String },
+    #[error(transparent)]
+    Invalid(#[from] ImportError),
+}
+
+impl ProjectError {
+    fn kind(&self) -> SkipKind {
+        match self {
+            ProjectError::Helm { .. } | ProjectError::Kustomize { .. } => SkipKind::NotRendered,
+            ProjectError::NoWorkloads { .. } => SkipKind::Unused,
+            ProjectError::NeedsProfile { .. } | ProjectError::Invalid(_) => SkipKind::Unreadable,
+        }
+    }
+}
 
 /// A project that could not be imported.
 struct Failure {
@@ -24,10 +49,12 @@ struct Failure {
 }
 
 /// Adds the best project below `root` to `inputs`.
-pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Result<(), String> {
-    let repository =
-        Repository::scan(root, &request.disk).map_err(|reason| format!("cannot read {}: {reason}", shown(root)))?;
+pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Result<(), ImportError> {
+    let repository = Repository::scan(root, &request.disk).map_err(|error| failure(error.at(root).to_string()))?;
     let mut candidates = candidates(&repository, request);
+    for (rank, project) in candidates.iter().enumerate() {
+        tracing::debug!(rank, path = ?project.path(), kind = ?project.kind, role = ?project.role, "candidate project");
+    }
     let mut failures: Vec<Failure> = Vec::new();
     while !candidates.is_empty() && failures.len() < MAX_ATTEMPTS {
         // With several inputs, another one can have the application.
@@ -37,7 +64,7 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
             None => Some(format!("{} has several deployments. Choose one:", shown(root))),
         };
         if let Some(question) = question {
-            return Err(report(&failures) + &question + &commands(&repository, &candidates, request));
+            return Err(failure(report(&failures) + &question + &commands(&repository, &candidates, request)));
         }
         let project = candidates.remove(0);
         match gather(&project, &repository, request) {
@@ -51,21 +78,24 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
                 if let Some(complete) = candidates.iter().find(|other| is_open && completes(other)).cloned() {
                     let names = Vec::from_iter(missing).join(", ");
                     let choices = commands(&repository, &[complete, project], request);
-                    return Err(format!(
+                    return Err(failure(format!(
                         "the deployment closest to production lacks the ConfigMaps {names}. Choose another that has \
                          them, or import it without their settings:{choices}"
-                    ));
+                    )));
                 }
+                tracing::debug!(path = ?project.path(), "project chosen");
                 inputs.append(gathered);
                 record_unused(&project, &failures, repository, inputs);
                 return Ok(());
             }
-            Err((kind, reason)) => {
+            Err(error) => {
+                let kind = error.kind();
+                tracing::debug!(path = ?project.path(), ?kind, "project rejected");
                 // Fall back to another project only if this one turned out to have no workloads.
                 candidates
                     .retain(|other| kind == SkipKind::Unused && other.workloads > 0 && other.path() != project.path());
                 let hint = working_command(&project, &repository, request).unwrap_or_default();
-                failures.push(Failure { project, kind, reason: reason + &hint });
+                failures.push(Failure { project, kind, reason: format!("{error}{hint}") });
             }
         }
     }
@@ -83,7 +113,7 @@ pub(super) fn folder(root: &Path, request: &Request, inputs: &mut Inputs) -> Res
     } else {
         format!("Other deployments:{}", commands(&repository, &others, request))
     };
-    Err((report(&failures) + &list).trim_end().to_owned())
+    Err(failure((report(&failures) + &list).trim_end().to_owned()))
 }
 
 /// The projects that the options allow, best first.
@@ -138,7 +168,7 @@ fn options(project: &Project, request: &Request) -> String {
 /// The given values files that apply to the chart in `folder`: all but those inside another chart of the command.
 fn values_for(folder: &Path, project: &Project, request: &Request) -> Vec<PathBuf> {
     let charts = project.parts.iter().map(Part::path).chain(request.paths());
-    let others: Vec<PathBuf> = charts.filter(|path| path.join(super::format::CHART).is_file()).map(real).collect();
+    let others: Vec<PathBuf> = charts.filter(|path| path.join(crate::format::CHART).is_file()).map(real).collect();
     let applies = |file: &&PathBuf| {
         let file = real(file);
         is_within(&file, &real(folder)) || !others.iter().any(|chart| is_within(&file, chart))
@@ -147,17 +177,17 @@ fn values_for(folder: &Path, project: &Project, request: &Request) -> Vec<PathBu
 }
 
 /// Reads or renders the parts of `project`, and adds the files that go with it.
-fn gather(project: &Project, repository: &Repository, request: &Request) -> Result<Inputs, (SkipKind, String)> {
+fn gather(project: &Project, repository: &Repository, request: &Request) -> Result<Inputs, ProjectError> {
     let mut inputs = Inputs::default();
     let mut paths: Vec<String> = repository.paths(project).into_iter().map(shown).collect();
-    paths.extend(render(project, request, &mut inputs).map_err(|reason| (SkipKind::NotRendered, reason))?);
+    paths.extend(render(project, request, &mut inputs)?);
     let has_workload =
         |file: &File| Outline::from_text(&file.text).objects.iter().any(|(_, object)| object.is_workload());
     if let Some(rendering) = inputs.renderings.first()
         && !repository.is_root(project)
         && !inputs.files.iter().any(has_workload)
     {
-        return Err((SkipKind::Unused, format!("the output of `{}` has no workloads", rendering.command)));
+        return Err(ProjectError::NoWorkloads { command: rendering.command.clone() });
     }
     let found: BTreeMap<&Path, &Found> = repository.found.iter().map(|file| (file.path.as_path(), file)).collect();
     let file = |found: &Found| File { name: shown(&found.path), text: found.text.clone() };
@@ -167,7 +197,7 @@ fn gather(project: &Project, repository: &Repository, request: &Request) -> Resu
         inputs
             .env_files
             .extend(project.env_file.as_deref().filter(|_| request.options.env_files.is_empty()).map(shown));
-        check_compose(project, &inputs, request).map_err(|reason| (SkipKind::Unreadable, reason))?;
+        check_compose(project, &inputs, request)?;
     }
     let companions = repository.companions(project);
     paths.extend(companions.iter().map(|found| shown(&found.path)).chain(inputs.env_files.iter().cloned()));
@@ -178,11 +208,10 @@ fn gather(project: &Project, repository: &Repository, request: &Request) -> Resu
 }
 
 /// Fails if the Compose files of `project` have no usable service, or start none of its applications.
-fn check_compose(project: &Project, inputs: &Inputs, request: &Request) -> Result<(), String> {
-    let system =
-        crate::read_with(&inputs.files, &request.disk, &inputs.options(request)).map_err(|error| error.to_string())?;
+fn check_compose(project: &Project, inputs: &Inputs, request: &Request) -> Result<(), ProjectError> {
+    let system = crate::read_with(&inputs.files, &request.disk, &inputs.options(request))?;
     if let Some(error) = system.errors.first().filter(|_| system.workloads.is_empty()) {
-        return Err(error.to_string());
+        return Err(error.clone().into());
     }
     let is_off = project.profiles.iter().all(|(service, _)| system.not_started.contains(service));
     if project.profiles.is_empty() || !is_off || !request.options.profiles.is_empty() {
@@ -193,27 +222,27 @@ fn check_compose(project: &Project, inputs: &Inputs, request: &Request) -> Resul
     let profiles: BTreeSet<String> = project.profiles.iter().map(|(_, profile)| quoted(Path::new(profile))).collect();
     let line = |profile: &String| format!("\n  {command} --profile {profile}{}", request.command_suffix);
     let lines: String = profiles.iter().take(MAX_LISTED).map(line).collect();
-    Err(format!("{} starts its application only with a profile. Choose one:{lines}", shown(project.path())))
+    Err(ProjectError::NeedsProfile { file: shown(project.path()), commands: lines })
 }
 
 /// Renders the charts and overlays of `project`, and returns the names of the values files that were used.
-fn render(project: &Project, request: &Request, inputs: &mut Inputs) -> Result<Vec<String>, String> {
+fn render(project: &Project, request: &Request, inputs: &mut Inputs) -> Result<Vec<String>, ProjectError> {
     let mut used = Vec::new();
     for part in &project.parts {
-        let (what, rendered) = match part {
+        let rendered = match part {
             Part::File(_) => continue,
-            Part::Kustomization(folder) => ("kustomization", kustomize::render(folder, request)),
+            Part::Kustomization(folder) => kustomize::render(folder, request)
+                .map_err(|error| ProjectError::Kustomize { folder: shown(folder), error })?,
             Part::Chart { folder, values } => {
                 let values = [values.clone(), values_for(folder, project, request)].concat();
                 used.extend(values.iter().map(|file| shown(file)));
                 inputs.skipped.extend(missing_charts(folder, request));
                 inputs.has_chart = true;
-                ("Helm chart", helm::render(folder, &values, request))
+                helm::render(folder, &values, request)
+                    .map_err(|error| ProjectError::Helm { folder: shown(folder), error })?
             }
         };
-        inputs.add_rendered(
-            rendered.map_err(|reason| format!("cannot render the {what} in {}: {reason}", shown(part.path())))?,
-        );
+        inputs.add_rendered(rendered);
     }
     Ok(used)
 }

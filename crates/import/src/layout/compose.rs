@@ -15,6 +15,8 @@ const DEFAULTS: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml"
 const OVERRIDES: [&str; 4] =
     ["compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"];
 const SAMPLES: [&str; 6] = [".env.example", ".env.sample", ".env.template", "env.example", "example.env", "sample.env"];
+/// A file that repeats this percentage of another's services replaces it.
+const REPLACEMENT_PERCENT_MIN: usize = 75;
 
 /// What grouping needs to know of a Compose file.
 struct Summary<'a> {
@@ -67,7 +69,7 @@ impl<'a> Summary<'a> {
     /// Whether the file repeats `base` in full, instead of adding to it.
     fn replaces(&self, base: &Summary<'_>) -> bool {
         let shared = self.services.intersection(&base.services).count();
-        self.complete == self.services && shared > 1 && shared * 4 >= base.services.len() * 3
+        self.complete == self.services && shared > 1 && shared * 100 >= base.services.len() * REPLACEMENT_PERCENT_MIN
     }
 }
 

@@ -14,6 +14,23 @@ use crate::builds::is_auxiliary;
 /// The largest configuration file, in bytes.
 const FILE_BYTES_MAX: usize = 256 << 20;
 
+/// Why a file or folder cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum DiskError {
+    #[error("it is outside the working folder {}", shown(.boundary))]
+    Outside { boundary: PathBuf },
+    #[error("it is not a regular file")]
+    NotRegular,
+    #[error("it is larger than {max_mib} MiB; name it to import it")]
+    TooLarge { max_mib: u64 },
+    #[error("{} is a loop of symbolic links", shown(.folder))]
+    LinkLoop { folder: PathBuf },
+    #[error("cannot read {}: {cause}", shown(.path))]
+    At { path: PathBuf, cause: Box<DiskError> },
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
 /// Appends the rest of `input` to `bytes`, which already holds the start of a configuration file.
 ///
 /// # Errors
@@ -25,6 +42,13 @@ pub fn read_to_end(input: &mut dyn Read, bytes: &mut Vec<u8>) -> io::Result<()> 
         return Err(io::Error::other(format!("it is larger than the limit of {} MiB", FILE_BYTES_MAX >> 20)));
     }
     Ok(())
+}
+
+impl DiskError {
+    /// Adds the path that could not be read.
+    pub(super) fn at(self, path: &Path) -> DiskError {
+        DiskError::At { path: path.to_owned(), cause: Box::new(self) }
+    }
 }
 
 /// The local file system.
@@ -45,25 +69,25 @@ impl Disk {
     }
 
     /// Fails if `path` exists outside the boundary.
-    pub(super) fn allow(&self, path: &Path) -> Result<(), String> {
+    pub(super) fn allow(&self, path: &Path) -> Result<(), DiskError> {
         let Some(boundary) = &self.boundary else { return Ok(()) };
         // A missing file counts as being in its nearest folder, so that errors reveal nothing of what is outside.
         let whole = Path::new(".").join(path);
         match whole.ancestors().find_map(|part| part.canonicalize().ok()) {
             Some(found) if found.starts_with(boundary) => Ok(()),
-            _ => Err(format!("it is outside the working folder {}", shown(boundary))),
+            _ => Err(DiskError::Outside { boundary: boundary.clone() }),
         }
     }
 
     /// The text of a regular file. Opening a pipe or a device could block for ever.
-    pub(super) fn text(&self, path: &Path) -> Result<String, String> {
+    pub(super) fn text(&self, path: &Path) -> Result<String, DiskError> {
         self.allow(path)?;
-        if !fs::metadata(path).map_err(|error| error.to_string())?.is_file() {
-            return Err("it is not a regular file".to_owned());
+        if !fs::metadata(path)?.is_file() {
+            return Err(DiskError::NotRegular);
         }
         let mut bytes = Vec::new();
         let read = fs::File::open(path).and_then(|mut file| read_to_end(&mut file, &mut bytes));
-        read.and_then(|()| decode(bytes)).map_err(|error| error.to_string())
+        Ok(read.and_then(|()| decode(bytes))?)
     }
 
     /// The folders to search for the images of the input `path`: the root of its Git repository, and `path` itself if it
@@ -83,28 +107,28 @@ impl Disk {
     }
 
     /// The entries of a folder, sorted by name.
-    pub(super) fn entries(&self, folder: &Path) -> Result<Vec<PathBuf>, String> {
+    pub(super) fn entries(&self, folder: &Path) -> Result<Vec<PathBuf>, DiskError> {
         self.allow(folder)?;
         let mut paths = Vec::new();
-        for entry in fs::read_dir(folder).map_err(|error| error.to_string())? {
-            paths.push(join(folder, entry.map_err(|error| error.to_string())?.file_name()));
+        for entry in fs::read_dir(folder)? {
+            paths.push(join(folder, entry?.file_name()));
         }
         paths.order_by(Ord::cmp);
         Ok(paths)
     }
 
     /// Every file below `folder`, following symbolic links as Helm does.
-    pub(super) fn tree(&self, folder: &Path) -> Result<Vec<PathBuf>, String> {
+    pub(super) fn tree(&self, folder: &Path) -> Result<Vec<PathBuf>, DiskError> {
         let mut files = Vec::new();
         let mut folders = vec![(folder.to_owned(), Vec::new())];
         while let Some((folder, mut ancestors)) = folders.pop() {
             let identity = real(&folder);
             if ancestors.contains(&identity) {
-                return Err(format!("{} is a loop of symbolic links", shown(&folder)));
+                return Err(DiskError::LinkLoop { folder });
             }
             ancestors.push(identity);
-            for path in self.entries(&folder).map_err(|reason| format!("cannot read {}: {reason}", shown(&folder)))? {
-                self.allow(&path).map_err(|reason| format!("cannot read {}: {reason}", shown(&path)))?;
+            for path in self.entries(&folder).map_err(|error| error.at(&folder))? {
+                self.allow(&path).map_err(|error| error.at(&path))?;
                 if path.is_file() {
                     files.push(path);
                 } else if path.is_dir() && !path.ends_with(".git") {

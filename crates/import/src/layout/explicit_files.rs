@@ -2,25 +2,26 @@
 
 use std::path::Path;
 
-use super::format::{Format, detect};
 use super::paths::{file_name, join, parent, quoted, real, shown};
-use super::{Inputs, Request, SkipKind, Skipped, choose, compose, helm, kustomize};
-use crate::File;
+use super::{Inputs, Request, SkipKind, Skipped, choose, compose, failure, helm, kustomize};
+use crate::format::{Format, detect};
+use crate::{File, ImportError};
 
 /// Larger manifests are exports or rendered output, and not worth a second pass.
 const MAX_EXAMINED_BYTES: usize = 1 << 20;
 
 /// Adds `file` to `inputs`. `Chart.yaml` and `kustomization.yaml` stand for their folders.
-pub(super) fn file(file: File, request: &Request, inputs: &mut Inputs) -> Result<(), String> {
+pub(super) fn file(file: File, request: &Request, inputs: &mut Inputs) -> Result<(), ImportError> {
     let path = Path::new(&file.name);
     let is_on_disk = path.is_file();
     let instead = |what: &str, arguments: String| {
-        Err(format!("{} is {what}. Run:\n  gameday import {arguments}{}", file.name, request.command_suffix))
+        Err(failure(format!("{} is {what}. Run:\n  gameday import {arguments}{}", file.name, request.command_suffix)))
     };
     let chart = helm::chart_of(path).filter(|_| is_on_disk);
     let in_templates = |chart: &Path| real(path).starts_with(real(chart).join("templates"));
     let is_export = file.text.len() > MAX_EXAMINED_BYTES && file.text.contains("apiVersion");
     let format = if is_export { Format::Manifests(Vec::new()) } else { detect(path, &file.text) };
+    tracing::debug!(?path, format = format.name(), is_export, "format detected");
     match (format, chart) {
         (Format::Chart | Format::Kustomization, _) if is_on_disk => {
             return choose::folder(&join(parent(path), "."), request, inputs);
@@ -32,10 +33,10 @@ pub(super) fn file(file: File, request: &Request, inputs: &mut Inputs) -> Result
             return instead("a values file of a Helm chart", format!("{} --values {}", quoted(&chart), quoted(path)));
         }
         (Format::Template, _) => {
-            return Err(format!(
+            return Err(failure(format!(
                 "{} is a template; import the output of `helm template` or of its own tool",
                 file.name
-            ));
+            )));
         }
         (Format::Unsupported { reason, .. }, _) => {
             inputs.skipped.push(Skipped::new(path, SkipKind::Unreadable, &reason));

@@ -9,20 +9,46 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::contents::{Applications, is_application, role};
-use super::format::{CHART, Format};
+use super::disk::DiskError;
 use super::message::Vocabulary;
-use super::outline::{Outline, outline};
 use super::paths::{environment_name, file_name, is_within, join, parent, quoted, real, shown};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::Rendered;
 use super::temporary::PrivateFolder;
-use super::tool::Tool;
+use super::tool::{Tool, ToolError};
 use super::walk::Found;
 use super::{Disk, Request, schema};
+use crate::format::{CHART, Format};
+use crate::outline::{Outline, outline};
 use crate::yaml;
 
 /// Local dependencies that are nested deeper than this form a cycle.
 const MAX_DEPTH: usize = 8;
+/// Helm's limit on the length of a release name.
+const RELEASE_NAME_LENGTH_MAX: usize = 53;
+/// A file inside a chart holds its values if the chart knows more than this percentage of the keys.
+const INSIDE_KEYS_PERCENT: usize = 50;
+/// A chart must know this percentage of the keys of a values file outside its folder.
+const OUTSIDE_KEYS_PERCENT: usize = 75;
+
+/// Why a chart cannot be rendered.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum HelmError {
+    #[error("helm is not on PATH. Install it, or run:\n  {commands}")]
+    NotInstalled { commands: String },
+    #[error("its dependencies are not downloaded: {}. To download them, run:\n  {command}", .names.join(", "))]
+    MissingDependencies { names: Vec<String>, command: String },
+    #[error("{file} may refer to a schema that Helm before 3.16 would download. Upgrade Helm, or run:\n  {command}")]
+    RemoteSchema { file: String, command: String },
+    #[error("cannot create a folder in {}: {kind}", shown(.place))]
+    CreateFolder { place: PathBuf, kind: std::io::ErrorKind },
+    #[error("cannot write {}: {error}", shown(.path))]
+    Write { path: PathBuf, error: std::io::Error },
+    #[error(transparent)]
+    Read(#[from] DiskError),
+    #[error("{error}\n{advice}")]
+    Failed { error: ToolError, advice: String },
+}
 
 struct Dependency {
     name: String,
@@ -87,7 +113,7 @@ impl Chart {
             .to_lowercase()
             .chars()
             .map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '-' })
-            .take(53)
+            .take(RELEASE_NAME_LENGTH_MAX)
             .collect();
         Some(name.trim_matches('-')).filter(|name| !name.is_empty()).unwrap_or("release").to_owned()
     }
@@ -175,8 +201,8 @@ fn with_values(file: &Found, charts: &[(Project, BTreeSet<String>)]) -> Option<P
     let fits = |(chart, known): &&(Project, BTreeSet<String>)| {
         let count = keys.iter().filter(|key| known.contains(*key)).count();
         match is_within(folder, chart.path()) {
-            true => is_named && (count > 0 || folder == chart.path()) || count * 2 > keys.len(),
-            false => (is_named || is_environment) && count * 4 >= keys.len() * 3,
+            true => is_named && (count > 0 || folder == chart.path()) || count * 100 > keys.len() * INSIDE_KEYS_PERCENT,
+            false => (is_named || is_environment) && count * 100 >= keys.len() * OUTSIDE_KEYS_PERCENT,
         }
     };
     // Among several charts, the nearest wins, and then the one that the path names.
@@ -222,10 +248,10 @@ pub(super) fn missing_dependencies(folder: &Path, disk: &Disk) -> Vec<String> {
     missing(&Chart::read(folder, disk), disk, 0).0
 }
 
-fn private_folder(disk: &Disk) -> Result<PrivateFolder, String> {
+fn private_folder(disk: &Disk) -> Result<PrivateFolder, HelmError> {
     let place = disk.boundary().map_or_else(std::env::temp_dir, Path::to_owned);
     let folder = PrivateFolder::create_in(&place);
-    folder.map_err(|error| format!("cannot create a folder in {}: {}", shown(&place), error.kind()))
+    folder.map_err(|error| HelmError::CreateFolder { place, kind: error.kind() })
 }
 
 /// The files of a chart with its local dependencies in `charts`, and an empty chart in place of each remote one.
@@ -235,9 +261,9 @@ fn assemble(
     disk: &Disk,
     depth: usize,
     files: &mut Vec<(PathBuf, Vec<u8>)>,
-) -> Result<(), String> {
+) -> Result<(), HelmError> {
     for path in disk.tree(&chart.folder)? {
-        let bytes = fs::read(&path).map_err(|error| format!("cannot read {}: {error}", shown(&path)))?;
+        let bytes = fs::read(&path).map_err(|error| DiskError::Io(error).at(&path))?;
         files.push((to.join(path.strip_prefix(&chart.folder).unwrap_or(&path)), bytes));
     }
     for dependency in chart.dependencies.iter().filter(|dependency| !dependency.is_present) {
@@ -253,14 +279,14 @@ fn assemble(
     Ok(())
 }
 
-fn assembled(chart: &Chart, disk: &Disk) -> Result<PrivateFolder, String> {
+fn assembled(chart: &Chart, disk: &Disk) -> Result<PrivateFolder, HelmError> {
     let mut files = Vec::new();
     assemble(chart, Path::new(""), disk, 0, &mut files)?;
     let temporary = private_folder(disk)?;
     for (path, bytes) in files {
         let path = temporary.path().join(path);
         let written = fs::create_dir_all(parent(&path)).and_then(|()| fs::write(&path, bytes));
-        written.map_err(|error| format!("cannot write {}: {error}", shown(&path)))?;
+        written.map_err(|error| HelmError::Write { path, error })?;
     }
     Ok(temporary)
 }
@@ -282,12 +308,17 @@ fn source_folders(chart: &Chart, prefix: String, disk: &Disk, depth: usize, fold
 }
 
 /// The option that stops Helm from downloading remote schemas, if a schema among the chart's `files` may refer to one.
-fn schema_option(helm: &Tool, files: &[PathBuf], request: &Request) -> Result<Option<&'static str>, String> {
+fn schema_option(
+    helm: &Tool,
+    files: &[PathBuf],
+    import_command: &str,
+    request: &Request,
+) -> Result<Option<&'static str>, HelmError> {
     const OPTION: &str = "--skip-schema-validation";
     let Some(file) = schema::may_download(files, &request.disk) else { return Ok(None) };
     match helm.run(&["template".into(), OPTION.into(), "--help".into()], request.timeout, &Vocabulary::new) {
         Ok(_) => Ok(Some(OPTION)),
-        Err(_) => Err(format!("{} may refer to a schema that Helm before 3.16 would download", file_name(file))),
+        Err(_) => Err(HelmError::RemoteSchema { file: file_name(file).to_owned(), command: import_command.to_owned() }),
     }
 }
 
@@ -311,21 +342,20 @@ fn advice(error: &str, skipped: &[String], build: &str, command: &str) -> String
 /// # Errors
 ///
 /// Why it cannot be rendered, with the command to run instead.
-pub(super) fn render(folder: &Path, values: &[PathBuf], request: &Request) -> Result<Rendered, String> {
+pub(super) fn render(folder: &Path, values: &[PathBuf], request: &Request) -> Result<Rendered, HelmError> {
     let disk = &request.disk;
     let chart = Chart::read(folder, disk);
     let options: String = values.iter().map(|file| format!(" --values {}", quoted(file))).collect();
     let command = format!("helm template {} {} --skip-tests{options}", chart.release(), quoted(folder));
     let (remote, has_local) = missing(&chart, disk, 0);
     let build = format!("helm dependency build {}", quoted(folder));
+    let import_command = format!("{command} | gameday import -{}", request.command_suffix);
     let Some(helm) = Tool::find("helm") else {
         let first = if remote.is_empty() && !has_local { String::new() } else { format!("{build}\n  ") };
-        let suffix = &request.command_suffix;
-        return Err(format!("helm is not on PATH. Install it, or run:\n  {first}{command} | gameday import -{suffix}"));
+        return Err(HelmError::NotInstalled { commands: first + &import_command });
     };
     if !remote.is_empty() && !request.skip_missing_charts {
-        let names = remote.join(", ");
-        return Err(format!("its dependencies are not downloaded: {names}. To download them, run:\n  {build}"));
+        return Err(HelmError::MissingDependencies { names: remote, command: build });
     }
     // This also finds the links that leave the working folder, and the loops, which Helm would follow.
     let mut files = disk.tree(folder)?;
@@ -334,15 +364,13 @@ pub(super) fn render(folder: &Path, values: &[PathBuf], request: &Request) -> Re
     if temporary.is_some() {
         files.extend(disk.tree(&path)?);
     }
-    let by_hand =
-        |error| format!("{error}. Upgrade Helm, or run:\n  {command} | gameday import -{}", request.command_suffix);
-    let option = schema_option(&helm, &files, request).map_err(by_hand)?;
+    let option = schema_option(&helm, &files, &import_command, request)?;
     let command = option.map_or(command.clone(), |option| format!("{command} {option}"));
     let mut arguments: Vec<OsString> =
         vec!["template".into(), chart.release().into(), path.into(), "--skip-tests".into()];
     arguments.extend(option.map(OsString::from));
     for file in values {
-        disk.text(file).map_err(|error| format!("cannot read {}: {error}", shown(file)))?;
+        disk.text(file).map_err(|error| error.at(file))?;
         // Helm reads the option as a CSV record, and would download a URL.
         arguments
             .push(format!("--values=\"{}\"", Path::new(".").join(file).to_string_lossy().replace('"', "\"\"")).into());
@@ -354,7 +382,8 @@ pub(super) fn render(folder: &Path, values: &[PathBuf], request: &Request) -> Re
         vocabulary
     };
     let text = helm.run(&arguments, request.timeout, &vocabulary);
-    let text = text.map_err(|error| format!("{error}\n{}", advice(&error, &remote, &build, &command)))?;
+    let text = text
+        .map_err(|error| HelmError::Failed { advice: advice(&error.to_string(), &remote, &build, &command), error })?;
     let mut folders = BTreeMap::new();
     source_folders(&chart, format!("{}/", chart.name), disk, 0, &mut folders);
     let template = |source: &str| {

@@ -7,16 +7,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use super::format::KUSTOMIZATIONS;
 use super::message::Vocabulary;
-use super::outline::{Object, outline};
 use super::paths::{Stage, is_within, join, parent, quoted, real, shown, stage};
 use super::project::{Kind, Part, Project, Role};
 use super::source_map::Rendered;
-use super::tool::Tool;
+use super::tool::{Tool, ToolError};
 use super::walk::Found;
 use super::{Disk, Request};
+use crate::format::KUSTOMIZATIONS;
+use crate::outline::{Object, outline};
 use crate::yaml::{self, Node};
+
+/// Why a kustomization cannot be rendered.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum KustomizeError {
+    #[error("{obstacle}. To render it yourself, run:\n  {command}")]
+    Blocked { obstacle: String, command: String },
+    #[error("neither kustomize nor kubectl is on PATH. Install one, or run one of:\n  {kustomize}\n  {kubectl}")]
+    NotInstalled { kustomize: String, kubectl: String },
+    #[error("{error}\nFor the full message, run:\n  {command}")]
+    Failed { error: ToolError, command: String },
+}
 
 /// The kind of file that a kustomization refers to.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -240,7 +251,7 @@ pub(super) fn projects(kustomizations: &[&Found], found: &[Found], disk: &Disk) 
 /// # Errors
 ///
 /// Why it cannot be rendered, with the command to run instead.
-pub(super) fn render(folder: &Path, request: &Request) -> Result<Rendered, String> {
+pub(super) fn render(folder: &Path, request: &Request) -> Result<Rendered, KustomizeError> {
     let closure = Closure::collect(folder, &request.disk);
     let tool = Tool::find("kustomize").or_else(|| Tool::find("kubectl"));
     let (program, subcommand) = match &tool {
@@ -249,15 +260,13 @@ pub(super) fn render(folder: &Path, request: &Request) -> Result<Rendered, Strin
     };
     let flag = if closure.needs_helm { " --enable-helm" } else { "" };
     let command = format!("{program} {subcommand}{flag} {}", quoted(folder));
-    let by_hand = format!("{command} | gameday import -{}", request.command_suffix);
+    let import_command = format!("{command} | gameday import -{}", request.command_suffix);
     if let Some(obstacle) = &closure.obstacle {
-        return Err(format!("{obstacle}. To render it yourself, run:\n  {by_hand}"));
+        return Err(KustomizeError::Blocked { obstacle: obstacle.clone(), command: import_command });
     }
     let Some(tool) = tool else {
         let other = format!("kubectl kustomize {} | gameday import -{}", quoted(folder), request.command_suffix);
-        return Err(format!(
-            "neither kustomize nor kubectl is on PATH. Install one, or run one of:\n  {by_hand}\n  {other}"
-        ));
+        return Err(KustomizeError::NotInstalled { kustomize: import_command, kubectl: other });
     };
     let texts = |paths: &mut dyn Iterator<Item = &PathBuf>| -> Vec<(String, String)> {
         paths.filter_map(|path| Some((shown(path), request.disk.text(path).ok()?))).collect()
@@ -270,7 +279,7 @@ pub(super) fn render(folder: &Path, request: &Request) -> Result<Rendered, Strin
     // The leading `./` keeps a folder such as `github.com/x` from being taken for a URL.
     let arguments = [OsString::from(subcommand), Path::new(".").join(folder).into()];
     let text = tool.run(&arguments, request.timeout, &vocabulary);
-    let text = text.map_err(|reason| format!("{reason}\nFor the full message, run:\n  {command}"))?;
+    let text = text.map_err(|error| KustomizeError::Failed { error, command: command.clone() })?;
     let sources = texts(&mut closure.resources.iter().chain(&closure.patches));
     Ok(Rendered::from_overlay(folder, command, text, &sources))
 }

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 
 use sim_core::order::Order;
 
-use super::format::Format;
 use super::paths::{Position, Stage, environment_of_file, file_name, holds_examples, parent, real, shown, stage};
 use super::project::{Kind, Part, Project};
 use super::walk::Found;
+use crate::format::Format;
 
 /// The maximum number of combinations formed per folder. Further alternatives become separate projects.
 const MAX_COMBINATIONS: usize = 12;

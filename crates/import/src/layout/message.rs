@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::outline::scan;
 use super::paths::{file_name, real, shown};
+use crate::outline::scan;
 
 const HIDDEN: &str = "[hidden]";
 const MAX_CHARS: usize = 400;
@@ -31,6 +31,8 @@ const COMMON: &str = "a above accumulating accumulation add additional after ali
     templates than that the there this to token too tpl trouble true txt type types unable unclosed undefined \
     unexpected unique unknown unmarshal unmarshaling unsupported unterminated use v1 v1beta1 v2 valid validation value \
     values variable version want was when which while with within without wrong yaml yml you your";
+/// Template text with this many words is taken for a message.
+const SENTENCE_WORDS_MIN: usize = 3;
 
 /// The words that may be quoted, in lower case.
 pub(super) struct Vocabulary(BTreeSet<String>);
@@ -55,7 +57,7 @@ impl Vocabulary {
         let name = file_name(path);
         if name.ends_with(".yaml") || name.ends_with(".yml") || name == "Kustomization" {
             scan(text, &mut |key| {
-                self.add(crate::ledger::shown_key(key.path[key.path.len() - 1]));
+                self.add(crate::yaml::shown_key(key.path[key.path.len() - 1]));
                 if let ["kind" | "apiVersion" | "kubeVersion"]
                 | ["metadata", "name" | "namespace"]
                 | [_, "target", "kind" | "name"] = key.path
@@ -71,7 +73,7 @@ impl Vocabulary {
 
     /// Adds the code and the messages of a template. Helpers also have messages as sentences between their actions.
     fn add_template(&mut self, text: &str, is_helper: bool) {
-        let is_sentence = |text: &str| text.split_whitespace().count() > 2;
+        let is_sentence = |text: &str| text.split_whitespace().count() >= SENTENCE_WORDS_MIN;
         for part in text.split("{{") {
             let (action, after) = part.split_once("}}").unwrap_or(("", part));
             let is_message = action.contains("required") || action.contains("fail");

@@ -22,12 +22,10 @@ mod compose;
 mod contents;
 mod disk;
 mod explicit_files;
-mod format;
 mod helm;
 mod kustomize;
 mod manifests;
 mod message;
-mod outline;
 mod paths;
 mod project;
 mod repository;
@@ -46,12 +44,12 @@ use serde::Serialize;
 use sim_core::order::Order;
 
 pub use self::disk::{Disk, read_to_end};
-pub use self::format::is_configuration;
-pub(crate) use self::format::is_nginx;
 use self::paths::{join, shown};
 pub use self::snapshot::Snapshot;
 use self::source_map::{Rendered, SourceMap};
 pub use self::temporary::remove_temporary_folders;
+pub use crate::format::is_configuration;
+use crate::format::is_nginx;
 use crate::{Draft, File, FileSystem, ImportError, Omission, Options, System, yaml};
 
 /// The maximum number of skipped files listed in the error for an empty import.
@@ -234,7 +232,7 @@ impl Inputs {
     }
 
     /// Fails on an option that has no effect on these inputs.
-    fn check_options(&self, request: &Request) -> Result<(), String> {
+    fn check_options(&self, request: &Request) -> Result<(), ImportError> {
         let options = [
             ("--values", !request.values.is_empty() && !self.has_chart, "a Helm chart"),
             ("--skip-missing-charts", request.skip_missing_charts && !self.has_chart, "a Helm chart"),
@@ -242,7 +240,7 @@ impl Inputs {
             ("--env-file", !request.options.env_files.is_empty() && !self.has_compose, "a Compose file"),
         ];
         match options.iter().find(|(_, is_unused, _)| *is_unused) {
-            Some((option, _, what)) => Err(format!("{option} applies to {what}, but the inputs have none")),
+            Some((option, _, what)) => Err(failure(format!("{option} applies to {what}, but the inputs have none"))),
             None => Ok(()),
         }
     }
@@ -312,7 +310,7 @@ pub fn import(mut request: Request) -> Result<Imported, ImportError> {
 /// Finds and renders the files for the readers.
 fn gather(request: &mut Request) -> Result<(Inputs, Vec<File>), ImportError> {
     let mut inputs = Inputs::default();
-    let unreadable = |path: &Path, reason: String| failure(format!("cannot read {}: {reason}", shown(path)));
+    let unreadable = |path: &Path, error: disk::DiskError| failure(error.at(path).to_string());
     for path in request.values.iter().map(PathBuf::as_path).chain(request.options.env_files.iter().map(Path::new)) {
         request.disk.text(path).map_err(|reason| unreadable(path, reason))?;
     }
@@ -320,20 +318,24 @@ fn gather(request: &mut Request) -> Result<(Inputs, Vec<File>), ImportError> {
         let file = match &mut request.inputs[index] {
             Input::Text(file) => File { name: file.name.clone(), text: std::mem::take(&mut file.text) },
             Input::Path(path) if path.is_dir() => {
-                choose::folder(&join(path, "."), request, &mut inputs).map_err(failure)?;
+                choose::folder(&join(path, "."), request, &mut inputs)?;
                 continue;
             }
             Input::Path(path) => {
                 File { name: shown(path), text: request.disk.text(path).map_err(|reason| unreadable(path, reason))? }
             }
         };
-        explicit_files::file(file, request, &mut inputs).map_err(failure)?;
+        explicit_files::file(file, request, &mut inputs)?;
     }
     inputs.skipped.order_by_key(|skipped| skipped.kind);
+    for skipped in &inputs.skipped {
+        // The reason can quote the file, so it is not logged.
+        tracing::debug!(file = skipped.file, line = skipped.line, kind = ?skipped.kind, "not imported");
+    }
     if inputs.files.is_empty() {
         return Err(inputs.empty_import_error(Vec::new()));
     }
-    inputs.check_options(request).map_err(failure)?;
+    inputs.check_options(request)?;
     let mut names = BTreeSet::new();
     let mut files = std::mem::take(&mut inputs.files);
     files.retain(|file| names.insert(file.name.clone()));

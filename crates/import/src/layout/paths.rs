@@ -2,9 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-pub(super) fn file_name(path: &Path) -> &str {
-    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
-}
+pub(super) use crate::format::file_name;
 
 /// The folder that contains `path`; `.` for a bare name.
 pub(super) fn parent(path: &Path) -> &Path {

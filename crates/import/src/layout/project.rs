@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::contents::{Applications, is_application, role};
-use super::outline::Object;
 use super::paths::{Position, quoted};
+use crate::outline::Object;
 
 /// How a project is deployed. In a tie, the earlier variant is preferred as the description of production.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

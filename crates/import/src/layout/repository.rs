@@ -6,14 +6,19 @@ use std::path::{Path, PathBuf};
 
 use sim_core::order::Order;
 
-use super::format::Format;
+use super::disk::DiskError;
 use super::paths::{Stage, environment_of_file, file_name, is_within, parent, quoted, real, shown, stage};
 use super::project::{Kind, Part, Project, Role};
 use super::walk::{Found, walk};
 use super::{Alternative, Disk, SkipKind, Skipped, compose, contents, helm, kustomize, manifests};
+use crate::format::Format;
 use crate::{Location, Omission};
 
 const PROXIES: [&str; 3] = ["nginx", "openresty", "haproxy"];
+/// A project with this many times the applications of another is clearly larger.
+const LARGER_RATIO: usize = 2;
+/// A project needs this many applications to be chosen for its size alone.
+const LARGER_APPLICATIONS_MIN: usize = 3;
 
 /// The configuration below a folder.
 pub(super) struct Repository {
@@ -47,7 +52,7 @@ struct Rank {
 }
 
 impl Repository {
-    pub(super) fn scan(root: &Path, disk: &Disk) -> Result<Repository, String> {
+    pub(super) fn scan(root: &Path, disk: &Disk) -> Result<Repository, DiskError> {
         let mut skipped = Vec::new();
         let found = walk(root, disk, &mut skipped)?;
         let with_format =
@@ -106,7 +111,7 @@ impl Repository {
             is_fragment: project.applications.count * fragment_ratio < self.most_applications
                 || project.kind == Kind::Nginx,
             stage,
-            is_small: project.applications.count * 2 < self.most_applications,
+            is_small: project.applications.count * LARGER_RATIO < self.most_applications,
             is_variant: project.is_variant,
             kind: project.kind,
             is_nested: project.kind == Kind::Compose && parent(project.path()) != self.root,
@@ -121,7 +126,7 @@ impl Repository {
         // Compose files often differ only in the stores and tools that they add.
         let has_more = own > theirs || best.kind != Kind::Compose && best.workloads > next.workloads;
         let is_superset = has_more && best.definitions.has_workloads_of(&next.definitions);
-        let is_larger = is_superset || own >= theirs * 2 && own > 2;
+        let is_larger = is_superset || own >= theirs * LARGER_RATIO && own >= LARGER_APPLICATIONS_MIN;
         let is_named = |project: &Project| project.applications.is_named_in(&self.title);
         // The ranking compares ways to deploy one system. It cannot tell which of two systems is meant.
         let is_other_system = |other: &Project| {
@@ -129,7 +134,7 @@ impl Repository {
                 [best.kind, other.kind] == [Kind::Compose; 2] && parent(best.path()) == parent(other.path());
             let is_candidate = other.role == Role::Deployment && stage(other.environment.as_deref()) <= Stage::Default;
             let is_comparable =
-                other.applications.count > 0 && (other.applications.count * 2 >= own || is_named(other));
+                other.applications.count > 0 && (other.applications.count * LARGER_RATIO >= own || is_named(other));
             let is_outranked = is_sibling || is_named(best) && !is_named(other);
             is_candidate && is_comparable && !is_outranked && !best.applications.resembles(&other.applications)
         };

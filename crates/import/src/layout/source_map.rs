@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::outline::{Object, Outline, scan};
 use super::paths::shown;
 use crate::File;
+use crate::outline::{Object, Outline, scan};
 
 /// Keys repeated more often than this in one document are not matched, because matching takes quadratic time.
 const MAX_REPEATS: usize = 200;

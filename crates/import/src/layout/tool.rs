@@ -15,6 +15,19 @@ const NOWHERE: &str = if cfg!(windows) { "NUL" } else { "/dev/null" };
 /// The maximum number of bytes read from a tool's output.
 const MAX_BYTES: u64 = 1 << 30;
 
+/// Why a tool gave no output.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ToolError {
+    #[error("{tool} could not be started: {error}")]
+    Start { tool: &'static str, error: std::io::Error },
+    #[error("{tool} did not finish within {seconds} s")]
+    Timeout { tool: &'static str, seconds: f64 },
+    #[error("the output of {tool} is not UTF-8")]
+    NotUtf8 { tool: &'static str },
+    #[error("{tool} failed: {message}")]
+    Failed { tool: &'static str, message: String },
+}
+
 /// A program on PATH.
 pub(super) struct Tool {
     pub(super) name: &'static str,
@@ -42,7 +55,7 @@ impl Tool {
         arguments: &[OsString],
         timeout: Duration,
         vocabulary: &dyn Fn() -> Vocabulary,
-    ) -> Result<String, String> {
+    ) -> Result<String, ToolError> {
         let mut child = Command::new(&self.path)
             .args(arguments)
             .envs([("KUBECONFIG", NOWHERE), ("HELM_NO_PLUGINS", "1"), ("HELM_DEBUG", "false")])
@@ -53,7 +66,7 @@ impl Tool {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .map_err(|error| format!("{} could not be started: {error}", self.name))?;
+            .map_err(|error| ToolError::Start { tool: self.name, error })?;
         let output = child.stdout.take().map(collect);
         let errors = child.stderr.take().map(collect);
         let finished = |stream: Option<mpsc::Receiver<Vec<u8>>>| stream?.recv_timeout(timeout).ok();
@@ -61,13 +74,16 @@ impl Tool {
         let Some((output, errors)) = streams else {
             // Ignore errors here: the process may have just exited.
             let _ = child.kill().and_then(|()| child.wait());
-            return Err(format!("{} did not finish within {} s", self.name, timeout.as_secs_f64()));
+            return Err(ToolError::Timeout { tool: self.name, seconds: timeout.as_secs_f64() });
         };
         match child.wait() {
             Ok(status) if status.success() => {
-                String::from_utf8(output).map_err(|_| format!("the output of {} is not UTF-8", self.name))
+                String::from_utf8(output).map_err(|_| ToolError::NotUtf8 { tool: self.name })
             }
-            _ => Err(format!("{} failed: {}", self.name, vocabulary().quote(&String::from_utf8_lossy(&errors)))),
+            _ => Err(ToolError::Failed {
+                tool: self.name,
+                message: vocabulary().quote(&String::from_utf8_lossy(&errors)),
+            }),
         }
     }
 }

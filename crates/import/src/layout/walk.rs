@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::format::{self, CHART, Format};
+use super::disk::DiskError;
 use super::paths::{Position, file_name, holds_environments, parent, real};
 use super::{Disk, SkipKind, Skipped};
+use crate::format::{self, CHART, Format};
 
 /// Larger files in a folder are data, not configuration. A file that the user names has a higher limit.
 const MAX_BYTES: u64 = 64 << 20;
@@ -58,7 +59,7 @@ struct Walk<'a> {
 }
 
 /// The configuration files below `root`, in the order of their paths. Anything passed over is added to `skipped`.
-pub(super) fn walk(root: &Path, disk: &Disk, skipped: &mut Vec<Skipped>) -> Result<Vec<Found>, String> {
+pub(super) fn walk(root: &Path, disk: &Disk, skipped: &mut Vec<Skipped>) -> Result<Vec<Found>, DiskError> {
     let entries = disk.entries(root)?;
     let mut walk = Walk { disk, root, real_root: real(root), followed: BTreeSet::new(), found: Vec::new(), skipped };
     walk.folder(root, entries);
@@ -73,19 +74,22 @@ impl Walk<'_> {
             let name = file_name(&path);
             let is_folder = path.is_dir();
             if name.starts_with('.') && !HIDDEN.contains(&name) || !is_folder && !format::is_candidate(&path) {
+                tracing::debug!(?path, rule = "hidden, or not named like configuration", "path skipped");
                 continue;
             }
             if is_folder && is_chart && ["templates", "charts", "crds"].contains(&name) {
+                tracing::debug!(?path, rule = "Helm reads this folder", "path skipped");
                 continue;
             }
             if let Some(reason) = self.reason_to_skip(&path, is_folder) {
+                tracing::debug!(?path, rule = reason, "path skipped");
                 self.skip(&path, SkipKind::Ignored, reason);
             } else if !is_folder {
                 self.file(path, &position);
             } else {
                 match self.disk.entries(&path) {
                     Ok(entries) => self.folder(&path, entries),
-                    Err(reason) => self.skip(&path, SkipKind::Unreadable, &reason),
+                    Err(reason) => self.skip(&path, SkipKind::Unreadable, &reason.to_string()),
                 }
             }
         }
@@ -117,19 +121,18 @@ impl Walk<'_> {
         let name = file_name(&path);
         let is_yaml = name.ends_with(".yaml") || name.ends_with(".yml");
         let text = match path.metadata() {
-            Ok(metadata) if metadata.len() > MAX_BYTES => {
-                Err("it is larger than 64 MiB; name it to import it".to_owned())
-            }
+            Ok(metadata) if metadata.len() > MAX_BYTES => Err(DiskError::TooLarge { max_mib: MAX_BYTES >> 20 }),
             _ => self.disk.text(&path),
         };
         // A broken example does not make the deployment incomplete.
         let problem = if position.is_example { SkipKind::Ignored } else { SkipKind::Unreadable };
         let text = match text {
             Ok(text) => text,
-            Err(reason) if is_yaml || name.ends_with(".conf") => return self.skip(&path, problem, &reason),
-            Err(reason) => return self.skip(&path, SkipKind::Ignored, &reason),
+            Err(reason) if is_yaml || name.ends_with(".conf") => return self.skip(&path, problem, &reason.to_string()),
+            Err(reason) => return self.skip(&path, SkipKind::Ignored, &reason.to_string()),
         };
         let format = format::detect(&path, &text);
+        tracing::debug!(?path, format = format.name(), "format detected");
         let is_template = || ["{{", "{%", "%{"].iter().any(|action| text.contains(action));
         let is_manifest =
             is_yaml || name.ends_with(".json") && text.contains("\"apiVersion\"") && text.contains("\"kind\"");

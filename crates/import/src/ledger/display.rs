@@ -6,7 +6,7 @@
 
 use std::sync::LazyLock;
 
-use crate::yaml::{Node, Value};
+use crate::yaml::{Node, Value, shown_key};
 
 pub(super) const HIDDEN: &str = "...";
 /// The maximum number of values in a block that is shown.
@@ -29,6 +29,12 @@ const KEYWORDS: &str = "true false on off yes no none auto always never enabled 
     PERMISSIVE REGISTRY_ONLY ALLOW_ANY ALLOW DENY Cookie Header Exact Prefix PathPrefix RequestMirror RequestRedirect \
     URLRewrite ewma ip instance host bridge global replicated vip dnsrr any pause continue rollback start-first \
     stop-first SIGTERM SIGINT SIGQUIT SIGKILL SIGHUP SIGWINCH SIGUSR1 SIGUSR2 noeviction gevent eventlet gthread sync";
+/// A longer value is not looked up among the keywords.
+const KEYWORD_LENGTH_MAX: usize = 24;
+/// A longer number is always hidden.
+const NUMBER_LENGTH_MAX: usize = 10;
+/// A number with more digits is shown only with a unit, or in a field that holds a quantity.
+const SMALL_NUMBER_DIGITS: usize = 2;
 
 /// The value at `path` in flow style; `None` if nothing of it can be shown.
 pub(crate) fn node(node: &Node, path: &str) -> Option<String> {
@@ -59,18 +65,13 @@ fn write(node: &Node, path: &str, text: &mut String, shown: &mut bool, left: &mu
         Value::Map(entries) => {
             text.push('{');
             for (index, (name, value)) in entries.iter().enumerate() {
-                text.extend([if index == 0 { "" } else { ", " }, key(name), ": "]);
+                text.extend([if index == 0 { "" } else { ", " }, shown_key(name), ": "]);
                 write(value, &format!("{path}.{name}"), text, shown, left)?;
             }
             text.push('}');
         }
     }
     Some(())
-}
-
-/// A key, without the value that a missing space or a wrong separator has joined to it, as in `password:abc`.
-pub(crate) fn key(key: &str) -> &str {
-    &key[..key.bytes().position(|byte| matches!(byte, b':' | b'=' | b'@' | b' ')).unwrap_or(key.len())]
 }
 
 /// Returns `value` if it is safe to show at `path`, or else [`HIDDEN`].
@@ -83,8 +84,10 @@ pub(super) fn word<'a>(value: &'a str, path: &str) -> &'a str {
     let unit = value.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
     let number = &value[..value.len() - unit.len()];
     let is_known = match number.len() {
-        0 => value.len() <= 24 && is_among(keywords, value),
-        length => length <= 10 && number.matches('.').count() < 2 && (unit.is_empty() || is_among(units, unit)),
+        0 => value.len() <= KEYWORD_LENGTH_MAX && is_among(keywords, value),
+        length => {
+            length <= NUMBER_LENGTH_MAX && number.matches('.').count() < 2 && (unit.is_empty() || is_among(units, unit))
+        }
     };
     if !is_known {
         return HIDDEN;
@@ -94,7 +97,7 @@ pub(super) fn word<'a>(value: &'a str, path: &str) -> &'a str {
     let names = |path: &str, list: &[&str]| list.iter().any(|word| path.contains(word));
     // A positional argument such as `args[3]` has no name that shows whether it is safe.
     let is_anonymous = names(&path, &["args", "command", "entrypoint"]) && !path.starts_with("args[--");
-    let is_large = unit.is_empty() && number.split('.').next().is_some_and(|whole| whole.len() > 2);
+    let is_large = unit.is_empty() && number.split('.').next().is_some_and(|whole| whole.len() > SMALL_NUMBER_DIGITS);
     // For the `value` of a variable or a metric, the name is the preceding path segment.
     let name = path.trim_end_matches(".value").rsplit('.').next().unwrap_or_default();
     let name = name.trim_end_matches(|c: char| !c.is_ascii_alphabetic());

@@ -12,9 +12,9 @@ use std::fmt;
 use serde::Serialize;
 
 use self::classes::{Class, Classes};
-pub(crate) use self::display::{key as shown_key, node as shown_value};
+pub(crate) use self::display::node as shown_value;
 use crate::origin::{Location, Origin};
-use crate::yaml::{Node, Use, Value};
+use crate::yaml::{Node, Use, Value, shown_key};
 
 /// A field of the input that the scenario does not model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -18,6 +18,8 @@ use crate::{File, Reading};
 /// Where the official image renders a template: the suffix, and the folder.
 const RENDERED: [(&str, &str); 2] =
     [(".template", "/etc/nginx/conf.d/"), (".stream-template", "/etc/nginx/stream-conf.d/")];
+/// The number of parent folders of a configuration file that can name its workload.
+const NAMING_FOLDERS_MAX: usize = 3;
 
 /// One configuration of nginx.
 pub(super) struct Instance {
@@ -216,7 +218,7 @@ fn host_of(group: &[Source], system: &System, taken: &BTreeSet<usize>) -> Option
     let free = || system.workloads.iter().enumerate().filter(|(at, _)| !taken.contains(at));
     let path = &group[0].path;
     let stem = file_name(path).split('.').next().unwrap_or_default();
-    let names: Vec<&str> = std::iter::once(stem).chain(folder(path).rsplit('/').take(3)).collect();
+    let names: Vec<&str> = std::iter::once(stem).chain(folder(path).rsplit('/').take(NAMING_FOLDERS_MAX)).collect();
     let named = |name: &str| free().find(|(_, workload)| workload.name == name && !is_called(name));
     let images: Vec<_> = free().filter(|(_, workload)| runs_nginx(workload) && !is_called(&workload.name)).collect();
     let exposed: Vec<_> = images.iter().filter(|(_, workload)| !workload.exposed.is_empty()).copied().collect();

@@ -30,9 +30,9 @@ use self::locations::{Site, port};
 use self::scope::{Scope, default};
 use crate::origin::Sourced;
 use crate::proxy::directive::{COUNT, Directive, Recorder};
-use crate::proxy::image::{Environment, name_and_tag};
+use crate::proxy::image::Environment;
 use crate::proxy::servers::{self, Resolver};
-use crate::system::{Program, Proxy, System};
+use crate::system::{Program, Proxy, System, name_and_tag};
 use crate::{File, Reading};
 
 /// Directives that only the commercial version has.

@@ -8,6 +8,9 @@ use crate::ledger::Omission;
 use crate::origin::{Location, Origin, Sourced};
 use crate::system::System;
 
+/// A longer word is not shown as the name of a directive.
+const NAME_LENGTH_MAX: usize = 48;
+
 /// What the reader has done with a word. A later variant overrides an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Usage {
@@ -207,5 +210,9 @@ impl Recorder<'_> {
 /// Returns `name` if it looks like a directive name. Anything else is hidden, as it could be a misplaced secret.
 pub(crate) fn printable(name: &str) -> &str {
     let is_name = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-' | b'.'));
-    if is_name && name.len() <= 48 && name.starts_with(|c: char| c.is_ascii_lowercase()) { name } else { "(unknown)" }
+    if is_name && name.len() <= NAME_LENGTH_MAX && name.starts_with(|c: char| c.is_ascii_lowercase()) {
+        name
+    } else {
+        "(unknown)"
+    }
 }

@@ -4,12 +4,6 @@ use crate::applications::role_of_image;
 use crate::origin::{Location, Origin};
 use crate::system::{MountedFile, Program, Role};
 
-/// The name of an image without its registry, and its tag.
-pub(crate) fn name_and_tag(image: &str) -> (&str, &str) {
-    let name = image.split('@').next().and_then(|name| name.rsplit('/').next()).unwrap_or_default();
-    name.split_once(':').unwrap_or((name, ""))
-}
-
 /// The position of a mounted file's first line. A key of a ConfigMap is indented, and its text starts below it.
 pub(crate) fn start(file: &MountedFile) -> Option<Location> {
     let at = file.origin.location().filter(|_| file.secret.is_none())?;

@@ -66,7 +66,7 @@ pub(crate) fn free_name(wanted: &str, system: &System, is_reserved: impl Fn(&str
 
 fn numbered(wanted: &str, is_taken: impl Fn(&str) -> bool) -> String {
     let mut names = std::iter::once(wanted.to_owned()).chain((2_u64..).map(|number| format!("{wanted}-{number}")));
-    names.find(|name| !is_taken(name)).expect("the numbers do not run out")
+    names.find(|name| !is_taken(name)).expect("the sequence of names is infinite")
 }
 
 fn look_up(hosts: &Hosts<'_>, host: &str, namespace: &str) -> Address {

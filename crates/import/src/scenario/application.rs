@@ -16,6 +16,8 @@ const CORES: u32 = 4;
 const QUEUE: u32 = 1_000;
 /// The largest number of workers, cores or connections that is written.
 pub(super) const COUNT_MAX: u32 = 100_000;
+/// The largest core count of a process.
+const CORES_MAX: u32 = 1_024;
 
 /// The fields `workers`, `cores`, `event_loop`, `queue` and `connections` of a service.
 pub(super) fn capacity(workload: &Workload) -> Vec<Entry> {
@@ -57,7 +59,14 @@ pub(crate) fn limit_consumers(system: &mut System) {
     let stores = Stores::new(system);
     let applies = |workload: &Workload| has_setting(workload) && stores.backlog(&workload.name).is_some();
     let applies: Vec<bool> = system.workloads.iter().map(applies).collect();
-    for (Workload { application, .. }, _) in system.workloads.iter_mut().zip(applies).filter(|(_, applies)| *applies) {
+    for (Workload { name, application, .. }, _) in
+        system.workloads.iter_mut().zip(applies).filter(|(_, applies)| *applies)
+    {
+        tracing::debug!(
+            workload = name.as_str(),
+            rule = "it consumes a queue",
+            "worker count set to the consumer count"
+        );
         application.capacity.threads = application.consumers.clone().map(|count| count.map(Some));
     }
 }
@@ -79,7 +88,7 @@ fn cores(capacity: &Capacity, limit: Option<f64>, request: Option<f64>) -> Sourc
             "without a CPU limit, it can use the idle cores of its node",
         ),
     };
-    cores.map(|cores| cores.min(1_024))
+    cores.map(|cores| cores.min(CORES_MAX))
 }
 
 fn queue(capacity: &Capacity, workers: u32) -> Entry {

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use super::span;
 use super::values::{bytes, cores, given};
-use crate::kubernetes::is_zero;
 use crate::origin::Sourced;
 use crate::ron::{Entry, Ron, element, entry, field, fields, list, map, plain, setting, text};
-use crate::system::{Neighbours, Pool, REGION, Requirement, Spread, Strategy, System, Taint, Toleration, Workload};
+use crate::system::{
+    Neighbours, Pool, REGION, Requirement, Spread, Strategy, System, Taint, Toleration, Workload, is_zero,
+};
 
 impl System {
     /// The fields `regions`, `nodes` and `cluster`, where needed. `needs_zones` is true if any routing is zone-aware.

@@ -2,9 +2,8 @@
 
 use super::values::{bytes, cores};
 use super::{probes, span};
-use crate::kubernetes::{Member, Role};
 use crate::ron::{Entry, Ron, cite, element, field, fields, list, plain, text};
-use crate::system::Workload;
+use crate::system::{ContainerRole, Member, Workload};
 
 /// The placeholder for a proxy's CPU time per request.
 const PROXY_WORK: &str = "200us";
@@ -22,15 +21,17 @@ pub(super) fn containers(workload: &Workload, callees: Callees<'_>) -> Vec<Entry
     let others: Vec<Entry> = workload
         .members
         .iter()
-        .filter(|member| member.role != Role::Main)
+        .filter(|member| member.role != ContainerRole::Main)
         .map(|member| container(member, callees))
         .collect();
     let is_default =
         main == workload.name && main.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-');
     let mut all = Vec::from_iter((!is_default && !main.is_empty()).then(|| field("name", name(main))));
-    let has_choice = workload.members.iter().any(|member| member.role == Role::Sidecar);
+    let has_choice = workload.members.iter().any(|member| member.role == ContainerRole::Sidecar);
     let choice = has_choice.then(|| format!("The service's own settings are those of the container {main}."));
-    let is_idle = |member: &Member| matches!(member.role, Role::Sidecar | Role::NativeSidecar) && !member.is_proxy();
+    let is_idle = |member: &Member| {
+        matches!(member.role, ContainerRole::Sidecar | ContainerRole::NativeSidecar) && !member.is_proxy()
+    };
     let idle = "Sidecars are idle unless they have `usage`, or `work` to put them on the request path.";
     let comments = choice.into_iter().chain(workload.members.iter().any(is_idle).then(|| idle.to_owned()));
     all.extend((!others.is_empty()).then(|| field("containers", list(others)).comments(comments)));
@@ -46,12 +47,12 @@ fn container(member: &Member, callees: Callees<'_>) -> Entry {
     let mut all = vec![field("name", name(&member.container.name))];
     let kind = |name| field("kind", plain(name)).origins(member.origins.of("role"));
     all.push(match member.role {
-        Role::Init => kind("Init"),
-        Role::NativeSidecar => kind("NativeSidecar"),
-        Role::Main | Role::Sidecar => kind("Sidecar").implied(true),
+        ContainerRole::Init => kind("Init"),
+        ContainerRole::NativeSidecar => kind("NativeSidecar"),
+        ContainerRole::Main | ContainerRole::Sidecar => kind("Sidecar").implied(true),
     });
     all.extend(resources(member));
-    if member.role == Role::Init {
+    if member.role == ContainerRole::Init {
         // A command that sleeps may do so in a loop, so its duration is a guess too.
         let startup = field("startup", span(member.sleep_seconds.unwrap_or(INIT_SECONDS)));
         all.push(startup.guessed("the run time of the init container is not in the files"));
@@ -62,7 +63,7 @@ fn container(member: &Member, callees: Callees<'_>) -> Entry {
     all.push(probes::for_member(member, false));
     all.extend(member.is_egress_proxy().then(|| egress(member, callees)));
     let hook = |seconds| field("pre_stop", span(seconds)).origins(member.origins.of("pre_stop"));
-    if member.is_istio() && member.role == Role::Sidecar {
+    if member.is_istio() && member.role == ContainerRole::Sidecar {
         let comment = "Istio's proxy serves for its terminationDrainDuration after SIGTERM, and then exits.".to_owned();
         let hook = hook(member.pre_stop_seconds + ISTIO_DRAIN_SECONDS).comments([comment]);
         all.extend([hook.guessed("Istio's default terminationDrainDuration"), field("on_term", plain("Exit"))]);

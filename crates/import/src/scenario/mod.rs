@@ -51,6 +51,9 @@ impl System {
     /// Writes a scenario called `name`, with the origins of its values and the fields that it leaves out.
     pub fn draft(&self, name: &str, files: &[&str]) -> Draft {
         let mut entries = self.entries(name);
+        if tracing::enabled!(target: "import::ron", tracing::Level::DEBUG) {
+            entries.iter().for_each(|entry| entry.log_guesses("", &|name| self.workload(name).is_some()));
+        }
         let mut citations = Citations::default();
         entries.iter().for_each(|entry| entry.citations(&mut citations));
         let omissions = self.ledger.close(&citations);

@@ -2,10 +2,9 @@
 
 use super::span;
 use super::values::given;
-use crate::kubernetes::{Member, ProbeDetails};
 use crate::origin::Origins;
 use crate::ron::{Entry, Ron, cite, element, entry, field, fields, left_out, list, plain, text};
-use crate::system::{Probe, Role, System, Workload};
+use crate::system::{Member, Probe, ProbeDetails, Role, System, Workload};
 
 const HEALTH: &str = "health";
 

@@ -2,10 +2,9 @@
 
 use super::span;
 use super::values::{amount, given, percent};
-use crate::kubernetes::{BY_REPLICA_COUNT, MATCH_TRAFFIC};
 use crate::origin::{Origin, Origins};
 use crate::ron::{Entry, Ron, cite, element, field, fields, left_out, list, plain, setting, text};
-use crate::system::{Analysis, Check, Release, Step, Strategy, Threshold, Workload};
+use crate::system::{Analysis, BY_REPLICA_COUNT, Check, MATCH_TRAFFIC, Release, Step, Strategy, Threshold, Workload};
 
 /// The placeholder for the time until an operator approves a release.
 const APPROVAL: &str = "5min";

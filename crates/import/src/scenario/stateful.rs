@@ -1,9 +1,8 @@
 //! Writes the `stateful` field of a StatefulSet. Values equal to the scenario's defaults are implied.
 
 use super::values::given;
-use crate::kubernetes::{Reach, Volume};
 use crate::ron::{Entry, field, fields, plain, text};
-use crate::system::{Strategy, Workload};
+use crate::system::{Reach, Strategy, Volume, Workload};
 
 /// The placeholder for the time to attach a volume, which no manifest gives.
 const ATTACH: &str = "10s";

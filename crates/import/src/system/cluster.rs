@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::kubernetes::Volume;
 use crate::origin::{Origin, Sourced};
+use crate::system::Volume;
 
 /// The name of the only region.
 pub(crate) const REGION: &str = "main";
@@ -191,4 +191,9 @@ impl Placement {
         let is_tolerated = |taint| self.tolerations.iter().any(|toleration| matches(&toleration.value, taint));
         taints.iter().all(|taint| taint.effect == "PreferNoSchedule" || is_tolerated(taint))
     }
+}
+
+/// Whether objects in these two namespaces can refer to each other. An empty namespace matches any other.
+pub(crate) fn namespaces_match(first: &str, second: &str) -> bool {
+    first == second || first.is_empty() || second.is_empty()
 }

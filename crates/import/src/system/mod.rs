@@ -7,13 +7,16 @@ mod application;
 mod calls;
 mod clients;
 mod cluster;
+mod containers;
 mod experiments;
+mod ports;
 mod process;
 mod proxy;
 mod release;
 mod routing;
 mod rules;
 mod scaling;
+mod stateful;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,13 +27,16 @@ pub(crate) use self::application::*;
 pub use self::calls::*;
 pub(crate) use self::clients::*;
 pub(crate) use self::cluster::*;
+pub(crate) use self::containers::*;
 pub(crate) use self::experiments::*;
+pub(crate) use self::ports::*;
 pub(crate) use self::process::*;
 pub use self::proxy::*;
 pub(crate) use self::release::*;
 pub use self::routing::*;
 pub use self::rules::*;
 pub use self::scaling::*;
+pub(crate) use self::stateful::*;
 pub use self::workload::*;
 use crate::ImportError;
 use crate::ledger::Ledger;
@@ -108,7 +114,7 @@ pub struct System {
     pub(crate) called_ports: BTreeMap<(String, String), Vec<String>>,
     /// The Service addresses found in the workloads' settings, except those for telemetry.
     #[serde(skip)]
-    pub(crate) used_addresses: Vec<crate::kubernetes::UsedAddress>,
+    pub(crate) used_addresses: Vec<super::UsedAddress>,
 }
 
 /// A note to the user about the imported files.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::System;
 use crate::origin::{Location, Origin, Sourced};
 
 /// An `upstream` block of nginx.
@@ -335,5 +336,36 @@ impl ServerPool {
     /// Whether the proxy sees one address, which leads to several workloads.
     pub(crate) fn is_one_address(&self) -> bool {
         self.targets.iter().all(|target| target.is_cluster_ip && target.servers == self.targets[0].servers)
+    }
+}
+
+impl System {
+    /// The configuration of a workload that passes requests on.
+    pub(crate) fn forwarding_proxy(&self, workload: &str) -> Option<&Proxy> {
+        self.proxies.get(workload).filter(|proxy| !proxy.endpoints.is_empty())
+    }
+
+    /// Whether the calls of a workload follow from the configuration of a proxy.
+    pub(crate) fn is_proxy(&self, workload: &str) -> bool {
+        self.forwarding_proxy(workload).is_some()
+    }
+
+    /// The workloads that a proxy calls, each with its calls per request if all endpoints get the same traffic.
+    pub(crate) fn proxy_callees(&self, workload: &str) -> Option<Vec<(f64, String)>> {
+        let proxy = self.forwarding_proxy(workload)?;
+        let mut shares: BTreeMap<&str, f64> = BTreeMap::new();
+        for endpoint in &proxy.endpoints {
+            let usual = endpoint.subrequests.len() + endpoint.forwards.len();
+            for (index, forward) in endpoint.all_forwards().enumerate() {
+                let targets = &proxy.pools[forward.pool].targets;
+                let all: f64 = targets.iter().filter(|target| !target.is_backup).map(|target| target.weight).sum();
+                for target in targets {
+                    let share =
+                        if index < usual && !target.is_backup { forward.share * target.weight / all } else { 0.0 };
+                    *shares.entry(&target.workload).or_default() += share / proxy.endpoints.len() as f64;
+                }
+            }
+        }
+        Some(shares.into_iter().map(|(name, share)| (share, name.to_owned())).collect())
     }
 }

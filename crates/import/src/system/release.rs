@@ -81,3 +81,14 @@ impl Schedule {
         limits.chain(interval).chain(self.failure_limit.iter().map(|limit| &limit.origin)).chain([&self.count.origin])
     }
 }
+
+/// The value of `traffic_routing` for a canary without a traffic router.
+pub(crate) const BY_REPLICA_COUNT: &str = "by replica count";
+
+/// The name of the step that lets the canary's size follow its weight again.
+pub(crate) const MATCH_TRAFFIC: &str = "setCanaryScale";
+
+/// Whether a pod count, such as "2" or "25%", is zero.
+pub(crate) fn is_zero(pods: &str) -> bool {
+    pods.trim_end_matches('%') == "0"
+}

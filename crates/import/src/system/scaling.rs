@@ -318,7 +318,7 @@ impl Workload {
         }
         let (measured, is_main) = match container.map(|name| self.running(name).ok_or(name)) {
             None => (self.main(), true),
-            Some(Ok(member)) => (Some(&member.container), member.role == crate::kubernetes::Role::Main),
+            Some(Ok(member)) => (Some(&member.container), member.role == super::ContainerRole::Main),
             Some(Err(name)) => return Some(format!("measures the container {name:?}, which the pods do not run")),
         };
         let request = measured.and_then(|container| {

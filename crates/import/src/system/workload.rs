@@ -35,16 +35,16 @@ pub struct Workload {
     pub(crate) labels: BTreeMap<String, String>,
     /// The containers of a Kubernetes pod template with their roles, including init containers.
     #[serde(skip)]
-    pub(crate) members: Vec<crate::kubernetes::Member>,
+    pub(crate) members: Vec<super::Member>,
     #[serde(skip)]
-    pub(crate) ports: crate::kubernetes::PodPorts,
+    pub(crate) ports: super::PodPorts,
     #[serde(skip)]
     pub(crate) service_account: String,
     /// The image of its main container.
     #[serde(skip)]
     pub(crate) image: String,
     #[serde(skip)]
-    pub(crate) stateful: Option<crate::kubernetes::Stateful>,
+    pub(crate) stateful: Option<super::Stateful>,
     /// The origins of the fields, by field name. The name "" holds the origin of the object itself.
     #[serde(skip)]
     pub origins: Origins,

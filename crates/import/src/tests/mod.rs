@@ -1,12 +1,14 @@
 //! End-to-end tests: input files of each format, and the scenarios generated from them.
 
+mod layers;
+
 use crate::{File, read};
 
 fn imported(files: &[(&str, &str)]) -> String {
     let file = |(name, text): &(&str, &str)| File { name: (*name).to_owned(), text: (*text).to_owned() };
     let files: Vec<File> = files.iter().map(file).collect();
     let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
-    read(&files).unwrap_or_else(|mistake| panic!("{mistake}")).scenario("Imported", &names)
+    read(&files).unwrap_or_else(|error| panic!("{error}")).scenario("Imported", &names)
 }
 
 #[test]
@@ -27,11 +29,12 @@ fn a_later_compose_file_replaces_commands_and_joins_variables() {
     let web = "services: { web: { image: a, command: [\"--to=http://old\"], environment: [\"CACHE=http://cache\"] }, test: { image: b },
         old: { image: c }, new: { image: d }, cache: { image: e } }";
     let more = "services: { web: { command: [\"--to=http://new\"], environment: { MODE: fast } }, test: { cpus: 2 } }";
-    let system = read(&[file("compose.yaml", web), file("compose.more.yaml", more)]).expect("both are right");
+    let system = read(&[file("compose.yaml", web), file("compose.more.yaml", more)]).expect("both files are valid");
     let mut called: Vec<&str> = system.calls.iter().map(|call| &*call.to).collect();
     called.sort_unstable();
     assert_eq!(called, ["cache", "new"]);
-    let test = system.workloads.iter().find(|workload| workload.name == "test").expect("a name like any other");
+    let test =
+        system.workloads.iter().find(|workload| workload.name == "test").expect("`test` is a valid service name");
     assert_eq!(test.image, "b");
 }
 

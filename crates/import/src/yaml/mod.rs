@@ -285,3 +285,8 @@ fn whole(text: &str) -> Option<u32> {
     let is_whole = |number: &f64| number.fract() == 0.0 && (0.0..=f64::from(u32::MAX)).contains(number);
     text.trim().parse::<f64>().ok().filter(is_whole).map(|number| number as u32)
 }
+
+/// A key, without the value that a missing space or a wrong separator has joined to it, as in `password:abc`.
+pub(crate) fn shown_key(key: &str) -> &str {
+    &key[..key.bytes().position(|byte| matches!(byte, b':' | b'=' | b'@' | b' ')).unwrap_or(key.len())]
+}

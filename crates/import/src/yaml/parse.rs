@@ -167,7 +167,7 @@ impl<'a> Builder<'a> {
         }
         let mut keys = BTreeSet::new();
         if let Some((key, node)) = entries.iter().find(|(key, _)| !keys.insert(key.as_str())) {
-            let key = crate::ledger::shown_key(key);
+            let key = super::shown_key(key);
             return Err(ParseError { line: node.line(), message: format!("duplicate mapping key: {key}") });
         }
         // The map's own keys come first, then those of earlier sources.

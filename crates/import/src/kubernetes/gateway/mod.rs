@@ -9,10 +9,10 @@ mod rules;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) use self::envoy::traffic_policy;
-use super::{Object, mesh, namespaces_match};
+use super::{Object, mesh};
 use crate::Reading;
 use crate::origin::Sourced;
-use crate::system::{RouteRule, RouteTable, Router};
+use crate::system::{RouteRule, RouteTable, Router, namespaces_match};
 use crate::yaml::{Node, ParseError};
 
 #[derive(Debug, Default)]

@@ -1,10 +1,10 @@
 //! Reads the rules of a route of the Gateway API.
 
 use crate::Reading;
+use crate::kubernetes::Object;
 use crate::kubernetes::mesh::{self, percentage, positive_seconds};
-use crate::kubernetes::{Object, namespaces_match};
 use crate::origin::Sourced;
-use crate::system::{Backend, PathMatch, RequestMatch, RetryOn, RetryPolicy, RouteRule, Router};
+use crate::system::{Backend, PathMatch, RequestMatch, RetryOn, RetryPolicy, RouteRule, Router, namespaces_match};
 use crate::yaml::{Node, ParseError};
 
 const PRODUCT: &str = "Gateway API";

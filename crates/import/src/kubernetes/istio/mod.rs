@@ -7,11 +7,11 @@ mod routes;
 
 pub(super) use self::policy::destination_rule;
 pub(super) use self::routes::{State, delegate, virtual_service};
+use super::Object;
 use super::mesh::positive_seconds;
-use super::{Object, namespaces_match};
 use crate::Reading;
 use crate::origin::Sourced;
-use crate::system::{Access, MeshConfig, Port, Protocol, Service};
+use crate::system::{Access, MeshConfig, Port, Protocol, Service, namespaces_match};
 use crate::yaml::{self, Node, ParseError};
 
 /// Resolves `host` to the imported name of a Service or external host. An unknown host is returned unchanged.

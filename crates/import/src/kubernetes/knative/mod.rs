@@ -8,12 +8,12 @@ mod traffic;
 
 pub(super) use self::scaling::{Defaults, defaults};
 use self::scaling::{Settings, autoscaler};
+use super::Object;
 use super::hpa::add;
 use super::settings::{OrDefault, count, from, only, seconds};
 use super::workload::{REPLICAS_MAX, with_pods};
-use super::{Object, Role};
 use crate::Reading;
-use crate::system::{Autoscaler, Knative, Probe, Workload};
+use crate::system::{Autoscaler, ContainerRole, Knative, Probe, Workload};
 use crate::yaml::{Node, ParseError};
 
 /// The kind of the workload.
@@ -61,7 +61,7 @@ pub(super) fn service(object: &Object<'_>, reading: &mut Reading<'_>) -> Result<
 
 /// Gives the main container the readiness probe of the queue proxy, which retries at once unless a period is set.
 fn probe_eagerly(spec: &Node, workload: &mut Workload) {
-    let Some(main) = workload.members.iter_mut().find(|member| member.role == Role::Main) else { return };
+    let Some(main) = workload.members.iter_mut().find(|member| member.role == ContainerRole::Main) else { return };
     let mut periods = spec
         .key("containers")
         .items()

@@ -5,42 +5,10 @@ use std::collections::BTreeSet;
 use super::ports::Evidence;
 use super::services::has_known_ports;
 use crate::ledger::Omission;
-use crate::origin::Origin;
-use crate::system::{Service, System, Workload};
+use crate::system::{Service, System, UsedAddress, Workload, default_port};
 
-/// The default port of each URL scheme.
-const SCHEMES: [(&str, u16); 10] = [
-    ("http", 80),
-    ("https", 443),
-    ("ws", 80),
-    ("wss", 443),
-    ("amqp", 5672),
-    ("mongodb", 27017),
-    ("mysql", 3306),
-    ("postgres", 5432),
-    ("postgresql", 5432),
-    ("redis", 6379),
-];
 /// The variables that set a process's own listening port.
 const OWN_PORTS: [&str; 4] = ["PORT", "APP_PORT", "HTTP_PORT", "SERVER_PORT"];
-
-/// The address of a Service in the settings of a workload.
-#[derive(Clone, Debug)]
-pub(crate) struct UsedAddress {
-    pub(crate) caller: String,
-    pub(crate) service: String,
-    pub(crate) port: Option<u16>,
-    /// The variable or file that contains the address, or `args`.
-    pub(crate) by: String,
-    pub(crate) origin: Origin,
-    /// Whether the address is from `depends_on`, `links`, a wait command or source code, so requests may not use it.
-    pub(crate) is_guess: bool,
-}
-
-/// The default port of a URL scheme.
-pub(crate) fn default_port(scheme: &str) -> Option<u16> {
-    SCHEMES.iter().find(|(name, _)| *name == scheme).map(|(_, port)| *port)
-}
 
 /// Reports the inferred calls whose address uses a port that is not open.
 pub(super) fn check(system: &System, evidence: &mut Evidence) -> Vec<Omission> {

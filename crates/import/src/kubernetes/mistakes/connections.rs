@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::UsedAddress;
-use super::services::{is_port, serving_ports};
+use super::services::is_port;
 use crate::origin::{Location, Origin};
-use crate::system::{Arrival, Service, System, Workload};
+use crate::system::{Arrival, Service, System, UsedAddress, Workload, serving_ports};
 
 /// The client side of a connection.
 #[derive(Clone, Copy)]

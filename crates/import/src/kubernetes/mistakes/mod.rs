@@ -22,10 +22,7 @@ mod validation;
 
 use std::collections::BTreeMap;
 
-pub(crate) use self::addresses::{UsedAddress, default_port};
-pub(crate) use self::ports::PodPorts;
 pub(super) use self::routes::check_backends;
-pub(crate) use self::services::serving_targets;
 use super::{Object, State, WORKLOADS, is_among};
 use crate::Reading;
 use crate::ledger::Omission;

@@ -13,9 +13,8 @@ use super::peer_index::PeerIndex;
 use super::policies::{ByWorkload, Match, Obstacle, Scope, report};
 use super::ports::{number, protocol};
 use crate::Reading;
-use crate::kubernetes::namespaces_match;
 use crate::ledger::Omission;
-use crate::system::{Membership, Operator, Requirement, System, Workload};
+use crate::system::{Membership, Operator, Requirement, System, Workload, namespaces_match};
 use crate::yaml::{Node, ParseError};
 
 const NAME_LABEL: &str = "kubernetes.io/metadata.name";

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Findings, containers, is_placeholder, items};
 use crate::ledger::Omission;
-use crate::system::{Program, System, Variable, Workload};
+use crate::system::{DeclaredPort, PodPorts, Program, System, Variable, Workload};
 use crate::yaml::Node;
 
 /// The ports on which common images listen by default.
@@ -35,23 +35,6 @@ const DEFAULTS: &[(&str, &[u16])] = &[
 const INJECTED: [u16; 7] = [3500, 3501, 4191, 15000, 15020, 15021, 15090];
 pub(super) const PROBES: [&str; 3] = ["startupProbe", "readinessProbe", "livenessProbe"];
 
-/// The ports of the running containers of a pod.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct PodPorts {
-    declared: Vec<DeclaredPort>,
-    /// The port numbers that the pod's probes use.
-    probed: Vec<u16>,
-    pub(super) is_on_host: bool,
-}
-
-#[derive(Clone, Debug)]
-struct DeclaredPort {
-    name: String,
-    /// `None` for a placeholder.
-    number: Option<u16>,
-    protocol: String,
-}
-
 impl PodPorts {
     pub(in crate::kubernetes) fn read(pod: &Node) -> PodPorts {
         let mut ports = PodPorts { is_on_host: pod.key("hostNetwork").peek() == Some("true"), ..PodPorts::default() };
@@ -64,23 +47,6 @@ impl PodPorts {
             ports.probed.extend(probed(container).filter_map(number));
         }
         ports
-    }
-
-    pub(super) fn has_name(&self, name: &str, protocol: &str) -> bool {
-        self.declared.iter().any(|port| port.name == name && port.protocol == protocol)
-    }
-
-    /// The number of a port that is given by its number or its name.
-    pub(super) fn resolve(&self, port: &str) -> Option<u16> {
-        port.parse().ok().or_else(|| self.declared.iter().find(|declared| declared.name == port)?.number)
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.declared.is_empty()
-    }
-
-    fn declares(&self, number: u16, protocol: &str) -> bool {
-        self.declared.iter().any(|port| port.number.is_none_or(|own| own == number) && port.protocol == protocol)
     }
 }
 

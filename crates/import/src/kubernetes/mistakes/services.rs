@@ -2,13 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::probes::is_side_port;
 use super::super::selectors::{POD_INDEX, POD_NAME, labels};
 use super::ports::{Evidence, protocol};
 use super::{Object, is_placeholder, items};
 use crate::Reading;
 use crate::ledger::Omission;
-use crate::system::{Arrival, Controller, Service, Strategy, System, Workload};
+use crate::system::{Arrival, Controller, Service, Strategy, System, Workload, serving_ports};
 use crate::yaml::Node;
 
 /// Labels that controllers give to pods, and that a template therefore lacks.
@@ -61,17 +60,6 @@ impl Selection {
     pub(super) fn target_ports(&self, workload: &Workload) -> &[u16] {
         self.targets.get(&workload.name).map_or(&[], Vec::as_slice)
     }
-}
-
-/// The positions of the ports that are not for metrics, health checks or administration.
-pub(super) fn serving_ports(service: &Service) -> impl Iterator<Item = usize> {
-    let is_side = |at: &usize| service.access.ports.get(*at).is_some_and(|(name, _)| is_side_port(name));
-    (0..service.ports.len()).filter(move |at| !is_side(at) && !is_side_port(&service.ports[*at].target_port))
-}
-
-/// The ports of `workload` to which a Service sends requests; `None` if one of them is unknown.
-pub(crate) fn serving_targets(service: &Service, workload: &Workload) -> Option<Vec<u16>> {
-    serving_ports(service).map(|at| workload.ports.resolve(&service.ports[at].target_port)).collect()
 }
 
 /// Whether the port at `position` has this number or name.

@@ -1,10 +1,10 @@
 //! Services that forward only UDP, although their callers need TCP.
 
 use super::ports::protocol;
-use super::{Object, UsedAddress, items};
+use super::{Object, items};
 use crate::Reading;
 use crate::ledger::Omission;
-use crate::system::System;
+use crate::system::{System, UsedAddress};
 
 /// The report of a Service all of whose ports are UDP. It is named after the Service.
 pub(super) fn read(object: &Object<'_>, reading: &Reading<'_>) -> Option<Omission> {

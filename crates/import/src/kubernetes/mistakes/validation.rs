@@ -13,6 +13,10 @@ use crate::yaml::Node;
 
 /// The smallest memory limit with which runc starts a container.
 const MEMORY_BYTES_MIN: f64 = 6.0 * 1024.0 * 1024.0;
+/// Round CPU counts in this range were probably meant as millicores.
+const LIKELY_MILLICORES: std::ops::RangeInclusive<u16> = 100..=1_000;
+/// A CPU count is round if it is a multiple of this.
+const ROUND_MILLICORES: u16 = 50;
 
 impl Findings {
     pub(super) fn reject(&mut self, node: &Node, reason: &str) {
@@ -177,7 +181,7 @@ fn resources(node: &Node, found: &mut Findings) {
     if let Some(cpu) = cpu.filter(|cpu| {
         cpu.peek()
             .and_then(|text| text.parse().ok())
-            .is_some_and(|cores: u16| (100..=1_000).contains(&cores) && cores.is_multiple_of(50))
+            .is_some_and(|cores: u16| LIKELY_MILLICORES.contains(&cores) && cores.is_multiple_of(ROUND_MILLICORES))
     }) {
         found
             .add(cpu, "a plain number is whole cores, so the pod stays Pending on common nodes; millicores end in `m`");

@@ -2,10 +2,9 @@
 //! volumes in a scenario.
 
 use super::super::placement::{HOST, ZONE};
-use super::super::{Reach, Sharing};
 use super::zone_label;
 use crate::origin::Sourced;
-use crate::system::{Neighbours, Requirement, Scope, Strategy, System, Workload};
+use crate::system::{Neighbours, Reach, Requirement, Scope, Sharing, Strategy, System, Workload, is_zero};
 
 /// Whether a second pod of `workload` may be unable to mount its volume.
 fn is_exclusive(workload: &Workload) -> bool {
@@ -28,7 +27,7 @@ pub(super) fn blocks_release(workload: &Workload) -> bool {
         // A percentage is rounded down, and becomes one pod if there is no surge either.
         Some(Strategy::RollingUpdate { max_surge, max_unavailable }) => {
             let is_none = max_unavailable == "0" || (max_unavailable.ends_with('%') && max_unavailable != "100%");
-            is_none && !super::super::is_zero(max_surge)
+            is_none && !is_zero(max_surge)
         }
         None | Some(Strategy::Recreate | Strategy::OnDelete) => false,
         Some(_) => true,

@@ -4,9 +4,8 @@
 //! rollout. The pods of a lost zone therefore fit into the other two.
 
 use super::Blueprint;
-use crate::kubernetes::Role;
 use crate::origin::Sourced;
-use crate::system::{Pool, Scope, Strategy, System, Workload};
+use crate::system::{ContainerRole, Pool, Scope, Strategy, System, Workload};
 
 /// The smallest guessed node: 8 cores with 4 GiB each.
 pub(super) const CPU_MILLIS: f64 = 8_000.0;
@@ -40,14 +39,14 @@ pub(super) struct Demand {
 impl Demand {
     pub(super) fn for_workload(workload: &Workload, system: &System) -> Demand {
         let requests = |is_init: bool| {
-            let members = workload.members.iter().filter(move |member| (member.role == Role::Init) == is_init);
+            let members = workload.members.iter().filter(move |member| (member.role == ContainerRole::Init) == is_init);
             members.map(|member| [member.container.requests.cpu_millis, member.container.requests.memory_bytes])
         };
         // Native sidecars run beside init containers, so this errs on the large side.
         let total = |index: usize| {
             let running: f64 = requests(false).filter_map(|request| request[index]).sum();
             let first = requests(true).filter_map(|request| request[index]).fold(0.0, f64::max);
-            let has_native = workload.members.iter().any(|member| member.role == Role::NativeSidecar);
+            let has_native = workload.members.iter().any(|member| member.role == ContainerRole::NativeSidecar);
             if has_native { running + first } else { running.max(first) }
         };
         let rules = workload.placement.neighbours.iter().map(|rule| &rule.value);

@@ -3,6 +3,9 @@
 use crate::scenario::application::concurrency;
 use crate::system::{Allowance, Measure, Metric, System, Workload};
 
+/// A rate limit with a smaller burst rejects random arrivals even at low load.
+const RANDOM_ARRIVALS_BURST_MIN: u32 = 5;
+
 /// The assumed number of clients, for per-client limits.
 pub(in crate::scenario) const CLIENTS: u32 = 1_000;
 /// The maximum fraction of a CPU limit, of the workers or of a timeout that the baseline uses.
@@ -28,7 +31,11 @@ impl LoadLimits {
     /// A rate limit that lets `burst` more requests through at once.
     pub(in crate::scenario) fn bucket(rate_per_second: f64, burst: u32, per_key: bool) -> LoadLimits {
         let rate = if per_key { rate_per_second * f64::from(CLIENTS) * safe_share(burst) } else { rate_per_second };
-        LoadLimits { rate_per_second: Some(rate), needs_even_arrivals: !per_key && burst < 5, ..LoadLimits::default() }
+        LoadLimits {
+            rate_per_second: Some(rate),
+            needs_even_arrivals: !per_key && burst < RANDOM_ARRIVALS_BURST_MIN,
+            ..LoadLimits::default()
+        }
     }
 
     /// Combines two sets of limits, keeping the tighter value of each and adding the injected delays.

@@ -22,6 +22,10 @@ const SLO_SECONDS: f64 = 1.0;
 /// The CFS period, and the requests that fit into the quota of one.
 const QUOTA_PERIOD_SECONDS: f64 = 0.1;
 const REQUESTS_PER_QUOTA: f64 = 5.0;
+/// The lowest guessed request rate.
+const RATE_PER_SECOND_MIN: f64 = 1e-3;
+/// A guessed SLO threshold is at least this multiple of the estimated latency.
+const SLO_LATENCY_FACTOR: f64 = 2.0;
 
 /// The calls of a workload, or the requests of a stream, that go to one host.
 pub(super) struct Path {
@@ -216,9 +220,9 @@ impl<'a> Model<'a> {
         let guess = |stream: &Path| {
             let (factor, needs_even_arrivals) = behind(stream, RATE_PER_SECOND, &bounds);
             StreamGuess {
-                rate_per_second: round_down(RATE_PER_SECOND * factor.min(1.0)).max(1e-3),
+                rate_per_second: round_down(RATE_PER_SECOND * factor.min(1.0)).max(RATE_PER_SECOND_MIN),
                 needs_even_arrivals,
-                slo_seconds: (2.0 * self.seconds(stream)).ceil().max(SLO_SECONDS),
+                slo_seconds: (SLO_LATENCY_FACTOR * self.seconds(stream)).ceil().max(SLO_SECONDS),
             }
         };
         self.streams.iter().map(guess).collect()

@@ -9,6 +9,9 @@ use crate::origin::{Location, Origin};
 use crate::ron::{Entry, element, field, fields, left_out, plain, text};
 use crate::system::{Allowance, Proxy, ProxyLimit, RequestRate};
 
+/// A larger fraction of a limit counts as the whole limit.
+const WHOLE_SHARE: f64 = 0.999;
+
 type Zone<'a> = (Option<&'a Location>, Option<&'a Location>);
 
 /// The number of endpoints that use each zone.
@@ -58,7 +61,7 @@ impl<'a> Zones<'a> {
             }
         };
         let policy = element(policy).origins([&limit.origin, &limit.zone.0]).origins(&limit.key_origins);
-        if share > 0.999 {
+        if share > WHOLE_SHARE {
             return vec![policy];
         }
         let reason = "several calls share this limit, so it is divided among them by their guessed traffic";

@@ -7,8 +7,6 @@ mod connections;
 mod limits;
 mod retries;
 
-use std::collections::BTreeMap;
-
 use self::calls::Writer;
 use super::stores::Stores;
 use crate::origin::{Origin, Sourced};
@@ -37,35 +35,6 @@ fn haproxy_capacity(limit: &Sourced<u32>) -> Vec<Entry> {
 }
 
 impl System {
-    /// The configuration of a workload that passes requests on.
-    fn forwarding_proxy(&self, workload: &str) -> Option<&Proxy> {
-        self.proxies.get(workload).filter(|proxy| !proxy.endpoints.is_empty())
-    }
-
-    /// Whether the calls of a workload follow from the configuration of a proxy.
-    pub(crate) fn is_proxy(&self, workload: &str) -> bool {
-        self.forwarding_proxy(workload).is_some()
-    }
-
-    /// The workloads that a proxy calls, each with its calls per request if all endpoints get the same traffic.
-    pub(crate) fn proxy_callees(&self, workload: &str) -> Option<Vec<(f64, String)>> {
-        let proxy = self.forwarding_proxy(workload)?;
-        let mut shares: BTreeMap<&str, f64> = BTreeMap::new();
-        for endpoint in &proxy.endpoints {
-            let usual = endpoint.subrequests.len() + endpoint.forwards.len();
-            for (index, forward) in endpoint.all_forwards().enumerate() {
-                let targets = &proxy.pools[forward.pool].targets;
-                let all: f64 = targets.iter().filter(|target| !target.is_backup).map(|target| target.weight).sum();
-                for target in targets {
-                    let share =
-                        if index < usual && !target.is_backup { forward.share * target.weight / all } else { 0.0 };
-                    *shares.entry(&target.workload).or_default() += share / proxy.endpoints.len() as f64;
-                }
-            }
-        }
-        Some(shares.into_iter().map(|(name, share)| (share, name.to_owned())).collect())
-    }
-
     /// The names of a proxy's endpoints, the default one first. Empty for any other workload.
     pub(crate) fn proxy_endpoint_names(&self, workload: &str) -> Vec<&str> {
         let endpoints = self.proxies.get(workload).into_iter().flat_map(|proxy| &proxy.endpoints);

@@ -43,11 +43,6 @@ pub(super) struct Inbound {
 }
 
 impl System {
-    /// Whether any route handles calls from `caller` to `host`, even if it only returns a proxy error.
-    pub(crate) fn is_routed(&self, caller: &Workload, host: &str) -> bool {
-        !self.resolve(Caller::Pod(caller), host).is_empty()
-    }
-
     /// The services that calls of `caller` to `host` reach, each with its percentage. Mirrors have 0.
     pub(crate) fn callees(&self, caller: &Workload, host: &str) -> Vec<(f64, String)> {
         Plan::new(self, &self.resolve(Caller::Pod(caller), host)).reached()

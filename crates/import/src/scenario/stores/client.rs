@@ -17,6 +17,12 @@ const MISS_SECONDS: f64 = 1e-3;
 /// How long a client waits for a cache, and for any other store.
 const CACHE_TIMEOUT_SECONDS: f64 = 5.0;
 const TIMEOUT_SECONDS: f64 = 30.0;
+/// The largest connection pool that is written.
+const POOL_SIZE_MAX: u32 = COUNT_MAX / 10;
+/// The assumed time limit for getting a pooled connection.
+const POOL_TIMEOUT_SECONDS: f64 = 30.0;
+/// The shortest pool timeout that is taken from a runtime's settings.
+const POOL_TIMEOUT_SECONDS_MIN: f64 = 0.25;
 
 impl Stores<'_> {
     /// The steps with which a workload uses its stores.
@@ -88,13 +94,15 @@ impl Stores<'_> {
         let find = |option| application.clients.find(&[option], target(link, &names));
         let named = find(ClientOption::PoolSize).map(|size| Sourced::new(size.value as u32, size.origins[0].clone()));
         let size = in_address.or(named.as_ref()).or(pool.max.as_ref()).unwrap_or(&typical);
-        let total =
-            |each: u32| plain(each.min(size.value).saturating_mul(capacity.process_count()).min(COUNT_MAX / 10));
+        let total = |each: u32| plain(each.min(size.value).saturating_mul(capacity.process_count()).min(POOL_SIZE_MAX));
         let max = |name| setting(name, size, total).origins(capacity.processes.as_ref().map(|count| &count.origin));
-        let usual = Sourced::guess(30.0, "the files do not say how long a request waits for a connection");
+        let usual =
+            Sourced::guess(POOL_TIMEOUT_SECONDS, "the files do not say how long a request waits for a connection");
         let timeout = match find(ClientOption::PoolTimeout) {
             Some(timeout) => field("timeout", span(timeout.value)).origins(&timeout.origins),
-            None => setting("timeout", pool.timeout_seconds.as_ref().unwrap_or(&usual), |time| span(time.max(0.25))),
+            None => setting("timeout", pool.timeout_seconds.as_ref().unwrap_or(&usual), |time| {
+                span(time.max(POOL_TIMEOUT_SECONDS_MIN))
+            }),
         };
         // A pool's connection reaches only one shard.
         let plan = &self.plans[link.usage.store.as_str()];

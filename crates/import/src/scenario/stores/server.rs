@@ -17,6 +17,14 @@ const SHARDS_MAX: u32 = 256;
 const SHARD_REPLICAS_MAX: u32 = 100;
 /// The most drives in one of MinIO's erasure sets.
 const ERASURE_SET_MAX: u32 = 16;
+/// The smallest Redis cluster in which each master has a replica.
+const REDIS_REPLICATED_NODES_MIN: u32 = 6;
+/// MinIO's default parity for large erasure sets.
+const PARITY_DRIVES_MAX: u32 = 4;
+/// The largest partition count that is written.
+const PARTITIONS_MAX: u32 = 10_000;
+/// AMQP's prefetch count has 16 bits.
+const PREFETCH_MAX: u32 = 65_535;
 
 /// How the replicas of a store divide its data.
 #[derive(Clone, Copy)]
@@ -39,7 +47,7 @@ impl Layout {
                 replicas / size.unwrap_or(replicas.max(1))
             }
             // A cluster needs three masters, and gives each a replica if it has enough nodes.
-            Topology::RedisCluster if replicas >= 6 => replicas / 2,
+            Topology::RedisCluster if replicas >= REDIS_REPLICATED_NODES_MIN => replicas / 2,
             Topology::RedisCluster | Topology::Independent => replicas / factor,
         };
         let shards = shards.clamp(1, SHARDS_MAX);
@@ -50,7 +58,7 @@ impl Layout {
 
 /// The read and write quorums of an erasure set with MinIO's default parity.
 fn erasure_quorums(drives: u32) -> (u32, u32) {
-    let parity = (drives / 2).min(4);
+    let parity = (drives / 2).min(PARITY_DRIVES_MAX);
     let data = drives - parity;
     // With equal data and parity, one more drive is needed, or both halves of the set could accept writes.
     (data, data + u32::from(data == parity))
@@ -233,7 +241,7 @@ impl Plan<'_> {
             self.store.replication.iter().filter(|factor| factor.value == 1).map(|factor| cite(&factor.origin));
         let value: Ron = match &self.store.partitions {
             Some(partitions) => {
-                let partitions = setting("partitions", partitions, |count| plain(count.min(10_000)));
+                let partitions = setting("partitions", partitions, |count| plain(count.min(PARTITIONS_MAX)));
                 fields("Stream", [to, partitions].into_iter().chain(single).collect())
             }
             None => fields("Queue", vec![to, prefetch(consumer)]),
@@ -248,10 +256,10 @@ fn prefetch(consumer: Option<&Workload>) -> Entry {
         && let Some(each) = &application.process_prefetch
     {
         let processes = application.capacity.process_count();
-        return setting("prefetch", each, |each| plain(each.saturating_mul(processes).min(65_535)));
+        return setting("prefetch", each, |each| plain(each.saturating_mul(processes).min(PREFETCH_MAX)));
     }
     let threads = application.and_then(|application| workers(&application.capacity)).unwrap_or(10);
     let typical = Sourced::new(1, Origin::guess("one message for each of the consumer's workers"));
     let each = application.and_then(|application| application.prefetch.as_ref()).unwrap_or(&typical);
-    setting("prefetch", each, |each| plain(each.saturating_mul(threads).min(65_535)))
+    setting("prefetch", each, |each| plain(each.saturating_mul(threads).min(PREFETCH_MAX)))
 }

@@ -6,9 +6,8 @@ use super::match_index::MatchIndex;
 use super::{
     Backend, Membership, Protocol, RequestMatch, RetryPolicy, RouteRule, RouteTable, Router, Service, TrafficPolicy,
 };
-use crate::kubernetes::namespaces_match;
 use crate::origin::{Origin, Sourced};
-use crate::system::{System, Workload};
+use crate::system::{System, Workload, namespaces_match};
 
 /// The sender of requests to a Service.
 #[derive(Clone, Copy, Debug)]
@@ -140,6 +139,11 @@ pub(super) fn reachable<'a>(
 }
 
 impl System {
+    /// Whether any route handles calls from `caller` to `host`, even if it only returns a proxy error.
+    pub(crate) fn is_routed(&self, caller: &Workload, host: &str) -> bool {
+        !self.resolve(Caller::Pod(caller), host).is_empty()
+    }
+
     /// The routes of requests to the Service or external host `host`; none if nothing is behind it.
     pub(crate) fn resolve(&self, caller: Caller<'_>, host: &str) -> Vec<ResolvedRoute> {
         let Some(service) = self.destination(host) else { return Vec::new() };

@@ -2,18 +2,17 @@
 
 use std::path::Path;
 
-use super::outline::{Object, Outline, outline};
-use super::paths::file_name;
 use crate::compose::is_top_level;
 use crate::misspelt;
+use crate::outline::{Object, Outline, outline};
 
 /// The file names that Kustomize looks for.
-pub(super) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-pub(super) const CHART: &str = "Chart.yaml";
+pub(crate) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+pub(crate) const CHART: &str = "Chart.yaml";
 
 /// What a file contains.
 #[derive(Debug)]
-pub(super) enum Format {
+pub(crate) enum Format {
     Chart,
     Kustomization,
     Manifests(Vec<Object>),
@@ -34,6 +33,24 @@ pub(super) enum Format {
     Misspelt(String),
     /// Anything else, with its top-level keys if it is YAML.
     Other(Vec<String>),
+}
+
+impl Format {
+    /// The name for log events. Unlike `Debug`, it has no content of the file.
+    pub(crate) fn name(&self) -> &'static str {
+        match self {
+            Format::Chart => "Helm chart",
+            Format::Kustomization => "kustomization",
+            Format::Manifests(_) => "manifests",
+            Format::Compose => "Compose",
+            Format::Nginx => "nginx or HAProxy",
+            Format::Rules => "alert rules",
+            Format::Template => "template",
+            Format::Unsupported { .. } => "unsupported product",
+            Format::Misspelt(_) => "malformed",
+            Format::Other(_) => "other",
+        }
+    }
 }
 
 const BY_HAND: &str = "add its timeouts, retries and limits to the scenario as call policies (see `gameday list`)";
@@ -70,7 +87,7 @@ fn unsupported(what: &str, remedy: &str) -> Format {
 }
 
 /// Whether a file in a folder is worth opening.
-pub(super) fn is_candidate(path: &Path) -> bool {
+pub(crate) fn is_candidate(path: &Path) -> bool {
     const EXTENSIONS: [&str; 10] =
         ["yaml", "yml", "json", "conf", "cfg", "tf", "jsonnet", "nomad", "nginx", "properties"];
     let name = file_name(path).to_lowercase();
@@ -84,7 +101,7 @@ pub(super) fn is_candidate(path: &Path) -> bool {
 }
 
 /// The format of the file at `path`, whose content is `text`.
-pub(super) fn detect(path: &Path, text: &str) -> Format {
+pub(crate) fn detect(path: &Path, text: &str) -> Format {
     let name = file_name(path);
     if name == CHART {
         return Format::Chart;
@@ -145,7 +162,7 @@ fn has_actions(text: &str) -> bool {
         return false;
     }
     let mut has_value = false;
-    super::outline::scan(text, &mut |key| {
+    crate::outline::scan(text, &mut |key| {
         has_value |= key.value.contains("{{") && matches!(key.path.last(), Some(&("replicas" | "image" | "namespace")));
         has_value |= key.value.contains("{{") && key.path == ["metadata", "name"];
     });
@@ -238,4 +255,8 @@ pub(crate) fn is_nginx(file: &crate::File) -> bool {
     let is_yaml = [".yaml", ".yml", ".json"].iter().any(|extension| file.name.ends_with(extension));
     // A manifest on standard input can have nginx configuration in a ConfigMap.
     !is_yaml && !file.text.contains("apiVersion") && matches!(detect(Path::new(&file.name), &file.text), Format::Nginx)
+}
+
+pub(crate) fn file_name(path: &Path) -> &str {
+    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
 }

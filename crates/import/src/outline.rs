@@ -8,19 +8,19 @@ use std::collections::BTreeSet;
 use crate::File;
 
 /// A key of a YAML text.
-pub(super) struct Key<'a, 'p> {
+pub(crate) struct Key<'a, 'p> {
     /// The index of the document in the text.
-    pub(super) document: usize,
+    pub(crate) document: usize,
     /// The line number, from 1.
-    pub(super) line: u64,
+    pub(crate) line: u64,
     /// The keys from the root to this one. List items add nothing to it.
-    pub(super) path: &'p [&'a str],
+    pub(crate) path: &'p [&'a str],
     /// The rest of the line, without quotes or a comment.
-    pub(super) value: &'a str,
+    pub(crate) value: &'a str,
 }
 
 /// Calls `visit` with each key of `text`, in order.
-pub(super) fn scan<'a>(text: &'a str, visit: &mut dyn FnMut(Key<'a, '_>)) {
+pub(crate) fn scan<'a>(text: &'a str, visit: &mut dyn FnMut(Key<'a, '_>)) {
     let mut path = Vec::new();
     let mut indents = Vec::<usize>::new();
     let mut document = 0;
@@ -69,13 +69,13 @@ fn unquoted(text: &str) -> &str {
 
 /// The identity of a Kubernetes object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Object {
-    pub(super) api_version: String,
-    pub(super) kind: String,
-    pub(super) name: String,
-    pub(super) namespace: String,
+pub(crate) struct Object {
+    pub(crate) api_version: String,
+    pub(crate) kind: String,
+    pub(crate) name: String,
+    pub(crate) namespace: String,
     /// The image of its first container.
-    pub(super) image: String,
+    pub(crate) image: String,
 }
 
 /// The kinds whose pods serve requests or consume messages.
@@ -91,7 +91,7 @@ const WORKLOADS: [&str; 8] = [
 ];
 
 impl Object {
-    pub(super) fn is_workload(&self) -> bool {
+    pub(crate) fn is_workload(&self) -> bool {
         WORKLOADS.contains(&self.kind.as_str()) || self.kind == "Service" && self.api_version.starts_with("serving.")
     }
 
@@ -125,15 +125,15 @@ impl Object {
 
 /// What discovery needs to know of a YAML file.
 #[derive(Debug, Default)]
-pub(super) struct Outline {
+pub(crate) struct Outline {
     /// The top-level keys of all documents that are not Kubernetes objects.
-    pub(super) keys: Vec<String>,
+    pub(crate) keys: Vec<String>,
     /// The Kubernetes objects, each with the index of its document.
-    pub(super) objects: Vec<(usize, Object)>,
+    pub(crate) objects: Vec<(usize, Object)>,
 }
 
 impl Outline {
-    pub(super) fn from_text(text: &str) -> Outline {
+    pub(crate) fn from_text(text: &str) -> Outline {
         let mut documents: Vec<(usize, Object, Vec<&str>)> = Vec::new();
         scan(text, &mut |key| {
             if documents.last().is_none_or(|(index, ..)| *index != key.document) {
@@ -156,7 +156,7 @@ impl Outline {
     }
 
     /// The outline of JSON, flow-style YAML or a `List`, whose objects only a parser can find.
-    pub(super) fn parsed(documents: &[crate::yaml::Node]) -> Outline {
+    pub(crate) fn parsed(documents: &[crate::yaml::Node]) -> Outline {
         let mut outline = Outline::default();
         for (index, document) in documents.iter().enumerate() {
             let items = document.key("items").items().unwrap_or_default();
@@ -182,13 +182,13 @@ impl Outline {
         outline
     }
 
-    pub(super) fn has(&self, key: &str) -> bool {
+    pub(crate) fn has(&self, key: &str) -> bool {
         self.keys.iter().any(|known| known == key)
     }
 }
 
 /// The outline of any YAML or JSON text. It is empty if the text needs a parser and is malformed.
-pub(super) fn outline(text: &str) -> Outline {
+pub(crate) fn outline(text: &str) -> Outline {
     let scanned = Outline::from_text(text);
     let is_flow = text.lines().any(|line| {
         let line = line.strip_prefix("--- ").unwrap_or(line);
@@ -204,7 +204,7 @@ pub(super) fn outline(text: &str) -> Outline {
 }
 
 /// The ConfigMaps from which the workloads in `files` take all their variables, and which `files` do not define.
-pub(super) fn missing_config_maps(files: &[File]) -> BTreeSet<String> {
+pub(crate) fn missing_config_maps(files: &[File]) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for file in files.iter().filter(|file| file.text.contains("configMapRef")) {
         let lines: Vec<&str> = file.text.lines().map(str::trim).chain([""]).collect();

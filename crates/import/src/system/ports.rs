@@ -1,0 +1,91 @@
+//! The ports of pods and Services, and the addresses that refer to them.
+
+use super::{Service, Workload};
+use crate::origin::Origin;
+
+/// The default port of each URL scheme.
+const SCHEMES: [(&str, u16); 10] = [
+    ("http", 80),
+    ("https", 443),
+    ("ws", 80),
+    ("wss", 443),
+    ("amqp", 5672),
+    ("mongodb", 27017),
+    ("mysql", 3306),
+    ("postgres", 5432),
+    ("postgresql", 5432),
+    ("redis", 6379),
+];
+
+/// Name fragments of ports that are served separately from application requests.
+const SIDE_PORTS: &[&str] = &["metric", "admin", "manage", "health", "debug", "prom", "status", "probe", "monitor"];
+
+/// The ports of the running containers of a pod.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PodPorts {
+    pub(crate) declared: Vec<DeclaredPort>,
+    /// The port numbers that the pod's probes use.
+    pub(crate) probed: Vec<u16>,
+    pub(crate) is_on_host: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct DeclaredPort {
+    pub(crate) name: String,
+    /// `None` for a placeholder.
+    pub(crate) number: Option<u16>,
+    pub(crate) protocol: String,
+}
+
+impl PodPorts {
+    pub(crate) fn has_name(&self, name: &str, protocol: &str) -> bool {
+        self.declared.iter().any(|port| port.name == name && port.protocol == protocol)
+    }
+
+    /// The number of a port that is given by its number or its name.
+    pub(crate) fn resolve(&self, port: &str) -> Option<u16> {
+        port.parse().ok().or_else(|| self.declared.iter().find(|declared| declared.name == port)?.number)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.declared.is_empty()
+    }
+
+    pub(crate) fn declares(&self, number: u16, protocol: &str) -> bool {
+        self.declared.iter().any(|port| port.number.is_none_or(|own| own == number) && port.protocol == protocol)
+    }
+}
+
+/// The address of a Service in the settings of a workload.
+#[derive(Clone, Debug)]
+pub(crate) struct UsedAddress {
+    pub(crate) caller: String,
+    pub(crate) service: String,
+    pub(crate) port: Option<u16>,
+    /// The variable or file that contains the address, or `args`.
+    pub(crate) by: String,
+    pub(crate) origin: Origin,
+    /// Whether the address is from `depends_on`, `links`, a wait command or source code, so requests may not use it.
+    pub(crate) is_guess: bool,
+}
+
+/// The default port of a URL scheme.
+pub(crate) fn default_port(scheme: &str) -> Option<u16> {
+    SCHEMES.iter().find(|(name, _)| *name == scheme).map(|(_, port)| *port)
+}
+
+/// Whether the name of a port suggests metrics, health checks or administration.
+pub(crate) fn is_side_port(name: &str) -> bool {
+    SIDE_PORTS.iter().any(|part| name.contains(part))
+}
+
+/// The positions of the ports that are not for metrics, health checks or administration.
+pub(crate) fn serving_ports(service: &Service) -> impl Iterator<Item = usize> {
+    let is_side = |at: &usize| service.access.ports.get(*at).is_some_and(|(name, _)| is_side_port(name));
+    (0..service.ports.len()).filter(move |at| !is_side(at) && !is_side_port(&service.ports[*at].target_port))
+}
+
+/// The ports of `workload` to which a Service sends requests; `None` if one of them is unknown.
+pub(crate) fn serving_targets(service: &Service, workload: &Workload) -> Option<Vec<u16>> {
+    serving_ports(service).map(|at| workload.ports.resolve(&service.ports[at].target_port)).collect()
+}

@@ -1,0 +1,45 @@
+//! The settings and volumes of StatefulSets.
+
+use crate::origin::{Origin, Sourced};
+
+/// The settings of a StatefulSet that a Deployment lacks.
+#[derive(Clone, Debug)]
+pub(crate) struct Stateful {
+    /// OrderedReady or Parallel.
+    pub(crate) management: Option<Sourced<&'static str>>,
+    pub(crate) partition: Option<Sourced<u32>>,
+    /// The most restrictive of its volumes.
+    pub(crate) volume: Option<Volume>,
+}
+
+/// The volume of a claim template.
+#[derive(Clone, Debug)]
+pub(crate) struct Volume {
+    pub(crate) reach: Reach,
+    /// The origin of `reach`.
+    pub(crate) origin: Origin,
+    /// The name of its StorageClass; empty for the default one.
+    pub(crate) class: String,
+    pub(crate) sharing: Sharing,
+}
+
+/// The nodes that can use a volume, from the most restrictive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Reach {
+    Node,
+    Zone,
+    Region,
+    /// File storage that any node can mount.
+    Anywhere,
+}
+
+/// The pods that can mount a volume at the same time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sharing {
+    /// ReadWriteOncePod.
+    OnePod,
+    /// ReadWriteOnce.
+    OneNode,
+    /// Any number of pods, or the access mode is unknown.
+    Open,
+}
