@@ -64,7 +64,7 @@ fn hash(before: u64, text: &str) -> u64 {
     text.bytes().fold(before, |hash, byte| mix(hash ^ u64::from(byte)))
 }
 
-/// The names of the metrics in [`derived::fixed_replicas`].
+/// The names of the metrics in [`derived_metrics::fixed_replicas`].
 const REPLICA_METRICS: [&str; 2] = [metric::REPLICAS_MEAN, metric::REPLICA_HOURS];
 /// The prefix of the last line of a complete cell.
 const END: &str = "end";

@@ -177,7 +177,7 @@ pub fn journal(layout: &Layout<'_>, measure: &Measure) -> Table {
         }
     }
     for (time, (pod, service)) in &cluster.missing_dependencies.0 {
-        let (needed, _) = layout.scenario.services.get_index(usize::from(service.0)).expect("a service of the file");
+        let (needed, _) = layout.scenario.services.get_index(usize::from(service.0)).expect("the service exists");
         note(*time, 4, "cannot start", &affected(layout, *pod), format!("dependency {needed} is unavailable"));
     }
     for (time, renewed) in &cluster.dns_updates.0 {

@@ -1,4 +1,4 @@
-//! The values of the [derived metrics](crate::derived) in a replication, or in a window of it.
+//! The values of the [derived metrics](crate::derived_metrics) in a replication, or in a window of it.
 //!
 //! Checks use these rather than the stored metrics, because a single replication needs batch means for its confidence
 //! interval. A window also gets the metrics of the incidents that overlap it.

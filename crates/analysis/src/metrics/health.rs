@@ -87,6 +87,7 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
     // A single workload would only repeat the rows of the run.
     if scenario.workloads.len() > 1 {
         for ((name, meter), log) in scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow) {
+            let _span = tracing::debug_span!("health", workload = name).entered();
             let requests = bad("requests", &Stream::new(meter, log.objective, 0.0));
             timeline.add("workload", name, &[requests, incidents.responses(Some(name)), slow(&meter.steps)]);
         }
@@ -95,6 +96,7 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Table {
         let pods = super::cluster::pods_over_time(layout, index, &measure.cluster);
         let ready = steps.iter().map(|step| missing("replicas", counts_at(&pods, step.end)?, AVAILABLE)).collect();
         // Callers may retry, so a steady error rate of a service need not meet their SLO.
+        let _span = tracing::debug_span!("health", service = name).entered();
         let calls = bad("calls", &Stream::new(&meter.calls, meter.slow.objective, BAD));
         timeline.add("service", name, &[calls, ready, incidents.of_service(name), slow(&meter.calls.steps)]);
     }

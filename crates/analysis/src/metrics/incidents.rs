@@ -40,7 +40,16 @@ fn detect(layout: &Layout<'_>, replication: &Replication) -> Vec<DegradedPeriod>
     others.order_by_key(rank);
     incidents.extend(others);
     alerts::notice_all(replication, &mut incidents);
+    for incident in &incidents {
+        let _span = span(incident).entered();
+        tracing::debug!(to_s = incident.to_s, size = incident.size(), share = incident.share(), "incident detected");
+    }
     incidents
+}
+
+/// The span that identifies `incident` in log events.
+pub(super) fn span(incident: &DegradedPeriod) -> tracing::Span {
+    tracing::debug_span!("incident", kind = incident.kind, subject = incident.subject, from_s = incident.from_s)
 }
 
 /// Orders the kinds of harm: what cannot be undone, what has not ended, what users notice, and then the rest.

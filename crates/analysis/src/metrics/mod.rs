@@ -76,6 +76,7 @@ const REPLICAS_LISTED: usize = 32;
 
 /// The raw measurements of one replication.
 pub struct Replication {
+    /// The counts and time series that the engine recorded.
     pub measure: Measure,
     /// The simulated time at which the replication ended.
     pub end: Time,

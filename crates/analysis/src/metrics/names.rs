@@ -4,9 +4,9 @@
 //! (`ok_share`, `cost`), and so can `latency.` (`p99`). If a workload and a service share a name, the kind selects one:
 //! `services.web.p99`.
 //!
-//! If no reported metric has the name, [derived metrics](crate::derived) and two aliases are tried. `availability` is
-//! `ok_share`. Without node prices, `cost` is `node_hours` if the scenario declares nodes and `replica_hours` otherwise;
-//! for a service it is always `replica_hours`.
+//! If no reported metric has the name, [derived metrics](crate::derived_metrics) and two aliases are tried.
+//! `availability` is `ok_share`. Without node prices, `cost` is `node_hours` if the scenario declares nodes and
+//! `replica_hours` otherwise; for a service it is always `replica_hours`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -82,7 +82,9 @@ pub(super) fn table(layout: &Layout<'_>, replication: &Replication) -> Option<Ta
     let rows = replication.measure.pushes.iter().map(|((id, _), push)| {
         let (name, pipeline) = scenario.pipelines.get_index(usize::from(id.0)).expect("a pipeline of the scenario");
         let team = pipeline.teams.get_index(usize::from(push.team)).expect("a team of the pipeline").0;
-        let job = push.stopped_by.map(|job| pipeline.jobs.get_index(usize::from(job.0)).expect("one of its jobs").0);
+        let job = push
+            .stopped_by
+            .map(|job| pipeline.jobs.get_index(usize::from(job.0)).expect("the job belongs to the pipeline").0);
         vec![
             seconds(Some(push.at)),
             name.clone(),

@@ -72,6 +72,10 @@ const MENTIONED: f64 = 0.1;
 const SEEN_MIN: f64 = 5.0;
 /// The number of incidents that are explained, from the worst down. The worst of each kind is explained too.
 const EXPLAINED: usize = 20;
+/// From this mean number of replicas in a state, at least one replica counts as being in it.
+const REPLICA_PRESENT: f64 = 0.5;
+/// A cause, caller or partition dominates from this fraction of the total.
+const DOMINANT_SHARE: f64 = 0.5;
 
 /// Adds the causal chain and the preceding event to the incidents of a replication.
 pub fn explain(
@@ -86,8 +90,10 @@ pub fn explain(
     let places = call_graph::site_places(layout);
     let mut kinds = BTreeSet::new();
     for (rank, incident) in incidents.iter_mut().enumerate() {
+        let _span = super::incidents::span(incident).entered();
         let is_first_of_kind = kinds.insert((incident.harm(), incident.to_s.is_none()));
         if rank >= EXPLAINED && !is_first_of_kind {
+            tracing::debug!(rank, limit = EXPLAINED, "not explained: too many worse incidents");
             continue;
         }
         let analysis = Analysis::new(layout, &topology, &places, replication, incident);
@@ -95,6 +101,9 @@ pub fn explain(
             Harm::Requests => analysis.explain_requests(incident),
             _ => background::explain(analysis, replication, incident),
         };
+        for (depth, cause) in why.chain.iter().enumerate() {
+            tracing::debug!(depth, rule = cause.kind, is_certain = cause.is_certain, "final chain: {}", cause.claim);
+        }
         incident.why = why;
     }
     triggers::find(layout, replication, &mut incidents);

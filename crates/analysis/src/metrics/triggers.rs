@@ -2,7 +2,7 @@
 //!
 //! An event counts for more the closer it is to the root cause, if the symptoms that it produces were observed, if it
 //! is severe, and if it is recent. A mild event without its symptoms is never named, nor is a fault that was injected
-//! repeatedly without an incident. The result is a correlation, which [`crate::confirm`] can test.
+//! repeatedly without an incident. The result is a correlation, which `gameday_experiments::confirm` can test.
 
 mod candidates;
 mod context;
@@ -82,7 +82,16 @@ fn harmless(injections: &[InjectionRecord], incidents: &[DegradedPeriod]) -> Vec
         };
         *without.entry(record.fault).or_default() += usize::from(!incidents.iter().any(is_near));
     }
-    without.into_iter().filter(|(_, times)| *times >= HARMLESS).map(|(fault, _)| fault).collect()
+    without.retain(|_, times| *times >= HARMLESS);
+    for (fault, times) in &without {
+        tracing::debug!(
+            fault = fault.0,
+            times,
+            limit = HARMLESS,
+            "trigger rejected: often injected without an incident"
+        );
+    }
+    without.into_keys().collect()
 }
 
 /// The requests of each step of the workloads or the region that an incident affected.

@@ -23,6 +23,18 @@ const SIGNIFICANT: f64 = 4.0;
 const BYPASSED: f64 = 4.0;
 /// A batch arrives within this fraction of the time that it takes to drain, and drains within this many seconds.
 const BATCH: (f64, f64) = (0.2, 1_800.0);
+/// The multiple of the normal delay that every limit on a wait allows for.
+const DELAY_FACTOR: f64 = 2.0;
+/// A backlog counts as being at its peak from this fraction of it.
+const NEAR_PEAK: f64 = 0.9;
+/// A backlog that lasts to the end of the run is significant if it holds this fraction of its arrivals.
+const UNPROCESSED_SHARE: f64 = 0.8;
+/// A batch arrives at more than this multiple of the arrival rate while it drains.
+const BURST_FACTOR: f64 = 3.0;
+/// A batch must be draining from this many steps after its peak.
+const DRAIN_DELAY_STEPS: usize = 2;
+/// A batch may take this many extra steps to arrive, since it is not aligned with them.
+const BATCH_MARGIN_STEPS: f64 = 2.0;
 
 /// The state of a queue in each step.
 pub(super) struct Backlog<'a> {
@@ -47,7 +59,7 @@ pub(super) fn waiting(unprocessed: &Backlog<'_>, busy: &[f64]) -> Vec<f64> {
     let delay = |(count, seconds): &(f64, f64)| seconds / count.max(1.0);
     let mut longest = delays.iter().find(|(count, _)| *count > 0.0).map_or(0.0, delay);
     let step = |at: usize| {
-        let since = times[at].0 - 2.0 * longest - WAIT;
+        let since = times[at].0 - DELAY_FACTOR * longest - WAIT;
         let earlier = times.partition_point(|(_, end)| *end <= since).checked_sub(1);
         let busy = busy.get(at).copied().unwrap_or(0.0);
         let recent = earlier.map_or(busy, |earlier| arrived[at] - arrived[earlier]);
@@ -64,7 +76,7 @@ impl Backlog<'_> {
     pub(super) fn incidents(&self, subject: &str, allowed: f64) -> Vec<DegradedPeriod> {
         let normal = self.normal_delay();
         let waits = self.waits();
-        let limit = allowed.min(2.0 * normal + WAIT);
+        let limit = allowed.min(DELAY_FACTOR * normal + WAIT);
         let periods = self.periods(normal, &waits);
         periods.iter().filter_map(|steps| self.incident(subject, steps, (normal, limit), &waits)).collect()
     }
@@ -107,20 +119,34 @@ impl Backlog<'_> {
         let began = self.middle(steps.start) - waits[steps.start];
         let first = self.times.partition_point(|(_, end)| *end <= began);
         // A backlog may stay at a limit, so its growth is measured until it is close to its peak.
-        let grown = steps.clone().find(|at| self.waiting[*at] >= 0.9 * size)?;
+        let grown = steps.clone().find(|at| self.waiting[*at] >= NEAR_PEAK * size)?;
         let arrived: f64 = self.arrivals[first..=grown].iter().sum();
         let is_bypassed = self.is_bypassed(steps.start..grown + 1, waits);
-        let is_significant = size >= SIGNIFICANT * arrived.sqrt() || (is_open && size >= 0.8 * arrived) || is_bypassed;
+        let is_significant =
+            size >= SIGNIFICANT * arrived.sqrt() || (is_open && size >= UNPROCESSED_SHARE * arrived) || is_bypassed;
 
         let delays = self.delays[steps.clone()].iter().map(|(count, seconds)| seconds / count.max(1.0));
         let stuck = if is_bypassed { self.times[grown].1 - began } else { 0.0 };
         let longest = waits[steps.clone()].iter().copied().chain(delays).fold(stuck, f64::max);
         let is_growing = is_open
-            && self.waiting[last] >= 0.9 * size
+            && self.waiting[last] >= NEAR_PEAK * size
             && self.times[last].1 - began >= WAIT
-            && waits[last] >= 2.0 * normal + WAIT_GROWING;
+            && waits[last] >= DELAY_FACTOR * normal + WAIT_GROWING;
         let is_harm = size >= MESSAGES_MIN && is_significant && (longest >= limit || is_growing);
-        if !is_harm || (!is_open && self.is_batch(first..steps.end, grown, limit)) {
+        let is_batch = is_harm && !is_open && self.is_batch(first..steps.end, grown, limit);
+        tracing::debug!(
+            subject,
+            is_incident = is_harm && !is_batch,
+            size,
+            size_min = MESSAGES_MIN,
+            wait_s = longest,
+            limit_s = limit,
+            is_significant,
+            is_growing,
+            is_batch,
+            "tested a backlog"
+        );
+        if !is_harm || is_batch {
             return None;
         }
         let total = self.arrivals[first..steps.end].iter().sum::<f64>().max(size);
@@ -148,17 +174,18 @@ impl Backlog<'_> {
         let rise = self.times[grown].1 - began;
         // An outage of consumers with little spare capacity has the same shape, but not the burst of arrivals.
         let rate = |steps: Range<usize>, seconds: f64| self.arrivals[steps].iter().sum::<f64>() / seconds;
-        let is_burst = rate(steps.start..grown + 1, rise) > 3.0 * rate(grown + 1..steps.end, ended - began - rise);
+        let is_burst =
+            rate(steps.start..grown + 1, rise) > BURST_FACTOR * rate(grown + 1..steps.end, ended - began - rise);
         let mut lowest = f64::INFINITY;
         let mut since = began;
-        let drains = (grown + 2..steps.end).all(|at| {
+        let drains = (grown + DRAIN_DELAY_STEPS..steps.end).all(|at| {
             if self.waiting[at] < lowest {
                 (lowest, since) = (self.waiting[at], self.times[at].0);
             }
             self.times[at].0 - since < stall
         });
         let step = self.times[grown].1 - self.times[grown].0;
-        is_burst && drains && rise <= BATCH.0 * (ended - began) + 2.0 * step && ended - began <= BATCH.1
+        is_burst && drains && rise <= BATCH.0 * (ended - began) + BATCH_MARGIN_STEPS * step && ended - began <= BATCH.1
     }
 
     fn middle(&self, step: usize) -> f64 {

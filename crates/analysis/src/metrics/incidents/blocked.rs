@@ -49,7 +49,9 @@ pub(in crate::metrics) fn drains<'a>(
             worst: (1.0, from),
             ..super::incident(Harm::BlockedDrain, name, refused.nodes.len() as u64, 0)
         };
-        (to - from >= timeout).then_some((incident, Some(refused)))
+        let is_incident = to - from >= timeout;
+        tracing::debug!(service = name, is_incident, blocked_s = to - from, limit_s = timeout, "tested a drain");
+        is_incident.then_some((incident, Some(refused)))
     };
     let cluster = &replication.measure.cluster;
     let mut found: Vec<_> = cluster.refusals.iter().filter_map(incident).collect();

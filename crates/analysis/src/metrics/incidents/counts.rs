@@ -22,6 +22,22 @@ const RAISED: f64 = 2.0;
 const SIGNIFICANT: f64 = 4.0;
 /// This many failures in one period are repeated failures.
 const FAILURES_MIN: f64 = 3.0;
+/// A pause of up to this many steps never ends an incident.
+const PAUSE_STEPS_MIN: f64 = 2.0;
+/// A gap longer than this many pauses ends an incident, however few operations it has.
+const IDLE_PAUSES: f64 = 10.0;
+/// Events are frequent if their rate in the rest of the run exceeds the floor divided by this.
+const FREQUENT_DIVISOR: f64 = 10.0;
+/// Multiplies [`SIGNIFICANT`] where events are frequent.
+const FREQUENT_MARGIN_FACTOR: f64 = 1.5;
+/// Divides [`SIGNIFICANT`] where events are rare.
+const RARE_MARGIN_DIVISOR: f64 = 2.0;
+/// A quiet start or end of the run is healthy if it exceeds this multiple of the longest pause between events.
+const QUIET_FACTOR: usize = 2;
+/// A healthy start or end of the run is longer than this many steps.
+const QUIET_STEPS_MIN: usize = 2;
+/// A healthy start or end need not be longer than the run divided by this.
+const QUIET_RUN_DIVISOR: usize = 4;
 
 /// The thresholds that decide whether the rate of an event is harmful.
 struct RateThresholds {
@@ -71,6 +87,7 @@ impl Counts<'_> {
 
     /// The incidents if only a high or rising rate is harm, or any rate during repeated `failures`.
     pub(super) fn rate(&self, harm: Harm, subject: &str, failures: &[f64]) -> Vec<DegradedPeriod> {
+        let _span = tracing::debug_span!("harm", kind = harm.id(), subject).entered();
         let limits = RateThresholds::for_harm(harm);
         let level = (RAISED * self.normal_rate()).clamp(limits.floor, limits.ceiling);
         let mut found = Vec::new();
@@ -86,6 +103,7 @@ impl Counts<'_> {
             }
             let failed: f64 = failures.iter().take(group.end).skip(self.widened(&group, limits.window).start).sum();
             if found.len() == before && failed >= FAILURES_MIN && sum(self.events, &group) >= limits.events {
+                tracing::debug!(failed, failed_min = FAILURES_MIN, "incident accepted: repeated failures");
                 found.push(self.incident(harm, subject, &group));
             }
         }
@@ -103,10 +121,10 @@ impl Counts<'_> {
     /// The steps with events, split at pauses in which at least `samples` operations succeeded or nothing happened for
     /// a long time.
     fn groups(&self, samples: f64) -> Vec<Range<usize>> {
-        let pause = (PAUSE.0 * self.seconds(&self.all())).min(PAUSE.1).max(2.0 * self.seconds(&(0..1)));
+        let pause = (PAUSE.0 * self.seconds(&self.all())).min(PAUSE.1).max(PAUSE_STEPS_MIN * self.seconds(&(0..1)));
         let is_pause = |gap: Range<usize>| {
             let seconds = self.seconds(&gap);
-            seconds > 10.0 * pause || (seconds > pause && sum(self.total, &gap) >= samples)
+            seconds > IDLE_PAUSES * pause || (seconds > pause && sum(self.total, &gap) >= samples)
         };
         let mut groups: Vec<Range<usize>> = Vec::new();
         for at in self.all().filter(|at| self.events[*at] > 0.0) {
@@ -164,25 +182,47 @@ impl Counts<'_> {
         let overall = all_events / all;
         let rest = all - total;
         if rate < limits.floor {
+            tracing::debug!(rate, floor = limits.floor, "incident dismissed: rate below the floor");
             return false;
         }
         // Random clusters of a steady rate below the ceiling must not count, so a part of the run needs a margin.
         let margin = SIGNIFICANT * (limits.ceiling * (1.0 - limits.ceiling) / total).sqrt();
         if overall >= limits.ceiling || rate >= limits.ceiling + margin {
+            tracing::debug!(
+                rate,
+                overall,
+                ceiling = limits.ceiling,
+                margin,
+                "incident accepted: rate above the ceiling"
+            );
             return true;
         }
         let elsewhere = (all_events - events) / rest;
         let error = (overall * (1.0 - overall) * (1.0 / total + 1.0 / rest)).sqrt();
         // The period was chosen for its rate. Among frequent events, that takes a larger margin.
-        let margin = if elsewhere > limits.floor / 10.0 { 1.5 * SIGNIFICANT } else { SIGNIFICANT / 2.0 };
-        rest >= SAMPLES_MIN && rate >= RAISED * elsewhere && rate - elsewhere >= margin * error
+        let margin = if elsewhere > limits.floor / FREQUENT_DIVISOR {
+            FREQUENT_MARGIN_FACTOR * SIGNIFICANT
+        } else {
+            SIGNIFICANT / RARE_MARGIN_DIVISOR
+        };
+        let is_incident = rest >= SAMPLES_MIN && rate >= RAISED * elsewhere && rate - elsewhere >= margin * error;
+        tracing::debug!(
+            is_incident,
+            rate,
+            rate_min = (RAISED * elsewhere).max(elsewhere + margin * error),
+            samples = rest,
+            samples_min = SAMPLES_MIN,
+            "compared the rate with the rest of the run"
+        );
+        is_incident
     }
 
     fn incident(&self, harm: Harm, subject: &str, steps: &Range<usize>) -> DegradedPeriod {
         let with_events: Vec<usize> = steps.clone().filter(|at| self.events[*at] > 0.0).collect();
         // A quiet start or end shows nothing unless it is clearly longer than the pauses between the events.
         let longest = with_events.windows(2).map(|pair| pair[1] - pair[0] - 1).max().unwrap_or(0);
-        let quiet = (2 * longest).clamp(2, (self.times.len() / 4).max(2));
+        let quiet = (QUIET_FACTOR * longest)
+            .clamp(QUIET_STEPS_MIN, (self.times.len() / QUIET_RUN_DIVISOR).max(QUIET_STEPS_MIN));
         let worst = with_events.iter().copied().reduce(|a, b| if self.events[b] > self.events[a] { b } else { a });
         let worst = worst.unwrap_or(steps.start);
         let [size, total] = [self.events, self.total].map(|values| sum(values, steps).round() as u64);

@@ -43,6 +43,12 @@ const OF_ALL: f64 = 0.001;
 const OF_PERIOD: (f64, f64) = (0.1, 5.0);
 /// A period without bad requests shows health only if the incident would have put this many in it.
 const EXPECTED_MIN: f64 = 5.0;
+/// A milder phase next to an incident is a separate incident if it lasts this many pauses.
+const MILD_PHASE_PAUSES: f64 = 2.0;
+/// Caps the rate of bad requests, so that a good request is finite evidence of health.
+const RATE_MAX: f64 = 0.999;
+/// An intermittent incident comes in bursts if its bad steps average this many bad requests.
+const BURST_SIZE_MIN: f64 = 2.0;
 
 /// The requests of one step; times are in seconds.
 pub(in crate::metrics) struct StepCounts {
@@ -86,11 +92,13 @@ pub(super) fn incidents(layout: &Layout<'_>, replication: &Replication) -> Vec<D
         }
     };
     for ((name, meter), log) in scenario.workloads.keys().zip(&measure.workloads).zip(&measure.slow) {
+        let _span = tracing::debug_span!("workload", name).entered();
         add("workload", name, 1.0, Stream::new(meter, log.objective, 0.0));
     }
     let of_all = measure.slow.iter().map(|log| log.objective).reduce(Objective::loosest);
     if let Some(objective) = of_all.filter(|_| scenario.regions.len() > 1) {
         for (name, meter) in scenario.regions.keys().zip(&measure.regions) {
+            let _span = tracing::debug_span!("region", name).entered();
             add("region", name, OF_REGION, Stream::new(meter, objective, 0.0));
         }
     }
@@ -101,10 +109,17 @@ pub(super) fn incidents(layout: &Layout<'_>, replication: &Replication) -> Vec<D
         // Each request belongs to a workload and to a region, and only the more informative incident is kept.
         if !reported.iter().any(|known| known.kind != incident.kind && overlap(known, &incident)) {
             reported.push(incident);
+        } else {
+            tracing::debug!(
+                subject = incident.subject,
+                from_s = incident.from_s,
+                "incident dismissed: overlaps a worse one"
+            );
         }
     }
     for pool in Pool::all(measure) {
         let (meter, Some(objective)) = (pool.meter(measure), pool.objective(measure)) else { continue };
+        let _span = tracing::debug_span!("pool", name = pool.name).entered();
         let stream = Stream::new(&meter, objective, 0.0);
         for incident in stream.periods().into_iter().map(|steps| stream.incident(pools::KIND, pool.name, steps)) {
             if !reported.iter().any(|known| overlap(known, &incident)) {
@@ -192,7 +207,7 @@ impl<'a> Stream<'a> {
                 periods.push(steps);
             }
             // A milder phase before or after is a separate incident, unless it is only a short ramp up or down.
-            groups.extend([&group[..first], &group[last + 1..]].map(|rest| (rest, 2.0 * self.pause())));
+            groups.extend([&group[..first], &group[last + 1..]].map(|rest| (rest, MILD_PHASE_PAUSES * self.pause())));
         }
         periods
     }
@@ -212,7 +227,7 @@ impl<'a> Stream<'a> {
     /// The step with the highest rate, preferring those with enough bad requests to prove it.
     fn worst(&self, steps: &mut dyn Iterator<Item = usize>) -> Option<usize> {
         let weight = |at: &usize| (self.counts[*at].bad >= FEW, self.counts[*at].rate());
-        steps.max_by(|a, b| weight(a).partial_cmp(&weight(b)).expect("rates are numbers"))
+        steps.max_by(|a, b| weight(a).partial_cmp(&weight(b)).expect("rates are never NaN"))
     }
 
     fn is_large(&self, steps: Range<usize>) -> bool {
@@ -222,7 +237,20 @@ impl<'a> Stream<'a> {
         let is_wide = count.bad >= OF_ALL.min(self.floor) * all;
         let is_deep = count.rate() >= OF_PERIOD.0 && lasted >= OF_PERIOD.1;
         let is_outage = count.rate() >= OUTAGE.0 && count.bad >= OUTAGE.1 && lasted >= OUTAGE.2;
-        is_outage || (count.bad >= FEW && (is_wide || is_deep))
+        let is_incident = is_outage || (count.bad >= FEW && (is_wide || is_deep));
+        tracing::debug!(
+            is_incident,
+            is_outage,
+            bad = count.bad,
+            bad_min = FEW,
+            wide_bad_min = OF_ALL.min(self.floor) * all,
+            rate = count.rate(),
+            deep_rate_min = OF_PERIOD.0,
+            lasted_s = lasted,
+            deep_min_s = OF_PERIOD.1,
+            "tested whether bad requests are widespread, deep or an outage"
+        );
+        is_incident
     }
 
     fn seconds(&self, steps: Range<usize>) -> f64 {
@@ -253,7 +281,7 @@ impl<'a> Stream<'a> {
         let is_healthy = |outside: Range<usize>, unknown: f64| {
             let seconds = self.seconds(outside.clone());
             let requests = Count::sum(&self.counts[outside]);
-            let by_requests = (requests.all - requests.bad) * -libm::log1p(-count.rate().min(0.999));
+            let by_requests = (requests.all - requests.bad) * -libm::log1p(-count.rate().min(RATE_MAX));
             let by_time = seconds * count.bad / self.seconds(steps.clone());
             seconds > quiet + unknown && by_requests.max(by_time) >= EXPECTED_MIN
         };
@@ -272,7 +300,7 @@ impl<'a> Stream<'a> {
             ended: outcomes.iter().map(Outcomes::all).sum(),
             limit_s,
             worst: (self.counts[worst].rate(), start(worst)),
-            in_bursts: 2 * bad.len() < with_requests && count.bad >= 2.0 * bad.len() as f64,
+            in_bursts: 2 * bad.len() < with_requests && count.bad >= BURST_SIZE_MIN * bad.len() as f64,
             trigger: None,
             why: Default::default(),
             in_force: Vec::new(),

@@ -20,7 +20,14 @@ use sim_core::root_cause::{Cause, Evidence};
 
 use super::call_graph::lease_store;
 use super::chain::Chain;
-use super::{Analysis, LIKELY, MENTIONED, name, ranked, versioned};
+use super::{Analysis, LIKELY, MENTIONED, REPLICA_PRESENT, name, ranked, versioned};
+
+/// The requests that filled the memory are looked for in this many steps before an OOM kill.
+const OOM_LOOKBACK_STEPS: usize = 2;
+/// Requests have piled up if a replica holds more than this multiple of its usual number.
+const PILE_UP_FACTOR: f64 = 2.0;
+/// The evidence lists at most this many reasons for pod terminations.
+const TERMINATION_REASONS_MAX: usize = 2;
 
 impl Analysis<'_> {
     /// Extends `chain` with the reason why a service's replicas are unavailable. Returns false if none is found.
@@ -47,7 +54,7 @@ impl Analysis<'_> {
             || self.explain_scale_in(chain, id)
             || !is_pending && self.explain_rollout(chain, id);
         // The surge pods of a rollout also wait for their containers, but no request depends on them.
-        let lacks_pods = is_explained && chain.part() == at && self.serving(id, &self.during) < 0.5;
+        let lacks_pods = is_explained && chain.part() == at && self.serving(id, &self.during) < REPLICA_PRESENT;
         if let Some(blocking) = self.blocking_container(id).filter(|_| lacks_pods) {
             chain.root().evidence.push(Evidence::Seen(blocking.claim));
         }
@@ -82,8 +89,9 @@ impl Analysis<'_> {
     /// Replaces the claim that a database has no available replica if only its primary is missing.
     fn narrow_to_primary(&self, chain: &mut Chain, id: ServiceId) -> bool {
         let at = Part::Service(id);
-        let is_too_wide =
-            chain.part() == at && chain.root().kind == Kind::NoBackend.label() && self.serving(id, &self.during) >= 0.5;
+        let is_too_wide = chain.part() == at
+            && chain.root().kind == Kind::NoBackend.label()
+            && self.serving(id, &self.during) >= REPLICA_PRESENT;
         let Some(cause) = self.no_primary(id).filter(|_| is_too_wide) else { return false };
         let cause = Cause { kind: cause.kind, claim: cause.claim, ..chain.root().clone() };
         chain.replace_root(cause, at);
@@ -249,10 +257,11 @@ impl Analysis<'_> {
             (self.gauge(id, Gauge::Busy, steps) + self.gauge(id, Gauge::Waiting, steps))
                 / self.gauge(id, Gauge::Running, steps)
         };
-        let earlier = self.over(first.saturating_sub(2)..first + 1);
+        let earlier = self.over(first.saturating_sub(OOM_LOOKBACK_STEPS)..first + 1);
         let peak = earlier.during.clone().map(|step| held(&(step..step + 1))).fold(0.0, f64::max);
         let room = memory.limit.count().saturating_sub(memory.base.count()) as f64;
-        if peak * memory.per_request.count() as f64 >= MENTIONED * room && peak > 2.0 * earlier.before(held) {
+        if peak * memory.per_request.count() as f64 >= MENTIONED * room && peak > PILE_UP_FACTOR * earlier.before(held)
+        {
             earlier.extend_at(chain, Kind::Queue, Part::Service(id));
         }
     }
@@ -333,7 +342,8 @@ impl Analysis<'_> {
             let noun = if count == 1.0 { "termination" } else { "terminations" };
             format!("{count} pod {noun} ({})", cause.label().replace('_', " "))
         };
-        let reasons: Vec<String> = self.incidents(id, steps).into_iter().take(2).map(describe).collect();
+        let reasons: Vec<String> =
+            self.incidents(id, steps).into_iter().take(TERMINATION_REASONS_MAX).map(describe).collect();
         (!reasons.is_empty()).then(|| Evidence::Seen(reasons.join(", ")))
     }
 }

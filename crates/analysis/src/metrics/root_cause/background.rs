@@ -26,6 +26,8 @@ use crate::metrics::Replication;
 const RISEN: f64 = 1.5;
 /// How many seconds before an incident its cause may have acted, such as a consumer that died before its session ended.
 const LOOKBACK: f64 = 60.0;
+/// The analysis of a backlog ends this many steps after the start of its peak.
+const PEAK_STEPS: usize = 2;
 
 /// A causal chain, and the part at its root. The chain is empty if no cause was found.
 type Chain = (Why, Option<Part>);
@@ -43,7 +45,7 @@ pub(super) fn explain(mut analysis: Analysis<'_>, replication: &Replication, inc
     match incident.harm() {
         Harm::Backlog => {
             // What made the backlog grow may be over while it drains.
-            let peak = analysis.step_at(incident.worst.1) + 2;
+            let peak = analysis.step_at(incident.worst.1) + PEAK_STEPS;
             analysis.during.end = peak.clamp(start + 1, analysis.during.end);
             analysis.why_backlog(component())
         }
@@ -132,6 +134,7 @@ impl Analysis<'_> {
 
 /// Evidence that a value has risen, if it has.
 fn rise(what: &str, unit: &str, (before, during): (f64, f64)) -> Option<Evidence> {
+    tracing::debug!(what, before, during, threshold = RISEN * before, "tested for a rise");
     let has_risen = during > RISEN * before && during.is_finite();
     has_risen.then(|| change(what, unit, (before, during)))
 }

@@ -23,6 +23,10 @@ const BASELINE_MIN: (usize, f64) = (3, 5.0);
 const BLOCKS: usize = 9;
 /// The start of an incident lasts at least this many steps and seconds.
 const OPENING: (usize, f64) = (3, 10.0);
+/// The shortest period in which a trigger is looked for ends this many steps after the onset.
+const ONSET_STEPS: usize = 2;
+/// A percentage has fallen only if it has lost this many percentage points.
+pub(super) const DROP_POINTS_MIN: f64 = 1.0;
 
 impl<'a> Analysis<'a> {
     /// The same analysis over other steps.
@@ -62,7 +66,7 @@ impl<'a> Analysis<'a> {
     /// be mistaken for it.
     pub(super) fn earliest_first(&self, steps: &Range<usize>) -> [Analysis<'a>; 3] {
         let end = |length: usize| steps.start.saturating_add(length).min(steps.end);
-        [steps.start.saturating_sub(1)..end(2), steps.start..end(self.opening_steps()), steps.clone()]
+        [steps.start.saturating_sub(1)..end(ONSET_STEPS), steps.start..end(self.opening_steps()), steps.clone()]
             .map(|steps| self.over(steps))
     }
 
@@ -136,10 +140,13 @@ impl<'a> Analysis<'a> {
         let is_worse = match better {
             Better::Lower => during > CHANGED * before,
             // A fall from 99% to 90% is a tenfold rise of the remainder.
-            Better::Higher if unit == "%" => 100.0 - during > CHANGED * (100.0 - before) && before - during >= 1.0,
+            Better::Higher if unit == "%" => {
+                100.0 - during > CHANGED * (100.0 - before) && before - during >= DROP_POINTS_MIN
+            }
             Better::Higher => CHANGED * during < before,
             Better::Neither => false,
         };
+        tracing::debug!(what, is_worse, before, during, factor_min = CHANGED, "compared with the baseline");
         (is_worse && during.is_finite()).then(|| change(what, unit, (before, during)))
     }
 }

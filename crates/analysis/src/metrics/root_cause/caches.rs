@@ -8,12 +8,14 @@ use models::requests::plan::SiteId;
 use models::service::ServiceId;
 use sim_core::root_cause::{Cause, Evidence};
 
-use super::baseline::{CHANGED, change};
+use super::baseline::{CHANGED, DROP_POINTS_MIN, change};
 use super::chain::Chain;
 use super::{Analysis, CERTAIN, name, ranked};
 
 /// Below this hit ratio, in percent, a cache is to blame for the load behind it even if it never did better.
 const HIT_RATIO_MIN: f64 = 60.0;
+/// A cache is full if it evicts at least one entry per this many misses.
+const MISSES_PER_EVICTION_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
     /// Adds a cache in front of `sites` whose hit ratio has fallen.
@@ -33,7 +35,7 @@ impl Analysis<'_> {
             let Some(meter) = self.hit_ratio(id) else { return false };
             let before = recent.mean_of(meter);
             let during = self.mean_of(meter);
-            let has_jumped = 100.0 - during > CHANGED * load * (100.0 - before) && before - during >= 1.0;
+            let has_jumped = 100.0 - during > CHANGED * load * (100.0 - before) && before - during >= DROP_POINTS_MIN;
             has_jumped && self.blame_cold_cache(chain, id, share, change("hit ratio", "%", (before, during)))
         })
     }
@@ -57,7 +59,7 @@ impl Analysis<'_> {
             return false;
         }
         let evicted = self.reading(id, "evicted");
-        let is_full = evicted >= share * self.calls(&self.sites_to(service), &self.during) / 2.0;
+        let is_full = evicted >= share * self.calls(&self.sites_to(service), &self.during) / MISSES_PER_EVICTION_MAX;
         let mut evidence = vec![Evidence::Share { share: hits / 100.0, of: "of lookups hit".to_owned() }];
         evidence.extend(is_full.then(|| Evidence::Seen(format!("it evicts {evicted:.0} entries per second"))));
         let (kind, claim) = match is_full {

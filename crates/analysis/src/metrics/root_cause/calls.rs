@@ -6,10 +6,12 @@ use models::service::ServiceId;
 use models::world::Gauge;
 use sim_core::root_cause::Why;
 
-use super::{Analysis, Link, SEEN_MIN, links};
+use super::{Analysis, DOMINANT_SHARE, Link, REPLICA_PRESENT, SEEN_MIN, links};
 
 /// Failures explain a set of calls from this fraction of the calls on. Below it, their delays do.
 const FAILING: f64 = 0.02;
+/// Missing replicas are the cause if at most this many run for each one that is missing.
+const RUNNING_PER_MISSING_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
     /// The causal chain of the failures or delays of all calls to a service, and the part at its root.
@@ -32,7 +34,7 @@ impl Analysis<'_> {
             return self.failures(sites, &|_| true);
         }
         let delays = links(self.seen(sites, Held::Call).into_iter());
-        if delays.first().is_some_and(|link| link.share >= 0.5) {
+        if delays.first().is_some_and(|link| link.share >= DOMINANT_SHARE) {
             return delays;
         }
         // Calls without policies are not sampled, and a consumer that is down gets no calls at all.
@@ -56,9 +58,9 @@ impl Analysis<'_> {
         let running = self.gauge(id, Gauge::Running, &self.during);
         let missing = self.replicas(id, |states| states.down + states.lost + states.pending + states.unready);
         let kind = match () {
-            () if self.replicas(id, |states| states.paused) >= 0.5 => Kind::Paused,
-            () if self.replicas(id, |states| states.slow) >= 0.5 => Kind::SlowServer,
-            () if missing >= 0.5 && 2.0 * missing >= running => Kind::NoBackend,
+            () if self.replicas(id, |states| states.paused) >= REPLICA_PRESENT => Kind::Paused,
+            () if self.replicas(id, |states| states.slow) >= REPLICA_PRESENT => Kind::SlowServer,
+            () if missing >= REPLICA_PRESENT && RUNNING_PER_MISSING_MAX * missing >= running => Kind::NoBackend,
             () if self.overloaded(id).is_some() => Kind::Queue,
             () if self.service_time_evidence(id, &self.during).is_some() => Kind::LongWork,
             () => return None,

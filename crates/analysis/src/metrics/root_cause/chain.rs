@@ -33,6 +33,7 @@ impl Chain {
     /// Adds a cause at `part`. Returns false if the chain already has it.
     pub(super) fn push(&mut self, cause: Cause, part: Part) -> bool {
         let is_new = !self.has(&cause);
+        tracing::debug!(rule = cause.kind, is_new, evidence = ?cause.evidence, "chain step: {}", cause.claim);
         self.causes.extend(is_new.then_some((cause, part)));
         is_new
     }
@@ -42,6 +43,7 @@ impl Chain {
         let length = self.causes.len();
         let is_explained = self.push(cause, part) && explain(self);
         if !is_explained {
+            tracing::debug!("chain step withdrawn: no deeper cause");
             self.causes.truncate(length);
         }
         is_explained
@@ -79,6 +81,7 @@ impl<'a> Analysis<'a> {
         reached: &[bool],
     ) -> (Why, Option<Part>) {
         let build = |first: &Link| {
+            tracing::debug!(kind = first.cause.kind.label(), share = first.share, "following a symptom");
             let mut chain = Chain { causes: Vec::new(), workload, reached: reached.to_vec(), questions: 0 };
             self.extend(&mut chain, first.clone());
             chain
@@ -87,6 +90,9 @@ impl<'a> Analysis<'a> {
         let root = |at: usize| chains[at].causes.last().map(|(root, _)| (&root.kind, &root.at));
         let first_alike = |at: usize| (0..at).find(|other| root(*other) == root(at)).unwrap_or(at);
         let roots = ranked((0..chains.len()).map(|at| (first_alike(at), met[at].share)));
+        for &(at, share) in &roots {
+            tracing::debug!(root = ?root(at), share, likely_from = LIKELY, certain_from = CERTAIN, "candidate root");
+        }
         let Some(&(at, share)) = roots.first().filter(|(_, share)| *share >= LIKELY) else { return Default::default() };
         let mut causes: Vec<Cause> = chains[at].causes.iter().map(|(cause, _)| cause.clone()).collect();
         evidence::deduplicate(&mut causes);

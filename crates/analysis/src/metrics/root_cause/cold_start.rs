@@ -7,6 +7,9 @@ use sim_core::root_cause::Evidence;
 use super::chain::Chain;
 use super::{Analysis, LIKELY, name};
 
+/// A cold start affects requests for this many steps from the one in which a replica becomes ready.
+const READY_MARGIN_STEPS: usize = 2;
+
 impl Analysis<'_> {
     /// Adds the start of a service's first replica, if that takes much of the period.
     pub(super) fn explain_cold_start(&self, chain: &mut Chain, id: ServiceId) -> bool {
@@ -44,7 +47,7 @@ impl Analysis<'_> {
             None => return None,
         };
         let ready = (first..self.measure.run.steps.len()).find(|step| counts(*step).1 > 0.0)?;
-        let is_long = (ready + 2).saturating_sub(start) as f64 >= LIKELY * self.during.len() as f64;
+        let is_long = (ready + READY_MARGIN_STEPS).saturating_sub(start) as f64 >= LIKELY * self.during.len() as f64;
         is_long.then(|| self.seconds(&(first..ready + 1)))
     }
 }

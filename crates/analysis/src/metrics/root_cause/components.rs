@@ -16,9 +16,12 @@ use sim_core::root_cause::Evidence;
 
 use super::chain::Chain;
 use super::load::FULL;
-use super::{Analysis, CERTAIN, Link, SEEN_MIN, name};
+use super::{Analysis, CERTAIN, Link, REPLICA_PRESENT, SEEN_MIN, name};
 use crate::metrics::mean;
 use crate::metrics::reading::over_time;
+
+/// The network is blamed above this multiple of the usual number of requests in transit to a lock.
+const IN_TRANSIT_FACTOR: f64 = 2.0;
 
 impl Analysis<'_> {
     /// Adds what is behind waits or rejections at a component.
@@ -36,7 +39,7 @@ impl Analysis<'_> {
         let inside = self.sites_inside(id);
         let sites = match component {
             Component::Batcher(_) | Component::Llm(_) => {
-                let slow = users.iter().find(|user| self.replicas(**user, |states| states.slow) >= 0.5);
+                let slow = users.iter().find(|user| self.replicas(**user, |states| states.slow) >= REPLICA_PRESENT);
                 if slow.is_some_and(|user| self.extend_at(chain, Kind::SlowServer, Part::Service(*user))) {
                     return;
                 }
@@ -80,7 +83,7 @@ impl Analysis<'_> {
             delayed.map(|(_, count)| *count as f64).sum::<f64>() / steps.len() as f64
         };
         let during = in_transit(&self.during);
-        if during * self.during.len() as f64 >= SEEN_MIN && during > 2.0 * self.before(in_transit) {
+        if during * self.during.len() as f64 >= SEEN_MIN && during > IN_TRANSIT_FACTOR * self.before(in_transit) {
             let claim = format!("round trips to {} take longer than before", name(self.layout, at));
             let evidence = vec![Evidence::Seen("it stays held until a release reaches it".to_owned())];
             chain.push(self.finding(Kind::Network.label(), at, claim, evidence), at);
@@ -123,7 +126,7 @@ impl Analysis<'_> {
             return true;
         }
         let running = self.gauge(to, Gauge::Running, &self.during);
-        if self.serving(to, &self.during) + self.replicas(to, |states| states.paused) < 0.5 {
+        if self.serving(to, &self.during) + self.replicas(to, |states| states.paused) < REPLICA_PRESENT {
             return self.extend_at(chain, Kind::NoBackend, server);
         }
         let open = |id: ComponentId, steps: &Range<usize>| {

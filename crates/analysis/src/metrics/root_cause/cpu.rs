@@ -17,6 +17,8 @@ use crate::metrics::cpu::{starved_share, throttled_share};
 
 /// Time lost to throttling, the node or warm-up is a cause from this fraction of the CPU time used.
 const SIGNIFICANT: f64 = 0.25;
+/// Without a baseline, a neighbour is noisy only if its victim's load is at most this multiple of its own.
+const VICTIM_DEMAND_RATIO_MAX: f64 = 2.0;
 
 impl Analysis<'_> {
     fn cpu_usage(&self, id: ServiceId, steps: &Range<usize>) -> CpuUsage {
@@ -87,7 +89,10 @@ impl Analysis<'_> {
         let own_before = self.before(|steps| cores(id, steps));
         let is_noisy = match before.is_finite() {
             true => during > CHANGED * before && during - before > cores(id, &self.during) - own_before,
-            false => during >= cores(id, &self.during) && demand(other, &self.during) >= demand(id, &self.during) / 2.0,
+            false => {
+                during >= cores(id, &self.during)
+                    && demand(other, &self.during) >= demand(id, &self.during) / VICTIM_DEMAND_RATIO_MAX
+            }
         };
         if !is_noisy || !chain.push(starvation, Part::Service(id)) {
             return false;

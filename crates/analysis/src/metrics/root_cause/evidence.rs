@@ -17,17 +17,24 @@ use sim_core::root_cause::{Cause, Evidence};
 
 use super::baseline::CHANGED;
 use super::load::AMPLIFIED;
-use super::{Analysis, CERTAIN, LIKELY, Link, caller, is_overload, name, ranked, subject, versioned};
+use super::{
+    Analysis, CERTAIN, DOMINANT_SHARE, LIKELY, Link, REPLICA_PRESENT, caller, is_overload, name, ranked, subject,
+    versioned,
+};
 use crate::metrics::mean;
 use crate::metrics::reading::{over_time, unit_over_time};
 
 /// The number of a component's readings that are shown.
 const READINGS: usize = 2;
+/// A backlog is reported if more than one in this many steps of the incident follow the overload.
+const DRAINING_ONE_IN: usize = 3;
+/// A smaller fraction of failed calls or of downtime is not reported.
+const SHARE_MIN: f64 = 0.01;
 
 /// Removes repeated evidence. A measurement of a part stays with its last link, and a share with the first link.
 pub(super) fn deduplicate(chain: &mut [Cause]) {
     for at in (1..chain.len()).rev() {
-        let [upper, lower] = chain.get_disjoint_mut([at - 1, at]).expect("two of the chain");
+        let [upper, lower] = chain.get_disjoint_mut([at - 1, at]).expect("both causes are in the chain");
         let is_alike = |a: &Evidence, b: &Evidence| match (a, b) {
             (Evidence::Share { of: a, .. }, Evidence::Share { of: b, .. })
             | (Evidence::Changed { what: a, .. }, Evidence::Changed { what: b, .. }) => a == b,
@@ -152,7 +159,7 @@ impl Analysis<'_> {
         evidence.extend(self.service_time_evidence(id, steps));
         evidence.extend(self.replica_evidence(id, steps, false));
         let rest = steps.end..self.during.end;
-        if 3 * rest.len() > self.during.len()
+        if DRAINING_ONE_IN * rest.len() > self.during.len()
             && self.is_saturated(id, &rest)
             && self.gauge(id, Gauge::Waiting, &rest) > self.throughput(id, &rest)
         {
@@ -207,7 +214,7 @@ impl Analysis<'_> {
         let p95 = |steps: &Range<usize>| mean(calls(steps).filter_map(|step| Some(step.quantiles?[1] as f64 / 1e6)));
         let slower = self.changed("p95 latency", "ms", Better::Lower, &self.during, p95);
         let slower = slower.filter(|_| matches!(kind, Kind::Network | Kind::Distance));
-        (share >= 0.01).then_some(Evidence::Share { share, of }).into_iter().chain(slower).collect()
+        (share >= SHARE_MIN).then_some(Evidence::Share { share, of }).into_iter().chain(slower).collect()
     }
 
     /// How many replicas a service has lost, and why no others came. `is_outage` is set if calls found none at all.
@@ -218,7 +225,7 @@ impl Analysis<'_> {
         let is_short = CHANGED * ready < desired && ready.round() < desired.round();
         let short = is_short.then(|| Evidence::Seen(format!("{ready:.0} of {desired:.0} desired replicas are ready")));
         // The mean number of ready replicas would contradict an outage that comes and goes.
-        let gaps = (is_outage && ready > 0.5).then(|| self.time_without_replicas(id, steps)).flatten();
+        let gaps = (is_outage && ready > REPLICA_PRESENT).then(|| self.time_without_replicas(id, steps)).flatten();
         let ended = self.termination_evidence(id, steps).filter(|_| self.counted != Some(id));
         let regions = self.layout.scenario.regions_with(self.service(id));
         let is_own = |plane: &ConsensusGroupId| match plane {
@@ -236,7 +243,8 @@ impl Analysis<'_> {
             desired > 0.0 && ready == 0.0
         };
         let share = mean(steps.clone().map(|step| f64::from(u8::from(is_out(step)))));
-        (share >= 0.01).then(|| Evidence::Share { share, of: "of the time, none of its replicas is ready".to_owned() })
+        (share >= SHARE_MIN)
+            .then(|| Evidence::Share { share, of: "of the time, none of its replicas is ready".to_owned() })
     }
 
     /// The mean numbers of a service's desired and ready replicas.
@@ -303,7 +311,7 @@ impl Analysis<'_> {
         let others = ranked(holders().filter_map(|(holder, count)| Some((beneficiary(holder)?, count / all))));
         let others = others
             .into_iter()
-            .filter(|(_, share)| *share >= 0.5)
+            .filter(|(_, share)| *share >= DOMINANT_SHARE)
             .map(|(beneficiary, share)| (share, format!("of its work is for {beneficiary}")));
         let usual = self.behind(degradation).filter(|link| link.cause.kind == Kind::LongWork && link.is_certain);
         let usual = usual.map(|link| {

@@ -11,7 +11,7 @@ use models::world::Gauge;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::chain::Chain;
-use super::{Analysis, name};
+use super::{Analysis, REPLICA_PRESENT, name};
 use crate::metrics::mean;
 
 /// Load is uneven if, on average, this fraction of the replicas is idle.
@@ -38,7 +38,7 @@ impl Analysis<'_> {
     fn idle_replicas(&self, id: ServiceId) -> Option<Cause> {
         let idle = self.replicas(id, |states| states.idle);
         let running = self.gauge(id, Gauge::Running, &self.during);
-        if idle < UNEVEN * running || idle < 0.5 || self.is_saturated(id, &self.during) {
+        if idle < UNEVEN * running || idle < REPLICA_PRESENT || self.is_saturated(id, &self.during) {
             return None;
         }
         let at = Part::Service(id);
@@ -87,12 +87,13 @@ impl Analysis<'_> {
                 Some(age) => format!("connections are replaced only after {age}"),
                 None => "connections have no maximum age".to_owned(),
             };
-            let unconnected = (unconnected >= 0.5).then(|| format!("{} have no connection", of_ready(unconnected)));
+            let unconnected =
+                (unconnected >= REPLICA_PRESENT).then(|| format!("{} have no connection", of_ready(unconnected)));
             let evidence = unconnected.into_iter().chain([age]).map(Evidence::Seen).collect();
             return Some(Cause { is_certain, ..self.finding("pinned connections", at, claim, evidence) });
         }
         let unresolved = self.connection_level(id, |stats| stats.unresolved);
-        if unresolved >= 0.5 {
+        if unresolved >= REPLICA_PRESENT {
             return self.stale_addresses(
                 id,
                 from,

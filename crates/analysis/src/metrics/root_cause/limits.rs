@@ -12,7 +12,7 @@ use models::service::ServiceId;
 use sim_core::root_cause::{Cause, Evidence};
 
 use super::chain::Chain;
-use super::{Analysis, LIKELY, name};
+use super::{Analysis, LIKELY, REPLICA_PRESENT, name};
 use crate::metrics::mean;
 
 impl<'a> Analysis<'a> {
@@ -51,7 +51,7 @@ impl<'a> Analysis<'a> {
         let reason = reason.map(|(.., unfit)| unfit.to_string().trim_end_matches('.').to_owned());
         let evidence = [format!("{pending:.0} pending on average")].into_iter().chain(reason).map(Evidence::Seen);
         let claim = format!("pods of {} cannot be scheduled", name(self.layout, at));
-        (pending > 0.5).then(|| self.finding("unschedulable", at, claim, evidence.collect()))
+        (pending > REPLICA_PRESENT).then(|| self.finding("unschedulable", at, claim, evidence.collect()))
     }
 
     /// Returns a cause if the service's autoscaler is at its maximum for much of the period.

@@ -28,6 +28,14 @@ pub(super) const AMPLIFIED: f64 = 1.15;
 const SUSTAINED: (usize, f64) = (5, 0.2);
 /// The number of steps that are averaged to reduce noise.
 const SMOOTHED: usize = 3;
+/// A service is overloaded only if it is saturated in at least one in this many steps.
+const SATURATED_ONE_IN: usize = 4;
+/// A source of repeated calls is named from this fraction of the load.
+const AMPLIFIER_SHARE_MIN: f64 = 0.05;
+/// Load keeps killing pods if there are more than this many kills per replica.
+const CRASH_LOOP_KILLS: f64 = 2.0;
+/// Load that is back to normal may exceed its limit by this many standard deviations.
+const USUAL_LOAD_SIGMAS: f64 = 3.0;
 
 impl Analysis<'_> {
     /// The fraction of a service's workers that are busy, or of its cores if that is more. NaN if neither is limited.
@@ -118,7 +126,15 @@ impl Analysis<'_> {
         let onset = (0..first).rev().take_while(is_saturated).last().unwrap_or(first);
         let backlog =
             |steps: &Range<usize>| (self.demand(id, steps) - self.throughput(id, steps)) * self.seconds(steps);
-        if 4 * self.during.clone().filter(is_saturated).count() < self.during.len() {
+        let saturated_steps = self.during.clone().filter(is_saturated).count();
+        tracing::debug!(
+            service = self.layout.caller(Caller::Service(id)),
+            saturated_steps,
+            steps_min = self.during.len().div_ceil(SATURATED_ONE_IN),
+            utilisation_min = FULL,
+            "tested for overload"
+        );
+        if SATURATED_ONE_IN * saturated_steps < self.during.len() {
             return None;
         }
         let mut ends: Vec<(usize, f64)> =
@@ -153,10 +169,14 @@ impl Analysis<'_> {
             );
             let own = (1.0 - repeats.iter().map(|(_, of_all)| of_all).sum::<f64>()).max(1.0 / sent);
             first = share * first * own + (1.0 - share);
-            by.extend(repeats.iter().filter(|(_, of_all)| *of_all >= 0.05).map(|&((caller, how), _)| match how {
-                Repeat::Shadow => (how, format!("{} to {}", how.label(), self.layout.caller(Caller::Service(service)))),
-                _ => (how, format!("{} from {}", how.label(), self.layout.caller(caller))),
-            }));
+            by.extend(repeats.iter().filter(|(_, of_all)| *of_all >= AMPLIFIER_SHARE_MIN).map(
+                |&((caller, how), _)| match how {
+                    Repeat::Shadow => {
+                        (how, format!("{} to {}", how.label(), self.layout.caller(Caller::Service(service))))
+                    }
+                    _ => (how, format!("{} from {}", how.label(), self.layout.caller(caller))),
+                },
+            ));
         }
         (1.0 / first, by)
     }
@@ -207,7 +227,8 @@ impl Analysis<'_> {
             && self.throughput(id, &steps) < FULL * self.demand(id, &steps)
             && running(&steps) >= FULL * self.before(running);
         let kills = |(cause, count): &(Cause, f64)| {
-            matches!(cause, Cause::OutOfMemory | Cause::LivenessProbe) && *count > 2.0 * self.before(running)
+            matches!(cause, Cause::OutOfMemory | Cause::LivenessProbe)
+                && *count > CRASH_LOOP_KILLS * self.before(running)
         };
         let goes_on = is_behind || self.incidents(id, &steps).iter().any(kills);
         goes_on.then(|| Metastable { from_s: self.time(steps.start), first_attempts: None })
@@ -216,8 +237,9 @@ impl Analysis<'_> {
     /// For an incident that lasts to the end of the run, the steps after the surge or fault that started it has ended.
     pub(super) fn after_trigger(&self) -> Option<Range<usize>> {
         let usual = self.before(|steps| self.offered(steps));
-        let is_usual =
-            |steps: &Range<usize>| self.offered(steps) <= usual / FULL + 3.0 * (usual / self.seconds(steps)).sqrt();
+        let is_usual = |steps: &Range<usize>| {
+            self.offered(steps) <= usual / FULL + USUAL_LOAD_SIGMAS * (usual / self.seconds(steps)).sqrt()
+        };
         let steps = self.sustained(&is_usual).filter(|_| self.during.end == self.measure.run.steps.len())?;
         let Measure { chaos, releases, .. } = self.measure;
         let is_earlier = |at: Time| at.as_secs_f64() < self.time(steps.start + 1);

@@ -15,6 +15,9 @@ use super::baseline::CHANGED;
 use super::chain::Chain;
 use super::{Analysis, Link, MENTIONED, ranked, versioned};
 
+/// A service is a suspect if the largest rise in service time is at most this multiple of its own.
+const RISE_RATIO_MAX: f64 = 2.0;
+
 impl Analysis<'_> {
     /// Adds what is behind slow replicas, long work, distance or an expired time limit at a service.
     pub(super) fn explain_slowness(&self, chain: &mut Chain, id: ServiceId, last: &DegradationCause) {
@@ -56,7 +59,7 @@ impl Analysis<'_> {
         };
         let all = (0..).map(ServiceId).zip(reached).filter(|(_, is_reached)| **is_reached);
         let rises = ranked(all.map(|(id, _)| (id, rise(id))));
-        let most = || rises.iter().filter(|(_, rise)| *rise >= rises[0].1 / 2.0).map(|(id, _)| *id);
+        let most = || rises.iter().filter(|(_, rise)| *rise >= rises[0].1 / RISE_RATIO_MAX).map(|(id, _)| *id);
         let explains = |id: ServiceId| most().any(|other| other == id) || distant == Some(id);
         let calls_such = |id: &ServiceId| {
             self.layout.sites.iter().any(|site| site.caller == Caller::Service(*id) && explains(site.callee))

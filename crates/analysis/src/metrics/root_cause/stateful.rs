@@ -11,13 +11,19 @@ use sim_core::root_cause::{Cause, Evidence};
 use super::{Analysis, LIKELY, MENTIONED};
 use crate::metrics::pod_stalls::{describe, kind};
 
+/// A failover in this many last steps of an outage is taken to have ended it.
+const FAILOVER_STEPS: usize = 2;
+/// The wait for a predecessor is divided by this when stalls are ranked.
+const PREDECESSOR_DISCOUNT: f64 = 2.0;
+
 impl Analysis<'_> {
     /// What held up the pods of a StatefulSet for much of the period, if anything did. Lesser reasons are evidence.
     pub(super) fn stall(&self, id: ServiceId) -> Option<Cause> {
         let from = self.time(self.during.start);
         let to = self.time(self.during.end);
         // A failover ends an outage without any pod being replaced.
-        let near_end = self.time(self.during.end.saturating_sub(2))..=to + self.layout.scenario.step().as_secs_f64();
+        let near_end =
+            self.time(self.during.end.saturating_sub(FAILOVER_STEPS))..=to + self.layout.scenario.step().as_secs_f64();
         let mut elections = self.measure.cluster.elected.0.iter();
         if elections.any(|(time, pod)| self.is_pod_of(*pod, id) && near_end.contains(&time.as_secs_f64())) {
             return None;
@@ -44,7 +50,7 @@ impl Analysis<'_> {
         }
         // Waiting for a stuck predecessor is a secondary effect, so it gets half the weight.
         let weight = |(stall, seconds): &(&Stall, f64)| match stall.reason {
-            StallReason::Predecessor(_) => seconds / 2.0,
+            StallReason::Predecessor(_) => seconds / PREDECESSOR_DISCOUNT,
             _ => *seconds,
         };
         kinds.order_by(|first, other| weight(other).total_cmp(&weight(first)));

@@ -10,7 +10,7 @@ use models::requests::plan::SiteId;
 use models::world::Gauge;
 
 use super::baseline::CHANGED;
-use super::{Analysis, Link, is_overload, links, name, ranked, subject};
+use super::{Analysis, DOMINANT_SHARE, Link, is_overload, links, name, ranked, subject};
 
 impl Analysis<'_> {
     /// The wait-for chain that starts at `first`.
@@ -70,7 +70,7 @@ impl Analysis<'_> {
             _ => cause,
         };
         let links = links(seen.iter().map(|&(cause, count)| (cause.map(as_one), count)));
-        links.into_iter().next().filter(|link| link.share >= 0.5)
+        links.into_iter().next().filter(|link| link.share >= DOMINANT_SHARE)
     }
 
     /// Whether other components run on this one.

@@ -23,6 +23,14 @@ use crate::metrics::incidents::requests::step_counts;
 
 /// Harm to messages and data can surface this many seconds after its trigger has ended, as after a visibility timeout.
 const LINGERS: f64 = 900.0;
+/// The score for matching symptoms, and for severity, where being recent scores 1.
+const FIT_POINTS: u8 = 2;
+/// A configured surge is measured up to this many steps after the onset.
+const SURGE_LOOKAHEAD_STEPS: f64 = 2.0;
+/// A loss of replicas is attributed to an event if it shows within this many steps.
+const REPLICA_LOSS_STEPS: usize = 3;
+/// A smaller drop in the mean number of running replicas is not a loss.
+const REPLICA_LOSS_MIN: f64 = 0.01;
 
 /// Decides between events with equal scores. Operators often respond to a fault, and traffic follows their actions.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,6 +61,7 @@ struct Ranking<'a> {
 
 /// The event that fits the incident best, if any does. `harmless` faults are ignored.
 pub(super) fn best(scope: &Scope<'_>, harmless: &[FaultId]) -> Option<Event> {
+    let _span = crate::metrics::incidents::span(scope.incident).entered();
     let mut ranking = Ranking { scope, specs: &scope.context.specs, best: None };
     ranking.add_faults(harmless);
     ranking.add_actions();
@@ -61,6 +70,10 @@ pub(super) fn best(scope: &Scope<'_>, harmless: &[FaultId]) -> Option<Event> {
     ranking.add_reverts();
     ranking.add_dns_expiry();
     (0..scope.layout.scenario.workloads.len()).for_each(|index| ranking.add_traffic(index));
+    match &ranking.best {
+        Some(((score, ..), event)) => tracing::debug!(score, "trigger chosen: {}", event.description),
+        None => tracing::debug!("no event is a plausible trigger"),
+    }
     ranking.best.map(|(_, event)| event)
 }
 
@@ -95,7 +108,21 @@ impl Ranking<'_> {
             Involvement::Near => fit.explains && fit.is_severe && is_earlier,
             _ => fit.explains && (is_earlier || (is_later && begun <= scope.incident.worst.1)),
         };
-        let score = place as u8 + 2 * u8::from(fit.explains) + 2 * u8::from(fit.is_severe) + u8::from(is_recent);
+        let score = place as u8
+            + FIT_POINTS * u8::from(fit.explains)
+            + FIT_POINTS * u8::from(fit.is_severe)
+            + u8::from(is_recent);
+        tracing::debug!(
+            score,
+            ?place,
+            shows_symptoms = fit.explains,
+            is_severe = fit.is_severe,
+            begun_s = begun,
+            recent_s = ?(since..until),
+            "trigger {}: {}",
+            if is_plausible { "is plausible" } else { "rejected" },
+            event().description
+        );
         let rank = (score, precedence, begun.min(scope.onset));
         if is_plausible && self.best.as_ref().is_none_or(|(best, _)| rank >= *best) {
             self.best = Some((rank, event()));
@@ -134,6 +161,7 @@ impl Ranking<'_> {
         let spec = &scope.context.specs[index];
         let (place, services) = affected(scope, index, record, at);
         if place == Involvement::Elsewhere && scope.incident.harm() != Harm::BlockedDrain {
+            tracing::debug!("trigger rejected: {} affects no involved part", scope.layout.faults[index]);
             return;
         }
         let mechanisms = mechanism::of_injection(scope.layout.scenario, index);
@@ -216,7 +244,8 @@ impl Ranking<'_> {
         }
         let push = measure.pushes.iter().find(|(_, push)| usize::from(push.release.0) == index);
         if let Some(((pipeline, _), _)) = push.filter(|_| !release.version.is_faulty()) {
-            let (pipeline, _) = layout.scenario.pipelines.get_index(usize::from(pipeline.0)).expect("it exists");
+            let (pipeline, _) =
+                layout.scenario.pipelines.get_index(usize::from(pipeline.0)).expect("the pipeline exists");
             event.path = pushes_event(pipeline, began).path;
         }
         event
@@ -319,7 +348,7 @@ impl Ranking<'_> {
             return self.add(candidate((by - scope.step).min(scope.onset), None, rates), &event);
         }
         for surge in surges::for_workload(workload, scenario.duration) {
-            let until = SimDuration::from_secs_f64(scope.onset + 2.0 * scope.step);
+            let until = SimDuration::from_secs_f64(scope.onset + SURGE_LOOKAHEAD_STEPS * scope.step);
             let rates = surge.rates(workload, until).unwrap_or((0.0, 1.0));
             let candidate = candidate(surge.from.as_secs_f64(), Some(surge.to.as_secs_f64()), rates);
             self.add(candidate, &|| surge.event(scenario, index));
@@ -390,12 +419,12 @@ fn affected(
     }
 }
 
-/// Whether a service had fewer running replicas within three sampling intervals from `at` than before.
+/// Whether a service had fewer running replicas within [`REPLICA_LOSS_STEPS`] from `at` than before.
 fn lost_replicas(scope: &Scope<'_>, id: ServiceId, at: Time) -> bool {
     let [.., running] = &scope.replication.measure.services[usize::from(id.0)].gauges;
     let after = running.steps.partition_point(|(end, _)| *end <= at);
     let Some((_, before)) = running.steps.get(after.saturating_sub(1)) else { return false };
-    running.steps[after..].iter().take(3).any(|(_, mean)| *mean < before - 0.01)
+    running.steps[after..].iter().take(REPLICA_LOSS_STEPS).any(|(_, mean)| *mean < before - REPLICA_LOSS_MIN)
 }
 
 /// The involvement of the service or workload that a new setting, such as "services.shop.queue=20", belongs to.

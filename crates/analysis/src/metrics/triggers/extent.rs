@@ -7,6 +7,9 @@ use super::requests;
 use crate::metrics::incidents::requests::StepCounts;
 use crate::metrics::{Replication, detect_incidents};
 
+/// Counts of bad requests differ only beyond this many standard deviations.
+const NOISE_SIGMAS: f64 = 2.0;
+
 /// The harm of one kind to one subject during the period of an incident.
 pub struct Extent {
     /// The number of harmed requests, messages or other units, beyond the usual background.
@@ -26,8 +29,9 @@ impl Extent {
         };
         let expected = (traffic * original.size).max(1.0);
         let fraction = (self.size / expected).min(1.0);
-        // Two counts of requests that differ by less than two standard deviations are the same incident.
-        if self.sent.is_some() && self.size > 0.0 && expected - self.size < 2.0 * (expected + self.size).sqrt() {
+        // Two counts of requests that differ only by chance are the same incident.
+        if self.sent.is_some() && self.size > 0.0 && expected - self.size < NOISE_SIGMAS * (expected + self.size).sqrt()
+        {
             return 1.0;
         }
         fraction
@@ -72,7 +76,7 @@ pub fn for_incidents(
         let (bad, ended, sent) = totals(&|step| is_in(step, incident));
         let (bad_outside, outside, _) = totals(&|step| !alike().chain([incident]).any(|other| is_in(step, other)));
         let background = ended * bad_outside / f64::max(outside, 1.0);
-        let excess = if bad > background + 2.0 * background.sqrt() { bad - background } else { 0.0 };
+        let excess = if bad > background + NOISE_SIGMAS * background.sqrt() { bad - background } else { 0.0 };
         Extent { size: excess + moved, sent: Some(sent) }
     };
     incidents.iter().map(extent).collect()

@@ -25,6 +25,14 @@ const SEVERE_RATE: f64 = 0.05;
 const SEVERE_DELAY: f64 = 0.1;
 /// A service is close to saturation from this utilisation on.
 const BUSY: f64 = 0.85;
+/// CPU stress is taken to leave at least this fraction of the CPU, which bounds its slowdown.
+const CPU_LEFT_MIN: f64 = 0.01;
+/// A mild slowdown is not blamed for saturating a service that already had this utilisation.
+const ALREADY_SATURATED: f64 = 0.98;
+/// A mild injected error rate must reach this fraction of the incident's to explain it.
+const ERRORS_EXPLAINED_MIN: f64 = 0.1;
+/// The utilisation before an event is averaged over this many steps.
+const UTILISATION_STEPS: usize = 10;
 
 /// A way in which an event can cause harm.
 #[derive(Clone, Copy)]
@@ -90,7 +98,7 @@ pub(super) fn of_injection(scenario: &Scenario, index: usize) -> Vec<Mechanism> 
         }
         Disruption::Slow(factor) => Mechanism::Slowdown(factor.0),
         Disruption::DiskStress(factor) => Mechanism::Slowdown(factor.0),
-        Disruption::CpuStress(taken) => Mechanism::Slowdown(1.0 / (1.0 - taken.0.fraction()).max(0.01)),
+        Disruption::CpuStress(taken) => Mechanism::Slowdown(1.0 / (1.0 - taken.0.fraction()).max(CPU_LEFT_MIN)),
         Disruption::Errors(rate) => Mechanism::Failures(Kind::Error, rate.0.fraction()),
         Disruption::Script(_) => Mechanism::Failures(Kind::Error, 1.0),
         Disruption::DnsFailure(dns) => Mechanism::Failures(Kind::Unresolved, dns.share.fraction()),
@@ -149,7 +157,7 @@ impl Mechanism {
             Mechanism::Slowdown(factor) => {
                 let is_severe = factor >= SEVERE_FACTOR;
                 // The load before the event must have been normal, and the factor enough to exhaust the headroom.
-                let tips = |id: &ServiceId| (BUSY / factor..0.98).contains(&utilisation(scope, *id, at_s));
+                let tips = |id: &ServiceId| (BUSY / factor..ALREADY_SATURATED).contains(&utilisation(scope, *id, at_s));
                 let saturates = is_in_chain && is_overloaded() && (is_severe || services.iter().any(tips));
                 let is_slow = scope.shows(services, &[Kind::SlowServer]) && (is_severe || place == Involvement::Root);
                 (saturates || is_slow || (is_severe && is_in_chain && harm != Harm::Requests), is_severe)
@@ -158,7 +166,8 @@ impl Mechanism {
                 (factor > 1.0 && (place == Involvement::Root || is_overloaded()), factor >= SEVERE_FACTOR)
             }
             Mechanism::Failures(kind, rate) => {
-                let is_enough = harm != Harm::Requests || rate >= SEVERE_RATE.min(0.1 * scope.incident.share());
+                let is_enough =
+                    harm != Harm::Requests || rate >= SEVERE_RATE.min(ERRORS_EXPLAINED_MIN * scope.incident.share());
                 let is_seen = scope.shows(services, &[kind]) || (place == Involvement::Root && harm != Harm::Requests);
                 (is_enough && is_seen, rate >= SEVERE_RATE)
             }
@@ -207,8 +216,9 @@ fn utilisation(scope: &Scope<'_>, id: ServiceId, at_s: f64) -> f64 {
     let service = &scope.layout.scenario.services[usize::from(id.0)];
     let [busy, working, _, running] = &scope.replication.measure.services[usize::from(id.0)].gauges;
     let end = running.steps.partition_point(|(end, _)| end.as_secs_f64() <= at_s);
-    let sum =
-        |steps: &[(_, f64)]| steps.iter().take(end).skip(end.saturating_sub(10)).map(|(_, mean)| mean).sum::<f64>();
+    let sum = |steps: &[(_, f64)]| {
+        steps.iter().take(end).skip(end.saturating_sub(UTILISATION_STEPS)).map(|(_, mean)| mean).sum::<f64>()
+    };
     let used = |steps, each: Option<f64>| each.map_or(0.0, |each| sum(steps) / (each * sum(&running.steps)));
     used(&busy.steps, service.workers.map(f64::from)).max(used(&working.steps, service.usable_cores()))
 }

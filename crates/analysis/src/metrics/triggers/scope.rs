@@ -19,6 +19,10 @@ use crate::metrics::root_cause::lease_store;
 
 /// A symptom counts if it accounts for this fraction of the bad requests, or of the holders of one resource.
 const NOTABLE: f64 = 0.15;
+/// A recent trigger precedes its incident by at most this many of the pauses that end one, or this many steps.
+const DELAY_PAUSES: f64 = 2.0;
+/// A symptom must be observed this many times to count.
+const SYMPTOM_COUNT_MIN: f64 = 3.0;
 
 /// How closely a service or component is involved in an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +61,9 @@ impl<'a> Scope<'a> {
         let start = replication.warm.0.as_secs_f64();
         let onset = incident.from_s.unwrap_or(start);
         // A request waits before it fails, and some effects take time to show.
-        let delay = (2.0 * PAUSE.0 * (replication.end.as_secs_f64() - start)).min(2.0 * PAUSE.1).max(2.0 * step);
+        let delay = (DELAY_PAUSES * PAUSE.0 * (replication.end.as_secs_f64() - start))
+            .min(DELAY_PAUSES * PAUSE.1)
+            .max(DELAY_PAUSES * step);
         let since = onset - incident.limit_s.max(0.0) - delay;
         let reached = reached(layout, &context.topology, incident);
         let (places, symptoms) = Default::default();
@@ -244,7 +250,7 @@ impl<'a> Scope<'a> {
             }
         }
         for group in counts.values() {
-            let least = (NOTABLE * group.values().sum::<f64>()).max(3.0);
+            let least = (NOTABLE * group.values().sum::<f64>()).max(SYMPTOM_COUNT_MIN);
             for (part, kind) in group.iter().filter(|(_, count)| **count >= least).filter_map(|(symptom, _)| *symptom) {
                 self.symptoms.insert((part, kind));
                 self.mark(part, Involvement::Near);

@@ -14,6 +14,16 @@ use crate::metrics::incidents::requests::StepCounts;
 
 /// The number of points at which a rate profile is sampled to find its peak.
 const SAMPLES: u64 = 64;
+/// A wave is a surge if its peak exceeds this multiple of its initial rate.
+const WAVE_RISE_MIN: f64 = 1.1;
+/// A measured surge is looked for up to this many steps after the onset.
+const LOOKAHEAD_STEPS: f64 = 3.0;
+/// A measured surge reaches at least this multiple of the usual rate.
+const RISE_MIN: f64 = 1.2;
+/// A measured surge exceeds the usual count by this many standard deviations.
+const RISE_SIGMAS: f64 = 5.0;
+/// A surge begins when the rise exceeds its full height divided by this.
+const ONSET_DIVISOR: f64 = 4.0;
 
 /// An increase in traffic that a workload's settings define.
 #[derive(Clone)]
@@ -51,7 +61,7 @@ fn collect(profile: &Profile, place: &[usize], end: SimDuration, surges: &mut Ve
             Vec::from_iter((peak.as_per_second() > base.as_per_second()).then_some((*at, *at + *rise + *hold + *fall)))
         }
         Profile::Wave { .. } => {
-            let rises = peak(profile, SimDuration::ZERO, end) > 1.1 * profile.rate_at(Time::ZERO);
+            let rises = peak(profile, SimDuration::ZERO, end) > WAVE_RISE_MIN * profile.rate_at(Time::ZERO);
             Vec::from_iter(rises.then_some((SimDuration::ZERO, end)))
         }
         Profile::Shaped { by, .. } => {
@@ -194,13 +204,13 @@ pub(super) fn measured(steps: &[StepCounts], since: f64, onset: f64) -> Option<(
     before.order_by(f64::total_cmp);
     let usual = *before.get(before.len() / 2)?;
     let length = steps[0].to - steps[0].from;
-    let near = || steps.iter().filter(|step| step.to > since && step.from < onset + 3.0 * length);
+    let near = || steps.iter().filter(|step| step.to > since && step.from < onset + LOOKAHEAD_STEPS * length);
     let most = near().map(rate).fold(0.0, f64::max);
-    // The rise must exceed five standard deviations of a Poisson count.
-    if most < 1.2 * usual || (most - usual) * length < 5.0 * (usual * length).max(1.0).sqrt() {
+    // The count of a step is taken to be Poisson.
+    if most < RISE_MIN * usual || (most - usual) * length < RISE_SIGMAS * (usual * length).max(1.0).sqrt() {
         return None;
     }
-    let risen = near().find(|step| rate(step) > usual + (most - usual) / 4.0)?;
+    let risen = near().find(|step| rate(step) > usual + (most - usual) / ONSET_DIVISOR)?;
     // The maximum is noisy, so the new level is the median of the high steps.
     let mut high: Vec<f64> = near().map(rate).filter(|rate| *rate > (usual + most) / 2.0).collect();
     high.order_by(f64::total_cmp);

@@ -126,8 +126,23 @@ pub(in crate::metrics) fn elevated(counts: &[Count], tolerance: Tolerance) -> Ve
     let accepted = tolerance.budget.min(ABOVE_BACKGROUND * background(&segments));
     let (accepted, significant) =
         if segments.len() == 1 { (tolerance.budget, SIGNIFICANT_THROUGHOUT) } else { (accepted, SIGNIFICANT) };
-    segments.retain(|Segment { count, .. }| {
-        count.rate() >= tolerance.floor && count.rate() > accepted && count.evidence_against(accepted) >= significant
+    segments.retain(|Segment { count, steps }| {
+        let is_elevated = count.rate() >= tolerance.floor
+            && count.rate() > accepted
+            && count.evidence_against(accepted) >= significant;
+        if count.bad > 0.0 {
+            tracing::debug!(
+                is_elevated,
+                first_step = steps.start,
+                rate = count.rate(),
+                floor = tolerance.floor,
+                accepted,
+                log_likelihood = count.evidence_against(accepted),
+                log_likelihood_min = significant,
+                "tested the rate of a segment"
+            );
+        }
+        is_elevated
     });
     segments
 }

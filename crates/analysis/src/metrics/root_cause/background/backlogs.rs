@@ -13,7 +13,8 @@ use sim_core::root_cause::Evidence;
 use super::{Chain, Finding, RISEN, duration, rise};
 use crate::metrics::incidents::call_paths::{Graph, Node};
 use crate::metrics::incidents::signals::{Readings, consumer};
-use crate::metrics::root_cause::{Analysis, name, ranked};
+use crate::metrics::root_cause::load::FULL;
+use crate::metrics::root_cause::{Analysis, DOMINANT_SHARE, REPLICA_PRESENT, name, ranked};
 
 /// Redelivery explains a backlog from this fraction of all deliveries on.
 pub(super) const WASTED: f64 = 0.2;
@@ -21,6 +22,10 @@ pub(super) const WASTED: f64 = 0.2;
 const STOPPED: f64 = 0.1;
 /// Consumers are slower if their service time is this many times what it was.
 const SLOWER: f64 = 1.25;
+/// Above this mean number of running replicas, a single active consumer leaves others idle.
+const SEVERAL_REPLICAS: f64 = 1.5;
+/// A prefetch or partition limit is the bottleneck once consumers use this fraction of it.
+const LIMIT_REACHED: f64 = 0.8;
 
 impl<'a> Analysis<'a> {
     pub(super) fn readings_of(&self, id: ComponentId) -> Readings<'a> {
@@ -117,7 +122,7 @@ impl<'a> Analysis<'a> {
             reached.filter(|(id, is_reached)| *is_reached && *id != service && self.is_saturated(*id, &self.during));
         let queues = ranked(full.map(|(id, _)| (id, self.gauge(id, Gauge::Waiting, &self.during))));
         let &(id, waiting) = queues.first()?;
-        (waiting >= 0.5 * self.gauge(service, Gauge::Busy, &self.during)).then_some(id)
+        (waiting >= DOMINANT_SHARE * self.gauge(service, Gauge::Busy, &self.during)).then_some(id)
     }
 
     /// The wait of a consumer group for a member that has terminated, if that stopped its partitions.
@@ -180,16 +185,17 @@ impl<'a> Analysis<'a> {
         let of_service = |kind, claim| self.found(kind, Part::Service(service), claim);
         let of_component = |kind, claim| self.found(kind, Part::Component(id), claim);
         let utilisation = self.utilisation(service, &self.during);
+        tracing::debug!(utilisation, saturated_from = FULL, running, busy, "looking for the consumers' limit");
         let idle = Evidence::Share { share: utilisation, of: format!("of the capacity of {consumer} is in use") };
         let idle = utilisation.is_finite().then_some(idle);
         match settings {
-            _ if running < 0.5 => of_service("no consumer", format!("{consumer} has no running replica")),
-            _ if utilisation >= 0.9 => of_service("overload", format!("{consumer} is saturated"))
+            _ if running < REPLICA_PRESENT => of_service("no consumer", format!("{consumer} has no running replica")),
+            _ if utilisation >= FULL => of_service("overload", format!("{consumer} is saturated"))
                 .noting(format!("a message takes {}", duration(self.service_seconds(service)))),
-            Component::Queue(Queue { single_active_consumer: true, .. }) if running > 1.5 => {
+            Component::Queue(Queue { single_active_consumer: true, .. }) if running > SEVERAL_REPLICAS => {
                 of_component("single consumer", format!("{at} delivers to a single active consumer")).with(idle)
             }
-            Component::Queue(queue) if busy >= 0.8 * running * f64::from(queue.prefetch_limit()) => {
+            Component::Queue(queue) if busy >= LIMIT_REACHED * running * f64::from(queue.prefetch_limit()) => {
                 let prefetch = queue.prefetch_limit();
                 of_component("prefetch", format!("the prefetch of {at} ({prefetch}) limits its consumers")).with(idle)
             }
@@ -197,7 +203,7 @@ impl<'a> Analysis<'a> {
                 let claim = format!("each message group of {at} is processed one message at a time");
                 of_component("message groups", claim).with(idle).certain_if(false)
             }
-            Component::Stream(Stream { partitions, .. }) if busy >= 0.8 * f64::from(*partitions) => {
+            Component::Stream(Stream { partitions, .. }) if busy >= LIMIT_REACHED * f64::from(*partitions) => {
                 let claim = format!("the partition count of {at} ({partitions}) limits its consumers");
                 of_component("partitions", claim).with(idle)
             }
@@ -206,12 +212,12 @@ impl<'a> Analysis<'a> {
                     .noting(format!("{:.1} of {partitions} partitions have no consumer", level("stopped")))
                     .certain_if(false)
             }
-            Component::Stream(_) if level("worst_lag") >= 0.5 * level("lag") => {
+            Component::Stream(_) if level("worst_lag") >= DOMINANT_SHARE * level("lag") => {
                 let of = "of the lag is in one partition".to_owned();
                 of_component("hot partition", format!("{at} has a hot partition"))
                     .with([Evidence::Share { share: level("worst_lag") / level("lag"), of }])
                     .with(idle)
-                    .certain_if(busy >= 0.8)
+                    .certain_if(busy >= LIMIT_REACHED)
             }
             _ => of_service("slow consumer", format!("{consumer} does not keep up")).with(idle).certain_if(false),
         }

@@ -14,7 +14,15 @@ use super::backlogs::WASTED;
 use super::{Chain, Finding, LOOKBACK, duration};
 use crate::metrics::incidents::signals::consumer;
 use crate::metrics::mean;
+use crate::metrics::root_cause::load::FULL;
 use crate::metrics::root_cause::{Analysis, name, ranked};
+
+/// A service is stalled below this fraction of its earlier throughput.
+const STALLED_THROUGHPUT: f64 = 0.5;
+/// A batch explains a consumer's expulsion if it takes this fraction of the maximum poll interval.
+const SLOW_POLL_SHARE: f64 = 0.7;
+/// Expulsions are self-sustaining if they still occur in this many last polls of the run.
+const FINAL_POLLS: f64 = 2.0;
 
 impl Analysis<'_> {
     pub(super) fn why_redelivered(&self, id: ComponentId) -> Chain {
@@ -75,7 +83,7 @@ impl Analysis<'_> {
     pub(super) fn broker_outage(&self, id: ComponentId, consumer: ServiceId) -> Option<Finding> {
         let (at, settings) = self.settings_of(id);
         let service = name(self.layout, Part::Service(consumer));
-        if self.utilisation(consumer, &self.during) >= 0.9 {
+        if self.utilisation(consumer, &self.during) >= FULL {
             return None;
         }
         let has_stopped = matches!(settings, Component::Stream(_)) && self.reading(id, "stopped") > 0.0;
@@ -100,7 +108,7 @@ impl Analysis<'_> {
     /// Whether a service completed almost nothing, although it had work.
     fn is_stalled(&self, id: ServiceId) -> bool {
         let earlier = 0..self.onset;
-        self.throughput(id, &self.during) < 0.5 * self.throughput(id, &earlier)
+        self.throughput(id, &self.during) < STALLED_THROUGHPUT * self.throughput(id, &earlier)
     }
 
     fn processing_time(&self, service: ServiceId, queue: &Queue) -> Vec<Evidence> {
@@ -170,7 +178,7 @@ impl Analysis<'_> {
         let each = self.service_seconds(service).max(start.service_seconds(service));
         let poll = f64::from(*records) * each / parallel.max(1.0);
         let is_paused = trigger.0.chain.iter().any(|cause| cause.kind == Kind::Paused.label());
-        if is_paused || !poll.is_finite() || poll < 0.7 * interval.as_secs_f64() {
+        if is_paused || !poll.is_finite() || poll < SLOW_POLL_SHARE * interval.as_secs_f64() {
             return symptom.because(if trigger.0.chain.is_empty() {
                 recent.consumer_fault(id, service)
             } else {
@@ -191,7 +199,7 @@ impl Analysis<'_> {
             slow_poll.or_deeper(trigger)
         });
         let since = self.over(start.during.start.min(self.during.start)..self.measure.run.steps.len());
-        let last_polls = since.step_at(since.time(since.during.end) - 2.0 * poll);
+        let last_polls = since.step_at(since.time(since.during.end) - FINAL_POLLS * poll);
         let is_endless = |steps: &Range<usize>| {
             steps.start < last_polls && steps.end > last_polls && expelled[last_polls..].iter().any(|n| *n > 0.0)
         };

@@ -16,6 +16,8 @@ use crate::metrics::root_cause::{Analysis, CERTAIN, name, ranked};
 /// Look-back periods, in seconds, for the attempts that caused repeated operations. The shortest period that accounts
 /// for the operations is used.
 const IN_FLIGHT: [f64; 4] = [10.0, 60.0, 300.0, 1_800.0];
+/// At most this many failing calls are checked for a common root cause.
+const FALLBACKS_COMPARED: usize = 5;
 
 impl Analysis<'_> {
     /// The sources of extra attempts at `sites`, each with their number. `None` stands for redelivery.
@@ -95,7 +97,7 @@ impl Analysis<'_> {
         let has_same_root = |other: &SiteId| *other == site || self.explain_calls(&[*other]).1 == chain.1;
         let mut same = 0.0;
         let mut all = 0.0;
-        for (other, count) in failing.iter().take(5) {
+        for (other, count) in failing.iter().take(FALLBACKS_COMPARED) {
             all += count;
             same += if has_same_root(other) { *count } else { 0.0 };
         }
